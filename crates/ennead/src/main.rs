@@ -60,8 +60,13 @@ fn run(cli: Cli) -> Result<ExitCode, CommandError> {
         // The tunnel has its own threads and cannot run inside a runtime.
         return ennead_node::tunnel(interface).or_exit(Exit::Internal).map(|()| Exit::Done.into());
     }
+    let mut runtime = match &cli.command {
+        // It handles dozens of small events a second. Passing them between threads costs more than handling them.
+        Command::Node(NodeCommand::Guard { .. }) => tokio::runtime::Builder::new_current_thread(),
+        _ => tokio::runtime::Builder::new_multi_thread(),
+    };
     // Four threads are enough to wait for sixty connections.
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+    let runtime = runtime
         .worker_threads(4)
         .enable_all()
         .build()

@@ -22,8 +22,11 @@ impl Guard {
         let due = |last: Option<u64>, interval_ms: u64| {
             last.is_none_or(|last| now_ms.saturating_sub(last) >= interval_ms)
         };
-        let read_interval_ms =
-            if self.is_quiet(now_ms) { timing.vote_every_ms } else { timing.probe_every_ms / 3 };
+        let read_interval_ms = match self.state.phase {
+            _ if self.is_quiet(now_ms) => timing.vote_every_ms,
+            Phase::Follower => timing.probe_every_ms,
+            _ => timing.probe_every_ms / 3,
+        };
         let (probes, votes, reads) = (
             due(self.state.probed_ms, timing.probe_every_ms),
             due(self.state.voted.at_ms, timing.vote_every_ms),
@@ -42,14 +45,16 @@ impl Guard {
         }
     }
 
-    /// Returns whether every database node answers and this guard is neither fencing nor restoring one. Then reads can
-    /// be less frequent.
+    /// Returns whether the primary answers and this guard is not fencing a node. Then reads can be less frequent.
     fn is_quiet(&self, now_ms: u64) -> bool {
-        let calm = matches!(self.state.phase, Phase::Follower | Phase::Watching);
+        let calm =
+            matches!(self.state.phase, Phase::Follower | Phase::Watching | Phase::Restoring(_));
         let alive = |node: &NodeName| {
             *node == self.settings.own || self.verdict(node, now_ms) == Verdict::Alive
         };
-        calm && self.settings.nodes.keys().all(alive)
+        let primary = self.state.seen.as_ref().and_then(|seen| seen.leader.as_ref());
+        calm && (primary.is_some_and(|it| alive(&it.member))
+            || self.settings.nodes.keys().all(alive))
     }
 
     fn read_all(&mut self, now_ms: u64, out: &mut Vec<Command>) {

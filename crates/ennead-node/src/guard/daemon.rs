@@ -1,8 +1,9 @@
 //! The task that owns the guard: it passes events to the guard, and starts a task for each command.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use ennead_guard::detect::Reach;
 use ennead_guard::message::Command;
 use ennead_guard::votes::Vote;
 use ennead_guard::{Event, Evidence, Guard, Request};
@@ -11,7 +12,7 @@ use ennead_host::clock::now;
 use super::cluster::Reading;
 use super::election::{Election, Upkeep};
 use super::status::Status;
-use super::store::{VotesReading, Voting};
+use super::store::Voting;
 use super::tasks::{TaskEvent, Tasks};
 
 /// Maximum number of lines of evidence in the status file. Two fences in ten minutes produce about thirty.
@@ -25,9 +26,6 @@ pub(crate) struct Daemon {
     /// The newest read, which writes are compared with.
     latest: Option<Reading>,
     voting: Votes,
-    /// Reactions that were carried out here, or were already stored before this guard started. An old one must not run,
-    /// because the dead node may be back. `None` until the first read.
-    done: Option<BTreeSet<(String, u64)>>,
     /// The last lines of evidence. All are in the journal.
     evidence: VecDeque<String>,
     /// Why the last read of the cluster failed, if it did.
@@ -53,7 +51,6 @@ impl Daemon {
             election,
             latest: None,
             voting: Votes::default(),
-            done: None,
             evidence: VecDeque::new(),
             problem: None,
         }
@@ -74,7 +71,6 @@ impl Daemon {
             TaskEvent::Cluster(request, reading) => {
                 Some(self.cluster_read(now_ms, request, reading))
             }
-            TaskEvent::Votes(request, reading) => Some(self.votes_read(request, reading)),
             TaskEvent::Voted(voting) => {
                 self.voted(voting);
                 None
@@ -100,7 +96,12 @@ impl Daemon {
             _ => {}
         }
         if let Some(event) = event {
+            let missed = matches!(event, Event::Probed { reach: Reach::Silent, .. });
             self.step(event);
+            // The next probe is due now. Waiting for a tick would add up over all misses.
+            if missed {
+                self.step(Event::Tick);
+            }
         }
         self.maintain_lease();
     }
@@ -196,19 +197,6 @@ impl Daemon {
         Event::ClusterRead { request, seen }
     }
 
-    fn votes_read(&mut self, request: Request, reading: Option<VotesReading>) -> Event {
-        let Some(reading) = reading else { return Event::VotesRead { request, votes: None } };
-        let wanted: BTreeSet<_> = reading.wanted.iter().map(|it| it.id.clone()).collect();
-        if let Some(done) = &self.done {
-            for it in reading.wanted.into_iter().filter(|it| !done.contains(&it.id)) {
-                self.tasks.carry_out(it.doing, it.dead);
-            }
-        }
-        // A key that has been removed never reappears with the same revision.
-        self.done = Some(wanted);
-        Event::VotesRead { request, votes: Some(reading.votes) }
-    }
-
     fn vote(&mut self, vote: Vote) {
         if self.voting.under_way.is_some() {
             self.voting.next = Some(vote);
@@ -259,7 +247,8 @@ impl Daemon {
             }),
             Command::ReadVotes { request } => tasks.start(async move |tasks| {
                 let read = tasks.store.read_votes().await;
-                TaskEvent::Votes(request, read.map_err(|error| log_quietly(&error)).ok())
+                let votes = read.map_err(|error| log_quietly(&error)).ok();
+                for_guard(Event::VotesRead { request, votes })
             }),
             Command::WriteVote { vote } => self.vote(vote),
             Command::ReadCluster { request } => tasks.start(async move |tasks| {

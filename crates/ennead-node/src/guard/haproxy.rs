@@ -1,4 +1,4 @@
-//! HAProxy's runtime socket: immediately marks the servers on a dead node as down, in all backends.
+//! HAProxy's runtime socket: immediately marks the servers on a dead node as down, and a new primary as up.
 //!
 //! `set server BACKEND/NAME health down` has the same effect as failed checks, including `on-marked-down`. The checks
 //! continue, and after `rise` successful ones the server is up again, so nothing has to be undone. A server without
@@ -60,13 +60,34 @@ pub(crate) async fn mark_down(
     let state = ask(socket, "show servers state").await?;
     let servers = servers_of(&state, dead.as_str());
     for server in &servers {
-        let command = format!("set server {server} health down");
-        let reply = ask(socket, &command).await?;
-        if !reply.trim().is_empty() {
-            return Err(HaproxyError::Refused { command, reply: reply.trim().to_owned() });
-        }
+        set_health(socket, server, "down").await?;
     }
     Ok(servers)
+}
+
+/// Marks the primary as up in the backend for writes, and all other members as down.
+///
+/// # Errors
+/// [`HaproxyError`]. The primary comes last, so that two members are never up together.
+pub(crate) async fn send_writes_to(
+    socket: &Utf8Path,
+    primary: &NodeName,
+    members: impl Iterator<Item = &NodeName>,
+) -> Result<(), HaproxyError> {
+    for member in members {
+        if member != primary {
+            set_health(socket, &format!("write/{member}"), "down").await?;
+        }
+    }
+    set_health(socket, &format!("write/{primary}"), "up").await
+}
+
+async fn set_health(socket: &Utf8Path, server: &str, health: &str) -> Result<(), HaproxyError> {
+    let command = format!("set server {server} health {health}");
+    match ask(socket, &command).await?.trim() {
+        "" => Ok(()),
+        reply => Err(HaproxyError::Refused { command, reply: reply.to_owned() }),
+    }
 }
 
 /// Returns the addresses of clients whose sessions are still assigned to a server on the node.

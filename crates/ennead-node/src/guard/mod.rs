@@ -12,7 +12,7 @@
 //! - What may have happened is never reported as "it did not". A write that etcd did not answer is `Unknown`, and so is
 //!   a request that was sent to the cloud but not answered.
 //! - A transaction that changes something, a revocation and a power-off are repeated only if they certainly had no
-//!   effect.
+//!   effect. Votes are the exception: of several copies, at most one succeeds.
 //! - Data is read only from etcd members that are connected to the majority.
 //! - A node counts as reached if one of its programs answers or its kernel refuses a connection. An open connection
 //!   alone is not an answer.
@@ -33,6 +33,7 @@ mod daemon;
 mod echo;
 mod election;
 pub(crate) mod etcd;
+mod follow;
 pub(crate) mod haproxy;
 mod keys;
 mod leader;

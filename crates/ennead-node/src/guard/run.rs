@@ -21,6 +21,7 @@ use super::cloud::Cloud;
 use super::daemon::Daemon;
 use super::echo;
 use super::etcd::Etcd;
+use super::follow;
 use super::keys::KeyNames;
 use super::leader;
 use super::load::{GuardError, certificates};
@@ -81,6 +82,7 @@ pub async fn run(
     });
     let workers = tokio::spawn(workers::watch(Arc::clone(&tasks)));
     let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
+    let following = tokio::spawn(follow::follow(Arc::clone(&tasks)));
     let mut daemon = Daemon::new(Arc::clone(&tasks), guard);
     supervisor.ready();
 
@@ -90,6 +92,7 @@ pub async fn run(
     answering.abort();
     workers.abort();
     leader.abort();
+    following.abort();
     if let Some(lease) = daemon.lease() {
         let revoked = timeout(REVOKE_MAX, tasks.store.etcd.revoke(lease)).await;
         if !matches!(revoked, Ok(Ok(()))) {

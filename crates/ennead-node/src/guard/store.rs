@@ -20,15 +20,6 @@ pub(crate) struct Store {
     pub(crate) own: NodeName,
 }
 
-/// The result of reading the votes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct VotesReading {
-    /// The votes of all guards.
-    pub(crate) votes: Vec<Vote>,
-    /// Reactions for this node to carry out.
-    pub(crate) wanted: Vec<Wanted>,
-}
-
 /// The result of writing a vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Voting {
@@ -47,20 +38,27 @@ impl Store {
         cluster::read(&answer.map_err(|error| error.to_string())?)
     }
 
-    /// Reads all votes and this node's reactions.
-    pub(crate) async fn read_votes(&self) -> Result<VotesReading, String> {
+    /// Reads the votes of all guards.
+    pub(crate) async fn read_votes(&self) -> Result<Vec<Vote>, String> {
+        let question = Txn::reading(vec![Part::Range(Keys::Prefix(self.keys.votes()))]);
+        let answer = self.etcd.txn(&question).await.map_err(|error| error.to_string())?;
+        let votes = answer.range(0).ok_or("the answer has no votes")?;
+        // An unreadable vote is ignored: its vantage point then has no opinion.
+        Ok(votes.iter().filter_map(|kv| vote(kv, &self.keys)).collect())
+    }
+
+    /// Reads who holds Patroni's leader key, and the reactions for this node to carry out.
+    pub(crate) async fn read_primary_and_reactions(
+        &self,
+    ) -> Result<(Option<NodeName>, Vec<Wanted>), String> {
         let question = Txn::reading(vec![
-            Part::Range(Keys::Prefix(self.keys.votes())),
+            Part::Range(Keys::One(self.keys.primary())),
             Part::Range(Keys::Prefix(self.keys.reactions(&self.own))),
         ]);
         let answer = self.etcd.txn(&question).await.map_err(|error| error.to_string())?;
-        let (Some(votes), Some(wanted)) = (answer.range(0), answer.range(1)) else {
-            return Err("a part of the answer is missing".to_owned());
-        };
-        // An unreadable vote is ignored: its vantage point then has no opinion.
-        let votes = votes.iter().filter_map(|kv| vote(kv, &self.keys)).collect();
-        let wanted = wanted.iter().filter_map(Wanted::parse).collect();
-        Ok(VotesReading { votes, wanted })
+        let primary = cluster::holder(answer.one(0)?)?.map(|holder| holder.member);
+        let wanted = answer.range(1).ok_or("the answer has no reactions")?;
+        Ok((primary, wanted.iter().filter_map(Wanted::parse).collect()))
     }
 
     /// Writes this guard's vote, but only if its previous one was written at revision `last` (0: there is none). This
@@ -73,7 +71,8 @@ impl Store {
             then: vec![Part::Put { key: key.clone(), value, lease: Some(lease.0) }],
             otherwise: vec![Part::Names(Keys::One(key))],
         };
-        match self.etcd.txn(&txn).await {
+        // The nearest member may have died with the primary, and the fence waits for this vote.
+        match self.etcd.hedged_txn(&txn).await {
             Ok(answer) if answer.succeeded => Voting::Done(answer.header.revision.count()),
             Ok(answer) => match answer.one(0) {
                 Ok(kv) => Voting::Stale(kv.map_or(0, |kv| kv.mod_revision.count())),

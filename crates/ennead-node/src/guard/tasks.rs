@@ -18,7 +18,7 @@ use super::haproxy;
 use super::reach::Prober;
 use super::reaction;
 use super::refuse;
-use super::store::{Store, VotesReading, Voting};
+use super::store::{Store, Voting};
 
 /// An event for the task that owns the guard.
 #[derive(Debug)]
@@ -27,8 +27,6 @@ pub(crate) enum TaskEvent {
     Guard(Event),
     /// The result of reading the cluster, or why it failed.
     Cluster(Request, Result<Box<Reading>, String>),
-    /// The result of reading the votes; `None` if that failed.
-    Votes(Request, Option<VotesReading>),
     /// The result of writing a vote.
     Voted(Voting),
     /// The answer to a grant that was sent at this time; `None` if there was none.

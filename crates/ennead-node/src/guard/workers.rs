@@ -10,7 +10,7 @@ use std::time::Duration;
 use ennead_components::kubernetes::kubectl;
 use ennead_guard::message::ServerStatus;
 use ennead_host::clock::pause_for;
-use ennead_host::{Host as _, LocalHost};
+use ennead_host::{Command, Host as _, LocalHost};
 use ennead_model::NodeName;
 use futures::future::join_all;
 use tokio::net::TcpStream;
@@ -77,7 +77,11 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
 async fn taint(worker: &NodeName, is_off: bool) -> bool {
     let taint =
         if is_off { format!("{TAINT}=nodeshutdown:NoExecute") } else { format!("{TAINT}-") };
-    let command = kubectl().args(["taint", "nodes", worker.as_str(), &taint, "--overwrite"]);
+    let mut command = kubectl().args(["taint", "nodes", worker.as_str(), &taint, "--overwrite"]);
+    if !is_off {
+        // After a boot, this repeats until the API server answers. With the guard's priority, it would delay that.
+        command = Command::new("nice").args(["-n", "10"]).arg(command.program).args(command.args);
+    }
     let done = LocalHost::new("this node").run(&command.deadline(COMMAND_MAX)).await;
     match done {
         Ok(output) if output.success() => {

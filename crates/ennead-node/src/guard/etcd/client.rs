@@ -9,19 +9,28 @@ use std::time::Duration;
 use ennead_guard::LeaseId;
 use ennead_host::clock::{Stopwatch, pause_for};
 use futures::StreamExt as _;
+use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use reqwest::RequestBuilder;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use thiserror::Error;
+use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::preference::Preference;
-use super::wire::{LeaseAnswer, MemberStatus, Refusal, Streamed, Txn, TxnAnswer};
+use super::wire::{Keys, LeaseAnswer, MemberStatus, Refusal, Streamed, Txn, TxnAnswer};
 use crate::problem::chain;
 
 /// Time without an answer after which a read is also sent to the next endpoint. More than twice the round trip between
 /// the east and the west of the US (70 ms), so that a healthy endpoint there is not abandoned because of its distance.
 const HEDGE: Duration = Duration::from_millis(150);
+
+/// A watch starts again after this time, in case it has ended unnoticed.
+const WATCH_MAX: Duration = Duration::from_mins(5);
+
+/// Pause before a watch starts again.
+const WATCH_PAUSE: Duration = Duration::from_millis(500);
 
 /// gRPC's code for "not found".
 const NOT_FOUND: i32 = 5;
@@ -100,7 +109,7 @@ impl TlsFiles {
             .identity(identity)
             .no_proxy()
             // With HTTP/1, concurrent requests use separate connections: one that hangs does not delay the others, and
-            // is closed when its request is abandoned.
+            // is closed when its request times out.
             .http1_only()
             .redirect(reqwest::redirect::Policy::none())
             .retry(reqwest::retry::never())
@@ -140,14 +149,33 @@ impl Etcd {
 
     /// Runs a transaction: hedged if it only reads, otherwise sent once.
     pub(crate) async fn txn(&self, txn: &Txn) -> Result<TxnAnswer, EtcdError> {
-        let body = txn.json();
-        let path = "/v3/kv/txn";
-        let text = if txn.reads_only() {
-            self.read(path, &body).await
-        } else {
-            self.write(path, &body).await
-        };
-        parse(&text?)
+        if txn.reads_only() {
+            return self.hedged_txn(txn).await;
+        }
+        parse(&self.write("/v3/kv/txn", &txn.json()).await?)
+    }
+
+    /// Runs a transaction that is safe to run several times.
+    pub(crate) async fn hedged_txn(&self, txn: &Txn) -> Result<TxnAnswer, EtcdError> {
+        parse(&self.read("/v3/kv/txn", &txn.json()).await?)
+    }
+
+    /// Notifies whenever the keys may have changed, which includes the start of each watch. Watches through the two
+    /// nearest members, because one may die with the primary. Never returns.
+    pub(crate) async fn watch(&self, keys: Keys, changed: &Notify) {
+        let body = &json!({ "create_request": keys.fields() });
+        let watches = self.endpoints.iter().take(2).map(|endpoint| async move {
+            loop {
+                let request = self.http.post(format!("{endpoint}/v3/watch")).json(body);
+                if let Ok(mut stream) = request.timeout(WATCH_MAX).send().await {
+                    while let Ok(Some(_)) = stream.chunk().await {
+                        changed.notify_one();
+                    }
+                }
+                pause_for(WATCH_PAUSE).await;
+            }
+        });
+        join_all(watches).await;
     }
 
     /// Grants a lease with this TTL in seconds. Returns its id and its actual TTL.
@@ -257,23 +285,11 @@ impl Etcd {
     }
 
     async fn post(&self, endpoint: &str, path: &str, body: &Value) -> Result<String, EtcdError> {
-        let lost = |error: reqwest::Error| {
-            let not_sent = error.is_connect();
-            let why = format!("{endpoint}: {}", chain(&error.without_url()));
-            if not_sent { EtcdError::NotSent(why) } else { EtcdError::Unknown(why) }
-        };
         let request = self.http.post(format!("{endpoint}{path}")).json(body);
-        let answer = request.send().await.map_err(lost)?;
-        let status = answer.status();
-        let text = answer.text().await.map_err(lost)?;
-        if status.is_success() {
-            return Ok(text);
-        }
-        let refusal: Refusal = serde_json::from_str(&text).unwrap_or_default();
-        if SURE.contains(&refusal.code) {
-            return Err(EtcdError::Refused { code: refusal.code, message: refusal.message });
-        }
-        Err(EtcdError::Unknown(format!("{endpoint}: status {status}: {}", refusal.message)))
+        // A request that is no longer needed runs on until its timeout. Cancelling it would close the connection, and
+        // a busy etcd would then have to do a TLS handshake for every hedged read.
+        let answer = tokio::spawn(exchange(endpoint.to_owned(), request)).await;
+        answer.unwrap_or_else(|error| Err(EtcdError::Unknown(format!("{endpoint}: {error}"))))
     }
 
     fn preference(&self) -> MutexGuard<'_, Preference> {
@@ -288,6 +304,25 @@ impl Etcd {
     fn too_slow(&self) -> EtcdError {
         EtcdError::Unknown(format!("timed out after {} ms", self.deadline.as_millis()))
     }
+}
+
+async fn exchange(endpoint: String, request: RequestBuilder) -> Result<String, EtcdError> {
+    let lost = |error: reqwest::Error| {
+        let not_sent = error.is_connect();
+        let why = format!("{endpoint}: {}", chain(&error.without_url()));
+        if not_sent { EtcdError::NotSent(why) } else { EtcdError::Unknown(why) }
+    };
+    let answer = request.send().await.map_err(lost)?;
+    let status = answer.status();
+    let text = answer.text().await.map_err(lost)?;
+    if status.is_success() {
+        return Ok(text);
+    }
+    let refusal: Refusal = serde_json::from_str(&text).unwrap_or_default();
+    if SURE.contains(&refusal.code) {
+        return Err(EtcdError::Refused { code: refusal.code, message: refusal.message });
+    }
+    Err(EtcdError::Unknown(format!("{endpoint}: status {status}: {}", refusal.message)))
 }
 
 fn parse<T: DeserializeOwned>(text: &str) -> Result<T, EtcdError> {

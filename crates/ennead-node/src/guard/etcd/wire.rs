@@ -29,7 +29,7 @@ pub(crate) enum Keys {
 }
 
 impl Keys {
-    fn fields(&self) -> serde_json::Map<String, Value> {
+    pub(super) fn fields(&self) -> serde_json::Map<String, Value> {
         let (key, end) = match self {
             Self::One(key) => (key, None),
             Self::Prefix(prefix) => (prefix, Some(STANDARD.encode(prefix_end(prefix)))),

@@ -293,7 +293,14 @@ async fn a_primary_that_freezes_is_fenced_revoked_and_brought_back() {
     }
     let offs = platform.lab.world.calls();
     assert_eq!(offs.iter().filter(|call| call.starts_with("power_off")).count(), 1, "{offs:?}");
-    assert!(platform.balancers.iter().all(|it| it.received().len() == 2), "once each");
+    platform
+        .until("both load balancers are told of the new primary, once", async || {
+            let received: Vec<_> = platform.balancers.iter().map(Balancer::received).collect();
+            let expected = ["set server write/p health down", "set server write/r health up"];
+            let are_told = received.iter().all(|it| it[2..] == expected);
+            if are_told { Ok(()) } else { Err(format!("{received:?}")) }
+        })
+        .await;
     platform.end().await;
 }
 
