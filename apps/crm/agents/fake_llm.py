@@ -48,8 +48,8 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self) -> None:
-        """Answers /healthz."""
-        self.send_response(200 if self.path == "/healthz" else 404)
+        """Answers /healthz, without a line in the log: Kubernetes asks every second."""
+        self.send_response_only(200 if self.path == "/healthz" else 404)
         self.send_header("Content-Length", "0")
         self.end_headers()
 

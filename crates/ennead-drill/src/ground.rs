@@ -67,7 +67,7 @@ impl Default for Timing {
             keep_writing: Duration::from_secs(5),
             healthy_deadline: Duration::from_mins(3),
             pause: Duration::from_millis(250),
-            platform_pause: Duration::from_secs(3),
+            platform_pause: Duration::from_secs(4),
         }
     }
 }

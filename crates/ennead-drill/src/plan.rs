@@ -22,8 +22,9 @@ pub enum Break {
     /// The lab injects a fault. The repair ends it, and after a freeze also switches the servers on, because a guard
     /// may have switched them off.
     Order(LabFault),
-    /// A planned switchover. There is nothing to repair.
-    Switchover(Move),
+    /// A planned switchover from this node to the replica that Patroni chooses, as for maintenance. There is nothing to
+    /// repair.
+    Switchover(NodeName),
 }
 
 /// A planned switchover.
@@ -90,10 +91,8 @@ impl Fault {
                 one(fleet, steady, &steady.primary, Break::Order(LabFault::Freeze { servers }))
             }
             Self::Switchover => {
-                let to = successor(fleet, steady, |_| true)?;
-                let what = format!("{} to {to}", steady.primary);
-                let moves = Break::Switchover(Move { from: primary(), to });
-                Ok(Plan { what, ..one(fleet, steady, &steady.primary, moves)? })
+                successor(fleet, steady, |_| true)?;
+                one(fleet, steady, &steady.primary, Break::Switchover(primary()))
             }
             Self::Partition { sites } => partition(fleet, steady, sites.as_ref()),
         }

@@ -68,11 +68,15 @@ pub trait Platform: Send + Sync {
     /// [`PlatformError`]; then it is unknown whether it was sent.
     async fn kill(&self, node: &NodeName, process: Process) -> Result<(), PlatformError>;
 
-    /// Makes another node the primary; returns once it is.
+    /// Makes another node the primary, any replica if `to` is `None`; returns once it is.
     ///
     /// # Errors
     /// [`PlatformError`]; the switchover may still happen.
-    async fn switch_over(&self, from: &NodeName, to: &NodeName) -> Result<(), PlatformError>;
+    async fn switch_over(
+        &self,
+        from: &NodeName,
+        to: Option<&NodeName>,
+    ) -> Result<(), PlatformError>;
 
     /// Resets the guards' count of fenced nodes, through a node that runs a guard. Drills make guards fence nodes, and
     /// the limit must not stop them in the next run.

@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
+/// Pauses between tests stop growing here: people wait for the result.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
 /// A condition that did not hold in time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("timed out after {seconds} s; last seen: {last_seen}")]
@@ -36,7 +39,8 @@ impl Stopwatch {
     }
 }
 
-/// Tests a condition until it holds, with pauses that double from `pause` up to eight times `pause`.
+/// Tests a condition until it holds, with pauses that double from `pause` up to eight times `pause`, but
+/// not beyond two seconds.
 ///
 /// The test returns `Ok(value)` if the condition holds, and otherwise `Err` with what it observed.
 ///
@@ -66,7 +70,7 @@ where
             return Err(DeadlineError { seconds: deadline.as_secs(), last_seen });
         }
         pause_for(wait).await;
-        wait = (wait * 2).min(pause * 8);
+        wait = (wait * 2).min(pause * 8).min(PAUSE_MAX).max(pause);
     }
 }
 

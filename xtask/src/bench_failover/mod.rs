@@ -22,8 +22,11 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 20)]
     runs: u32,
     /// Spec file
-    #[arg(long, default_value = "examples/crm.toml")]
+    #[arg(long, default_value = "examples/compact.toml")]
     spec: String,
+    /// One-way latency between the first two sites, in milliseconds
+    #[arg(long, default_value_t = 30)]
+    latency_ms: u32,
     /// Measure only these rows, for example power-loss,site-loss; the page keeps the others
     #[arg(long, value_delimiter = ',')]
     rows: Vec<String>,
@@ -32,8 +35,6 @@ pub(crate) struct Options {
 const PAGE: &str = "docs/reference/measurements-failover.md";
 const EVIDENCE: &str = "target/evidence-failover";
 const LAB: &str = "bench-failover";
-/// One-way latency between the first two sites.
-const DISTANCE_MS: u32 = 30;
 /// How long writes may stop before a drill fails, in seconds. Shorter interruptions are only compared with the goals.
 const RTO_LIMIT_S: &str = "60";
 /// Exit status of a drill that ran but did not pass.
@@ -57,21 +58,23 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 }
 
 fn measure(options: &Options, rows: &[Row], fleet: &Fleet) -> anyhow::Result<()> {
-    let distance = distance(fleet);
+    let distance = distance(fleet, options.latency_ms);
+    let latency_ms = if distance.is_some() { options.latency_ms } else { 0 };
     let far: Vec<&str> = distance.iter().flat_map(|it| ["--distance", it.as_str()]).collect();
     ennead(options, &[&["lab", "up", "--pace", "fast"], far.as_slice()].concat())?;
     ennead(options, &["up", "--json"])?;
-    let head = head(options, distance.as_deref())?;
+    let head = head(options)?;
     let mut failed = Vec::new();
     for row in rows {
-        let measured = drill(options, row, fleet).and_then(|summary| line(row, &summary));
+        let measured =
+            drill(options, row, fleet).and_then(|summary| line(row, latency_ms, &summary));
         let line = measured.unwrap_or_else(|error| {
             failed.push(format!("{}: {error:#}", row.name));
-            failed_line(row, &format!("{error:#}"))
+            failed_line(row, latency_ms, &format!("{error:#}"))
         });
         println!("{line}");
         let before = std::fs::read_to_string(PAGE).unwrap_or_default();
-        std::fs::write(PAGE, page(&head, &before, row, &line))?;
+        std::fs::write(PAGE, page(&head, &before, &line))?;
         // A failed drill may leave the platform unhealthy, and then the next one would refuse to start.
         ennead(options, &["up", "--json"])?;
     }
@@ -108,7 +111,7 @@ fn drill(options: &Options, row: &Row, fleet: &Fleet) -> anyhow::Result<Value> {
 }
 
 /// Returns the distance between the first two locations in the format of `lab up --distance`.
-fn distance(fleet: &Fleet) -> Option<String> {
+fn distance(fleet: &Fleet, latency_ms: u32) -> Option<String> {
     let mut locations: Vec<&str> = Vec::new();
     for site in fleet.sites.values() {
         if !locations.contains(&site.location.as_str()) {
@@ -116,21 +119,18 @@ fn distance(fleet: &Fleet) -> Option<String> {
         }
     }
     match locations.as_slice() {
-        [one, other, ..] => Some(format!("{one}:{other}={DISTANCE_MS}ms")),
+        [one, other, ..] if latency_ms > 0 => Some(format!("{one}:{other}={latency_ms}ms")),
         _ => None,
     }
 }
 
-fn head(options: &Options, distance: Option<&str>) -> anyhow::Result<String> {
-    let far = distance.map_or_else(
-        || "without latency between sites".to_owned(),
-        |it| format!("with `--distance {it}`, one way"),
-    );
+fn head(options: &Options) -> anyhow::Result<String> {
     Ok(format!(
         "# Measurements of failover\n\n\
-         Written by `cargo xtask bench failover` on a machine with {}. `{}` ran in a separate lab, {far}.\n\n\
+         Written by `cargo xtask bench failover` on a machine with {}. `{}` ran in a separate lab. \
+         Latency is between its sites, one way.\n\n\
          RTO is the longest time without an acknowledged write, for a client that writes every 50 ms through the load \
-         balancers. Every acknowledged write is read back afterwards. The goals are missed if p50 or max is too long, \
+         balancers. Every acknowledged write is read back afterwards. The goals are missed if p50 or p95 is too long, \
          a write was lost, or a run failed or is missing. See [the drills](../guide/failover.md).\n",
         machine()?,
         options.spec
@@ -162,7 +162,7 @@ mod tests {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/crm.toml");
         let text = std::fs::read_to_string(path).unwrap();
         let fleet = ennead_spec::parse_spec(&text, Catalogue::embedded()).spec.unwrap().fleet;
-        assert_eq!(distance(&fleet).as_deref(), Some("ash:hil=30ms"));
+        assert_eq!(distance(&fleet, 30).as_deref(), Some("ash:hil=30ms"));
         assert_eq!(site_that_may_be_lost(&fleet).unwrap().as_str(), "hil");
     }
 }

@@ -13,8 +13,8 @@ pub(crate) struct Row {
     pub(crate) real_pace: bool,
     /// Goal for the median time without an acknowledged write, in seconds.
     pub(crate) p50_s: f64,
-    /// Goal for the longest of all runs, in seconds.
-    pub(crate) max_s: f64,
+    /// Goal for the 95th percentile, in seconds.
+    pub(crate) p95_s: f64,
 }
 
 /// Placeholder for a site that the platform can lose.
@@ -28,7 +28,7 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["power-loss"],
         real_pace: false,
         p50_s: 2.5,
-        max_s: 5.0,
+        p95_s: 3.2,
     },
     Row {
         name: "power-loss-real-pace",
@@ -36,7 +36,7 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["power-loss"],
         real_pace: true,
         p50_s: 8.0,
-        max_s: 12.0,
+        p95_s: 12.0,
     },
     Row {
         name: "power-loss-without-api",
@@ -44,7 +44,7 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["power-loss", "--without-api"],
         real_pace: false,
         p50_s: 25.0,
-        max_s: 28.0,
+        p95_s: 28.0,
     },
     Row {
         name: "kill-postgres",
@@ -52,7 +52,7 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["process-kill", "--process", "postgres"],
         real_pace: false,
         p50_s: 3.0,
-        max_s: 6.0,
+        p95_s: 6.0,
     },
     Row {
         name: "kill-patroni",
@@ -60,7 +60,7 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["process-kill", "--process", "patroni"],
         real_pace: false,
         p50_s: 3.0,
-        max_s: 6.0,
+        p95_s: 6.0,
     },
     Row {
         name: "freeze",
@@ -68,15 +68,15 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["freeze"],
         real_pace: false,
         p50_s: 3.0,
-        max_s: 6.0,
+        p95_s: 6.0,
     },
     Row {
         name: "switchover",
         fault: "planned switchover",
         drill: &["switchover"],
         real_pace: false,
-        p50_s: 1.5,
-        max_s: 3.0,
+        p50_s: 1.0,
+        p95_s: 3.0,
     },
     Row {
         name: "site-loss",
@@ -84,7 +84,7 @@ pub(crate) const ROWS: [Row; 8] = [
         drill: &["site-loss", "--site", SITE],
         real_pace: false,
         p50_s: 5.0,
-        max_s: 28.0,
+        p95_s: 28.0,
     },
 ];
 

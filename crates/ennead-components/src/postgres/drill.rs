@@ -26,9 +26,13 @@ pub fn kill_patroni() -> Command {
 }
 
 /// Returns the command that moves the primary from one node to another, without a prompt.
-pub fn switchover(from: &str, to: &str) -> Command {
+///
+/// Without `to`, Patroni chooses. That is faster: a replica that is not the named one sleeps for 2 s before it follows,
+/// and the new primary's commits wait for it (Patroni 4.0, `ha.py`, `process_unhealthy_cluster`).
+pub fn switchover(from: &str, to: Option<&str>) -> Command {
     let command = Command::new("patronictl").args(["-c", CONFIG_PATH, "switchover"]);
-    command.args(["--leader", from, "--candidate", to, "--force"])
+    let candidate = to.into_iter().flat_map(|to| ["--candidate", to]);
+    command.args(["--leader", from]).args(candidate).arg("--force")
 }
 
 /// Returns whether the output of [`switchover`] reports success.
@@ -49,7 +53,7 @@ mod tests {
             "systemctl kill --kill-whom=main -s KILL patroni.service"
         );
         assert_eq!(
-            switchover("db-1", "db-2").to_string(),
+            switchover("db-1", Some("db-2")).to_string(),
             "patronictl -c /etc/patroni/config.yml switchover --leader db-1 --candidate db-2 --force"
         );
     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::RECEIVES;
 use super::apply::{failure, query};
-use super::drill::has_switched;
+use super::drill::{has_switched, switchover};
 use super::plan::CONFIG_PATH;
 use crate::component::ComponentError;
 
@@ -137,8 +137,7 @@ pub(super) async fn promote(host: &dyn Host, arguments: &Value) -> Result<bool, 
 
 /// Hands the primary's role to a healthy replica. Returns false if Patroni refuses, for example because there is none.
 async fn switch_over(host: &dyn Host, member: &str) -> Result<bool, ComponentError> {
-    let command = Command::new("patronictl").args(["-c", CONFIG_PATH, "switchover", "--force"]);
-    let output = host.run(&command.args(["--leader", member])).await?;
+    let output = host.run(&switchover(member, None)).await?;
     Ok(has_switched(&output.stdout_text()))
 }
 

@@ -39,13 +39,8 @@ fn faults_that_etcd_would_not_survive_are_refused() {
 }
 
 #[test]
-fn a_switchover_goes_to_a_synchronous_replica_nearby() {
-    let to = |primary: &str| match planned(&Fault::Switchover, primary).unwrap().breaks {
-        Break::Switchover(Move { to, .. }) => to,
-        other => panic!("{other:?}"),
-    };
-    assert_eq!(to("db-1"), name("db-2"));
-    assert_eq!(to("db-2"), name("db-3"));
+fn a_switchover_needs_a_synchronous_replica() {
+    assert!(planned(&Fault::Switchover, "db-1").unwrap().takeover);
     let fleet = fleet();
     let mut alone = steady(&fleet, &healthy("db-1")).unwrap();
     alone.synchronous.clear();

@@ -12,7 +12,7 @@ use super::RunError;
 use super::course::{Rehearsal, State, until};
 use crate::fault::LabFault;
 use crate::mark::MarkKind;
-use crate::plan::{Break, Move, Plan};
+use crate::plan::{Break, Plan};
 use crate::platform::PlatformError;
 
 /// How long the cloud may still show a server as running after it has confirmed the power-off. A generous estimate.
@@ -58,8 +58,8 @@ impl Rehearsal<'_> {
                 let id = self.order(fault).await?;
                 self.fault_ids.push(id);
             }
-            Break::Switchover(Move { from, to }) => {
-                let moved = platform.switch_over(from, to);
+            Break::Switchover(from) => {
+                let moved = platform.switch_over(from, None);
                 until(cancel, confirmed_by(limit, "the primary did not move", moved)).await?;
             }
         }

@@ -143,7 +143,7 @@ impl<'a> Rehearsal<'a> {
         let (mut steady, mut plan) = self.find_steady().await?;
         if let Some(Move { from, to }) = plan.first.take() {
             self.say(format!("moving the primary from {from} to {to} first"));
-            self.platform.switch_over(&from, &to).await?;
+            self.platform.switch_over(&from, Some(&to)).await?;
             (steady, plan) = self.find_steady().await?;
             if let Some(Move { from, .. }) = &plan.first {
                 let what = format!("break {}", plan.what);

@@ -170,7 +170,12 @@ impl Platform for FakePlatform {
         Ok(())
     }
 
-    async fn switch_over(&self, from: &NodeName, to: &NodeName) -> Result<(), PlatformError> {
+    async fn switch_over(
+        &self,
+        from: &NodeName,
+        to: Option<&NodeName>,
+    ) -> Result<(), PlatformError> {
+        let to = to.expect("no test leaves the choice to Patroni");
         let wait = {
             let mut world = self.world.lock().unwrap();
             world.calls.push(format!("move {from} to {to}"));

@@ -12,7 +12,7 @@ use crate::condition::test;
 use crate::problem::Problem;
 
 /// First pause between two checks of a condition; grows to eight times that.
-const PAUSE: Duration = Duration::from_millis(50);
+const PAUSE: Duration = Duration::from_millis(125);
 
 /// A command of an order.
 pub(super) struct Wanted<'a> {

@@ -16,7 +16,7 @@ use std::sync::{Arc, OnceLock};
 
 use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud};
 use ennead_executor::nodes::{NodeAccess, NodePool};
-use ennead_executor::walk::{WalkReport, walk};
+use ennead_executor::walk::{Limits, WalkReport, walk_within};
 use ennead_hcloud::{Client, CloudError, RetryPolicy};
 use ennead_host::ssh::{Identity, SshTarget, open_shell};
 use ennead_host::{clock, environment};
@@ -378,8 +378,15 @@ impl Session {
     pub(crate) async fn walk(&self, plan: &Plan, cancel: &CancellationToken) -> Walked {
         let view = WalkView::new(plan.steps.len());
         let effects = RealEffects::new(self);
+        let mut limits = Limits::default();
+        if self.is_lab() {
+            // The lab's servers share this machine's processors, so components start in waves. A wave has room for
+            // every node, because the members of a new cluster wait for each other.
+            let processors = std::thread::available_parallelism().map_or(1, usize::from);
+            limits.node_steps = self.spec.fleet.nodes.len() + processors;
+        }
         let report = tokio::select! {
-            report = walk(plan, &effects, &view, cancel) => report,
+            report = walk_within(plan, &effects, &view, cancel, limits) => report,
             never = view.tell_what_takes_long() => never,
         };
         view.finish();

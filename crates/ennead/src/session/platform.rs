@@ -123,9 +123,13 @@ impl Platform for Session {
         Ok(())
     }
 
-    async fn switch_over(&self, from: &NodeName, to: &NodeName) -> Result<(), PlatformError> {
-        let what = format!("move the primary from {from} to {to}");
-        let command = drill::switchover(from.as_str(), to.as_str());
+    async fn switch_over(
+        &self,
+        from: &NodeName,
+        to: Option<&NodeName>,
+    ) -> Result<(), PlatformError> {
+        let what = format!("move the primary away from {from}");
+        let command = drill::switchover(from.as_str(), to.map(NodeName::as_str));
         let output = self.run_command(&what, from, command).await?;
         if drill::has_switched(&output) {
             return Ok(());

@@ -85,6 +85,8 @@ postgresql:
     ssl_min_protocol_version: TLSv1.3
     password_encryption: scram-sha-256
     huge_pages: 'off'
+    # Compiling takes longer than most queries of an application, and delayed pg_rewind by seconds.
+    jit: 'off'
     shared_buffers: {{ memory.shared_buffers_mib }}MB
     effective_cache_size: {{ memory.effective_cache_mib }}MB
     maintenance_work_mem: {{ memory.maintenance_work_mib }}MB
