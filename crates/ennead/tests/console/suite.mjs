@@ -9,6 +9,11 @@ const minutes = (count) => ({ timeout: count * 60_000 });
 // The browser's sandbox does not work for root.
 const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", chromiumSandbox: process.getuid() !== 0 });
 const page = await (await browser.newContext()).newPage();
+// The page says why a drill or a rollback failed.
+process.once("uncaughtException", async (error) => {
+  console.error(error, await page.innerText("body"));
+  process.exit(1);
+});
 const wrong = [];
 page.on("pageerror", (error) => wrong.push(error.message));
 page.on("console", (line) => line.type() === "error" && wrong.push(line.text()));

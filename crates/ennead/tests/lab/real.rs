@@ -16,6 +16,9 @@ use crate::support::{Answer, Place, command_output};
 /// Timeout for a condition.
 const PATIENCE: Duration = Duration::from_mins(5);
 
+/// Pause between checks of a condition. Without it, the checks take the processors from what they wait for.
+const PAUSE: Duration = Duration::from_millis(500);
+
 /// A place with a lab that boots its servers. Other such tests wait until it is dropped.
 pub(super) struct Real {
     pub(super) place: Place,
@@ -170,11 +173,12 @@ impl Real {
     }
 }
 
-/// Waits until a condition holds. There is no pause, because checking it takes long enough.
+/// Waits until a condition holds.
 #[track_caller]
 pub(super) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let until = Instant::now() + PATIENCE;
     while !holds() {
         assert!(Instant::now() < until, "not within {PATIENCE:?}: {what}");
+        std::thread::sleep(PAUSE);
     }
 }

@@ -159,6 +159,8 @@ pub(super) fn lose_a_segment(lab: &Real) {
 #[track_caller]
 pub(super) fn expect_a_gap(lab: &Real) {
     let repository = repository(lab);
+    // Its timer would start it within five minutes.
+    lab.on_ok(&repository, "systemctl start ennead-backup-keep");
     wait_until("the gap is seen, and a backup ended it", || {
         let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
         let one = listed.as_array().unwrap().iter().find(|one| one["repository"] == *repository);

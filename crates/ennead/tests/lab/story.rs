@@ -47,7 +47,6 @@ fn all_tiers_come_up_survive_kills_and_a_power_loss_and_leave_nothing() {
     expect_a_dropped_table_back(&lab);
     expect_destroyed_backups_back(&lab);
     expect_times_around_a_switchover_back(&lab);
-    // The platform needs some minutes to notice a missing segment.
     lose_a_segment(&lab);
     expect_a_backup_without_a_silent_database(&lab);
     lab.expect_refused_drill();
