@@ -134,6 +134,8 @@ async fn rehearse(
     impact.tell(drill, passed);
     let (moved, limit) = (moved.as_secs_f64(), limit.as_secs());
     ui::line(format!("  all replicas ready on other nodes after {moved:.1} s (limit {limit} s)"));
+    // Only now, without the users: they would take processor time from the server that starts.
+    healthy(session).await?;
     Ok(passed)
 }
 
@@ -169,9 +171,7 @@ async fn lose_worker(
         let ready = wait_until(SERVED_MAX, PODS_EVERY, look).await.or_exit(Exit::DrillFailed)?;
         Ok(ready.saturating_sub(cut))
     };
-    let lost = client.lose_power(session, &nodes, moved).await?;
-    healthy(session).await?;
-    Ok(lost)
+    client.lose_power(session, &nodes, moved).await
 }
 
 /// Returns the nodes of the pods that are ready.

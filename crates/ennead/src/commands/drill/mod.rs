@@ -23,13 +23,14 @@ use crate::cli::Global;
 use crate::cli_drill::DrillCommand;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::progress::tell_while;
 use crate::session::{Session, nothing_yet};
 use crate::ui;
 
 /// How long the platform may take to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_mins(5);
 /// Pause between observations, which take processor time from the lab's servers.
-const HEALTHY_EVERY: Duration = Duration::from_secs(2);
+const HEALTHY_EVERY: Duration = Duration::from_secs(5);
 
 /// Lists drills or runs one.
 pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit, CommandError> {
@@ -111,7 +112,8 @@ async fn healthy(session: &Session) -> Result<(), CommandError> {
         }
         Ok(())
     };
-    let late = wait_until(HEALTHY_MAX, HEALTHY_EVERY, look).await;
+    let waiting = Box::pin(wait_until(HEALTHY_MAX, HEALTHY_EVERY, look));
+    let late = tell_while("waiting until the platform is healthy", waiting).await;
     late.map_err(|late| {
         CommandError::new(Exit::DrillFailed, format!("the platform is not healthy: {late}"))
             .hint("`ennead status` shows each node")
