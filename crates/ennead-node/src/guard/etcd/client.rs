@@ -2,6 +2,7 @@
 //!
 //! A read without an answer after [`HEDGE`] is also sent to the next endpoint, and the first answer counts. A write is
 //! sent once. It goes to another endpoint only if no connection to the first could be made, so no write happens twice.
+//! Only a write that is safe to repeat may be sent like a read: see [`Etcd::hedged_txn`].
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
