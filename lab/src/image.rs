@@ -28,7 +28,7 @@ pub const ARTIFACT_CACHE: &str = "/var/cache/ennead/artifacts";
 const SUITE: &str = "trixie";
 
 /// Version of the images' content. Change it whenever [`finish`] or the build options change that content.
-const RECIPE: &str = "7";
+const RECIPE: &str = "8";
 
 /// Packages of a plain Debian 13 server in the cloud.
 const BASE: [&str; 23] = [
@@ -87,6 +87,11 @@ const MASKED: [&str; 11] = [
     "systemd-logind.service",
     "systemd-udev-load-credentials.service",
 ];
+
+/// Generators of systemd for hardware and kernel options, which a container does not have. Each would run whenever
+/// systemd reloads its units.
+const MASKED_GENERATORS: [&str; 8] =
+    ["debug", "getty", "gpt-auto", "hibernate-resume", "run", "ssh", "system-update", "tpm2"];
 
 /// The file that disables cloud-init, which takes seconds and which most servers do not need.
 pub(crate) const CLOUD_INIT_OFF: &str = "etc/cloud/cloud-init.disabled";
@@ -251,6 +256,12 @@ async fn finish(root: &Utf8Path) -> Result<(), HostError> {
     files::remove(&preset)?;
     let mask = Command::new("chroot").arg(root.as_str()).args(["systemctl", "mask"]).args(MASKED);
     LocalHost::new("image").run_ok(&mask).await?;
+    let generators = root.join("etc/systemd/system-generators");
+    files::make_directory(&generators)?;
+    for name in MASKED_GENERATORS {
+        // An empty file masks a generator. Source: systemd.generator(7).
+        files::write(&generators.join(format!("systemd-{name}-generator")), "")?;
+    }
 
     files::remove(&root.join("var/lib/dbus/machine-id"))?;
     files::write(&root.join("etc/machine-id"), "")?;

@@ -24,6 +24,12 @@ impl Limits {
         limit_memory(folder, self.memory_bytes)?;
         limit_cores(folder, self.cores)
     }
+
+    /// Returns whether this machine has fewer processors than the limit.
+    pub(crate) fn exceed_machine(self) -> bool {
+        let available = std::thread::available_parallelism().map_or(1, usize::from);
+        cpu_quota(self.cores, available).is_empty()
+    }
 }
 
 fn limit_memory(folder: &Utf8Path, memory_bytes: u64) -> Result<(), Why> {

@@ -31,8 +31,12 @@ const POWER_OFF_SIGNAL: &str = "38";
 
 /// Joins the control groups given before `--`, records its process, and executes the rest in a new session. Uses only
 /// builtins, so that its process id becomes the container's.
+///
+/// Timers in a server may expire 1 ms late. By default, the runtime of each Go program wakes up every 70 µs while the
+/// program is busy, and on shared processors these wake-ups cost more than the work.
 const STARTER: &str = r#"run=$1; shift
 while [ "$1" != -- ]; do echo $$ > "$1"; shift; done; shift
+echo 1000000 > /proc/$$/timerslack_ns
 { read -r boot; } < /proc/sys/kernel/random/boot_id
 { read -r stat; } < /proc/$$/stat
 printf '%s\n%s\n' "$boot" "$stat" > "$run"
@@ -122,6 +126,10 @@ fn nspawn_arguments(container: &Container<'_>) -> Vec<String> {
     arguments.extend(binds.iter().map(|(from, to)| format!("--bind={from}:{to}")));
     // Like their packages, servers get cached artifacts from here, so they need not be uploaded.
     arguments.push(format!("--bind-ro={ARTIFACT_CACHE}:{ARTIFACTS}"));
+    if container.limits.exceed_machine() {
+        // An argument for the server's init. Go programs would keep waking up a second thread that finds no work.
+        arguments.push("systemd.setenv=GOMAXPROCS=1".to_owned());
+    }
     arguments
 }
 
