@@ -14,6 +14,9 @@ pub(crate) struct DeployArgs {
     /// Remove applications that still run but are no longer in the spec
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Only build the images on this machine, for a later deploy. Needs no running platform
+    #[arg(long, conflicts_with = "prune")]
+    pub(crate) build_only: bool,
 }
 
 /// Arguments of `apps`.

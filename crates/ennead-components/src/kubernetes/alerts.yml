@@ -3,7 +3,7 @@ groups:
   - name: kubernetes
     rules:
       - alert: KubernetesApiErrors
-        expr: sum by (instance) (rate(apiserver_request_total{code=~"5.."}[2m])) > 0.5
+        expr: sum by (instance) (rate(apiserver_request_total{code=~"5.."}[3m])) > 0.5
         for: 2m
         labels: { severity: warning }
         annotations:

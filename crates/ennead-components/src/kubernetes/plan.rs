@@ -13,7 +13,7 @@ use crate::action::{
 use crate::artifact::KUBE;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Certificate, Context, Declaration, Disruption, SecretRequest, Usage, etcd};
+use crate::{Certificate, Context, Declaration, Disruption, Endpoint, SecretRequest, Usage, etcd};
 
 /// The port of each API server.
 pub const API_PORT: u16 = 6443;
@@ -124,6 +124,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
     let workers: Vec<&str> =
         context.fleet.running("kubelet").map(|worker| worker.name.as_str()).collect();
     Declaration {
+        packages: vec!["curl".to_owned()],
         artifacts: vec![KUBE.id.to_owned()],
         users: vec![NodeAction::User {
             name: NAME.to_owned(),
@@ -156,7 +157,11 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(API_PORT, peers(&[NAME, "kubelet", "prometheus", "vpn"]), "the API of Kubernetes")
                 .for_containers(),
         ],
-        metrics: vec![metrics(SERVER.name, API_PORT)],
+        // An API server has 12,000 series, as many as all other programs of its node together.
+        metrics: vec![Endpoint {
+            labels: vec![("__scrape_interval__".to_owned(), "1m".to_owned())],
+            ..metrics(SERVER.name, API_PORT)
+        }],
         samples: apps_metrics(),
         alerts: include_str!("alerts.yml").to_owned(),
         health: Some(https_ok_as(&SERVER, format!("https://{}:{API_PORT}/readyz", node.address))),
@@ -219,11 +224,11 @@ pub(super) fn program_unit(purpose: &Purpose<'_>, files: &[&str]) -> NodeAction 
 }
 
 /// Returns the options for leader election of controllers and schedulers. A leader that cannot renew its lease in time
-/// exits, and its restart takes a second of processor time. On a busy machine, this could repeat forever, so a single
-/// control plane uses no election.
+/// exits, and no pod is replaced until another one has started its work. With 4 s to renew, this happened when a worker
+/// failed on a busy machine. A single control plane uses no election.
 fn election(context: &Context<'_>) -> &'static str {
     if context.fleet.running(NAME).count() > 1 {
-        "--leader-elect-lease-duration=6s --leader-elect-renew-deadline=4s --leader-elect-retry-period=1s"
+        "--leader-elect-lease-duration=12s --leader-elect-renew-deadline=10s --leader-elect-retry-period=2s"
     } else {
         "--leader-elect=false"
     }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use ennead_components::kubernetes::{drain, kubectl, shell};
+use ennead_components::kubernetes::{drain, kubectl, read, shell};
 use ennead_host::clock::{Stopwatch, wait_until};
-use ennead_model::{AppName, NodeName};
-use serde_json::Value;
+use ennead_model::{AppName, Node, NodeName};
+use serde_json::{Value, json};
 
 use super::kubernetes;
 use super::rollout::{Rollout, Wait, of_deployment};
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// A connection to the Kubernetes API.
 pub(crate) struct Cluster<'a> {
     session: &'a Session,
-    server: NodeName,
+    server: &'a Node,
 }
 
 /// Why an application or a job does not run, and the pod whose log may explain it.
@@ -35,45 +35,69 @@ pub(super) struct Failure {
 impl<'a> Cluster<'a> {
     /// Connects to a control plane node that answers.
     pub(crate) async fn open(session: &'a Session) -> Result<Self, CommandError> {
-        let server = kubernetes::server(session).await?.name.clone();
-        Ok(Self { session, server })
+        Ok(Self { session, server: kubernetes::server(session).await? })
+    }
+
+    /// Returns whether the connection goes through this node.
+    pub(super) fn is_on(&self, node: &NodeName) -> bool {
+        self.server.name == *node
     }
 
     /// Runs `kubectl` on this terminal, and returns its exit status.
     pub(super) async fn hand_over(&self, arguments: Vec<String>) -> Result<u8, CommandError> {
         let begin = kubectl();
         let command = [vec![begin.program], begin.args, arguments].concat();
-        self.session.shell(&self.server, &command).await
+        self.session.shell(&self.server.name, &command).await
     }
 
     /// Runs `kubectl` and returns its output.
     pub(super) async fn ask(&self, arguments: &[&str]) -> Result<String, CommandError> {
-        self.session.run_on(&self.server, kubectl().args(arguments.iter().copied())).await
+        self.session.run_on(&self.server.name, kubectl().args(arguments.iter().copied())).await
     }
 
-    /// Returns a list of objects as JSON.
+    /// Returns the objects of some kinds, such as `jobs,pods`, in the same form as `kubectl get -l SELECTOR -o json`.
     pub(crate) async fn get(&self, kinds: &str, selector: &str) -> Result<Value, CommandError> {
-        let seen = self.ask(&["get", kinds, "-l", selector, "-o", "json"]).await?;
-        serde_json::from_str(&seen).or_exit(Exit::ApplyFailed)
+        let path = |kind: &str| {
+            let api = match kind {
+                "deployments" | "replicasets" => "apis/apps/v1",
+                "jobs" | "cronjobs" => "apis/batch/v1",
+                _ => "api/v1",
+            };
+            format!("/{api}/namespaces/default/{kind}?labelSelector={selector}")
+        };
+        let lists = read(self.server, kinds.split(',').map(path));
+        let lists = self.session.run_on(&self.server.name, lists).await?;
+        let mut items = Vec::new();
+        for list in serde_json::Deserializer::from_str(&lists).into_iter::<Value>() {
+            let list = list.or_exit(Exit::ApplyFailed)?;
+            // The API names kind and version only once, for the whole list: `PodList`.
+            let kind = list["kind"].as_str().unwrap_or_default().trim_end_matches("List");
+            for mut item in list["items"].as_array().into_iter().flatten().cloned() {
+                item["kind"] = kind.into();
+                item["apiVersion"] = list["apiVersion"].clone();
+                items.push(item);
+            }
+        }
+        Ok(json!({ "items": items }))
     }
 
     /// Creates or replaces an object. Its content is passed through standard input, because it may be secret.
     pub(super) async fn put(&self, object: &Value, is_new: bool) -> Result<(), CommandError> {
         let verb = if is_new { "create" } else { "replace" };
         let put = kubectl().args([verb, "-f", "-"]).stdin(object.to_string());
-        self.session.run_on(&self.server, put).await.map(drop)
+        self.session.run_on(&self.server.name, put).await.map(drop)
     }
 
     /// Creates or updates objects. Their content is passed through standard input, because it may be secret.
     pub(super) async fn apply(&self, objects: &Value) -> Result<(), CommandError> {
         let apply = kubectl().args(["apply", "-f", "-"]).stdin(objects.to_string());
-        self.session.run_on(&self.server, apply).await.map(drop)
+        self.session.run_on(&self.server.name, apply).await.map(drop)
     }
 
     /// Moves a worker's pods to other workers. The drained worker accepts no new pods until it is uncordoned.
     pub(super) async fn drain(&self, worker: &NodeName) -> Result<(), CommandError> {
         say_with_time(&format!("draining {worker}"));
-        let host = self.session.pool().host(&self.server).await.or_exit(Exit::ApplyFailed)?;
+        let host = self.session.pool().host(&self.server.name).await.or_exit(Exit::ApplyFailed)?;
         drain(&host, worker.as_str()).await.map(drop).or_exit(Exit::ApplyFailed)
     }
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ennead_components::haproxy::entries;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Node};
+use ennead_spec::Spec;
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +23,7 @@ use crate::cli_apps::DeployArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
-use crate::session::{Session, cancelled_by_ctrl_c};
+use crate::session::{Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
 
 /// The kinds of objects that an application may consist of.
@@ -32,16 +33,16 @@ const PARALLEL: usize = 4;
 
 /// Builds and runs applications.
 pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, CommandError> {
+    if args.build_only {
+        return build_only(global, &args.apps).await;
+    }
     let begun = clock::now();
     // This also creates passwords for new applications.
     let session = Session::open_to_change(global).await?;
-    let apps = choose(&session, &args.apps)?;
+    let apps = choose(session.spec(), &args.apps)?;
     tell_new_secrets(&session, &apps, begun);
     // Building needs no lock, so others can change the platform in the meantime.
-    let mut images = Vec::new();
-    for app in &apps {
-        images.push(make_image(global, &session, app).await?);
-    }
+    let images = make_images(global, session.spec(), &apps).await?;
     let _lock = session.lock("deploy", true).await?;
     let cluster = Cluster::open(&session).await?;
     let unknown = unknown(&session, &cluster).await?;
@@ -81,6 +82,37 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
     Ok(Exit::Done)
+}
+
+async fn build_only(global: &Global, names: &[AppName]) -> Result<Exit, CommandError> {
+    let (spec, _) = check_spec(&global.spec)?.accepted()?;
+    let apps = choose(&spec, names)?;
+    if apps.is_empty() {
+        return Err(no_applications());
+    }
+    make_images(global, &spec, &apps).await?;
+    for app in apps {
+        ui::line(format!("{} is built", app.name));
+    }
+    Ok(Exit::Done)
+}
+
+/// Returns the image of each application. Applications with the same source share one.
+async fn make_images(
+    global: &Global,
+    spec: &Spec,
+    apps: &[&App],
+) -> Result<Vec<String>, CommandError> {
+    let mut images: Vec<String> = Vec::new();
+    for app in apps {
+        let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source);
+        let image = match same {
+            Some((_, image)) => image.clone(),
+            None => make_image(global, spec, app).await?,
+        };
+        images.push(image);
+    }
+    Ok(images)
 }
 
 /// Deploys applications in parallel, except for those that share a database. After a failure, no more are started.
@@ -125,16 +157,14 @@ async fn deploy_all(
 }
 
 /// Returns the named applications, or all. Those with a migration come first, because others may use the same database.
-fn choose<'s>(session: &'s Session, names: &[AppName]) -> Result<Vec<&'s App>, CommandError> {
-    let all = &session.spec().fleet.apps;
+fn choose<'s>(spec: &'s Spec, names: &[AppName]) -> Result<Vec<&'s App>, CommandError> {
+    let all = &spec.fleet.apps;
     for name in names {
-        find(session, name)?;
+        find_in(spec, name)?;
     }
     let mut apps: Vec<&App> =
         all.values().filter(|app| names.is_empty() || names.contains(&app.name)).collect();
-    if apps.is_empty()
-        && session.spec().fleet.running(ennead_components::kubernetes::NAME).next().is_none()
-    {
+    if apps.is_empty() && spec.fleet.running(ennead_components::kubernetes::NAME).next().is_none() {
         return Err(no_applications());
     }
     apps.sort_by_key(|app| app.migrate.is_none());
@@ -183,7 +213,11 @@ fn tell_new_secrets(session: &Session, apps: &[&App], begun: Timestamp) {
 
 /// Returns an application in the spec.
 pub(super) fn find<'s>(session: &'s Session, name: &AppName) -> Result<&'s App, CommandError> {
-    let all = &session.spec().fleet.apps;
+    find_in(session.spec(), name)
+}
+
+fn find_in<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError> {
+    let all = &spec.fleet.apps;
     all.get(name).ok_or_else(|| {
         let names: Vec<&str> = all.keys().map(AppName::as_str).collect();
         CommandError::new(Exit::Usage, format!("the spec has no application {name}"))

@@ -7,6 +7,7 @@ use ennead_components::kubernetes::apps::{self, Release};
 use ennead_host::clock;
 use ennead_model::reference::resolve_text;
 use ennead_model::{App, AppSource, Inventory, Ref, RefKind, RefResolver as _};
+use ennead_spec::Spec;
 use serde_json::Value;
 
 use super::cluster::Cluster;
@@ -33,14 +34,14 @@ const LOG_LINES: &str = "--tail=20";
 /// Builds or pulls the image of an application on this machine.
 pub(super) async fn make_image(
     global: &Global,
-    session: &Session,
+    spec: &Spec,
     app: &App,
 ) -> Result<String, CommandError> {
     let built = match &app.source {
         AppSource::Build(source) => {
             let folder = global.spec.parent().unwrap_or(".".into()).join(&source.folder);
             say_with_time(&format!("{}: building {folder}", app.name));
-            build(&session.spec().platform, app, source, &folder).await?
+            build(&spec.platform, app, source, &folder).await?
         }
         AppSource::Image(image) => {
             say_with_time(&format!("{}: pulling {image}", app.name));

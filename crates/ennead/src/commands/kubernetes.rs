@@ -65,8 +65,8 @@ pub(super) async fn server<'a>(session: &'a Session) -> Result<&'a Node, Command
         let message = "no running server has a Kubernetes control plane";
         return Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"));
     }
-    let ready = kubectl().args(["get", "--raw", "/readyz"]).deadline(READY_MAX);
-    let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready.clone()).await);
+    let ready = |node| kubernetes::read(node, ["/readyz".to_owned()]).deadline(READY_MAX);
+    let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready(node)).await);
     let mut asked: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
     let mut problems = Vec::new();
     while let Some((node, answer)) = asked.next().await {

@@ -24,8 +24,8 @@ use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui;
 
-/// How often pods are checked while their times are measured.
-const PODS_EVERY: Duration = Duration::from_millis(25);
+/// First pause between two checks of the pods while their times are measured. It grows to 0.4 s.
+const PODS_EVERY: Duration = Duration::from_millis(50);
 
 /// The disruption.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,7 +110,7 @@ async fn rehearse(
         }
         client.served_since(Duration::ZERO).await?;
         if scenario == Scenario::Changes {
-            let image = make_image(global, session, app).await?;
+            let image = make_image(global, session.spec(), app).await?;
             change(&Deployer { session, cluster }, app, &image).await?;
         } else {
             Box::pin(reboot_all(global, session)).await?;
@@ -161,8 +161,13 @@ async fn lose_worker(
     })?;
     let replicas = usize::try_from(app.replicas).unwrap_or(usize::MAX);
     let look = || async {
-        let pods = Cluster::open(session).await.map_err(|error| error.message)?;
-        let pods = pods.get("pods", &selector).await.map_err(|error| error.message)?;
+        // The worker may have been part of the control plane.
+        let pods = if cluster.is_on(lost) {
+            async { Cluster::open(session).await?.get("pods", &selector).await }.await
+        } else {
+            cluster.get("pods", &selector).await
+        };
+        let pods = pods.map_err(|error| error.message)?;
         let elsewhere = ready(&pods).filter(|node| *node != lost.as_str()).count();
         let message = format!("{elsewhere} of {replicas} replicas are ready elsewhere");
         if elsewhere >= replicas { Ok(client.clock.elapsed()) } else { Err(message) }
