@@ -8,6 +8,7 @@ use ennead_model::Condition;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use crate::action::Units;
 use crate::problem::chain;
 
 /// Timeout for a TCP connection. Both ends are nodes. A round trip takes up to about 0.4 s, between distant continents.
@@ -41,12 +42,21 @@ impl Tested {
 }
 
 /// Tests a condition once.
-pub fn test<'a>(host: &'a dyn Host, condition: &'a Condition) -> BoxFuture<'a, Tested> {
+pub async fn test(host: &dyn Host, condition: &Condition) -> Tested {
+    test_knowing(host, condition, &Units::new()).await
+}
+
+/// Like [`test`], but does not query units whose state was just read.
+pub(crate) fn test_knowing<'a>(
+    host: &'a dyn Host,
+    condition: &'a Condition,
+    known: &'a Units,
+) -> BoxFuture<'a, Tested> {
     Box::pin(async move {
         match condition {
             Condition::Tcp { address } => test_tcp(address).await,
             Condition::Https { .. } => test_https(host, condition).await,
-            Condition::UnitActive { unit } => all(&test_units(host, &[unit]).await),
+            Condition::UnitActive { unit } => all(&test_units(host, &[unit], known).await),
             Condition::PathExists { path } => match host.facts(path).await {
                 Ok(Some(_)) => Tested::yes(format!("{path} exists")),
                 Ok(None) => Tested::no(format!("{path} does not exist")),
@@ -62,8 +72,9 @@ pub fn test<'a>(host: &'a dyn Host, condition: &'a Condition) -> BoxFuture<'a, T
                 };
                 let units: Vec<&str> = of.iter().filter_map(unit).collect();
                 let others = of.iter().filter(|part| unit(part).is_none());
-                let others = futures::future::join_all(others.map(|part| test(host, part)));
-                let (units, others) = tokio::join!(test_units(host, &units), others);
+                let others =
+                    futures::future::join_all(others.map(|part| test_knowing(host, part, known)));
+                let (units, others) = tokio::join!(test_units(host, &units, known), others);
                 all(&[units, others].concat())
             }
         }
@@ -92,9 +103,14 @@ async fn test_tcp(address: &str) -> Tested {
 }
 
 /// Queries all units with one call, because each call is expensive for systemd.
-async fn test_units(host: &dyn Host, units: &[&str]) -> Vec<Tested> {
-    if units.is_empty() {
-        return Vec::new();
+async fn test_units(host: &dyn Host, units: &[&str], known: &Units) -> Vec<Tested> {
+    let tested = |unit: &str, state: &str| {
+        let seen = format!("{unit} is {state}");
+        if state == "active" { Tested::yes(seen) } else { Tested::no(seen) }
+    };
+    let recalled = units.iter().map(|unit| Some(tested(unit, known.get(*unit)?.word())));
+    if let Some(recalled) = recalled.collect() {
+        return recalled;
     }
     let ask = Command::new("systemctl").arg("is-active").args(units.iter().copied());
     let output = match host.run(&ask.deadline(COMMAND_LIMIT)).await {
@@ -102,12 +118,7 @@ async fn test_units(host: &dyn Host, units: &[&str]) -> Vec<Tested> {
         Err(error) => return vec![Tested::no(chain(&error))],
     };
     let mut states = output.lines();
-    let tested = |unit: &&str| {
-        let state = states.next().unwrap_or("unknown").trim();
-        let seen = format!("{unit} is {state}");
-        if state == "active" { Tested::yes(seen) } else { Tested::no(seen) }
-    };
-    units.iter().map(tested).collect()
+    units.iter().map(|unit| tested(unit, states.next().unwrap_or("unknown").trim())).collect()
 }
 
 async fn test_command(

@@ -165,6 +165,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             secret_file(APP_PASSFILE, app_password, USER, "root"),
             file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
+            psql(context),
         ],
         prepare: Vec::new(),
         units: vec![
@@ -205,6 +206,18 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         disk_gib: WAL_GIB + KEPT_WAL_GIB,
         ..Declaration::default()
     }
+}
+
+fn program_directory(context: &Context<'_>) -> String {
+    format!("/usr/lib/postgresql/{}/bin", context.options.postgres.version)
+}
+
+/// Returns a `psql` that takes precedence over Debian's. That one is a Perl script that looks for the version to run,
+/// which takes longer than the queries of health checks.
+fn psql(context: &Context<'_>) -> NodeAction {
+    let folder = program_directory(context);
+    let script = format!("#!/bin/sh\n# Written by ennead.\nexec {folder}/psql \"$@\"\n");
+    owned_file("/usr/local/bin/psql", script, "root", "root", 0o755)
 }
 
 /// Returns the action that creates what the application and the pooler need in the database.
@@ -257,7 +270,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         etcd_urls: guard::endpoints(context, node),
         cluster_settings: cluster_settings(context),
         data_directory: data_directory(options.version),
-        program_directory: format!("/usr/lib/postgresql/{}/bin", options.version),
+        program_directory: program_directory(context),
         socket_directory: SOCKET_DIRECTORY,
         role_changed: ROLE_CHANGED_PATH,
         memory: memory(options, node, connections_max(context)),

@@ -15,7 +15,7 @@ use ennead_model::{ComponentName, NodeAction};
 pub(crate) use account::missing as missing_users;
 pub(crate) use package::missing as missing_packages;
 pub(crate) use sysctl::{live_value, same_value};
-pub(crate) use unit::{UnitState, show_units};
+pub(crate) use unit::{UnitState, Units, show_units};
 
 use crate::problem::Problem;
 use crate::state::StateDirectory;

@@ -30,6 +30,9 @@ pub(super) struct Wanted<'a> {
     pub(super) watches: &'a [Utf8PathBuf],
 }
 
+/// States of units, by name.
+pub(crate) type Units = BTreeMap<String, UnitState>;
+
 /// A unit's state as systemd reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct UnitState {
@@ -69,10 +72,7 @@ impl UnitState {
 }
 
 /// Returns the state of units, with a single query.
-pub(crate) async fn show_units(
-    host: &dyn Host,
-    names: &[&str],
-) -> Result<BTreeMap<String, UnitState>, HostError> {
+pub(crate) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units, HostError> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -123,8 +123,9 @@ pub(super) async fn ensure(place: Place<'_>, wanted: &Wanted<'_>) -> Result<Done
     let mut changed = false;
     if wanted.enabled && !state.is_enabled() {
         // With this option, systemctl only creates the links. Otherwise, systemd reads the files of all units again,
-        // which takes about a second.
-        host.run_ok(&systemctl("enable").args(["--root=/", "--quiet", "--", name])).await?;
+        // which takes about a second. So does update-rc.d, twice, for a package that also has an init script.
+        let enable = systemctl("enable").env("SYSTEMCTL_SKIP_SYSV", "1");
+        host.run_ok(&enable.args(["--root=/", "--quiet", "--", name])).await?;
         // systemd still knows the old state of a unit that is in memory.
         if !show(host, name).await?.is_enabled() {
             host.run_ok(&systemctl("daemon-reload")).await?;

@@ -7,32 +7,31 @@ use ennead_host::{Host, HostError};
 use ennead_model::{ComponentName, sha256_hex};
 
 use crate::action::{
-    UnitState, live_value, missing_packages, missing_users, same_value, show_units,
+    UnitState, Units, live_value, missing_packages, missing_users, same_value, show_units,
 };
 use crate::problem::Problem;
 use crate::record::{ExpectedPath, ExpectedUnit, Record};
 
 type Records = BTreeMap<ComponentName, Record>;
 
+/// Reads the state of all components' units.
+pub(super) async fn units(host: &dyn Host, records: &Records) -> Result<Units, HostError> {
+    let names = records.values().flat_map(|record| record.expected.units.keys());
+    show_units(host, &names.map(String::as_str).collect::<Vec<_>>()).await
+}
+
 /// Returns one line for each difference, by component.
 pub(super) async fn find(
     host: &dyn Host,
     records: &Records,
+    units: &Units,
 ) -> Result<BTreeMap<ComponentName, Vec<String>>, Problem> {
     let packages: Vec<String> =
         records.values().flat_map(|record| record.expected.packages.iter().cloned()).collect();
-    let units: Vec<&str> = records
-        .values()
-        .flat_map(|record| record.expected.units.keys().map(String::as_str))
-        .collect();
     let users: Vec<String> =
         records.values().flat_map(|record| record.expected.users.iter().cloned()).collect();
-    let (absent_packages, absent_users, units) = tokio::join!(
-        missing_packages(host, &packages),
-        missing_users(host, &users),
-        show_units(host, &units)
-    );
-    let (absent_packages, absent_users, units) = (absent_packages?, absent_users?, units?);
+    let (absent_packages, absent_users) =
+        tokio::try_join!(missing_packages(host, &packages), missing_users(host, &users))?;
     let mut all = BTreeMap::new();
     for (name, record) in records {
         let mut lines = Vec::new();

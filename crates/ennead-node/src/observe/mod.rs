@@ -12,7 +12,8 @@ use ennead_host::Host;
 use ennead_model::{ComponentName, Health, Known, NodeFacts, Observation};
 use futures::future::join_all;
 
-use crate::condition::test;
+use crate::action::Units;
+use crate::condition::test_knowing;
 use crate::problem::Problem;
 use crate::record::Record;
 use crate::state::StateDirectory;
@@ -37,11 +38,13 @@ async fn gather(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, Pr
             records.insert(name, record);
         }
     }
-    let each = records.iter().map(|(name, record)| observe_component(host, name, record));
+    // Once, for both drift and health: each query is expensive for systemd.
+    let units = drift::units(host, &records).await?;
+    let each = records.iter().map(|(name, record)| observe_component(host, name, record, &units));
     let (generation, machine, drift, each) = tokio::join!(
         state.generation(host),
         machine::facts(host),
-        drift::find(host, &records),
+        drift::find(host, &records, &units),
         join_all(each)
     );
     let (machine, mut drift) = (machine?, drift?);
@@ -60,8 +63,13 @@ async fn gather(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, Pr
     })
 }
 
-async fn observe_component(host: &dyn Host, name: &ComponentName, record: &Record) -> Observation {
-    let (health, observed) = tokio::join!(health(host, record), role(host, name));
+async fn observe_component(
+    host: &dyn Host,
+    name: &ComponentName,
+    record: &Record,
+    units: &Units,
+) -> Observation {
+    let (health, observed) = tokio::join!(health(host, record, units), role(host, name));
     let mut facts = observed.facts;
     for (key, why) in &record.out_of_reach {
         facts.insert(format!("sysctl {key}"), why.clone());
@@ -75,10 +83,10 @@ async fn observe_component(host: &dyn Host, name: &ComponentName, record: &Recor
     }
 }
 
-async fn health(host: &dyn Host, record: &Record) -> Known<Health> {
+async fn health(host: &dyn Host, record: &Record, units: &Units) -> Known<Health> {
     // A component without a health condition counts as healthy.
     let Some(condition) = &record.health else { return Known::Known(Health::Healthy) };
-    match tokio::time::timeout(LIMIT, test(host, condition)).await {
+    match tokio::time::timeout(LIMIT, test_knowing(host, condition, units)).await {
         Ok(tested) if tested.holds => Known::Known(Health::Healthy),
         Ok(tested) => Known::Known(Health::Unhealthy { why: tested.seen }),
         Err(_) => {
