@@ -1,6 +1,6 @@
 //! Tests the program against labs. Some only store their servers' data, others boot the servers.
 //!
-//! Each test has its own lab. Tests that boot servers run one after another and need root.
+//! Each test has its own lab. Tests that boot servers need root.
 
 #![expect(
     clippy::disallowed_methods,
@@ -11,6 +11,7 @@
 mod support;
 
 mod lab {
+    mod backups;
     mod console;
     mod deploy;
     mod examples;

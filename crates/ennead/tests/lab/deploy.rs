@@ -88,7 +88,6 @@ impl Real {
         // Make later deploys build the version that is running now.
         self.place.edit_spec("port = 81\n", "port = 80\n");
         self.place.put("page/Dockerfile", &format!("{DOCKERFILE}{SERVE}\n"));
-        self.expect_image_kept();
     }
 
     /// An application can use the cache, but cannot open the databases of others.
@@ -102,19 +101,26 @@ impl Real {
         assert!(ask("SELECT 1").contains("NOPERM"), "another database is open");
     }
 
-    /// A registry that deletes untagged images keeps the running one, and a registry that has lost all images copies it
-    /// again.
+    /// A registry that deletes untagged images keeps the running one. Another registry loses all images. Returns the
+    /// path of the running one, for [`Self::expect_image_back`].
     #[track_caller]
-    fn expect_image_kept(&self) {
+    pub(super) fn lose_images(&self) -> String {
         let image = ["kubectl", "get", "deployment", "page", "-o", "jsonpath={..image}"];
         let image = self.place.ennead(&image).expect_code(0).out;
         let (_, digest) = image.trim().split_once("@sha256:").unwrap();
         let folder = "/var/lib/docker-registry/docker/registry/v2/repositories/page/_manifests";
-        let look = format!("test -e {folder}/revisions/sha256/{digest}/link");
+        let path = format!("{folder}/revisions/sha256/{digest}/link");
         let clean = "runuser -u docker-registry -- docker-registry garbage-collect --delete-untagged \
                      /etc/docker/registry/config.yml";
-        self.on_ok("crm-app-ash-1", &format!("{clean}; {look}"));
+        self.on_ok("crm-app-ash-1", &format!("{clean}; test -e {path}"));
         self.on_ok("crm-app-hil-1", "rm -r /var/lib/docker-registry/docker");
+        path
+    }
+
+    /// The registry that has lost its images copies them again by itself, within a minute.
+    #[track_caller]
+    pub(super) fn expect_image_back(&self, path: &str) {
+        let look = format!("test -e {path}");
         wait_until("the empty registry is filled", || self.on("crm-app-hil-1", &look).code == 0);
     }
 
@@ -135,14 +141,20 @@ impl Real {
         let reaches = |host: &str, port: &str| run(&["nc", "-w", "3", host, port]).code == 0;
         let database = "db.crm.internal";
         wait_until("the database answers", || reaches(database, "5000"));
-        for (host, port) in [
+        let closed = [
             ("169.254.169.254", "80"), // the cloud's metadata
             (own[1], "22"),
             ("10.1.0.11", "2379"), // etcd
             ("10.1.0.11", "5432"),
-        ] {
-            assert!(!reaches(host, port), "a replica reaches {host}:{port}");
-        }
+        ];
+        // All at once, because each waits for its timeout.
+        std::thread::scope(|scope| {
+            for (host, port) in closed {
+                scope.spawn(move || {
+                    assert!(!reaches(host, port), "a replica reaches {host}:{port}");
+                });
+            }
+        });
         let status = run(&["grep", "Seccomp:", "/proc/self/status"]).expect_code(0).out;
         assert_eq!(status, "Seccomp:\t2\n", "calls of the kernel are filtered");
 

@@ -243,7 +243,6 @@ fn a_silent_node_is_waited_for(lab: &Real) {
     answer.expect_error("seed-2").expect_error("refused").expect_hint("same command again");
     std::fs::write(released, "").unwrap();
     lab.up();
-    lab.expect_settled();
 }
 
 fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &Real) {

@@ -15,7 +15,7 @@ impl Real {
     #[track_caller]
     pub(super) fn expect_logs(&self, address: &str) {
         let write = format!(
-            "for i in $(seq {LINES}); do echo numbered $i; sleep 0.002; done | logger -t count"
+            "for i in $(seq {LINES}); do echo numbered $i; [ $((i % 50)) != 0 ] || sleep 0.1; done | logger -t count"
         );
         let write = format!("systemd-run --quiet --collect sh -c '{write}'");
         self.on_ok("crm-ctrl-ash-1", &write);

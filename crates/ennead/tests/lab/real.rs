@@ -1,5 +1,4 @@
-//! Support for tests with a lab that boots its servers. Only one such lab runs on this machine at any time, and it must
-//! leave nothing behind.
+//! Support for tests with a lab that boots its servers. The lab must leave nothing behind.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -19,7 +18,7 @@ const PATIENCE: Duration = Duration::from_mins(5);
 /// Pause between checks of a condition. Without it, the checks take the processors from what they wait for.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// A place with a lab that boots its servers. Other such tests wait until it is dropped.
+/// A place with a lab that boots its servers.
 pub(super) struct Real {
     pub(super) place: Place,
     names: LabNames,
@@ -27,12 +26,21 @@ pub(super) struct Real {
 }
 
 impl Real {
-    /// Waits for its turn, then starts the lab.
+    /// Starts a lab that may run beside others.
     pub(super) fn new(lab: &str, spec: &str) -> Self {
+        Self::start(lab, spec, File::lock_shared)
+    }
+
+    /// Starts a lab once no other one runs. Others wait until it is dropped.
+    pub(super) fn alone(lab: &str, spec: &str) -> Self {
+        Self::start(lab, spec, File::lock)
+    }
+
+    fn start(lab: &str, spec: &str, lock: fn(&File) -> std::io::Result<()>) -> Self {
         // A file lock also works between test binaries, and between processes of one test runner.
         let turn = std::env::temp_dir().join("ennead-lab-tests.lock");
         let turn = File::create(turn).unwrap();
-        turn.lock().unwrap();
+        lock(&turn).unwrap();
         let place = Place::with_lab(lab, spec, &[]);
         let names = LabNames::new(place.lab());
         Self { place, names, _turn: turn }
@@ -77,6 +85,12 @@ impl Real {
     #[track_caller]
     pub(super) fn on_ok(&self, node: &str, script: &str) -> String {
         self.on(node, script).expect_code(0).out
+    }
+
+    /// Runs SQL in the database `app` of a node, and returns the rows.
+    #[track_caller]
+    pub(super) fn sql_on(&self, node: &str, text: &str) -> String {
+        self.on_ok(node, &format!("cd /; runuser -u postgres -- psql -qAt -d app -c \"{text}\""))
     }
 
     /// Breaks a node with a command, and closes its SSH connections. The node itself runs `remedy` as soon as the
@@ -142,6 +156,7 @@ impl Real {
         let mut left = self.traces();
         while !left.is_empty() {
             assert!(Instant::now() < until, "left behind: {left:#?}");
+            std::thread::sleep(PAUSE);
             left = self.traces();
         }
     }

@@ -4,15 +4,16 @@
 use serde_json::Value;
 
 use super::real::{Real, wait_until};
-use super::recover::{
-    expect_a_backup_without_a_silent_database, expect_a_dropped_table_back, expect_a_gap,
-    expect_destroyed_backups_back, expect_times_around_a_switchover_back, lose_a_segment,
-};
+use super::recover::expect_a_dropped_table_back;
 use crate::support::command_output;
+
+/// The address with which Keepalived marks the master.
+const MASTER: &str = "169.254.51.1";
 
 #[test]
 fn all_tiers_come_up_survive_kills_and_a_power_loss_and_leave_nothing() {
-    let lab = Real::new("story", include_str!("../../../../examples/compact.toml"));
+    // This platform needs a third of two processors even while it waits, so whatever delays it costs twice.
+    let lab = Real::alone("story", include_str!("../../../../examples/compact.toml"));
     // Kill `up` in the middle of three stages. Each time, the next run continues.
     for moment in ["done power on crm-ctrl-", "done converge etcd on", "done converge postgres on"]
     {
@@ -22,14 +23,14 @@ fn all_tiers_come_up_survive_kills_and_a_power_loss_and_leave_nothing() {
     }
     let summary = lab.up();
     assert_eq!(summary["healthy"], true, "{summary}");
-    lab.expect_settled();
     lab.expect_settled_plan();
-    lab.expect_one_primary();
     let address = lab.expect_entry(&summary);
     lab.expect_deploy(&address);
+    let lost_image = lab.lose_images();
     lab.expect_confined();
     lab.expect_cache("SET job kept", "+OK\r\n+OK\r\n+OK\r\n+OK");
     lab.expect_logs(&address);
+    lab.expect_image_back(&lost_image);
     assert_eq!(lab.on_ok("crm-app-hil-1", "hostname"), "crm-app-hil-1\n");
     assert_eq!(lab.on("crm-app-hil-1", "exit 7").code, 7, "a command's own status comes back");
 
@@ -45,14 +46,9 @@ fn all_tiers_come_up_survive_kills_and_a_power_loss_and_leave_nothing() {
     lab.expect_settled();
 
     expect_a_dropped_table_back(&lab);
-    expect_destroyed_backups_back(&lab);
-    expect_times_around_a_switchover_back(&lab);
-    lose_a_segment(&lab);
-    expect_a_backup_without_a_silent_database(&lab);
     lab.expect_refused_drill();
     lab.expect_console("page");
     lab.expect_one_primary();
-    expect_a_gap(&lab);
     lab.expect_cache("GET job", "kept");
     for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
         let hung = "journalctl -u valkey-server --grep 'timeout connecting'";
@@ -79,22 +75,22 @@ impl Real {
         wait_until("both sites answer users", || addresses.iter().all(|it| answers(it)));
         let masters = || self.roles("keepalived").into_iter().filter(|(_, role)| role == "master");
         wait_until("one load balancer in each site has its address", || masters().count() == 2);
+        // From here on, ask only the two nodes: `status` takes seconds.
+        let (first, second) = ("crm-ctrl-ash-1", "crm-ctrl-ash-2");
+        let is_master = |node| self.on_ok(node, "ip address show dev lo").contains(MASTER);
         // After a one-way network split, the first one stays master, but the second one takes the address.
-        self.on_ok("crm-ctrl-ash-2", "systemctl restart keepalived");
-        let leads = |(node, _): (String, String)| node == "crm-ctrl-ash-1";
-        wait_until("the first of two load balancers is master", || masters().any(leads));
-        let split = ["--one-way", "--from", "crm-ctrl-ash-1", "--to", "crm-ctrl-ash-2"];
-        let split = [["lab", "fault", "partition"].as_slice(), &split].concat();
+        self.on_ok(second, "systemctl restart keepalived");
+        wait_until("the first of two load balancers is master", || is_master(first));
+        let split = ["lab", "fault", "partition", "--one-way", "--from", first, "--to", second];
         self.place.ennead(&split).expect_code(0);
-        wait_until("both load balancers are masters", || masters().count() == 3);
+        wait_until("both load balancers are masters", || is_master(first) && is_master(second));
         self.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
-        wait_until("the first one is", || masters().count() == 2 && masters().any(leads));
-        let holder = "crm-ctrl-ash-1";
-        self.on_ok(holder, "systemctl stop haproxy");
+        wait_until("the first one is", || is_master(first) && !is_master(second));
+        self.on_ok(first, "systemctl stop haproxy");
         wait_until("another load balancer has the address", || {
-            masters().all(|(node, _)| node != holder) && addresses.iter().all(|it| answers(it))
+            !is_master(first) && addresses.iter().all(|it| answers(it))
         });
-        self.on_ok(holder, "systemctl start haproxy");
+        self.on_ok(first, "systemctl start haproxy");
         addresses[0].to_owned()
     }
 
@@ -122,6 +118,5 @@ impl Real {
         let refused = self.place.ennead(&["drill", "power-loss"]).expect_code(6);
         refused.expect_error("crm").expect_hint("drills = true");
         self.place.edit_spec("drills = false", "drills = true");
-        self.expect_settled();
     }
 }

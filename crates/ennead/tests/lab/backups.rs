@@ -1,0 +1,173 @@
+//! Tests backups that are destroyed, have gaps, or span a switchover. The platform runs only the database, because
+//! these tests mostly wait.
+
+use super::real::{Real, wait_until};
+use super::recover::wait_for_a_backup;
+use crate::support::preset;
+
+const REPOSITORIES: [&str; 2] = ["seed-4", "seed-5"];
+const NODES: &str = r#"
+[tiers.backups]
+server_type = "cx33"
+components = ["backup"]
+
+[nodes.seed-4]
+site = "main"
+tier = "backups"
+address = "10.1.0.14"
+
+[nodes.seed-5]
+site = "main"
+tier = "backups"
+address = "10.1.0.15"
+"#;
+
+#[test]
+fn data_comes_back_from_damaged_and_incomplete_backups() {
+    let lab = Real::new("backups", &format!("{}{NODES}", preset("seed")));
+    lab.up();
+    wait_for_a_backup(&lab);
+    expect_a_table_back_from_a_copy(&lab);
+    expect_destroyed_backups_back(&lab);
+    expect_times_around_a_switchover_back(&lab);
+    lose_a_segment(&lab);
+    expect_a_backup_without_a_silent_database(&lab);
+    expect_a_gap(&lab);
+    lab.remove();
+}
+
+/// A dropped table comes back from a separate copy of the database, and the other tables stay as they are.
+#[track_caller]
+fn expect_a_table_back_from_a_copy(lab: &Real) {
+    let primary = &lab.primary();
+    let sql = |node: &str, text: &str| lab.sql_on(node, text);
+    sql(primary, "CREATE TABLE orders AS SELECT generate_series(1, 50) AS number");
+    let time = sql(primary, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+    sql(primary, "DROP TABLE orders; CREATE TABLE mistakes (number int)");
+    let from_copy = ["restore", "--into-copy", "--table", "public.orders"];
+    lab.place.ennead(&[&from_copy[..], &["--to", time.trim()]].concat()).expect_code(0);
+    assert_eq!(sql(primary, "SELECT count(*) FROM orders"), "50\n");
+    assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");
+    lab.place.ennead(&from_copy).expect_code(2).expect_error("still has a table public.orders");
+    lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+}
+
+/// An operator can restore all repositories after a database node destroyed them, including the WAL since the last
+/// backup.
+#[track_caller]
+fn expect_destroyed_backups_back(lab: &Real) {
+    lab.place.ennead(&["backup"]).expect_code(0);
+    let primary = &lab.primary();
+    let sql = |node: &str, text: &str| lab.sql_on(node, text);
+    for node in REPOSITORIES {
+        lab.on_ok(node, "systemctl start ennead-backup-keep");
+    }
+    sql(primary, "CREATE TABLE late AS SELECT generate_series(1, 50) AS number");
+    let time = sql(primary, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+    let segment =
+        sql(primary, "SELECT pg_current_xact_id(); SELECT pg_walfile_name(pg_switch_wal())");
+    let segment = segment.lines().last().unwrap();
+    for node in REPOSITORIES {
+        wait_until_archived(lab, node, segment);
+        lab.on_ok(node, "systemctl start ennead-backup-keep");
+    }
+
+    // First cause the damage that the database's user can do with pgBackRest, then the damage that the repository's own
+    // user can do.
+    for number in 1..=REPOSITORIES.len() {
+        let put =
+            format!("pgbackrest --stanza=seed --repo={number} repo-put backup/seed/backup.info");
+        lab.on_ok(primary, &format!("cd /; echo rubbish | runuser -u postgres -- {put}"));
+    }
+    for node in REPOSITORIES {
+        lab.on_ok(node, "systemctl start ennead-backup-keep");
+        let harm = "find . -type f -writable -exec truncate -s 0 {} +; rm -rf ./* .kept; mv .kept mine; \
+                    find . -type f";
+        let harm = format!("cd /var/lib/pgbackrest; runuser -u postgres -- sh -c '{harm}'");
+        assert_eq!(lab.on(node, &harm).out, "", "{node}");
+    }
+    let restore = ["restore", "--to", time.trim(), "--yes", "seed"];
+    lab.place.ennead(&restore).expect_code(5).expect_hint("ennead backup revert");
+    lab.place.ennead(&["backup", "revert"]).expect_code(0);
+    sql(primary, "DROP TABLE late");
+    lab.place.ennead(&restore).expect_code(0);
+    assert_eq!(sql(primary, "SELECT count(*) FROM late"), "50\n");
+    lab.expect_settled();
+}
+
+/// All times that `backup list` offers can be restored, even just before a switchover, and just after one during which
+/// a repository was down. The gap in that repository is detected, and a new backup closes it.
+#[track_caller]
+fn expect_times_around_a_switchover_back(lab: &Real) {
+    let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
+    let now = || sql("SELECT clock_timestamp() AT TIME ZONE 'UTC'").trim().to_owned();
+    let primary = &lab.primary();
+    let [repository, other] = REPOSITORIES;
+    sql("CREATE TABLE moments AS SELECT 1 AS number");
+    let before = now();
+    lab.on_ok(repository, "systemctl stop pgbackrest");
+    let mut segment = String::new();
+    for _ in 0..3 {
+        segment = sql("SELECT pg_current_xact_id(); SELECT pg_walfile_name(pg_switch_wal())");
+    }
+    // Wait until a repository has all WAL, because missing WAL would become a gap at the switchover.
+    wait_until_archived(lab, other, segment.lines().last().unwrap());
+    lab.on_ok(primary, "patronictl -c /etc/patroni/config.yml switchover --force");
+    wait_until("another node is the primary", || {
+        let answer = lab.place.ennead(&["psql", "--", "-qAtc", "INSERT INTO moments VALUES (2)"]);
+        answer.code == 0
+    });
+    let after = now();
+    lab.on_ok(repository, "systemctl start pgbackrest");
+    for (time, rows) in [(before, "1\n"), (after, "2\n")] {
+        lab.place.ennead(&["restore", "--into-copy", "--to", &time]).expect_code(0);
+        let count = ["psql", "--copy", "--", "-qAtc", "SELECT count(*) FROM moments"];
+        assert_eq!(lab.place.ennead(&count).expect_code(0).out, rows, "{time}");
+    }
+    lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+}
+
+#[track_caller]
+fn wait_until_archived(lab: &Real, repository: &str, segment: &str) {
+    let find = format!("find /var/lib/pgbackrest/{repository}/archive | grep {segment}");
+    wait_until("the repository has the WAL", || lab.on(repository, &find).code == 0);
+}
+
+/// Removes a segment that no later backup needs. [`expect_a_gap`] waits for the consequences.
+#[track_caller]
+fn lose_a_segment(lab: &Real) {
+    let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
+    let repository = REPOSITORIES[0];
+    let folder = format!("/var/lib/pgbackrest/{repository}/archive/seed");
+    let newest = "find . -name '0*-*.*z*' | sort | tail -n 1";
+    sql("SELECT pg_current_xact_id(), pg_switch_wal()");
+    // Wait for this, because PostgreSQL resends a segment until it is confirmed.
+    let waiting = "SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'";
+    wait_until("all segments have arrived", || sql(waiting) == "0\n");
+    lab.on_ok(repository, &format!("cd {folder}; rm $({newest})"));
+    sql("SELECT pg_current_xact_id(), pg_switch_wal()");
+}
+
+/// The list of backups shows the gap, and that a later backup closed it.
+#[track_caller]
+fn expect_a_gap(lab: &Real) {
+    let repository = REPOSITORIES[0];
+    // Its timer would start it within five minutes.
+    lab.on_ok(repository, "systemctl start ennead-backup-keep");
+    wait_until("the gap is seen, and a backup ended it", || {
+        let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+        let one = listed.as_array().unwrap().iter().find(|one| one["repository"] == *repository);
+        one.unwrap()["gaps"].as_array().unwrap().iter().any(|gap| !gap["until"].is_null())
+    });
+}
+
+/// A backup reports a database server that does not answer, and uses the others.
+#[track_caller]
+fn expect_a_backup_without_a_silent_database(lab: &Real) {
+    let roles = lab.roles("postgres");
+    let (replica, _) = roles.iter().find(|one| one.1 != "primary").unwrap();
+    lab.on_ok(replica, "systemctl stop pgbackrest");
+    let stderr = lab.place.ennead(&["backup"]).expect_code(0).err;
+    lab.on_ok(replica, "systemctl start pgbackrest");
+    assert!(stderr.contains(&format!("continuing without {replica}: no answer")), "{stderr}");
+}
