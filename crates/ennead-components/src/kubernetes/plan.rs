@@ -157,7 +157,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(API_PORT, peers(&[NAME, "kubelet", "prometheus", "vpn"]), "the API of Kubernetes")
                 .for_containers(),
         ],
-        // An API server has 12,000 series, as many as all other programs of its node together.
+        // Each API server has 12,000 series. Three have as many as the rest of a platform with nine servers.
         metrics: vec![Endpoint {
             labels: vec![("__scrape_interval__".to_owned(), "1m".to_owned())],
             ..metrics(SERVER.name, API_PORT)
