@@ -3,7 +3,7 @@
 # Each first run may change something, each second run must not.
 # Needs HCLOUD_ENDPOINT, HCLOUD_TOKEN and ANSIBLE_COLLECTIONS_PATH.
 set -uo pipefail
-cd "$(dirname "$0")"
+cd "$(dirname "$0")" || exit
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 ssh-keygen -q -t ed25519 -N '' -C ans -f "$work/key"

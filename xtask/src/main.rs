@@ -11,6 +11,7 @@ mod bench_failover;
 mod machine;
 mod release;
 mod release_parts;
+mod test;
 
 use std::process::{Command, ExitCode};
 
@@ -25,8 +26,9 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run all checks that a change must pass
-    Ci,
+    /// Run the tests that `./test` has built
+    #[command(hide = true)]
+    Test(test::Options),
     /// Write docs/reference/cli.md
     Docs,
     /// Measure the README's figures in the lab; subcommands measure more
@@ -37,7 +39,7 @@ enum Task {
 
 fn main() -> ExitCode {
     let done = match Cli::parse().command {
-        Task::Ci => run(Command::new("./test")),
+        Task::Test(options) => return test::run(&options),
         Task::Docs => docs(),
         Task::Bench(options) => bench::run(&options),
         Task::Release(options) => release::run_release(&options),

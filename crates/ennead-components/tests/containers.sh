@@ -1,3 +1,4 @@
+# shellcheck shell=sh disable=SC2016
 # A container (100.64.5.2) of a node with the rules "$1" tries to connect. A second namespace simulates everything else:
 # the node west-1 (10.1.0.11), the cloud's metadata and the internet (192.0.2.1). Prints the targets that answer.
 set -eu

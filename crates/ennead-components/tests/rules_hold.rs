@@ -1,5 +1,4 @@
-//! Checks the rules of every case of the firewall with `nft`, in its own network namespace. Skipped without `nft`
-//! or without the right to create a namespace.
+//! Checks the rules of every case of the firewall with `nft`, in its own network namespace.
 
 #![expect(
     clippy::unwrap_used,
@@ -24,18 +23,16 @@ fn in_namespace(script: &str, input: &Path) -> std::process::Output {
     unshare.output().unwrap()
 }
 
-fn can_check() -> bool {
+fn require_nft() {
     let mut unshare = Command::new("unshare");
     unshare.args(["--net", "nft", "list", "tables"]).stdout(Stdio::null()).stderr(Stdio::null());
-    unshare.status().is_ok_and(|status| status.success())
+    let works = unshare.status().is_ok_and(|status| status.success());
+    assert!(works, "NOT RUN: nft or the right to create a network namespace is missing");
 }
 
 #[test]
 fn nft_accepts_the_rules_and_always_lists_them_the_same() {
-    if !can_check() {
-        eprintln!("skipped: nft or a network namespace is missing");
-        return;
-    }
+    require_nft();
     let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/firewall/cases");
     let directory = tempfile::tempdir().unwrap();
     let mut checked = 0;
@@ -62,10 +59,7 @@ fn nft_accepts_the_rules_and_always_lists_them_the_same() {
 
 #[test]
 fn containers_reach_only_ports_for_containers() {
-    if !can_check() {
-        eprintln!("skipped: nft or a network namespace is missing");
-        return;
-    }
+    require_nft();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let snapshot = std::fs::read_to_string(root.join("src/firewall/cases/containers.snap"));
     let file = tempfile::NamedTempFile::new().unwrap();

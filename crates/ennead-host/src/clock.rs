@@ -5,14 +5,23 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
+use crate::load::ProcessorTicks;
+
 /// Pauses between tests stop growing here: people wait for the result.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// How often a limit may start again within [`patiently`]. A program that spins keeps a machine busy too.
+const RESTARTS_MAX: u32 = 4;
+
+tokio::task_local! {
+    static PATIENT: ();
+}
 
 /// A condition that did not hold in time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("timed out after {seconds} s; last seen: {last_seen}")]
 pub struct DeadlineError {
-    /// The timeout in seconds.
+    /// How long was waited, in seconds.
     pub seconds: u64,
     /// What the last test observed.
     pub last_seen: String,
@@ -39,14 +48,40 @@ impl Stopwatch {
     }
 }
 
+/// Runs work that gets more time on a busy machine. Within it, a limit of [`timeout`] or [`wait_until`] starts again,
+/// up to four times, if this machine's processors were busy while it ran: the work may advance, only slowly.
+pub async fn patiently<F: Future>(work: F) -> F::Output {
+    PATIENT.scope((), work).await
+}
+
+/// Runs work until it ends, or cancels it after `limit` and returns `None`. See also [`patiently`].
+pub async fn timeout<F: Future>(limit: Duration, work: F) -> Option<F::Output> {
+    let is_patient = PATIENT.try_with(|()| ()).is_ok();
+    let ticks = || is_patient.then(ProcessorTicks::read).flatten();
+    tokio::select! {
+        biased;
+        output = work => Some(output),
+        () = run_out(limit, ticks) => None,
+    }
+}
+
+async fn run_out(limit: Duration, mut ticks: impl FnMut() -> Option<ProcessorTicks>) {
+    for _ in 0..=RESTARTS_MAX {
+        let before = ticks();
+        pause_for(limit).await;
+        if !before.zip(ticks()).is_some_and(|(before, now)| now.were_busy_since(before)) {
+            return;
+        }
+    }
+}
+
 /// Tests a condition until it holds, with pauses that double from `pause` up to eight times `pause`, but
 /// not beyond two seconds.
 ///
 /// The test returns `Ok(value)` if the condition holds, and otherwise `Err` with what it observed.
 ///
 /// # Errors
-/// [`DeadlineError`] with the last observation if the deadline passes, or would pass during the next pause. A test that
-/// is still running at the deadline is cancelled.
+/// [`DeadlineError`] with the last observation if the deadline passes. A test that is still running then is cancelled.
 pub async fn wait_until<T, F, Fut>(
     deadline: Duration,
     pause: Duration,
@@ -58,20 +93,22 @@ where
 {
     let watch = Stopwatch::start();
     let mut last_seen = "nothing yet".to_owned();
-    let mut wait = pause;
-    loop {
-        let left = deadline.saturating_sub(watch.elapsed());
-        match tokio::time::timeout(left, test()).await {
-            Ok(Ok(value)) => return Ok(value),
-            Ok(Err(seen)) => last_seen = seen,
-            Err(_) => return Err(DeadlineError { seconds: deadline.as_secs(), last_seen }),
+    let held = timeout(deadline, async {
+        let mut wait = pause;
+        loop {
+            match test().await {
+                Ok(value) => return value,
+                Err(seen) => last_seen = seen,
+            }
+            pause_for(wait).await;
+            wait = (wait * 2).min(pause * 8).min(PAUSE_MAX).max(pause);
         }
-        if watch.elapsed() + wait >= deadline {
-            return Err(DeadlineError { seconds: deadline.as_secs(), last_seen });
-        }
-        pause_for(wait).await;
-        wait = (wait * 2).min(pause * 8).min(PAUSE_MAX).max(pause);
-    }
+    });
+    let held = Box::pin(held).await;
+    held.ok_or_else(|| DeadlineError {
+        seconds: deadline.max(watch.elapsed()).as_secs(),
+        last_seen,
+    })
 }
 
 /// Waits for a fixed time. Use it only between iterations of a loop that has its own limit.
@@ -93,6 +130,20 @@ mod tests {
             async move { if done { Ok(7) } else { Err("not yet".to_owned()) } }
         });
         assert_eq!(answer.await, Ok(7));
+    }
+
+    #[tokio::test]
+    async fn a_limit_starts_again_while_the_machine_is_busy_but_not_forever() {
+        for (busy_readings, limits) in [(0, 1), (4, 3), (u64::MAX, 5)] {
+            let mut readings = 0_u64;
+            let ticks = || {
+                readings += 1;
+                let idle = readings.saturating_sub(busy_readings) * 100;
+                Some(ProcessorTicks { all: readings * 100, idle })
+            };
+            run_out(Duration::ZERO, ticks).await;
+            assert_eq!(readings, limits * 2, "busy for {busy_readings} readings");
+        }
     }
 
     #[tokio::test]

@@ -13,6 +13,7 @@ pub mod fake;
 pub mod files;
 pub mod host;
 pub mod lines;
+mod load;
 pub mod local;
 mod memory_folder;
 pub mod redaction;

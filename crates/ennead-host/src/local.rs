@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command as Process};
 
+use crate::clock;
 use crate::command::{Command, Output};
 use crate::disk::{self, failed};
 use crate::host::{FileFacts, FileWrite, Host, HostError};
@@ -156,14 +157,13 @@ impl Host for LocalHost {
         let child = self.process(command)?.spawn().map_err(start)?;
         let leader = child.id().and_then(|id| i32::try_from(id).ok()).map(Pid::from_raw);
         let mut group = Group { leader };
-        match tokio::time::timeout(command.deadline, communicate(child, command.stdin_text())).await
-        {
-            Ok(answer) => {
+        match clock::timeout(command.deadline, communicate(child, command.stdin_text())).await {
+            Some(answer) => {
                 // The program has ended by itself, so do not kill its group: it may have started a daemon.
                 group.leader = None;
                 answer.map_err(start)
             }
-            Err(_) => Err(HostError::Deadline {
+            None => Err(HostError::Deadline {
                 host: self.name.clone(),
                 command: command.to_string(),
                 seconds: command.deadline.as_secs(),

@@ -4,6 +4,7 @@
 use ennead_audit::wire::{AppendRequest, ReadRequest};
 use ennead_audit::{AuditLog, LogError};
 use ennead_host::LocalHost;
+use ennead_host::clock::patiently;
 use ennead_model::reach::ReachRequest;
 use ennead_model::{ComponentName, Condition, NodeOrder, Observation};
 use serde::{Deserialize, Serialize};
@@ -47,14 +48,14 @@ fn this_node() -> (LocalHost, StateDirectory) {
 pub async fn apply() -> Result<(), CommandError> {
     let order: NodeOrder = read("order").await?;
     let (host, state) = this_node();
-    write(&crate::apply(&order, &host, &state).await).await
+    write(&patiently(crate::apply(&order, &host, &state)).await).await
 }
 
 /// `ennead node confirm`: reads the same order over a newer connection, writes a report.
 pub async fn confirm() -> Result<(), CommandError> {
     let order: NodeOrder = read("order").await?;
     let (host, state) = this_node();
-    write(&crate::confirm(&order, &host, &state).await).await
+    write(&patiently(crate::confirm(&order, &host, &state)).await).await
 }
 
 /// `ennead node observe`: writes the node's facts.
@@ -79,7 +80,7 @@ pub async fn health() -> Result<String, CommandError> {
 /// `ennead node test`: reads a condition, writes whether it holds.
 pub async fn test() -> Result<(), CommandError> {
     let condition: Condition = read("condition").await?;
-    write(&crate::test(&this_node().0, &condition).await).await
+    write(&patiently(crate::test(&this_node().0, &condition)).await).await
 }
 
 fn audit_log() -> AuditLog {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
+use ennead_host::clock::timeout;
 use ennead_host::{Command, Host, one_line};
 use ennead_model::Condition;
 use futures::future::BoxFuture;
@@ -95,10 +96,10 @@ fn all(tested: &[Tested]) -> Tested {
 
 async fn test_tcp(address: &str) -> Tested {
     let connect = tokio::net::TcpStream::connect(address);
-    match tokio::time::timeout(TCP_LIMIT, connect).await {
-        Ok(Ok(_)) => Tested::yes(format!("{address} accepts connections")),
-        Ok(Err(error)) => Tested::no(format!("{address}: {error}")),
-        Err(_) => Tested::no(format!("{address}: no answer within {} s", TCP_LIMIT.as_secs())),
+    match timeout(TCP_LIMIT, connect).await {
+        Some(Ok(_)) => Tested::yes(format!("{address} accepts connections")),
+        Some(Err(error)) => Tested::no(format!("{address}: {error}")),
+        None => Tested::no(format!("{address}: no answer within {} s", TCP_LIMIT.as_secs())),
     }
 }
 
@@ -149,11 +150,11 @@ async fn test_https(host: &dyn Host, condition: &Condition) -> Tested {
     let Condition::Https { url, method, ca, identity, status, body_contains } = condition else {
         return Tested::no("no address was given");
     };
-    let asked = tokio::time::timeout(HTTPS_LIMIT, ask(host, url, method, ca, identity.as_ref()));
+    let asked = timeout(HTTPS_LIMIT, ask(host, url, method, ca, identity.as_ref()));
     let (code, body) = match asked.await {
-        Ok(Ok(answer)) => answer,
-        Ok(Err(why)) => return Tested::no(format!("{method} {url}: {why}")),
-        Err(_) => {
+        Some(Ok(answer)) => answer,
+        Some(Err(why)) => return Tested::no(format!("{method} {url}: {why}")),
+        None => {
             let limit = HTTPS_LIMIT.as_secs();
             return Tested::no(format!("{method} {url}: no answer within {limit} s"));
         }

@@ -1,6 +1,7 @@
 //! Tests properties of all plans for random fleets, in a simulated world.
 #![expect(clippy::unwrap_used, reason = "a test; helpers are outside its test functions")]
 
+mod generate;
 mod simulation;
 mod stand_in;
 
@@ -9,7 +10,7 @@ use std::collections::BTreeMap;
 use ennead_model::{Fleet, Inventory, NodeName, Plan, StepAction};
 use ennead_planner::plan::{plan_with, render_plan};
 use ennead_spec::Spec;
-use ennead_spec::generate::any_spec;
+use generate::any_spec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use simulation::{Operator, run};

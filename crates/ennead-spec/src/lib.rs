@@ -8,8 +8,6 @@ mod budget;
 mod cloud;
 mod entries;
 mod fleet;
-#[cfg(any(test, feature = "test-support"))]
-pub mod generate;
 mod operator;
 mod options;
 mod parse;

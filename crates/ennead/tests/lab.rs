@@ -1,6 +1,4 @@
-//! Tests the program against labs. Some only store their servers' data, others boot the servers.
-//!
-//! Each test has its own lab. Tests that boot servers need root.
+//! Tests the program against labs that boot no servers, and against the image of their servers.
 
 #![expect(
     clippy::disallowed_methods,
@@ -11,21 +9,9 @@
 mod support;
 
 mod lab {
-    mod backups;
-    mod console;
-    mod deploy;
-    mod examples;
     mod faults;
-    mod harm;
     mod image;
     mod limits;
-    mod logs;
-    mod real;
-    mod recover;
     mod remembering;
-    mod secrets;
-    mod story;
-    mod system;
-    mod update;
     mod visitors;
 }

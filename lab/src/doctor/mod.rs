@@ -45,6 +45,11 @@ pub async fn examine(state: &Utf8Path) -> Vec<DoctorCheck> {
     checks
 }
 
+/// Returns the first requirement of real servers that this machine lacks, for a lab in this folder.
+pub async fn missing(state: &Utf8Path) -> Option<DoctorCheck> {
+    probe::checks(state).await.into_iter().find(|check| !check.ok)
+}
+
 fn check(
     name: &'static str,
     need: Need,

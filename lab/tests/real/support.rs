@@ -1,6 +1,6 @@
 //! A real lab for a test, with the image of a plain server. It is removed after the test, even if the test fails.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot continue fails")]
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a test that cannot continue fails")]
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, Output, files};
+use ennead_lab::doctor;
 use ennead_lab::image::{IMAGE_CACHE, ensure_image, image_packages};
 use ennead_lab::lifecycle::{Census, census, teardown};
 use ennead_lab::world::{LabPlace, RealWorld, ServerSeed};
@@ -32,6 +33,10 @@ impl TestLab {
     {
         let folder = Utf8PathBuf::from(format!("/var/tmp/ennead-test-{name}"));
         let (state, keys) = (folder.join("lab"), folder.join("keys"));
+        let probed = tempfile::tempdir_in("/var/tmp").unwrap();
+        if let Some(check) = doctor::missing(probed.path().try_into().unwrap()).await {
+            panic!("NOT RUN: the lab needs {}: {}", check.name, check.fix);
+        }
         teardown(name, &state).await.unwrap();
         files::remove_all(&folder).unwrap();
         files::make_directory(&keys).unwrap();

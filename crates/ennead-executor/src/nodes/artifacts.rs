@@ -74,7 +74,3 @@ impl Artifacts {
         Ok(packed)
     }
 }
-
-pub(super) fn has_any(order: &NodeOrder) -> bool {
-    order.actions.iter().any(|action| matches!(action, NodeAction::Artifact { .. }))
-}

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, OnceCell};
 
-use super::artifacts::{self, Artifacts};
+use super::artifacts::Artifacts;
 use super::error::NodeError;
 use super::program::{Directories, Program};
 use super::reach::{self, Reached, from_host};
@@ -36,8 +36,8 @@ const RECONNECT: Duration = Duration::from_secs(20);
 /// Timeout for a confirmation.
 const CONFIRM: Duration = Duration::from_mins(1);
 
-/// Timeout for testing a condition. A condition's command may take five seconds.
-const TEST: Duration = Duration::from_secs(10);
+/// Timeout for testing a condition. A condition's command may take five seconds, or 25 on a busy node.
+const TEST: Duration = Duration::from_secs(40);
 
 /// Exit status of a shell if the program does not exist.
 const NOT_FOUND: i32 = 127;
@@ -257,16 +257,15 @@ impl NodePool {
         deadline: Duration,
     ) -> Result<NodeReport, NodeError> {
         let entry = self.entry(&order.node)?;
-        if artifacts::has_any(order) {
-            self.artifacts.put(&entry.host().await?, order).await?;
-        }
+        // A busy node may miss an attempt to connect.
+        let host = reach::wait(&entry, self.reconnect).await?;
+        self.artifacts.put(&host, order).await?;
         let program = self.program().await?;
         let path = self.directories.versions.join(program.file_name());
         let command = Command::new(path.as_str()).args(["node", "apply"]).deadline(deadline);
         let command = command.stdin(json(&order.node, order)?);
         let mut output = run(&entry, &command).await?;
         if output.status == NOT_FOUND {
-            let host = entry.host().await?;
             self.put_program(&entry, &host).await?;
             output = run(&entry, &command).await?;
         }

@@ -8,7 +8,6 @@ mod effects;
 mod progress;
 mod report;
 mod run;
-#[cfg(any(test, feature = "test-support"))]
 pub mod simulated;
 mod step;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::mem::replace;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, wait_until};
+use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, timeout, wait_until};
 use ennead_model::{Gate, NodeReport, Outcome, Step, StepAction};
 use futures::future::join_all;
 
@@ -46,7 +46,7 @@ impl Walk<'_> {
             gates_did_not_hold(step, &error)
         } else {
             self.progress.started(step);
-            self.act_in_time(step, deadline.saturating_sub(watch.elapsed())).await
+            self.act_in_time(step, deadline).await
         };
         drop(slot);
         report(step, result, watch.elapsed())
@@ -84,18 +84,18 @@ impl Walk<'_> {
     }
 
     /// Runs the action until it ends, its deadline passes, or it is aborted.
-    async fn act_in_time(&self, step: &Step, left: Duration) -> StepResult {
+    async fn act_in_time(&self, step: &Step, deadline: Duration) -> StepResult {
         let cut = async {
             self.cancel.cancelled().await;
             pause_for(self.limits.grace).await;
         };
         let ended = tokio::select! {
-            ended = tokio::time::timeout(left, self.act(step)) => Some(ended),
+            ended = timeout(deadline, self.act(step)) => Some(ended),
             () = cut => None,
         };
         let (held_up, hint) = match ended {
-            Some(Ok(result)) => return result,
-            Some(Err(_)) => {
+            Some(Some(result)) => return result,
+            Some(None) => {
                 let hint = "find out what blocks it, then run the same command again";
                 (format!(": timed out after {} s", step.deadline_s), hint)
             }

@@ -28,6 +28,10 @@ pub(crate) fn keygen(path: &Utf8Path) {
 impl Sshd {
     /// Creates keys and settings. sshd does not run yet.
     pub(crate) fn prepare() -> Self {
+        assert!(
+            Utf8Path::new("/usr/sbin/sshd").exists(),
+            "NOT RUN: the package openssh-server is missing"
+        );
         // When run by root, sshd requires its privilege separation directory.
         drop(std::fs::create_dir("/run/sshd"));
         let directory = tempfile::tempdir().unwrap();
@@ -48,7 +52,7 @@ impl Sshd {
         let mut sshd = Process::new("/usr/sbin/sshd");
         sshd.args(["-D", "-q", "-f", self.path.join("conf").as_str()]).stdin(Stdio::null());
         sshd.stdout(Stdio::null()).stderr(Stdio::null());
-        let child = sshd.spawn().expect("these tests need the Debian package openssh-server");
+        let child = sshd.spawn().unwrap();
         self.child = Some(child);
         let watch = Stopwatch::start();
         while TcpStream::connect(("127.0.0.1", self.port)).is_err() {

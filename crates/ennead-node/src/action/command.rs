@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ennead_host::clock::wait_until;
+use ennead_host::clock::{timeout, wait_until};
 use ennead_host::redaction::Redaction;
 use ennead_host::{Command, Host, one_line};
 use ennead_model::Condition;
@@ -79,9 +79,9 @@ pub(super) async fn component(
             .hint("the order comes from another version of ennead: run `ennead up` again"));
     };
     let deadline = Duration::from_secs(deadline_s.into());
-    match tokio::time::timeout(deadline, component.apply(place.host, verb, arguments)).await {
-        Ok(changed) => Ok(Done::changed(changed?)),
-        Err(_) => Err(Problem::new(format!("{name} did not {verb} within {deadline_s} s"))),
+    match timeout(deadline, component.apply(place.host, verb, arguments)).await {
+        Some(changed) => Ok(Done::changed(changed?)),
+        None => Err(Problem::new(format!("{name} did not {verb} within {deadline_s} s"))),
     }
 }
 

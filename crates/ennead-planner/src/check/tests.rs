@@ -2,7 +2,6 @@
 
 use ennead_model::Catalogue;
 use ennead_spec::{Places, parse_spec};
-use proptest::prelude::*;
 
 use super::*;
 
@@ -164,17 +163,4 @@ fn a_server_that_is_too_small_for_its_components_is_an_error() {
         disk.contains("GiB of disk, but a ccx13 has 74: etcd 80, postgres 11, base 3"),
         "{disk}"
     );
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
-
-    #[test]
-    fn valid_specs_have_no_error_and_the_findings_are_deterministic(
-        spec in ennead_spec::generate::any_spec()
-    ) {
-        let findings = check_spec(&spec, &Places::default());
-        prop_assert!(!has_errors(&findings), "{findings:?}");
-        prop_assert_eq!(check_spec(&spec, &Places::default()), findings);
-    }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_executor::walk::{StepResult, WalkReport};
-use ennead_host::clock::{Stopwatch, wait_until};
+use ennead_host::clock::{Stopwatch, patiently, wait_until};
 use ennead_model::{Inventory, Node, NodeName, Plan, Step};
 use ennead_planner::plan::{
     PlanInput, next_plan, node_by_node, render_plan, resize_plan, whole_plan,
@@ -289,7 +289,7 @@ async fn look(session: &Session, args: &UpArgs) -> Result<(Inventory, Plan), Com
             seen => Ok(seen),
         }
     });
-    match believed.await {
+    match patiently(believed).await {
         Ok(seen) => seen,
         // The instances had enough time to recover, so use the current result.
         Err(_) => look_once(session, args).await,

@@ -386,7 +386,7 @@ impl Session {
             limits.node_steps = self.spec.fleet.nodes.len() + processors;
         }
         let report = tokio::select! {
-            report = walk_within(plan, &effects, &view, cancel, limits) => report,
+            report = clock::patiently(walk_within(plan, &effects, &view, cancel, limits)) => report,
             never = view.tell_what_takes_long() => never,
         };
         view.finish();

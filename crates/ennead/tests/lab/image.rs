@@ -3,18 +3,18 @@
 use std::path::Path;
 use std::process::Command;
 
-use camino::{Utf8Path, Utf8PathBuf};
-use ennead_lab::image::{IMAGE_CACHE, ensure_image, image_packages};
+use camino::Utf8PathBuf;
 
-async fn image() -> Utf8PathBuf {
-    let packages = image_packages(&ennead_components::image_packages());
-    let (tell, _messages) = tokio::sync::mpsc::unbounded_channel();
-    ensure_image(Utf8Path::new(IMAGE_CACHE), &packages, &tell).await.unwrap()
+use crate::support::{command_output, require_a_machine_for_servers};
+
+pub(super) fn image() -> Utf8PathBuf {
+    require_a_machine_for_servers();
+    command_output(env!("CARGO_BIN_EXE_ennead"), &["lab", "image"]).trim().into()
 }
 
-#[tokio::test]
-async fn no_component_starts_by_itself() {
-    let enabled = image().await.join("etc/systemd/system/multi-user.target.wants");
+#[test]
+fn no_component_starts_by_itself() {
+    let enabled = image().join("etc/systemd/system/multi-user.target.wants");
     assert!(enabled.join("ssh.service").symlink_metadata().is_ok());
     for unit in ["etcd", "patroni", "postgresql", "haproxy", "pgbouncer"] {
         let link = enabled.join(format!("{unit}.service"));
@@ -23,9 +23,9 @@ async fn no_component_starts_by_itself() {
 }
 
 /// Uses the image's `promtool`, which has the same version as Prometheus in production.
-#[tokio::test]
-async fn each_alert_fires_when_it_should_and_only_then() {
-    let image = image().await;
+#[test]
+fn each_alert_fires_when_it_should_and_only_then() {
+    let image = image();
     let components = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ennead-components/src");
     let mut tested = 0;
     for folder in std::fs::read_dir(components).unwrap() {

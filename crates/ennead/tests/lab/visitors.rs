@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::command_output;
+use super::image::image;
 
 /// Creates a temporary root file system and runs a test in it. Arguments: the image, this folder, the snapshot, this
 /// program, the test.
@@ -30,12 +30,13 @@ fn names_that_lead_here_get_certificates_and_others_are_reported() {
 #[track_caller]
 fn run(test: &str) {
     let ennead = env!("CARGO_BIN_EXE_ennead");
-    let image = command_output(ennead, &["lab", "image"]);
+    let image = image();
+    assert!(Path::new("/usr/bin/pebble").exists(), "NOT RUN: the package pebble is missing");
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let case = crates.join("ennead-components/src/haproxy/cases/behind-proxies.snap");
     let output = Command::new("timeout")
         .args(["300", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child"])
-        .args(["sh", "-c", SCRIPT, "sh", image.trim()])
+        .args(["sh", "-c", SCRIPT, "sh", image.as_str()])
         .args([crates.join("ennead/tests/lab"), case, ennead.into(), test.into()])
         .output()
         .unwrap();

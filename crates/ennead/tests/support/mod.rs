@@ -14,9 +14,10 @@ mod running;
 pub(crate) mod scan;
 
 use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::process::{Child, Command, Output, Stdio};
+use std::time::Instant;
 
 use serde_json::Value;
 
@@ -26,7 +27,8 @@ pub(crate) use running::Running;
 pub(crate) struct Place {
     folder: tempfile::TempDir,
     lab: String,
-    lab_started: bool,
+    /// Removes the lab when its input closes, so also if the test is killed.
+    remover: Option<Child>,
 }
 
 /// The program's exit code and output.
@@ -89,13 +91,16 @@ impl Place {
     pub(crate) fn new(lab: &str, spec: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("ennead.toml"), spec).unwrap();
-        Self { folder, lab: format!("{lab}-{}", std::process::id()), lab_started: false }
+        Self { folder, lab: format!("{lab}-{}", std::process::id()), remover: None }
     }
 
     /// Creates a place with this spec and starts its lab.
     pub(crate) fn with_lab(lab: &str, spec: &str, arguments: &[&str]) -> Self {
         let mut place = Self::new(lab, spec);
-        place.lab_started = true;
+        let script = r#"read -r _; "$0" lab down && rm -rf -- "$HOME""#;
+        let mut remover = place.program("sh", &["-c", script, env!("CARGO_BIN_EXE_ennead")]);
+        remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
+        place.remover = Some(remover.spawn().unwrap());
         let started = [&["lab", "up"], arguments].concat();
         place.ennead(&started).expect_code(0);
         place
@@ -184,7 +189,11 @@ impl Place {
 
     /// Returns the command with a clean environment.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_ennead"));
+        self.program(env!("CARGO_BIN_EXE_ennead"), arguments)
+    }
+
+    fn program(&self, program: &str, arguments: &[&str]) -> Command {
+        let mut command = Command::new(program);
         command
             .current_dir(self.path())
             .env_clear()
@@ -199,7 +208,6 @@ impl Place {
 
     /// Runs the program to its end. A test that fails, or runs with `--nocapture`, shows how long each command took.
     pub(crate) fn ennead(&self, arguments: &[&str]) -> Answer {
-        assert!(std::thread::panicking() || !is_too_late(), "NOT FINISHED: this machine is slow");
         let begun = Instant::now();
         let answer = self.command(arguments).output().unwrap().into();
         let shown = arguments.iter().take(3).copied().collect::<Vec<_>>().join(" ");
@@ -224,18 +232,22 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        if self.lab_started {
-            let answer = self.ennead(&["lab", "down"]);
-            assert!(answer.code == 0 || std::thread::panicking(), "{answer:?}");
+        if let Some(mut remover) = self.remover.take() {
+            let is_removed = remover.wait().is_ok_and(|status| status.success());
+            assert!(is_removed || std::thread::panicking(), "cannot remove the lab {}", self.lab);
         }
     }
 }
 
-/// Returns whether the time limit that `./test` sets for slow tests has passed.
-fn is_too_late() -> bool {
-    let end = std::env::var("ENNEAD_TESTS_END").ok().and_then(|end| end.parse().ok());
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    end.is_some_and(|end: u64| now > end)
+/// Skips the test if this machine cannot boot servers.
+#[track_caller]
+pub(crate) fn require_a_machine_for_servers() {
+    let folder = tempfile::tempdir().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let missing = runtime.block_on(ennead_lab::doctor::missing(folder.path().try_into().unwrap()));
+    if let Some(check) = missing {
+        panic!("NOT RUN: the lab needs {}: {}", check.name, check.fix);
+    }
 }
 
 /// Returns a preset's text.

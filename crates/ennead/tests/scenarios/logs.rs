@@ -1,10 +1,8 @@
 //! Tests searching the logs of all nodes, also by field and while a store is down.
 
 use std::fs::File;
-use std::io::Write as _;
-use std::process::Command;
 
-use super::real::{Real, wait_until};
+use super::real::{Real, require_packages, wait_until};
 use crate::support::command_output;
 
 const STORES: [&str; 2] = ["crm-app-ash-1", "crm-app-hil-1"];
@@ -13,7 +11,7 @@ const LINES: usize = 3000;
 impl Real {
     /// Needs the application `page` and earlier requests to it.
     #[track_caller]
-    pub(super) fn expect_logs(&self, address: &str) {
+    pub(super) fn expect_logs(&self) {
         let write = format!(
             "for i in $(seq {LINES}); do echo numbered $i; [ $((i % 50)) != 0 ] || sleep 0.1; done | logger -t count"
         );
@@ -51,7 +49,6 @@ impl Real {
             wait_until("lines are found by their fields", || !self.search(&query).is_empty());
         }
         assert_eq!(self.search(&["kept-out"]), "", "a password is in the logs");
-        self.expect_request_on_page(address);
     }
 
     #[track_caller]
@@ -81,7 +78,9 @@ impl Real {
 
     /// An operator finds a user's request on the search page in a browser.
     #[track_caller]
-    fn expect_request_on_page(&self, address: &str) {
+    pub(super) fn expect_request_on_page(&self) {
+        require_packages(&["chromium"]);
+        let address = self.addresses()[0];
         let url = format!("https://{address}/page/looked-for");
         let head = command_output("curl", &["-skI", "--max-time", "5", &url]).to_lowercase();
         let id = head.lines().find_map(|line| line.strip_prefix("x-request-id: ")).unwrap().trim();
@@ -95,24 +94,12 @@ impl Real {
         let url = || std::fs::read_to_string(&output_path).unwrap();
         wait_until("the page has an address", || url().ends_with('\n'));
         let url = url().trim().to_owned();
-        let install = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/install-packages");
-        let has_browser = Command::new(install).arg("chromium").status().unwrap().success();
-        if !has_browser {
-            // Directly to the terminal, because the output of a passed test is hidden.
-            let warning = b"NOT RUN: the search page in a browser: chromium cannot be installed\n";
-            std::io::stderr().write_all(warning).unwrap();
-        }
         let profile = format!("--user-data-dir={}", self.place.path().join("browser").display());
         wait_until("the page shows the request", || {
-            let shown = if has_browser {
-                // Chromium's sandbox does not work for root.
-                let options = ["--headless", "--no-sandbox", "--virtual-time-budget=20000"];
-                let page = [&options[..], &[&profile, "--dump-dom", &url]].concat();
-                command_output("chromium", &page)
-            } else {
-                command_output("curl", &["-s", &url.replace("vmui/#/", "logsql/query")])
-            };
-            shown.contains("looked-for")
+            // Chromium's sandbox does not work for root.
+            let options = ["--headless", "--no-sandbox", "--virtual-time-budget=20000"];
+            let page = [&options[..], &[&profile, "--dump-dom", &url]].concat();
+            command_output("chromium", &page).contains("looked-for")
         });
         command_output("kill", &["-INT", &way.id().to_string()]);
         assert!(way.wait().unwrap().success(), "Ctrl-C closes the page");

@@ -1,5 +1,8 @@
 //! Tests updates and maintenance of a running platform.
 
+use std::process::ExitCode;
+
+use super::checks::Checks;
 use super::real::{Real, wait_until};
 
 /// Installs a small package, and offers a newer version that requires a reboot, from a repository on the node's own
@@ -17,15 +20,15 @@ build 2
   echo "SHA256: $(sha256sum small_2.deb | cut -d' ' -f1)"; } > Packages
 echo 'deb [trusted=yes] file:/srv/apt ./' > /etc/apt/sources.list; apt-get update"#;
 
-#[test]
-fn nodes_are_updated_and_taken_out_of_use_one_at_a_time() {
-    let lab = Real::new("update", include_str!("../../../../examples/small.toml"));
-    lab.up();
-    lab.expect_settled();
-    lab.expect_maintenance();
-    lab.expect_update();
-    lab.expect_other_servers();
-    lab.remove();
+pub(super) fn run() -> ExitCode {
+    let spec = include_str!("../../../../examples/small.toml");
+    let mut checks = Checks::new(Real::new("update", spec));
+    checks.require("the platform comes up", Real::expect_up);
+    checks.run("a second `up` changes nothing", Real::expect_settled);
+    checks.run("a node in maintenance does not lead", Real::expect_maintenance);
+    checks.run("a killed update is finished", Real::expect_update);
+    checks.run("server types and components change", Real::expect_other_servers);
+    checks.finish()
 }
 
 impl Real {

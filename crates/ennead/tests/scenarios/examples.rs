@@ -1,12 +1,12 @@
 //! Deploys the applications in `examples/apps` as described in their README, and uses each like a user.
 
 use std::io::{Read as _, Write as _};
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitCode, Stdio};
 
 use serde_json::Value;
 
-use super::real::{Real, wait_until};
+use super::checks::Checks;
+use super::real::{Real, in_repository, wait_until};
 use crate::support::{Place, command_output};
 
 /// The request that opens a WebSocket.
@@ -19,37 +19,44 @@ struct User<'a> {
     cookies: String,
 }
 
-#[test]
-fn all_examples_deploy_at_once_and_do_what_users_ask() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let made = Command::new(root.join("scripts/base-images")).output().unwrap();
-    assert!(made.status.success(), "{made:?}");
-    let lab = Real::new("examples", include_str!("../../../../examples/apps/ennead.toml"));
-    for folder in std::fs::read_dir(root.join("examples/apps")).unwrap() {
+pub(super) fn run() -> ExitCode {
+    let spec = include_str!("../../../../examples/apps/ennead.toml");
+    let mut checks = Checks::new(Real::new("examples", spec));
+    checks.require("the base images are built", |_| {
+        let made = Command::new(in_repository("scripts/base-images")).output().unwrap();
+        assert!(made.status.success(), "{made:?}");
+    });
+    checks.require("the platform comes up", Real::expect_up);
+    let deployed = checks.run("all examples deploy at once", deploy_all);
+    checks.after(&deployed, "Go, Flask, WebSockets and Celery", |lab| {
+        expect_services(&User::of(lab));
+    });
+    checks.after(&deployed, "forms of Next.js, Django and Rails", expect_forms);
+    let pruned = checks.run("`--prune` removes the applications", |lab| {
+        lab.place.put("ennead.toml", spec.split_once("[apps.").unwrap().0);
+        lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
+    });
+    checks.run("Supabase's own client works", |lab| expect_supabase(&lab.place));
+    checks.after(&pruned, "the next `up` removes the routes", |lab| {
+        lab.up();
+        let seen = User::of(lab).get("app.example.com/notes");
+        assert!(seen.contains("ready for applications"), "{seen}");
+    });
+    checks.finish()
+}
+
+fn deploy_all(lab: &Real) {
+    for folder in std::fs::read_dir(in_repository("examples/apps")).unwrap() {
         let folder = folder.unwrap();
         if folder.path().is_dir() {
             let place = lab.place.path().join(folder.file_name());
             std::os::unix::fs::symlink(folder.path(), place).unwrap();
         }
     }
-    let summary = lab.up();
-    let (_, address) = summary["entrances"][0].as_str().unwrap().split_once('(').unwrap();
-    let address = address.trim_end_matches(')');
-    let user = expect_examples(&lab.place, address);
-    expect_supabase(&lab.place);
-    // The next `up` removes the routes.
-    lab.up();
-    let seen = user.get("app.example.com/notes");
-    assert!(seen.contains("ready for applications"), "{seen}");
-    lab.remove();
+    lab.place.ennead(&["deploy"]).expect_code(0);
 }
 
-/// Deploys all examples together, and removes them at the end.
-#[track_caller]
-fn expect_examples<'a>(place: &Place, address: &'a str) -> User<'a> {
-    place.ennead(&["deploy"]).expect_code(0);
-    let cookies = place.path().join("cookies").to_str().unwrap().to_owned();
-    let user = User { address, cookies };
+fn expect_services(user: &User<'_>) {
     assert_eq!(user.get("app.example.com/visits"), "1 visits\n");
     assert_eq!(user.get("app.example.com/visits"), "2 visits\n");
     user.ask("app.example.com/notes", &["--data", "text=hello"]);
@@ -59,6 +66,10 @@ fn expect_examples<'a>(place: &Place, address: &'a str) -> User<'a> {
     let id = serde_json::from_str::<Value>(&begun).unwrap()["id"].as_str().unwrap().to_owned();
     let count = format!("app.example.com/words/{id}");
     wait_until("the worker has counted", || user.get(&count).contains(r#""words":3"#));
+}
+
+fn expect_forms(lab: &Real) {
+    let (place, user) = (&lab.place, User::of(lab));
     for (page, field) in [
         ("guests.example.com/", "name"),
         ("books.example.com/", "title"),
@@ -78,11 +89,6 @@ fn expect_examples<'a>(place: &Place, address: &'a str) -> User<'a> {
     let style = style.split('"').next().unwrap();
     let style = user.get(&format!("books.example.com/static/admin/css/base{style}"));
     assert!(style.contains("DJANGO Admin"), "{style}");
-
-    let spec = place.spec();
-    place.put("ennead.toml", spec.split_once("[apps.").unwrap().0);
-    place.ennead(&["deploy", "--prune"]).expect_code(0);
-    user
 }
 
 /// Supabase's own client works with the platform's database.
@@ -98,7 +104,12 @@ fn expect_supabase(place: &Place) {
     place.ennead(&["deploy", "--prune"]).expect_code(0);
 }
 
-impl User<'_> {
+impl<'a> User<'a> {
+    fn of(lab: &'a Real) -> Self {
+        let cookies = lab.place.path().join("cookies").to_str().unwrap().to_owned();
+        Self { address: lab.addresses()[0], cookies }
+    }
+
     fn ask(&self, page: &str, options: &[&str]) -> String {
         let (host, _) = page.split_once('/').unwrap();
         let (resolve, url) = (format!("{host}:443:{}", self.address), format!("https://{page}"));

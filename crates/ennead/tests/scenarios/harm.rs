@@ -1,6 +1,9 @@
 //! Tests problems that operators encounter: drift, full disks, nodes that do not answer or have another host key, and
 //! specs that would lose data.
 
+use std::process::ExitCode;
+
+use super::checks::Checks;
 use super::real::{Real, wait_until};
 use super::secrets::expect_no_secret_outside;
 use super::system::{a_missing_package_is_installed, an_old_c_library_is_named};
@@ -18,27 +21,35 @@ tier = "data"
 address = "10.1.0.14"
 "#;
 
-#[test]
-fn servers_are_put_right_after_harm_and_never_lose_data_unasked() {
-    let lab = Real::new("harm", preset("seed"));
-    lab.up();
-    lab.expect_settled();
-    piped_input_arrives_whole(&lab);
-    another_folder_without_the_secrets_changes_nothing(&lab);
-    one_change_at_a_time(&lab);
-    applications_get_a_database_and_survive_a_dead_pooler(&lab);
-    a_member_is_added(&lab);
-    older_secrets_are_refused(&lab);
-    a_replica_whose_wal_is_gone_is_copied_again(&lab);
-    drift_is_put_back(&lab);
-    a_full_disk_is_named_and_recovered_from(&lab);
-    a_missing_package_is_installed(&lab);
-    an_old_c_library_is_named(&lab);
-    another_host_key_is_refused(&lab);
-    a_silent_node_is_waited_for(&lab);
-    a_dropped_node_keeps_its_data_until_its_loss_is_permitted(&lab);
-    expect_no_secret_outside(&lab);
-    lab.remove();
+pub(super) fn run() -> ExitCode {
+    let mut checks = Checks::new(Real::new("harm", preset("seed")));
+    checks.require("the platform comes up", Real::expect_up);
+    checks.run("a second `up` changes nothing", Real::expect_settled);
+    checks.run("piped input arrives whole", piped_input_arrives_whole);
+    checks.run(
+        "a folder without secrets is refused",
+        another_folder_without_the_secrets_changes_nothing,
+    );
+    checks.run("one change at a time", one_change_at_a_time);
+    checks
+        .run("applications get a database", applications_get_a_database_and_survive_a_dead_pooler);
+    let added = checks.run("a member is added", a_member_is_added);
+    checks.run("older secrets are refused", older_secrets_are_refused);
+    checks
+        .run("a replica without WAL is copied again", a_replica_whose_wal_is_gone_is_copied_again);
+    checks.run("drift is put back", drift_is_put_back);
+    checks.run("a full disk is named", a_full_disk_is_named_and_recovered_from);
+    checks.run("a missing package is installed", a_missing_package_is_installed);
+    checks.run("an old C library is named", an_old_c_library_is_named);
+    checks.run("another host key is refused", another_host_key_is_refused);
+    checks.run("a silent node is waited for", a_silent_node_is_waited_for);
+    checks.after(
+        &added,
+        "a dropped node keeps its data",
+        a_dropped_node_keeps_its_data_until_its_loss_is_permitted,
+    );
+    checks.run("no secret is where others could read it", expect_no_secret_outside);
+    checks.finish()
 }
 
 fn piped_input_arrives_whole(lab: &Real) {

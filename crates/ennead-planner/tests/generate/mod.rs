@@ -7,12 +7,10 @@ use std::fmt::Write as _;
 
 use ennead_model::Catalogue;
 use ennead_model::entry::{TTL_S_MAX, TTL_S_MIN, VOLUME_GB};
+use ennead_spec::{Spec, parse_spec};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
 use rust_decimal::Decimal;
-
-use crate::parse::parse_spec;
-use crate::spec::Spec;
 
 /// Server types sold in every location.
 const SERVER_TYPES: [&str; 3] = ["ccx13", "ccx23", "ccx33"];
@@ -43,12 +41,12 @@ struct Draft {
 
 /// Returns a strategy that generates the text of valid specs: one to three sites, one to three tiers, one to twelve
 /// nodes, an odd number of voters, one or three databases.
-pub fn any_spec_text() -> impl Strategy<Value = String> {
+pub(crate) fn any_spec_text() -> impl Strategy<Value = String> {
     any_draft().prop_map(|draft| render_draft(&draft))
 }
 
 /// Returns a strategy that generates valid specs.
-pub fn any_spec() -> impl Strategy<Value = Spec> {
+pub(crate) fn any_spec() -> impl Strategy<Value = Spec> {
     any_spec_text().prop_filter_map("a text of a valid spec", |text| {
         let parsed = parse_spec(&text, Catalogue::embedded());
         if parsed.has_errors() { None } else { parsed.spec }
@@ -181,6 +179,9 @@ fn render_beside(draft: &Draft, names: &[String]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use ennead_planner::check::{check_spec, has_errors};
+    use ennead_spec::Places;
+
     use super::*;
 
     proptest! {
@@ -194,6 +195,13 @@ mod tests {
             let spec = parsed.spec.unwrap();
             prop_assert_eq!(spec.fleet.nodes.len(), draft.nodes.len());
             prop_assert_eq!(spec.fleet.running("etcd").count() % 2, 1);
+        }
+
+        #[test]
+        fn valid_specs_have_no_error_and_the_findings_are_deterministic(spec in any_spec()) {
+            let findings = check_spec(&spec, &Places::default());
+            prop_assert!(!has_errors(&findings), "{findings:?}");
+            prop_assert_eq!(check_spec(&spec, &Places::default()), findings);
         }
 
         #[test]

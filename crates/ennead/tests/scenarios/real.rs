@@ -1,8 +1,8 @@
 //! Support for tests with a lab that boots its servers. The lab must leave nothing behind.
 
-use std::fs::File;
-use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use camino::Utf8Path;
@@ -10,7 +10,7 @@ use ennead_lab::lifecycle::{Census, census};
 use ennead_lab::world::names::LabNames;
 use serde_json::Value;
 
-use crate::support::{Answer, Place, command_output};
+use crate::support::{Answer, Place, command_output, require_a_machine_for_servers};
 
 /// Timeout for a condition.
 const PATIENCE: Duration = Duration::from_mins(5);
@@ -22,47 +22,40 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub(super) struct Real {
     pub(super) place: Place,
     names: LabNames,
-    _turn: File,
+    /// The public addresses, as the first `up` printed them.
+    entrances: OnceLock<Value>,
 }
 
 impl Real {
-    /// Starts a lab that may run beside others.
+    /// Starts a lab.
     pub(super) fn new(lab: &str, spec: &str) -> Self {
-        Self::start(lab, spec, File::lock_shared)
-    }
-
-    /// Starts a lab once no other one runs. Others wait until it is dropped.
-    pub(super) fn alone(lab: &str, spec: &str) -> Self {
-        Self::start(lab, spec, File::lock)
-    }
-
-    fn start(lab: &str, spec: &str, lock: fn(&File) -> std::io::Result<()>) -> Self {
-        // A file lock also works between test binaries, and between processes of one test runner.
-        let turn = std::env::temp_dir().join("ennead-lab-tests.lock");
-        let turn = File::create(turn).unwrap();
-        lock(&turn).unwrap();
+        require_a_machine_for_servers();
         let place = Place::with_lab(lab, spec, &[]);
         let names = LabNames::new(place.lab());
-        Self { place, names, _turn: turn }
+        Self { place, names, entrances: OnceLock::new() }
     }
 
-    /// Runs `up` until it succeeds, and returns the summary. On a busy machine, `up` may give up on an instance that
-    /// answers late, and then tells the operator to run the same command again.
+    /// Runs `up` once, which must succeed, and returns its summary.
     #[track_caller]
     pub(super) fn up(&self) -> Value {
-        let up = || self.place.ennead(&["up", "--json", "--allow-older"]);
-        let mut answer = up();
-        for _ in 0..2 {
-            if answer.code == 5 {
-                // Directly to the terminal, because the output of a passed test is hidden.
-                let last =
-                    answer.err.lines().rfind(|line| line.starts_with("error")).unwrap_or_default();
-                let warning = format!("UNSTABLE: `up` is run again: {last}\n");
-                std::io::stderr().write_all(warning.as_bytes()).unwrap();
-                answer = up();
-            }
-        }
-        answer.expect_code(0).json()
+        let summary = self.place.ennead(&["up", "--json", "--allow-older"]).expect_code(0).json();
+        self.entrances.get_or_init(|| summary["entrances"].clone());
+        summary
+    }
+
+    /// Runs `up` once, which must end with a healthy platform.
+    #[track_caller]
+    pub(super) fn expect_up(&self) {
+        let summary = self.up();
+        assert_eq!(summary["healthy"], true, "{summary}");
+    }
+
+    /// Returns the IP addresses of `app.example.com`, one for each site.
+    #[track_caller]
+    pub(super) fn addresses(&self) -> Vec<&str> {
+        let entrance = self.entrances.get().unwrap()[0].as_str().unwrap();
+        let addresses = entrance.strip_prefix("https://app.example.com (").unwrap();
+        addresses.trim_end_matches(')').split(", ").collect()
     }
 
     /// Waits until `up` has nothing to do and everything is healthy. Fails if a run changes something.
@@ -196,4 +189,16 @@ pub(super) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(Instant::now() < until, "not within {PATIENCE:?}: {what}");
         std::thread::sleep(PAUSE);
     }
+}
+
+/// Returns the path of a file in the repository.
+pub(super) fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+}
+
+/// Installs Debian packages on this machine. Skips the check if they cannot be had.
+#[track_caller]
+pub(super) fn require_packages(names: &[&str]) {
+    let installed = Command::new(in_repository("scripts/install-packages")).args(names).status();
+    assert!(installed.unwrap().success(), "NOT RUN: cannot install {}", names.join(", "));
 }

@@ -6,17 +6,15 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::real::{Real, wait_until};
+use super::real::{Real, require_packages, wait_until};
 use crate::support::command_output;
 
 impl Real {
     /// Needs an application whose source folder has the application's name.
     #[track_caller]
     pub(super) fn expect_console(&self, app: &str) {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        require_packages(&["chromium"]);
         let judge = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console");
-        let browser = Command::new(root.join("scripts/install-packages")).arg("chromium").status();
-        assert!(browser.unwrap().success(), "chromium cannot be installed");
         let installed = Command::new("npm").args(["ci", "--silent"]).current_dir(&judge).output();
         assert!(installed.as_ref().is_ok_and(|it| it.status.success()), "{installed:?}");
 

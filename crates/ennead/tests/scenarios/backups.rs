@@ -1,6 +1,9 @@
 //! Tests backups that are destroyed, have gaps, or span a switchover. The platform runs only the database, because
 //! these tests mostly wait.
 
+use std::process::ExitCode;
+
+use super::checks::Checks;
 use super::real::{Real, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::preset;
@@ -22,18 +25,20 @@ tier = "backups"
 address = "10.1.0.15"
 "#;
 
-#[test]
-fn data_comes_back_from_damaged_and_incomplete_backups() {
-    let lab = Real::new("backups", &format!("{}{NODES}", preset("seed")));
-    lab.up();
-    wait_for_a_backup(&lab);
-    expect_a_table_back_from_a_copy(&lab);
-    expect_destroyed_backups_back(&lab);
-    expect_times_around_a_switchover_back(&lab);
-    lose_a_segment(&lab);
-    expect_a_backup_without_a_silent_database(&lab);
-    expect_a_gap(&lab);
-    lab.remove();
+pub(super) fn run() -> ExitCode {
+    let mut checks = Checks::new(Real::new("backups", &format!("{}{NODES}", preset("seed"))));
+    checks.require("the platform comes up and makes a backup", |lab| {
+        lab.expect_up();
+        wait_for_a_backup(lab);
+    });
+    checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
+    checks.run("destroyed backups come back", expect_destroyed_backups_back);
+    checks.run("times around a switchover are restored", expect_times_around_a_switchover_back);
+    let lost = checks.run("a repository loses a segment", lose_a_segment);
+    checks
+        .run("a backup does without a silent database", expect_a_backup_without_a_silent_database);
+    checks.after(&lost, "the gap is listed, and a backup ends it", expect_a_gap);
+    checks.finish()
 }
 
 /// A dropped table comes back from a separate copy of the database, and the other tables stay as they are.

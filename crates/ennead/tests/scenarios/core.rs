@@ -1,0 +1,79 @@
+//! The scenario of every `./test`: the life of a small platform, from `up` to `down`.
+
+use std::process::{Command, ExitCode};
+
+use super::checks::Checks;
+use super::real::{Real, in_repository, wait_until};
+use super::recover::wait_for_a_backup;
+use crate::support::command_output;
+
+const DOCKERFILE: &str =
+    "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
+
+pub(super) fn run() -> ExitCode {
+    let mut checks = Checks::new(Real::new("core", include_str!("core.toml")));
+    checks.require("the platform comes up", Real::expect_up);
+    checks.run("a second `up` changes nothing", |lab| {
+        let summary = lab.up();
+        assert!(summary["changed"] == 0 && summary["healthy"] == true, "{summary}");
+    });
+    let deployed = checks.run("an application is deployed", deploy);
+    checks.after(&deployed, "a request over HTTPS writes a row", |lab| {
+        assert_eq!(visit(lab), "1 visits\n");
+        assert_eq!(sql(lab, "SELECT count(*) FROM visits"), "1\n");
+    });
+    checks.run("a power loss of the primary loses no write", cut_the_power);
+    checks.after(&deployed, "a restore brings a dropped table back", restore);
+    checks.run("`down` deletes everything", |lab| {
+        lab.place.ennead(&["down", "--yes", "core"]).expect_code(0);
+        assert_eq!(lab.place.servers(), []);
+        let again = lab.place.ennead(&["down"]).expect_code(0);
+        assert!(again.err.contains("nothing"), "{again:?}");
+    });
+    checks.finish()
+}
+
+/// Compiles the example outside its image, where Go has its cache and no base image is needed.
+fn deploy(lab: &Real) {
+    let mut go = Command::new("go");
+    go.current_dir(in_repository("examples/apps/visits")).env("CGO_ENABLED", "0");
+    go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]);
+    let built = go.arg(lab.place.path().join("visits/visits")).output().unwrap();
+    assert!(built.status.success(), "{built:?}");
+    lab.place.put("visits/Dockerfile", DOCKERFILE);
+    lab.place.ennead(&["deploy"]).expect_code(0);
+}
+
+fn visit(lab: &Real) -> String {
+    let resolve = format!("app.example.com:443:{}", lab.addresses()[0]);
+    let url = "https://app.example.com/visits";
+    command_output(
+        "curl",
+        &["-sk", "--noproxy", "*", "--max-time", "60", "--resolve", &resolve, url],
+    )
+}
+
+#[track_caller]
+fn sql(lab: &Real, text: &str) -> String {
+    lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).expect_code(0).out
+}
+
+fn cut_the_power(lab: &Real) {
+    // How long writes stop depends on this machine, so it must not decide the test.
+    let primary = lab.primary();
+    let drill = ["drill", "power-loss", "--rto-limit", "300", "--json"];
+    let report = lab.place.ennead(&drill).expect_code(0).json();
+    assert!(report["lost"] == 0 && report["acknowledged"] != 0, "{report}");
+    assert_ne!(lab.primary(), primary);
+}
+
+fn restore(lab: &Real) {
+    wait_for_a_backup(lab);
+    let before = sql(lab, "INSERT INTO visits DEFAULT VALUES; SELECT count(*) FROM visits");
+    let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+    sql(lab, "DROP TABLE visits");
+    lab.place.ennead(&["restore", "--to", time.trim(), "--yes", "core"]).expect_code(0);
+    assert_eq!(sql(lab, "SELECT count(*) FROM visits"), before);
+    // A restore ends all connections, so the application has to open new ones.
+    wait_until("the application writes again", || visit(lab).ends_with(" visits\n"));
+}

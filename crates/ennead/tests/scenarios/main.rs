@@ -1,0 +1,51 @@
+//! Scenarios: stories of operators on platforms in the lab. `./test NAME` runs one; `list.txt` describes them.
+//!
+//! Each prints a line for each of its checks: `ok - NAME`, `not ok - NAME`, or `ok - NAME # SKIP REASON`.
+
+#![expect(
+    clippy::disallowed_methods,
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "tests look at this machine from outside; a failure here fails the test"
+)]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod backups;
+mod checks;
+mod console;
+mod core;
+mod deploy;
+mod examples;
+mod harm;
+mod logs;
+mod real;
+mod recover;
+mod secrets;
+mod story;
+mod system;
+mod update;
+
+use std::process::ExitCode;
+
+type Scenario = fn() -> ExitCode;
+
+const SCENARIOS: &[(&str, Scenario)] = &[
+    ("core", core::run),
+    ("story", story::run),
+    ("backups", backups::run),
+    ("examples", examples::run),
+    ("harm", harm::run),
+    ("update", update::run),
+];
+
+/// Runs the scenario that `--scenario=NAME` names, so a plain `cargo test` runs none.
+fn main() -> ExitCode {
+    let listed = include_str!("list.txt").lines().map(|line| line.split(' ').next().unwrap());
+    assert!(listed.eq(SCENARIOS.iter().map(|it| it.0)), "list.txt has other scenarios");
+    let name = std::env::args().find_map(|it| Some(it.strip_prefix("--scenario=")?.to_owned()));
+    let Some(name) = name else { return ExitCode::SUCCESS };
+    let (_, run) = SCENARIOS.iter().find(|it| it.0 == name).expect("no such scenario");
+    run()
+}

@@ -1,0 +1,132 @@
+//! A platform with all tiers in two sites is created despite interruptions, used, and removed without a trace.
+
+use std::process::ExitCode;
+
+use super::checks::Checks;
+use super::real::{Real, wait_until};
+use super::recover::expect_a_dropped_table_back;
+use crate::support::command_output;
+
+/// The address with which Keepalived marks the master.
+const MASTER: &str = "169.254.51.1";
+
+pub(super) fn run() -> ExitCode {
+    let spec = include_str!("../../../../examples/compact.toml");
+    let mut checks = Checks::new(Real::new("story", spec));
+    checks.require("`up` finishes after it was killed three times", Real::expect_up_despite_kills);
+    checks.run("nothing is planned", Real::expect_settled_plan);
+    checks.run("the public addresses follow the load balancers", Real::expect_entry);
+    let deployed = checks.run("deploy, a broken version and a rollback", Real::expect_deploy);
+    let mut image = String::new();
+    let lost = checks.after(&deployed, "a registry keeps the running image", |lab| {
+        image = lab.lose_images();
+    });
+    checks.after(&deployed, "replicas are confined", Real::expect_confined);
+    let cached = checks.after(&deployed, "an application uses the cache", |lab| {
+        lab.expect_cache("SET job kept", "+OK\r\n+OK\r\n+OK\r\n+OK");
+    });
+    checks.after(&deployed, "logs are found, also while a store is down", Real::expect_logs);
+    checks.after(&deployed, "the search page shows a request", Real::expect_request_on_page);
+    checks.after(&lost, "an empty registry is filled", |lab| lab.expect_image_back(&image));
+    checks.run("`ssh` runs a command", |lab| {
+        assert_eq!(lab.on_ok("crm-app-hil-1", "hostname"), "crm-app-hil-1\n");
+        assert_eq!(lab.on("crm-app-hil-1", "exit 7").code, 7, "a command's own status comes back");
+    });
+    checks.run("servers outlive the lab's daemon", Real::expect_servers_to_outlive_the_daemon);
+    checks.run("a killed restore is finished", expect_a_dropped_table_back);
+    checks.run("a drill needs the spec's permission", Real::expect_refused_drill);
+    checks.after(&deployed, "the console cuts power and rolls back", |lab| {
+        lab.expect_console("page");
+    });
+    checks.run("there is one primary", Real::expect_one_primary);
+    checks.after(&cached, "the cache has kept its data", |lab| {
+        lab.expect_cache("GET job", "kept");
+        for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
+            let hung = "journalctl -u valkey-server --grep 'timeout connecting'";
+            assert_eq!(lab.on(node, hung).code, 1, "the cache of {node} waited for the tunnels");
+        }
+    });
+    checks.finish()
+}
+
+impl Real {
+    fn expect_up_despite_kills(&self) {
+        for moment in
+            ["done power on crm-ctrl-", "done converge etcd on", "done converge postgres on"]
+        {
+            let mut up = self.place.start(&["up"]);
+            up.wait_for(moment);
+            up.kill();
+        }
+        self.expect_up();
+    }
+
+    fn expect_servers_to_outlive_the_daemon(&self) {
+        let boot = |node: &str| self.on_ok(node, "cat /proc/1/stat | cut -d' ' -f22");
+        let (servers, booted) = (self.place.servers(), boot("crm-app-ash-1"));
+        assert_eq!(servers.len(), 5);
+        assert!(servers.iter().all(|server| server.2 == "running"), "{servers:?}");
+        self.place.kill_daemon();
+        self.place.ennead(&["lab", "up"]).expect_code(0);
+        assert_eq!(self.place.servers(), servers);
+        assert_eq!(boot("crm-app-ash-1"), booted);
+        self.expect_settled();
+    }
+
+    /// Users reach the platform at each site's address, even if the load balancer with the address stops shortly after
+    /// a network split between the site's two load balancers.
+    fn expect_entry(&self) {
+        let answers = |address: &str| {
+            let url = format!("https://{address}/");
+            let page = command_output("curl", &["-sk", "--max-time", "2", &url]);
+            page.contains("ready for applications")
+        };
+        let addresses = self.addresses();
+        assert_eq!(addresses.len(), 2, "{addresses:?}");
+        wait_until("both sites answer users", || addresses.iter().all(|it| answers(it)));
+        let masters = || self.roles("keepalived").into_iter().filter(|(_, role)| role == "master");
+        wait_until("one load balancer in each site has its address", || masters().count() == 2);
+        // From here on, ask only the two nodes: `status` takes seconds.
+        let (first, second) = ("crm-ctrl-ash-1", "crm-ctrl-ash-2");
+        let is_master = |node| self.on_ok(node, "ip address show dev lo").contains(MASTER);
+        // After a one-way network split, the first one stays master, but the second one takes the address.
+        self.on_ok(second, "systemctl restart keepalived");
+        wait_until("the first of two load balancers is master", || is_master(first));
+        let split = ["lab", "fault", "partition", "--one-way", "--from", first, "--to", second];
+        self.place.ennead(&split).expect_code(0);
+        wait_until("both load balancers are masters", || is_master(first) && is_master(second));
+        self.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+        wait_until("the first one is", || is_master(first) && !is_master(second));
+        self.on_ok(first, "systemctl stop haproxy");
+        wait_until("another load balancer has the address", || {
+            !is_master(first) && addresses.iter().all(|it| answers(it))
+        });
+        self.on_ok(first, "systemctl start haproxy");
+    }
+
+    #[track_caller]
+    fn expect_settled_plan(&self) {
+        // On a busy machine, a node may answer too late, so try several times.
+        wait_until("nothing is planned", || {
+            let plan = self.place.ennead(&["plan", "--json"]).expect_code(0).json();
+            ["steps", "blocked"].iter().all(|part| plan[part].as_array().unwrap().is_empty())
+        });
+    }
+
+    #[track_caller]
+    fn expect_one_primary(&self) {
+        // On a busy machine, a node may answer too late, so try several times.
+        wait_until("everything is healthy", || self.status()["healthy"] == true);
+        let roles = self.roles("postgres");
+        let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
+        assert_eq!((roles.len(), primaries), (3, 1), "{roles:?}");
+    }
+
+    #[track_caller]
+    fn expect_refused_drill(&self) {
+        self.place.edit_spec("drills = true", "drills = false");
+        let refused = self.place.ennead(&["drill", "power-loss"]).expect_code(6);
+        refused.expect_error("crm").expect_hint("drills = true");
+        self.place.edit_spec("drills = false", "drills = true");
+    }
+}

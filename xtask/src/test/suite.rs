@@ -1,0 +1,113 @@
+//! Runs a command of `./test` with a time limit, keeps its output in a file, and shows its progress.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::{Duration, Instant};
+
+use super::tally::{Format, Tally};
+
+/// How often a running suite is reported.
+const TELL_EVERY: Duration = Duration::from_secs(25);
+
+/// The exit status of `timeout` after the limit.
+const TIMED_OUT: i32 = 124;
+
+/// Lines of output that are shown after each panic, or else of the end.
+const EXCERPT_LINES: usize = 25;
+
+/// A shell command that runs tests.
+#[derive(Clone)]
+pub(super) struct Suite {
+    pub(super) name: &'static str,
+    pub(super) format: Format,
+    pub(super) command: String,
+    pub(super) limit: Duration,
+    pub(super) log: PathBuf,
+}
+
+impl Suite {
+    pub(super) fn new(name: &'static str, format: Format, command: &str, minutes: u64) -> Self {
+        let (limit, log) = (Duration::from_mins(minutes), format!("target/test/{name}.log").into());
+        Self { name, format, command: command.to_owned(), limit, log }
+    }
+
+    /// Returns the same suite with another log, so that the first one is kept.
+    pub(super) fn again(&self) -> Self {
+        Self { log: self.log.with_extension("again.log"), ..self.clone() }
+    }
+
+    /// Runs the command to its end, and counts its results.
+    pub(super) fn run(&self) -> Tally {
+        let (name, begun) = (self.name, Instant::now());
+        println!("{name}: started, output in {}", self.log.display());
+        let ended = self.execute(begun);
+        let output = self.output();
+        let tally = match ended {
+            Ok(status) if status.code() == Some(TIMED_OUT) => {
+                let cause = format!("timed out after {} s", self.limit.as_secs());
+                Tally::of_aborted(name, self.format, &output, &cause)
+            }
+            Ok(status) => Tally::of(name, self.format, &output, status.success()),
+            Err(error) => {
+                Tally::of_aborted(name, self.format, "", &format!("did not start: {error}"))
+            }
+        };
+        if !tally.failed.is_empty() {
+            println!("{}", excerpt(&output));
+        }
+        println!("{name}: {} ({})", tally.counts(), minutes(begun));
+        tally
+    }
+
+    fn execute(&self, begun: Instant) -> std::io::Result<ExitStatus> {
+        std::fs::create_dir_all(self.log.parent().unwrap_or(&self.log))?;
+        let log = File::create(&self.log)?;
+        // `timeout` ends a whole process group, which Ctrl-C does not reach. So it gets a signal when this program ends.
+        let mut command = Command::new("setpriv");
+        command.args(["--pdeathsig", "TERM", "timeout", "--kill-after=30"]);
+        command.arg(self.limit.as_secs().to_string()).args(["sh", "-c", &self.command]);
+        let mut child =
+            command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
+        let (tell, ended) = channel();
+        std::thread::spawn(move || tell.send(child.wait()));
+        loop {
+            match ended.recv_timeout(TELL_EVERY) {
+                Ok(status) => return status,
+                Err(RecvTimeoutError::Disconnected) => return Err(std::io::ErrorKind::Other.into()),
+                Err(RecvTimeoutError::Timeout) => {
+                    let output = self.output();
+                    let last = output.lines().rfind(|line| !line.trim().is_empty());
+                    println!(
+                        "  {} {}: {:.100}",
+                        minutes(begun),
+                        self.name,
+                        last.unwrap_or("").trim()
+                    );
+                }
+            }
+        }
+    }
+
+    fn output(&self) -> String {
+        String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
+    }
+}
+
+fn minutes(begun: Instant) -> String {
+    let seconds = begun.elapsed().as_secs();
+    format!("{}:{:02}", seconds / 60, seconds % 60)
+}
+
+/// Returns the parts of a failed suite's output that most likely explain it.
+fn excerpt(output: &str) -> String {
+    let lines: Vec<&str> = output.lines().collect();
+    let panics = lines.iter().enumerate().filter(|(_, line)| line.contains("panicked at"));
+    let mut starts: Vec<usize> = panics.map(|(at, _)| at).take(5).collect();
+    if starts.is_empty() {
+        starts.push(lines.len().saturating_sub(EXCERPT_LINES));
+    }
+    let parts = starts.iter().flat_map(|&at| lines.iter().skip(at).take(EXCERPT_LINES));
+    parts.map(|line| format!("  | {line:.300}")).collect::<Vec<_>>().join("\n")
+}
