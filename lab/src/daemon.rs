@@ -20,10 +20,10 @@ use crate::distance::Distance;
 use crate::pace::Pace;
 use crate::serve::{Bound, ServeOptions, serve};
 use crate::state::{Limits, Prefix, PrefixExt as _};
+use crate::world::cause::Cause;
 use crate::world::memory::MemoryWorld;
 use crate::world::place::{MARK, name_server_of};
 use crate::world::process::{Process, Run};
-use crate::world::why::Why;
 use crate::world::{LabPlace, RealWorld, World, cgroup};
 
 /// How long the daemon may take to answer after it starts.
@@ -96,22 +96,22 @@ impl Lab {
     }
 
     /// Returns the configuration; `None` if the lab does not exist.
-    pub(crate) fn config(&self) -> Result<Option<LabConfig>, Why> {
+    pub(crate) fn config(&self) -> Result<Option<LabConfig>, Cause> {
         let path = self.config_path();
         let Some(text) = files::read_text(&path)? else { return Ok(None) };
         let config = serde_json::from_str(&text);
-        config.map(Some).map_err(|error| Why(format!("{path}: {error}")))
+        config.map(Some).map_err(|error| Cause(format!("{path}: {error}")))
     }
 
     /// Creates the lab if it does not exist, and changes its settings for the daemon's next start. Returns whether
     /// anything has changed.
-    pub(crate) async fn configure(&self, args: &ServeArgs) -> Result<bool, Why> {
+    pub(crate) async fn configure(&self, args: &ServeArgs) -> Result<bool, Cause> {
         let before = self.config()?;
         let config = match before.clone() {
             Some(config) if config.remember_only != args.remember_only => {
                 let kind = if config.remember_only { "simulates servers" } else { "boots servers" };
                 let remove = format!("`{} down`", program());
-                return Err(Why(format!(
+                return Err(Cause(format!(
                     "lab {} {kind}; remove it with {remove} first",
                     self.name
                 )));
@@ -153,13 +153,13 @@ impl Lab {
         client.ask(method, path, body).await
     }
 
-    fn save(&self, config: &LabConfig) -> Result<(), Why> {
-        let text = serde_json::to_string_pretty(config).map_err(|error| Why::of(&error))?;
+    fn save(&self, config: &LabConfig) -> Result<(), Cause> {
+        let text = serde_json::to_string_pretty(config).map_err(|error| Cause::of(&error))?;
         Ok(files::write(&self.config_path(), text)?)
     }
 
     /// Returns the lab's daemon, if it is running.
-    pub(crate) fn daemon(&self) -> Result<Option<Process>, Why> {
+    pub(crate) fn daemon(&self) -> Result<Option<Process>, Cause> {
         let text = files::read_text(&self.daemon_path())?;
         text.and_then(|text| Run::parse(&text)).map_or(Ok(None), |run| run.hold())
     }
@@ -170,25 +170,25 @@ impl Lab {
         image: Option<Utf8PathBuf>,
         port: u16,
         shutdown: impl Future<Output = ()> + Send + 'static,
-    ) -> Result<Bound, Why> {
+    ) -> Result<Bound, Cause> {
         // Held until the process ends, so that two daemons never serve the same lab.
         let lock = files::try_lock(&self.folder.join("daemon.lock"))?;
-        let busy = || Why(format!("another daemon serves lab {}", self.name));
+        let busy = || Cause(format!("another daemon serves lab {}", self.name));
         std::mem::forget(lock.ok_or_else(busy)?);
         let config = self.config()?;
-        let mut config = config.ok_or_else(|| Why(format!("there is no lab {}", self.name)))?;
+        let mut config = config.ok_or_else(|| Cause(format!("there is no lab {}", self.name)))?;
         let public_prefix = Prefix::parse(&config.public_prefix)
-            .ok_or_else(|| Why(format!("{} is not a prefix", config.public_prefix)))?;
+            .ok_or_else(|| Cause(format!("{} is not a prefix", config.public_prefix)))?;
         let world: Arc<dyn World> = match image {
             Some(image) if !config.remember_only => {
                 let public = public_prefix;
                 let place =
                     LabPlace { lab: self.name.clone(), state: self.folder.clone(), image, public };
-                let world = RealWorld::open(place).await.map_err(|error| Why::of(&error))?;
+                let world = RealWorld::open(place).await.map_err(|error| Cause::of(&error))?;
                 let wired = world.set_distances(&config.distance).await;
-                wired.map_err(|error| Why::of(&error))?;
+                wired.map_err(|error| Cause::of(&error))?;
                 let open = world.set_egress(config.egress).await;
-                open.map_err(|error| Why::of(&error))?;
+                open.map_err(|error| Cause::of(&error))?;
                 world.set_own_disks(config.own_disks);
                 Arc::new(world)
             }
@@ -203,7 +203,7 @@ impl Lab {
             pace: config.pace,
             ..ServeOptions::default()
         };
-        let bound = serve(options, world, shutdown).await.map_err(|error| Why::of(&error))?;
+        let bound = serve(options, world, shutdown).await.map_err(|error| Cause::of(&error))?;
         config.port = bound.address.port();
         self.save(&config)?;
         files::write(&self.daemon_path(), Run::of_this_process()?)?;
@@ -211,7 +211,7 @@ impl Lab {
     }
 
     /// Starts the daemon in the background with the command `serve`, and waits until the daemon answers.
-    pub(crate) async fn start(&self, serve: &Command) -> Result<(), Why> {
+    pub(crate) async fn start(&self, serve: &Command) -> Result<(), Cause> {
         let log = self.folder.join("daemon.log");
         // Runs in its own session, so that Ctrl-C in the terminal that started it does not end it.
         let command = Command::new("setsid").arg(&serve.program).args(&serve.args);
@@ -223,17 +223,17 @@ impl Lab {
                 None => Err("the daemon does not answer yet".to_owned()),
             }
         });
-        let answered = answers.await.map_err(|error| Why::of(&error))?;
+        let answered = answers.await.map_err(|error| Cause::of(&error))?;
         answered.map_err(|why| {
             let text = files::read_text(&log).ok().flatten().unwrap_or_default();
             let last: Vec<&str> = text.lines().rev().take(3).collect();
             let last: Vec<&str> = last.into_iter().rev().collect();
-            Why(format!("{why}; its log {log} ends with: {}", last.join(" | ")))
+            Cause(format!("{why}; its log {log} ends with: {}", last.join(" | ")))
         })
     }
 
     /// Stops the daemon; servers keep running. No-op if it is not running.
-    pub(crate) async fn stop(&self) -> Result<(), Why> {
+    pub(crate) async fn stop(&self) -> Result<(), Cause> {
         let Some(process) = self.daemon()? else { return Ok(()) };
         process.terminate();
         let ended = tokio::time::timeout(STOP_DEADLINE, process.ended()).await;
@@ -248,7 +248,7 @@ impl Lab {
     }
 
     /// Returns the memory that the daemon uses, in bytes; `None` if it is not running.
-    pub(crate) fn daemon_memory_bytes(&self) -> Result<Option<u64>, Why> {
+    pub(crate) fn daemon_memory_bytes(&self) -> Result<Option<u64>, Cause> {
         let Some(process) = self.daemon()? else { return Ok(None) };
         let path = format!("/proc/{}/status", process.id());
         let status = files::read_text(Utf8Path::new(&path)).ok().flatten().unwrap_or_default();
@@ -274,7 +274,7 @@ impl Lab {
 
 /// Returns a /24 of 198.18.0.0/15 for which this machine has no route. The lab's name determines where the search
 /// starts.
-async fn free_prefix(name: &str) -> Result<String, Why> {
+async fn free_prefix(name: &str) -> Result<String, Cause> {
     let listed = LocalHost::new("lab")
         .run_ok(&Command::new("ip").args(["-4", "-o", "route", "show"]))
         .await?
@@ -285,5 +285,5 @@ async fn free_prefix(name: &str) -> Result<String, Why> {
         .map(|number| Ipv4Addr::from(u32::from(FIRST_PREFIX) + (number << 8)))
         .map(|address| format!("{address}/24"))
         .find(|prefix| !listed.lines().any(|line| line.starts_with(prefix.as_str())))
-        .ok_or_else(|| Why("every prefix of 198.18.0.0/15 already has a route".to_owned()))
+        .ok_or_else(|| Cause("every prefix of 198.18.0.0/15 already has a route".to_owned()))
 }

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, files};
 
+use crate::world::cause::Cause;
 use crate::world::names::LabNames;
 use crate::world::place::MARK;
-use crate::world::why::Why;
 use crate::world::{WorldError, cgroup, egress, loops, mounts, namespace, network, nspawn};
 
 /// Numbers of a lab's objects on this machine, by kind. Kinds without any are missing.
@@ -24,7 +24,7 @@ pub async fn census(lab: &str, state: &Utf8Path) -> Result<Census, WorldError> {
     count(&LabNames::new(lab), state).await.map_err(|why| why.about(format!("lab {lab}"), "count"))
 }
 
-async fn count(names: &LabNames, state: &Utf8Path) -> Result<Census, Why> {
+async fn count(names: &LabNames, state: &Utf8Path) -> Result<Census, Cause> {
     let link = names.host_link();
     let linked = network::link_exists(&link)?;
     let routes = if linked {
@@ -48,7 +48,7 @@ async fn count(names: &LabNames, state: &Utf8Path) -> Result<Census, Why> {
     Ok(all.into_iter().filter(|(_, count)| *count > 0).collect())
 }
 
-async fn lines_of(command: Command) -> Result<Vec<String>, Why> {
+async fn lines_of(command: Command) -> Result<Vec<String>, Cause> {
     let output = LocalHost::new("lab").run_ok(&command).await?;
     Ok(output.stdout_text().lines().map(str::to_owned).collect())
 }
@@ -64,7 +64,7 @@ pub async fn teardown(lab: &str, state: &Utf8Path) -> Result<(), WorldError> {
         .map_err(|why| why.about(format!("lab {lab}"), "tear down"))
 }
 
-async fn remove(names: &LabNames, lab: &str, state: &Utf8Path) -> Result<(), Why> {
+async fn remove(names: &LabNames, lab: &str, state: &Utf8Path) -> Result<(), Cause> {
     let known = check_mark(lab, state)?;
     // Removes the link to this machine first, so that servers cannot be reached while they are removed.
     network::remove_host_link(names).await?;
@@ -84,20 +84,20 @@ async fn remove(names: &LabNames, lab: &str, state: &Utf8Path) -> Result<(), Why
         loops::release(state).await?;
         let state = state.to_owned();
         let removed = tokio::task::spawn_blocking(move || files::remove_all(&state)).await;
-        removed.map_err(|error| Why::of(&error))??;
+        removed.map_err(|error| Cause::of(&error))??;
     }
     Ok(())
 }
 
 /// Returns whether there is a folder to remove. Fails if it contains files, but is not marked as this lab's.
-fn check_mark(lab: &str, state: &Utf8Path) -> Result<bool, Why> {
+fn check_mark(lab: &str, state: &Utf8Path) -> Result<bool, Cause> {
     if files::list(state)?.is_empty() {
         return Ok(files::exists(state)?);
     }
     match files::read_text(&state.join(MARK))? {
         Some(name) if name.trim() == lab => Ok(true),
-        Some(name) => Err(Why(format!("{state} belongs to lab {:?}", name.trim()))),
-        None => Err(Why(format!("{state} is not a lab's folder: it has no file {MARK}"))),
+        Some(name) => Err(Cause(format!("{state} belongs to lab {:?}", name.trim()))),
+        None => Err(Cause(format!("{state} is not a lab's folder: it has no file {MARK}"))),
     }
 }
 

@@ -91,3 +91,19 @@ fn forbidden_words_stay_out() {
         }
     }
 }
+
+/// Whatever two commands share belongs beside `commands/`, so that no circle can form.
+#[test]
+fn commands_are_nobodys_library() {
+    let program = root().join("crates/ennead/src");
+    for path in files("crates/ennead/src", "rs") {
+        let text = std::fs::read_to_string(&path).unwrap();
+        let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
+        assert!(!code.contains("crate::commands"), "{} imports a command", path.display());
+        let module = if path.ends_with("mod.rs") { path.parent().unwrap() } else { &path };
+        let is_command = module.parent() == Some(&program.join("commands"));
+        let outside = if is_command { "super::" } else { "super::super::" };
+        let is_inside = path.starts_with(program.join("commands"));
+        assert!(!(is_inside && code.contains(outside)), "{} imports a command", path.display());
+    }
+}

@@ -27,6 +27,9 @@ pub struct ReadAnswer {
     pub lines: Vec<String>,
     /// The first problem found in the copy, as a single line of text.
     pub problem: Option<String>,
+    /// Whether that problem is only an incomplete last line, which the next append replaces.
+    #[serde(default)]
+    pub is_torn: bool,
 }
 
 /// The request that `ennead node audit append` reads from standard input.

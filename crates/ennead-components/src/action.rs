@@ -5,11 +5,32 @@ use ennead_model::{ComponentName, Condition, NodeAction, OnChange};
 use serde::Serialize;
 
 use crate::leaf::{CA_PATH, Purpose};
-use crate::{Endpoint, Peers, Port, Protocol};
+use crate::{Declaration, Endpoint, Peers, Port, Protocol};
 
 /// A file owned by root and readable by everyone.
 pub(crate) fn file(path: &str, content: impl Into<String>) -> NodeAction {
     owned_file(path, content, "root", "root", 0o644)
+}
+
+/// A program of root that everyone may run.
+pub(crate) fn script(path: &str, content: impl Into<String>) -> NodeAction {
+    owned_file(path, content, "root", "root", 0o755)
+}
+
+/// Adds the script `/etc/ennead/NAME`, and the unit `ennead-NAME.service`, which runs it now and at each boot, before the
+/// unit `before`.
+pub(crate) fn boot_script(to: &mut Declaration, name: &str, content: &str, before: Option<&str>) {
+    let (path, service) = (format!("/etc/ennead/{name}"), format!("ennead-{name}.service"));
+    let before = before.map(|unit| format!("[Unit]\nBefore={unit}\n\n")).unwrap_or_default();
+    let settings = format!(
+        "# Written by ennead.\n{before}[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart={path}\n\n\
+         [Install]\nWantedBy=multi-user.target\n"
+    );
+    to.files.extend([
+        script(&path, content),
+        file(&format!("/etc/systemd/system/{service}"), settings),
+    ]);
+    to.units.insert(0, unit(&service, OnChange::Restart, &[path.into()]));
 }
 
 /// A file without secrets.

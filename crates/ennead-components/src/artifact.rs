@@ -1,7 +1,7 @@
 //! Programs that Debian does not package, as *artifacts*: versioned folders that are built once,
 //! cached outside the checkout, and copied to the nodes that need them.
 //!
-//! A script in `third-party/NAME` builds each of them. The scripts are compiled into this program, so
+//! A script in `kube/` or `third-party/NAME` builds each of them. The scripts are compiled into this program, so
 //! no checkout is needed.
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -26,14 +26,14 @@ pub const KUBE: Artifact = Artifact {
     id: "kube-1.36.3-2",
     needs: "Go 1.26 or newer, once, about ten minutes",
     sources: &[
-        ("make", include_str!("../../../third-party/kube/make")),
-        ("image", include_str!("../../../third-party/kube/image")),
-        ("go.mod", include_str!("../../../third-party/kube/go.mod")),
-        ("go.sum", include_str!("../../../third-party/kube/go.sum")),
-        ("main.go", include_str!("../../../third-party/kube/main.go")),
-        ("dns.go", include_str!("../../../third-party/kube/dns.go")),
-        ("policies.go", include_str!("../../../third-party/kube/policies.go")),
-        ("pause/main.go", include_str!("../../../third-party/kube/pause/main.go")),
+        ("make", include_str!("../../../kube/make")),
+        ("image", include_str!("../../../kube/image")),
+        ("go.mod", include_str!("../../../kube/go.mod")),
+        ("go.sum", include_str!("../../../kube/go.sum")),
+        ("main.go", include_str!("../../../kube/main.go")),
+        ("dns.go", include_str!("../../../kube/dns.go")),
+        ("policies/policies.go", include_str!("../../../kube/policies/policies.go")),
+        ("pause/main.go", include_str!("../../../kube/pause/main.go")),
     ],
 };
 

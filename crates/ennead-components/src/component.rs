@@ -109,6 +109,9 @@ pub struct Observed {
     pub drift: Vec<String>,
 }
 
+/// The facts of an instance, by name. Only its component knows the names.
+pub type Facts = BTreeMap<String, String>;
+
 /// Returns what a component needs on a node.
 pub type Declare = dyn Fn(&Context<'_>, &Node) -> Declaration + Sync;
 type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ComponentError>> + Send + 'a>>;
@@ -134,6 +137,8 @@ pub struct Component {
     /// change secrets refuse them.
     pub kept_secrets: &'static [(&'static str, &'static str)],
     pub observe: for<'a> fn(&'a dyn Host) -> Answer<'a, Observed>,
+    /// Returns the problems in the facts of a node's instance that do not make it unhealthy, each with what to do.
+    pub warnings: fn(&str, &Facts) -> Vec<String>,
     pub apply: Option<Apply>,
 }
 
@@ -153,6 +158,7 @@ impl Component {
             can_leave: true,
             kept_secrets: &[],
             observe: |_| Box::pin(async { Ok(Observed::default()) }),
+            warnings: |_, _| Vec::new(),
             apply: None,
         }
     }

@@ -31,7 +31,7 @@ pub enum Order {
 }
 
 /// Starts an action, or returns why it cannot start.
-pub type Obey = Box<dyn Fn(Order) -> Result<(), String> + Send + Sync>;
+pub type OrderHandler = Box<dyn Fn(Order) -> Result<(), String> + Send + Sync>;
 
 /// Everything that the pages need.
 pub struct Console {
@@ -40,7 +40,7 @@ pub struct Console {
     /// Access control.
     pub access: Access,
     /// Starts the actions that people request.
-    pub obey: Obey,
+    pub obey: OrderHandler,
 }
 
 type Shared = State<Arc<Console>>;
@@ -62,7 +62,7 @@ pub fn router(console: Console) -> Router {
         .route("/try", post(order))
         .route("/apps", post(order))
         .route("/try/evidence.svg", get(evidence))
-        .layer(from_fn_with_state(Arc::clone(&console), expect_signed_in));
+        .layer(from_fn_with_state(Arc::clone(&console), require_sign_in));
     let file = |kind: &'static str, text: &'static str| {
         get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
     };
@@ -126,7 +126,7 @@ async fn protect(State(console): Shared, request: Request, next: Next) -> Respon
 }
 
 /// Admits only signed-in browsers. A request with the key signs its browser in.
-async fn expect_signed_in(State(console): Shared, request: Request, next: Next) -> Response {
+async fn require_sign_in(State(console): Shared, request: Request, next: Next) -> Response {
     let key = request.uri().query().and_then(|query| query.strip_prefix("key="));
     if let Some(cookie) = key.and_then(|key| console.access.sign_in(key)) {
         return ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response();

@@ -15,11 +15,11 @@ pub mod checker;
 pub mod drill;
 pub mod evidence;
 pub mod fault;
-pub mod ground;
 pub mod history;
 pub mod mark;
 pub mod plan;
 pub mod platform;
+pub mod platform_info;
 pub mod rehearsal;
 pub mod report;
 pub mod statistics;
@@ -35,10 +35,10 @@ pub use drill::{
     SITE_ENTRY_LOSS, UPDATE_UNDER_LOAD, list,
 };
 pub use fault::{Fault, LabFault, Process, Target};
-pub use ground::{DrillOptions, Ground, Timing};
 pub use history::History;
 pub use mark::{Mark, MarkKind};
 pub use platform::{Pipe, Platform, PlatformError};
+pub use platform_info::{DrillOptions, PlatformInfo, Timing};
 pub use rehearsal::{DrillError, Progress, Tell, may_begin, rehearse};
 pub use report::{DrillReport, RunReport};
 pub use verdict::Verdict;

@@ -1,6 +1,7 @@
 //! The only access to the clock, and the only functions that wait.
 
 use std::future::Future;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -62,6 +63,22 @@ pub async fn timeout<F: Future>(limit: Duration, work: F) -> Option<F::Output> {
         biased;
         output = work => Some(output),
         () = run_out(limit, ticks) => None,
+    }
+}
+
+/// Like [`timeout`], but the limit starts again whenever `progress` has changed during it.
+pub async fn while_it_advances<F: Future>(
+    limit: Duration,
+    progress: &AtomicUsize,
+    work: F,
+) -> Option<F::Output> {
+    let mut work = std::pin::pin!(work);
+    loop {
+        let before = progress.load(Ordering::Relaxed);
+        let output = timeout(limit, work.as_mut()).await;
+        if output.is_some() || progress.load(Ordering::Relaxed) == before {
+            return output;
+        }
     }
 }
 

@@ -24,6 +24,8 @@ pub struct Command {
     pub user: Option<String>,
     /// Time after which the program is killed.
     pub deadline: Duration,
+    /// Whether the deadline starts again while the program advances: see [`Command::while_it_advances`].
+    pub follows_progress: bool,
 }
 
 impl Command {
@@ -36,6 +38,7 @@ impl Command {
             stdin: None,
             user: None,
             deadline: COMMAND_DEADLINE,
+            follows_progress: false,
         }
     }
 
@@ -86,6 +89,12 @@ impl Command {
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;
         self
+    }
+
+    /// Lets the program run until it has neither read its input nor written output for this long.
+    #[must_use]
+    pub fn while_it_advances(self, silence: Duration) -> Self {
+        Self { follows_progress: true, ..self.deadline(silence) }
     }
 
     /// Returns standard input. Only for the code that runs the command.

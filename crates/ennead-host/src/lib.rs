@@ -18,6 +18,7 @@ pub mod local;
 mod memory_folder;
 pub mod redaction;
 pub mod ssh;
+mod streams;
 pub mod terminal;
 
 pub use causes::{one_line, with_causes};

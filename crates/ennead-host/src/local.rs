@@ -8,13 +8,12 @@ use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command as Process};
 
-use crate::clock;
 use crate::command::{Command, Output};
 use crate::disk::{self, failed};
 use crate::host::{FileFacts, FileWrite, Host, HostError};
+use crate::streams::Streams;
 
 /// How long to keep reading output after a program has ended, if a process that it started, such as
 /// a daemon, still holds the output open.
@@ -102,28 +101,17 @@ impl Drop for Group {
 
 /// Writes a program's input and reads its output until the program has ended. If another process still holds the output
 /// open, reading stops after [`LEFT_OPEN`].
-async fn communicate(mut child: Child, input: Option<&str>) -> io::Result<Output> {
-    let (mut stdin, stdout, stderr) =
-        (child.stdin.take(), child.stdout.take(), child.stderr.take());
+async fn communicate(mut child: Child, input: &[u8], pipes: &Streams) -> io::Result<Output> {
+    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let status = {
-        let feed = async {
-            if let (Some(mut pipe), Some(text)) = (stdin.take(), input) {
-                // If the program does not read its input, its exit status shows whether that is an error.
-                drop(pipe.write_all(text.as_bytes()).await);
-            }
+        let streams = async {
+            tokio::join!(
+                pipes.feed(stdin, input),
+                pipes.drain(stdout, &mut out),
+                pipes.drain(stderr, &mut err)
+            )
         };
-        let read_out = async {
-            if let Some(mut pipe) = stdout {
-                drop(pipe.read_to_end(&mut out).await);
-            }
-        };
-        let read_err = async {
-            if let Some(mut pipe) = stderr {
-                drop(pipe.read_to_end(&mut err).await);
-            }
-        };
-        let streams = async { tokio::join!(feed, read_out, read_err) };
         tokio::pin!(streams);
         tokio::select! {
             _ = &mut streams => child.wait().await?,
@@ -157,18 +145,12 @@ impl Host for LocalHost {
         let child = self.process(command)?.spawn().map_err(start)?;
         let leader = child.id().and_then(|id| i32::try_from(id).ok()).map(Pid::from_raw);
         let mut group = Group { leader };
-        match clock::timeout(command.deadline, communicate(child, command.stdin_text())).await {
-            Some(answer) => {
-                // The program has ended by itself, so do not kill its group: it may have started a daemon.
-                group.leader = None;
-                answer.map_err(start)
-            }
-            None => Err(HostError::Deadline {
-                host: self.name.clone(),
-                command: command.to_string(),
-                seconds: command.deadline.as_secs(),
-            }),
-        }
+        let (pipes, input) = (Streams::default(), command.stdin_text().unwrap_or_default());
+        let talk = communicate(child, input.as_bytes(), &pipes);
+        let answer = pipes.in_time(&self.name, command, talk).await?;
+        // The program has ended by itself, so do not kill its group: it may have started a daemon.
+        group.leader = None;
+        answer.map_err(start)
     }
 
     async fn read(&self, path: &Utf8Path) -> Result<Option<Vec<u8>>, HostError> {

@@ -208,3 +208,14 @@ fn a_lock_has_one_holder_at_a_time() {
     }
     assert_eq!(files::read_text(&log).unwrap().unwrap(), "()".repeat(80));
 }
+
+#[tokio::test]
+async fn a_deadline_that_follows_progress_ends_only_silence() {
+    let host = LocalHost::new("here");
+    let shell = |script: &str| Command::new("sh").args(["-c", script]);
+    let limit = Duration::from_secs(2);
+    let talks = shell("for n in $(seq 50); do echo $n; sleep 0.1; done");
+    assert!(host.run(&talks.while_it_advances(limit)).await.unwrap().success());
+    let silent = host.run(&shell("echo 1; sleep 600").while_it_advances(limit)).await;
+    assert!(matches!(silent, Err(HostError::Deadline { .. })), "{silent:?}");
+}

@@ -40,7 +40,7 @@ pub use names::{
 };
 pub use order::{Condition, NodeAction, NodeOrder, OnChange};
 pub use outcome::{ActionReport, NodeReport, Outcome};
-pub use plan::{Blocked, Gate, Plan, Risk, Step, StepAction, StepId};
+pub use plan::{Blocked, Gate, Plan, Risk, Step, StepAction, StepId, Task};
 pub use reference::{Fingerprints, Ref, RefKind, RefResolver, ResolveError};
 pub use route::{Backends, Route};
 pub use timing::Timing;

@@ -161,6 +161,8 @@ pub enum NodeAction {
     /// The component's last order is undone: its units stop, its files are deleted, and the node forgets it. Data that
     /// its programs wrote stays.
     Removed,
+    /// The order fails if anything on the node has drifted from the recorded orders.
+    NoDrift,
 }
 
 /// A condition that a node can test without changing anything.
@@ -317,6 +319,7 @@ impl NodeAction {
                 format!("wait up to {deadline_s} s until {}", condition.summary())
             }
             Self::Component { verb, .. } => verb.clone(),
+            Self::NoDrift => "check that nothing has drifted".to_owned(),
             Self::Removed => "stop its units and remove its files".to_owned(),
         }
     }

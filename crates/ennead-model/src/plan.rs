@@ -62,19 +62,31 @@ pub struct Gate {
     pub why: String,
 }
 
+/// What a step of an operation does, and for which node. Another node may carry it out.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Task {
+    pub node: NodeName,
+    /// For example `hand-over-primary`.
+    pub name: String,
+}
+
 /// One step of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
     /// Its name, unique in the plan.
     pub id: StepId,
     pub action: StepAction,
+    /// Its part in an operation on single nodes, such as an update, a restore or the removal of a component.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub task: Option<Task>,
     /// Steps that must have succeeded first. They come earlier in the plan.
     pub after: Vec<StepId>,
     /// Conditions that must hold before it starts.
     pub gates: Vec<Gate>,
     /// How it can affect users.
     pub risk: Risk,
-    /// Timeout in seconds, including the wait for its gates.
+    /// Timeout in seconds for its gates, and then for a cloud action or for a node to answer. It does not apply to uploads
+    /// and orders, which go on as long as they advance.
     pub deadline_s: u32,
     /// Why it is needed, as a sentence.
     pub why: String,
@@ -133,17 +145,10 @@ impl Step {
         }
     }
 
-    /// Returns whether the step belongs to an operation on single nodes, such as an update, a restore or the removal of
-    /// a component. Such steps have IDs of the form `NODE/WHAT`.
-    pub fn is_of_operation(&self) -> bool {
-        self.id.0.matches('/').count() == 1
-    }
-
     /// Returns a short description of the step.
     pub fn summary(&self) -> String {
-        if self.is_of_operation() {
-            let (node, what) = self.id.0.split_once('/').unwrap_or_default();
-            return format!("{node}: {}", what.replace('-', " "));
+        if let Some(Task { node, name }) = &self.task {
+            return format!("{node}: {}", name.replace('-', " "));
         }
         match &self.action {
             StepAction::Cloud { action } => action.summary(),

@@ -3,7 +3,7 @@
 use ennead_audit::wire::{
     AppendAnswer, AppendRequest, ReadAnswer, ReadRequest, WIRE_FORMAT_VERSION,
 };
-use ennead_audit::{AuditLog, LogError, Record, head_of};
+use ennead_audit::{AuditLog, LogError, Record, Wrong, head_of};
 
 /// Returns the head of the copy, and its records from a given number on. Changes nothing.
 ///
@@ -19,6 +19,7 @@ pub fn read(log: &AuditLog, request: ReadRequest) -> Result<ReadAnswer, LogError
         head: head_of(&records),
         lines: wanted.map(Record::line).collect(),
         problem: problems.first().map(ToString::to_string),
+        is_torn: problems.first().is_some_and(|it| it.wrong == Wrong::Torn),
     })
 }
 

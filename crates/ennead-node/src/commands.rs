@@ -70,7 +70,7 @@ pub async fn health() -> Result<String, CommandError> {
     let (host, state) = this_node();
     let facts = crate::observe(&host, &state).await.map_err(|why| CommandError::Observe { why })?;
     let line = |(name, seen): (&ComponentName, &Observation)| {
-        let healthy = u8::from(seen.is_healthy());
+        let healthy = u8::from(seen.is_healthy() && seen.drift.is_empty());
         format!("ennead_component_healthy{{component=\"{name}\"}} {healthy}\n")
     };
     let lines: String = facts.components.iter().map(line).collect();

@@ -150,7 +150,7 @@ async fn test_https(host: &dyn Host, condition: &Condition) -> Tested {
     let Condition::Https { url, method, ca, identity, status, body_contains } = condition else {
         return Tested::no("no address was given");
     };
-    let asked = timeout(HTTPS_LIMIT, ask(host, url, method, ca, identity.as_ref()));
+    let asked = timeout(HTTPS_LIMIT, request(host, url, method, ca, identity.as_ref()));
     let (code, body) = match asked.await {
         Some(Ok(answer)) => answer,
         Some(Err(why)) => return Tested::no(format!("{method} {url}: {why}")),
@@ -170,7 +170,7 @@ async fn test_https(host: &dyn Host, condition: &Condition) -> Tested {
     }
 }
 
-async fn ask(
+async fn request(
     host: &dyn Host,
     url: &str,
     method: &str,

@@ -26,3 +26,10 @@ pub use observe::observe;
 pub use reach::reach;
 pub use state::StateDirectory;
 pub use tunnel::tunnel;
+
+/// Tells systemd about a daemon's state, if systemd started it.
+fn notify(state: sd_notify::NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::debug!(%error, "systemd was not notified");
+    }
+}

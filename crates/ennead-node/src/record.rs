@@ -85,7 +85,8 @@ impl Expected {
             | NodeAction::Command { .. }
             | NodeAction::WaitUntil { .. }
             | NodeAction::Component { .. }
-            | NodeAction::Removed => {}
+            | NodeAction::Removed
+            | NodeAction::NoDrift => {}
         }
     }
 

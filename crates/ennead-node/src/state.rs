@@ -15,8 +15,9 @@ use crate::record::Record;
 /// Directory of a node's state.
 pub const STATE_DIRECTORY: &str = "/var/lib/ennead";
 
-/// Timeout for locking a component or the node. The longest action that holds a lock is a package installation.
-const TURN_DEADLINE: Duration = Duration::from_mins(10);
+/// Timeout for locking a component or the node. Its holder gives up much sooner if it stops advancing, and may install
+/// packages for long from a slow mirror.
+const TURN_DEADLINE: Duration = Duration::from_hours(6);
 
 /// The state directory of a node.
 #[derive(Debug, Clone)]

@@ -13,7 +13,7 @@ use ennead_model::{
 
 use crate::entries::read_name;
 use crate::fleet::named;
-use crate::routes::{expect_free, read_path};
+use crate::routes::{check_free, read_path};
 use crate::text::Section;
 
 /// Ports on which every worker serves applications: the node ports of Kubernetes.
@@ -46,7 +46,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
             let others = apps.values().filter(|other| other.internal == app.internal);
             let of_users = fleet.routes.values().filter(|_| !app.internal);
             let others = others.filter_map(|other| other.route.as_ref());
-            expect_free(&table, route, of_users.chain(others));
+            check_free(&table, route, of_users.chain(others));
             if app.internal && gateways(fleet).is_empty() {
                 let message = "nobody can reach it: the platform has no VPN";
                 let hint = "choose its gateways; see docs/guide/security.md#vpn";
@@ -107,8 +107,8 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
         // `source` is checked last, so that mistakes in the other keys are reported even if it is missing.
         source: source?,
     };
-    expect_variables(table, &app);
-    expect_references(table, &app);
+    check_variables(table, &app);
+    check_references(table, &app);
     Some(app)
 }
 
@@ -158,7 +158,7 @@ fn free_port(name: &str, taken: &mut BTreeSet<u16>) -> Option<u16> {
 }
 
 /// Reports environment variables with invalid names, and those that are set twice.
-fn expect_variables(table: &Section<'_, '_>, app: &App) {
+fn check_variables(table: &Section<'_, '_>, app: &App) {
     let is_name = |name: &str| {
         name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
             && name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
@@ -183,7 +183,7 @@ fn expect_variables(table: &Section<'_, '_>, app: &App) {
 
 /// Reports environment variables that refer to anything but secrets and Supabase's API keys, for example to a node's
 /// private key.
-fn expect_references(table: &Section<'_, '_>, app: &App) {
+fn check_references(table: &Section<'_, '_>, app: &App) {
     let is_good = |it: &Ref| match it.kind {
         RefKind::Secret => !it.name.is_empty(),
         RefKind::SupabaseKey => KEY_ROLES.contains(&it.name.as_str()),

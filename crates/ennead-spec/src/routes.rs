@@ -30,14 +30,14 @@ pub(crate) fn read_routes(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<
         };
         let [strip_path, cors, api_key] = [false; 3];
         let route = Route { name: name.clone(), host, path, strip_path, cors, api_key, backends };
-        expect_free(&table, &route, routes.values());
+        check_free(&table, &route, routes.values());
         routes.insert(name, route);
     }
     routes
 }
 
 /// Reports a route with the same host and path as another.
-pub(crate) fn expect_free<'r>(
+pub(crate) fn check_free<'r>(
     table: &Section<'_, '_>,
     route: &Route,
     mut others: impl Iterator<Item = &'r Route>,

@@ -3,4 +3,5 @@
 pub mod error;
 pub mod exit_code;
 pub mod ui;
+pub mod units;
 pub mod waiting;

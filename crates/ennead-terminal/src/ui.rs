@@ -117,7 +117,7 @@ pub fn can_ask() -> bool {
 }
 
 /// Asks a question on the terminal and returns the answer; `None` if there is no terminal.
-pub fn ask(question: &str) -> Option<String> {
+pub fn prompt(question: &str) -> Option<String> {
     if !std::io::stdin().is_terminal() {
         return None;
     }

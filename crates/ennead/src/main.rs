@@ -1,17 +1,14 @@
 //! The command line of ennead: reads arguments, calls the libraries, prints, chooses the exit code.
 
+mod apps;
 mod artifacts;
 mod cli;
-mod cli_apps;
-mod cli_audit;
-mod cli_backup;
-mod cli_drill;
-mod cli_logs;
-mod cli_trust;
-mod cli_vpn;
 mod commands;
 mod console;
+mod drills;
+mod findings;
 mod paths;
+mod platform;
 mod profile;
 mod progress;
 #[cfg(test)]
@@ -83,6 +80,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Up(args) => commands::up::run(&global, &args).await?,
         Command::Status(args) => commands::status::run(&global, &args).await?,
         Command::Alerts(args) => commands::alerts::run(&global, &args).await?,
+        Command::Diagnose => commands::diagnose::run(&global).await?,
         Command::Console => Box::pin(console::run(&global)).await?,
         Command::Ssh(args) => return commands::ssh::run(&global, &args).await,
         Command::Kubectl(args) => return commands::kubernetes::run(&global, &args).await,
@@ -101,11 +99,11 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Etcd(command) => commands::etcd::run(&global, &command).await?,
         Command::Supabase(command) => commands::supabase::run(&global, &command).await?,
         Command::Secrets(command) => commands::secrets::run(&global, &command).await?,
-        Command::Certs(command) => commands::certs::run(&global, &command).await?,
+        Command::Certs(command) => commands::secrets::certs::run(&global, &command).await?,
         Command::Net(command) => commands::net::run(&global, &command).await?,
         Command::Drill(command) => commands::drill::run(&global, &command).await?,
         Command::Backup(args) => commands::backup::run(&global, &args).await?,
-        Command::Restore(args) => commands::restore::run(&global, &args).await?,
+        Command::Restore(args) => commands::backup::restore::run(&global, &args).await?,
         Command::Down(args) => commands::down::run(&global, &args).await?,
         Command::Audit(command) => commands::audit::run(&global, &command).await?,
         Command::Vpn(command) => commands::vpn::run(&global, &command).await?,

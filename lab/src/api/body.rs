@@ -1,6 +1,6 @@
 //! Reads a request's body field by field, and collects all errors in it.
 //!
-//! A null counts as missing. Unknown fields are ignored, as in the cloud.
+//! A null counts as missing here; `description.rs` refuses it where it is not allowed. Unknown fields are ignored, as in the cloud.
 
 use std::net::Ipv4Addr;
 

@@ -4,6 +4,7 @@
 
 pub mod actions;
 pub mod body;
+pub mod description;
 pub mod firewalls;
 pub mod floating_ips;
 pub mod images;
@@ -125,5 +126,7 @@ fn change_with(
 ) -> Result<(Reply, State), Refusal> {
     let mut draft = state.clone();
     let reply = (route.run)(&mut Call { state: &mut draft, moment, request, params })?;
+    // Afterwards, because the routes know the messages of the real cloud.
+    description::check_request(request)?;
     Ok((reply, draft))
 }

@@ -8,7 +8,7 @@ use crate::daemon::LabConfig;
 use crate::distance::{self, Distance};
 use crate::pace::Pace;
 use crate::state::Limits;
-use crate::world::why::Why;
+use crate::world::cause::Cause;
 
 /// What to do with the lab.
 #[derive(Debug, Subcommand)]
@@ -80,7 +80,7 @@ pub enum LimitsPreset {
 
 impl ServeArgs {
     /// Returns the configuration with the given settings changed.
-    pub(crate) fn apply(&self, mut config: LabConfig) -> Result<LabConfig, Why> {
+    pub(crate) fn apply(&self, mut config: LabConfig) -> Result<LabConfig, Cause> {
         config.limits = match self.limits {
             None => config.limits,
             Some(LimitsPreset::None) => Limits::default(),
@@ -92,7 +92,7 @@ impl ServeArgs {
         for distance in &self.distance {
             let unknown = distance.between.iter().find(|name| catalogue::location(name).is_none());
             if let Some(name) = unknown {
-                return Err(Why(format!("there is no location {name:?}")));
+                return Err(Cause(format!("there is no location {name:?}")));
             }
             distance::put(&mut config.distance, distance);
         }

@@ -8,9 +8,9 @@ use rustix::mount::MountFlags;
 
 use super::probe::{answer, version};
 use super::{DoctorCheck, Need, at_least, check, works};
+use crate::world::cause::Cause;
 use crate::world::cgroup;
 use crate::world::limits::{self, Limits};
-use crate::world::why::Why;
 use crate::world::{freezer, hold, loops, mounts};
 
 /// Minimum limit for inotify instances. A server of a platform uses about four, and this machine needs some too. The
@@ -65,31 +65,31 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
     all.into_iter().map(show).collect()
 }
 
-fn inotify_instances() -> Result<u64, Why> {
+fn inotify_instances() -> Result<u64, Cause> {
     const PATH: &str = "/proc/sys/fs/inotify/max_user_instances";
     let limit = files::read_text(Utf8Path::new(PATH))?.and_then(|text| text.trim().parse().ok());
-    limit.ok_or_else(|| Why(format!("{PATH} is not a number")))
+    limit.ok_or_else(|| Cause(format!("{PATH} is not a number")))
 }
 
-fn trial_group(group: &str) -> Result<(), Why> {
+fn trial_group(group: &str) -> Result<(), Cause> {
     cgroup::ensure(group, Limits { memory_bytes: 1 << 30, cores: 1 }).map(drop)
 }
 
-fn try_freezer(group: &str) -> Result<(), Why> {
+fn try_freezer(group: &str) -> Result<(), Cause> {
     trial_group(group)?;
     freezer::set(group, true)?;
     freezer::set(group, false)
 }
 
-fn try_cpu_quota(group: &str) -> Result<(), Why> {
+fn try_cpu_quota(group: &str) -> Result<(), Cause> {
     trial_group(group)?;
     if limits::has_cpu_quota(group)? {
         return Ok(());
     }
-    Err(Why("control groups have neither cpu.cfs_quota_us nor cpu.max".to_owned()))
+    Err(Cause("control groups have neither cpu.cfs_quota_us nor cpu.max".to_owned()))
 }
 
-async fn try_loop(state: &Utf8Path) -> Result<(), Why> {
+async fn try_loop(state: &Utf8Path) -> Result<(), Cause> {
     let folder = state.join("doctor-disk");
     let tried = try_loop_in(&folder).await;
     mounts::unmount_below(&folder)?;
@@ -98,21 +98,21 @@ async fn try_loop(state: &Utf8Path) -> Result<(), Why> {
     tried
 }
 
-async fn try_loop_in(folder: &Utf8Path) -> Result<(), Why> {
+async fn try_loop_in(folder: &Utf8Path) -> Result<(), Cause> {
     let (disk, point) = (folder.join("disk"), folder.join("point"));
     files::make_directory(&point)?;
-    let failed = |error| Why(format!("make {disk}: {error}"));
+    let failed = |error| Cause(format!("make {disk}: {error}"));
     let file = File::options().create(true).append(true).open(&disk).map_err(failed)?;
     file.set_len(TRIAL_DISK_BYTES).map_err(failed)?;
     answer(&Command::new("mkfs.ext4").args(["-q", "-F", disk.as_str()])).await?;
     let device = loops::ensure(&disk).await?.device();
     let options: Option<&std::ffi::CStr> = None;
     rustix::mount::mount(device.as_str(), point.as_str(), "ext4", MountFlags::empty(), options)
-        .map_err(|error| Why(format!("mount {device} with ext4: {error}")))
+        .map_err(|error| Cause(format!("mount {device} with ext4: {error}")))
 }
 
 /// Checks for mkfs.xfs, and for a kernel that can mount the file systems that it creates.
-async fn mkfs_xfs() -> Result<String, Why> {
+async fn mkfs_xfs() -> Result<String, Cause> {
     let seen = version("mkfs.xfs", "-V").await?;
     let known = files::read_text(Utf8Path::new("/proc/filesystems"))?.unwrap_or_default();
     if known.lines().any(|line| line.trim() == "xfs") {
@@ -120,5 +120,5 @@ async fn mkfs_xfs() -> Result<String, Why> {
     }
     // The module may not be loaded yet; the first mount loads it.
     let load = Command::new("modprobe").args(["--dry-run", "--quiet", "xfs"]);
-    answer(&load).await.map(|_| seen).map_err(|_| Why("this kernel has no xfs".to_owned()))
+    answer(&load).await.map(|_| seen).map_err(|_| Cause("this kernel has no xfs".to_owned()))
 }

@@ -9,7 +9,7 @@ mod probe;
 use camino::Utf8Path;
 use serde::Serialize;
 
-use crate::world::why::Why;
+use crate::world::cause::Cause;
 
 /// What does not work if a requirement is not met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -53,7 +53,7 @@ pub async fn missing(state: &Utf8Path) -> Option<DoctorCheck> {
 fn check(
     name: &'static str,
     need: Need,
-    tried: Result<String, Why>,
+    tried: Result<String, Cause>,
     fix: &'static str,
 ) -> DoctorCheck {
     let ok = tried.is_ok();
@@ -62,12 +62,12 @@ fn check(
 }
 
 /// Returns what to show for an operation that works.
-fn works<T>(tried: Result<T, Why>) -> Result<String, Why> {
+fn works<T>(tried: Result<T, Cause>) -> Result<String, Cause> {
     tried.map(|_| "works".to_owned())
 }
 
 /// Returns what to show for a number that must not be too small.
-fn at_least(seen: u64, min: u64, show: impl Fn(u64) -> String) -> Result<String, Why> {
+fn at_least(seen: u64, min: u64, show: impl Fn(u64) -> String) -> Result<String, Cause> {
     let text = format!("{} of at least {}", show(seen), show(min));
-    if seen >= min { Ok(text) } else { Err(Why(text)) }
+    if seen >= min { Ok(text) } else { Err(Cause(text)) }
 }

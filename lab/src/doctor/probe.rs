@@ -2,11 +2,11 @@
 
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, files};
-use rustix::process::{Resource, getrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::{DoctorCheck, Need, at_least, check, works};
+use crate::world::cause::Cause;
 use crate::world::mounts;
-use crate::world::why::Why;
 
 /// Minimum free disk space in bytes, for an image and nine servers with their databases.
 const DISK_BYTES_MIN: u64 = 10_000_000_000;
@@ -24,15 +24,13 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
     let tun = ["ip", "tuntap", "add", "probe", "mode", "tun"];
     let root = if rustix::process::geteuid().is_root() { Ok("yes") } else { Err("no") };
     let keyring = KEYRINGS.into_iter().find(|path| Utf8Path::new(path).exists()).ok_or("none");
-    let known = |seen: Result<&str, &str>| seen.map(str::to_owned).map_err(|no| Why(no.to_owned()));
+    let known =
+        |seen: Result<&str, &str>| seen.map(str::to_owned).map_err(|no| Cause(no.to_owned()));
     // Tenths of a gigabyte, without floating-point numbers.
     let size = |bytes: u64| format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10);
     let disk = disk_free(state).and_then(|bytes| at_least(bytes, DISK_BYTES_MIN, size));
     let memory = memory_available().and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, size));
-    let files = match getrlimit(Resource::Nofile).current {
-        Some(limit) => at_least(limit, OPEN_FILES_MIN, |number| number.to_string()),
-        None => Ok("no limit".to_owned()),
-    };
+    let files = raise_open_files();
     let all = [
         ("root", known(root), "run the lab as root, for example with sudo"),
         ("overlayfs", works(try_overlay(state)), "modprobe overlay; use ext4 or xfs for the lab"),
@@ -49,9 +47,20 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
         ("SSH client", version("ssh", "-V").await, "apt install openssh-client"),
         ("disk", disk, "free 10 GB in the lab's folder, or put it on another disk"),
         ("memory", memory, "free 4 GiB of memory: end other programs or use a larger machine"),
-        ("open files", files, "ulimit -n 4096"),
+        ("open files", files, "raise the hard limit: ulimit -Hn 4096"),
     ];
     all.into_iter().map(|(name, tried, fix)| check(name, Need::Lab, tried, fix)).collect()
+}
+
+/// Raises the limit of this process, which the daemon inherits. Debian's default is 1024, with a far higher hard limit.
+fn raise_open_files() -> Result<String, Cause> {
+    let Rlimit { current: Some(now), maximum } = getrlimit(Resource::Nofile) else {
+        return Ok("no limit".to_owned());
+    };
+    let wanted = now.max(OPEN_FILES_MIN);
+    let raised = Rlimit { current: Some(wanted), maximum: maximum.map(|hard| hard.max(wanted)) };
+    let limit = if setrlimit(Resource::Nofile, raised).is_ok() { wanted } else { now };
+    at_least(limit, OPEN_FILES_MIN, |number| number.to_string())
 }
 
 const KEYRINGS: [&str; 2] = [
@@ -59,7 +68,7 @@ const KEYRINGS: [&str; 2] = [
     "/usr/share/keyrings/debian-archive-keyring.pgp",
 ];
 
-fn try_overlay(state: &Utf8Path) -> Result<(), Why> {
+fn try_overlay(state: &Utf8Path) -> Result<(), Cause> {
     let folder = state.join("doctor");
     let [lower, upper, work, root] =
         ["lower", "upper", "work", "root"].map(|name| folder.join(name));
@@ -72,31 +81,31 @@ fn try_overlay(state: &Utf8Path) -> Result<(), Why> {
     mounted
 }
 
-async fn in_namespace(program: &[&str]) -> Result<String, Why> {
+async fn in_namespace(program: &[&str]) -> Result<String, Cause> {
     let command = Command::new("unshare").arg("--net").args(program.iter().copied());
     works(answer(&command).await)
 }
 
 /// Returns the first line of a program's version output, which `ssh` writes to standard error.
-pub(super) async fn version(program: &str, option: &str) -> Result<String, Why> {
+pub(super) async fn version(program: &str, option: &str) -> Result<String, Cause> {
     let (stdout, stderr) = answer(&Command::new(program).arg(option)).await?;
     let text = if stdout.trim().is_empty() { stderr } else { stdout };
     Ok(text.lines().next().unwrap_or_default().trim().to_owned())
 }
 
-pub(super) async fn answer(command: &Command) -> Result<(String, String), Why> {
+pub(super) async fn answer(command: &Command) -> Result<(String, String), Cause> {
     let output = LocalHost::new("doctor").run_ok(command).await?;
     Ok((output.stdout_text(), output.stderr_tail()))
 }
 
-fn disk_free(state: &Utf8Path) -> Result<u64, Why> {
-    let facts = rustix::fs::statvfs(state.as_str()).map_err(|error| Why::of(&error))?;
+fn disk_free(state: &Utf8Path) -> Result<u64, Cause> {
+    let facts = rustix::fs::statvfs(state.as_str()).map_err(|error| Cause::of(&error))?;
     Ok(facts.f_bavail.saturating_mul(facts.f_frsize))
 }
 
-fn memory_available() -> Result<u64, Why> {
+fn memory_available() -> Result<u64, Cause> {
     let text = files::read_text(Utf8Path::new("/proc/meminfo"))?.unwrap_or_default();
     let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
     let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    kib.map(|kib| kib * 1024).ok_or_else(|| Why("/proc/meminfo has no MemAvailable".to_owned()))
+    kib.map(|kib| kib * 1024).ok_or_else(|| Cause("/proc/meminfo has no MemAvailable".to_owned()))
 }

@@ -65,12 +65,12 @@ impl State {
         let job = self.jobs.remove(place);
         self.end_action(job.action, ending, moment.now);
         match ending {
-            Ending::Failed { .. } => self.take_back(&job, ending, moment),
-            Ending::Done | Ending::Runs(_) | Ending::Copied(_) => self.carry_over(&job, ending),
+            Ending::Failed { .. } => self.roll_back(&job, ending, moment),
+            Ending::Done | Ending::Runs(_) | Ending::Copied(_) => self.commit(&job, ending),
         }
     }
 
-    fn carry_over(&mut self, job: &Job, ending: &Ending) {
+    fn commit(&mut self, job: &Job, ending: &Ending) {
         match &job.change {
             Change::CreateServer(server) => {
                 let starts = self.jobs.iter().any(|job| job.effects == [Effect::Start(*server)]);
@@ -90,19 +90,19 @@ impl State {
             }),
             Change::Detach(server, network) => self.drop_attachment(*server, *network),
             Change::DeleteSubnet(network, range) => self.drop_subnet(*network, range),
-            Change::Network(change) => change.carry_over(self),
-            Change::Firewall(change) => change.carry_over(self),
-            Change::FloatingIp(change) => change.carry_over(self),
-            Change::PrimaryIp(change) => change.carry_over(self),
-            Change::Volume(change) => change.carry_over(self),
-            Change::Disk(change) => change.carry_over(self),
-            Change::Image(change) => change.carry_over(self, ending),
-            Change::Zone(change) => change.carry_over(self),
+            Change::Network(change) => change.commit(self),
+            Change::Firewall(change) => change.commit(self),
+            Change::FloatingIp(change) => change.commit(self),
+            Change::PrimaryIp(change) => change.commit(self),
+            Change::Volume(change) => change.commit(self),
+            Change::Disk(change) => change.commit(self),
+            Change::Image(change) => change.commit(self, ending),
+            Change::Zone(change) => change.commit(self),
             Change::Nothing | Change::AddSubnet(..) => {}
         }
     }
 
-    fn take_back(&mut self, job: &Job, ending: &Ending, moment: &Moment<'_>) {
+    fn roll_back(&mut self, job: &Job, ending: &Ending, moment: &Moment<'_>) {
         self.note_failed_filters(job);
         match &job.change {
             Change::CreateServer(server) => self.forget_failed_server(*server, ending, moment),
@@ -125,14 +125,14 @@ impl State {
                 self.queue_aliases(*server, *network);
             }
             Change::AddSubnet(network, range) => self.drop_subnet(*network, range),
-            Change::Network(change) => change.take_back(self),
-            Change::Firewall(change) => change.take_back(self, job),
-            Change::FloatingIp(change) => change.take_back(self),
-            Change::PrimaryIp(change) => change.take_back(self, job),
-            Change::Volume(change) => change.take_back(self, ending, moment),
-            Change::Disk(change) => change.take_back(self),
-            Change::Image(change) => change.take_back(self),
-            Change::Zone(change) => change.take_back(self, ending, moment),
+            Change::Network(change) => change.roll_back(self),
+            Change::Firewall(change) => change.roll_back(self, job),
+            Change::FloatingIp(change) => change.roll_back(self),
+            Change::PrimaryIp(change) => change.roll_back(self, job),
+            Change::Volume(change) => change.roll_back(self, ending, moment),
+            Change::Disk(change) => change.roll_back(self),
+            Change::Image(change) => change.roll_back(self),
+            Change::Zone(change) => change.roll_back(self, ending, moment),
             Change::Nothing | Change::Look(_) | Change::Detach(..) | Change::DeleteSubnet(..) => {}
         }
     }

@@ -30,14 +30,14 @@ pub enum NetworkChange {
 
 impl NetworkChange {
     /// Completes the change after the job succeeded.
-    pub(super) fn carry_over(&self, state: &mut State) {
+    pub(super) fn commit(&self, state: &mut State) {
         if let Self::DeleteRoute(network, route) = self {
             state.drop_route(*network, route);
         }
     }
 
     /// Reverts the change after the job failed. The routes in the world are unknown then, so they are set again.
-    pub(super) fn take_back(&self, state: &mut State) {
+    pub(super) fn roll_back(&self, state: &mut State) {
         match self {
             Self::AddRoute(network, route) => {
                 state.drop_route(*network, route);

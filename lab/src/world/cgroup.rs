@@ -10,9 +10,9 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::clock::wait_until;
 use ennead_host::files;
 
+use super::cause::Cause;
 use super::limits::Limits;
 use super::process::Process;
-use super::why::Why;
 
 /// How long the kernel may take to release the groups of killed processes.
 const REMOVAL_DEADLINE: Duration = Duration::from_secs(20);
@@ -37,7 +37,7 @@ enum Version {
     Two,
 }
 
-fn hierarchies() -> Result<Vec<Hierarchy>, Why> {
+fn hierarchies() -> Result<Vec<Hierarchy>, Cause> {
     let mounts = files::read_text(Utf8Path::new("/proc/self/mounts"))?.unwrap_or_default();
     Ok(parse_hierarchies(&mounts))
 }
@@ -58,7 +58,7 @@ fn parse_hierarchies(mounts: &str) -> Vec<Hierarchy> {
 
 /// Creates a group in every hierarchy, sets its limits, and returns the files into which a process
 /// writes its id to join it.
-pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Vec<Utf8PathBuf>, Why> {
+pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Vec<Utf8PathBuf>, Cause> {
     let mut joins = Vec::new();
     for hierarchy in hierarchies()? {
         let mut folder = hierarchy.mount.clone();
@@ -81,7 +81,7 @@ pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Vec<Utf8PathBuf>, Wh
 }
 
 /// Gives a lab's group its [`LAB_WEIGHT`], if its hierarchy shares processor time.
-fn prefer(folder: &Utf8Path) -> Result<(), Why> {
+fn prefer(folder: &Utf8Path) -> Result<(), Cause> {
     for (name, weight) in LAB_WEIGHT {
         let path = folder.join(name);
         if files::exists(&path)? {
@@ -92,7 +92,7 @@ fn prefer(folder: &Utf8Path) -> Result<(), Why> {
 }
 
 /// Version 2: a group gets only the controllers that its parent enables.
-fn hand_down_controllers(parent: &Utf8Path) -> Result<(), Why> {
+fn hand_down_controllers(parent: &Utf8Path) -> Result<(), Cause> {
     let controllers = files::read_text(&parent.join("cgroup.controllers"))?.unwrap_or_default();
     for controller in controllers.split_whitespace() {
         // Some cannot be enabled, for example one that is used by a version 1 hierarchy.
@@ -103,7 +103,7 @@ fn hand_down_controllers(parent: &Utf8Path) -> Result<(), Why> {
 }
 
 /// Version 1: a new group has no processors, and no process can join it before it gets some.
-fn inherit_cpuset(parent: &Utf8Path, folder: &Utf8Path) -> Result<(), Why> {
+fn inherit_cpuset(parent: &Utf8Path, folder: &Utf8Path) -> Result<(), Cause> {
     for name in ["cpuset.cpus", "cpuset.mems"] {
         let Some(own) = files::read_text(&folder.join(name))? else { continue };
         let parents = files::read_text(&parent.join(name))?.unwrap_or_default();
@@ -116,12 +116,12 @@ fn inherit_cpuset(parent: &Utf8Path, folder: &Utf8Path) -> Result<(), Why> {
 
 /// Writes a setting of a group.
 #[expect(clippy::disallowed_methods, reason = "kernel settings cannot be replaced like files")]
-pub(crate) fn write(path: &Utf8Path, value: &str) -> Result<(), Why> {
-    std::fs::write(path, value).map_err(|error| Why(format!("write {value} to {path}: {error}")))
+pub(crate) fn write(path: &Utf8Path, value: &str) -> Result<(), Cause> {
+    std::fs::write(path, value).map_err(|error| Cause(format!("write {value} to {path}: {error}")))
 }
 
 /// Returns the folders of a group, one for each hierarchy in which it exists.
-pub(crate) fn folders(group: &str) -> Result<Vec<Utf8PathBuf>, Why> {
+pub(crate) fn folders(group: &str) -> Result<Vec<Utf8PathBuf>, Cause> {
     let all = hierarchies()?.into_iter().map(|hierarchy| hierarchy.mount.join(group));
     all.filter_map(|folder| match files::exists(&folder) {
         Ok(true) => Some(Ok(folder)),
@@ -132,7 +132,7 @@ pub(crate) fn folders(group: &str) -> Result<Vec<Utf8PathBuf>, Why> {
 }
 
 /// Returns the processes in a group and in all groups below it.
-pub(crate) fn processes(group: &str) -> Result<Vec<i32>, Why> {
+pub(crate) fn processes(group: &str) -> Result<Vec<i32>, Cause> {
     let mut found = Vec::new();
     for folder in folders(group)? {
         for folder in tree(&folder) {
@@ -147,7 +147,7 @@ pub(crate) fn processes(group: &str) -> Result<Vec<i32>, Why> {
 }
 
 /// Kills all processes of a group and of all groups below it; returns when none are left.
-pub(crate) async fn kill_all(group: &str) -> Result<(), Why> {
+pub(crate) async fn kill_all(group: &str) -> Result<(), Cause> {
     let killing = async {
         loop {
             let held: Vec<Process> =
@@ -164,7 +164,7 @@ pub(crate) async fn kill_all(group: &str) -> Result<(), Why> {
     };
     tokio::time::timeout(KILL_DEADLINE, killing).await.unwrap_or_else(|_| {
         let seconds = KILL_DEADLINE.as_secs();
-        Err(Why(format!("control group {group}: still running {seconds} s after being killed")))
+        Err(Cause(format!("control group {group}: still running {seconds} s after being killed")))
     })
 }
 
@@ -181,7 +181,7 @@ fn thaw(group: &str) {
 
 /// Removes a group and all groups below it once they are empty. The kernel needs a moment after the last
 /// process exits, and the groups of a container engine may need several passes.
-pub(crate) async fn remove(group: &str) -> Result<(), Why> {
+pub(crate) async fn remove(group: &str) -> Result<(), Cause> {
     wait_until(REMOVAL_DEADLINE, Duration::from_millis(5), || async {
         let folders = folders(group).map_err(|why| why.to_string())?;
         for folder in folders.iter().flat_map(|folder| tree(folder)) {
@@ -197,7 +197,7 @@ pub(crate) async fn remove(group: &str) -> Result<(), Why> {
         }
     })
     .await
-    .map_err(|error| Why(format!("remove control group {group}: {error}")))
+    .map_err(|error| Cause(format!("remove control group {group}: {error}")))
 }
 
 /// Returns all groups in a folder, innermost first and the folder itself last. Omits groups that disappear in the

@@ -5,10 +5,10 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, Host as _, LocalHost, files};
 
+use super::cause::Cause;
 use super::place::{DiskPlace, LabPlace};
 use super::record::ServerRecord;
 use super::run;
-use super::why::Why;
 
 /// Timeout for copying one part of a disk. 10 GB take about a minute.
 const COPY_DEADLINE: Duration = Duration::from_mins(10);
@@ -31,7 +31,7 @@ pub(crate) async fn create(
     place: &LabPlace,
     image: u64,
     record: &ServerRecord,
-) -> Result<u64, Why> {
+) -> Result<u64, Cause> {
     let folder = folder(place, image);
     if !files::exists(&folder)? {
         let fresh = place.images().join(format!("new-{image}"));
@@ -47,7 +47,7 @@ pub(crate) async fn create(
 }
 
 /// Removes an image; no-op if it does not exist.
-pub(crate) fn delete(place: &LabPlace, image: u64) -> Result<(), Why> {
+pub(crate) fn delete(place: &LabPlace, image: u64) -> Result<(), Cause> {
     let removed = place.images().join(format!("removed-{image}"));
     if files::exists(&folder(place, image))? {
         files::remove_all(&removed)?;
@@ -63,7 +63,7 @@ pub(crate) async fn fill(
     place: &LabPlace,
     disk: &DiskPlace,
     image: Option<u64>,
-) -> Result<Utf8PathBuf, Why> {
+) -> Result<Utf8PathBuf, Cause> {
     for (_, part) in parts(disk) {
         files::remove_all(&part)?;
     }
@@ -72,7 +72,7 @@ pub(crate) async fn fill(
     let Some(image) = image else { return Ok(place.image.clone()) };
     let folder = folder(place, image);
     let base = files::read_text(&folder.join(BASE))?;
-    let base = base.ok_or_else(|| Why(format!("there is no image {image}")))?;
+    let base = base.ok_or_else(|| Cause(format!("there is no image {image}")))?;
     for (name, part) in parts(disk) {
         copy(&folder.join(name), &part).await?;
     }
@@ -80,7 +80,7 @@ pub(crate) async fn fill(
 }
 
 /// Copies a folder, including everything that an overlay stores in it: attributes, and whiteouts for removed files.
-async fn copy(from: &Utf8Path, to: &Utf8Path) -> Result<(), Why> {
+async fn copy(from: &Utf8Path, to: &Utf8Path) -> Result<(), Cause> {
     files::make_directory(to)?;
     let command = Command::new("cp")
         .args(["-a", "--reflink=auto", "--"])
@@ -93,17 +93,17 @@ async fn copy(from: &Utf8Path, to: &Utf8Path) -> Result<(), Why> {
     // A running server may remove files during the copy. The cloud's snapshots are not consistent either.
     let vanished = |line: &str| line.ends_with("No such file or directory");
     if !output.success() && !errors.lines().all(vanished) {
-        return Err(Why(format!("{command}: {}", output.stderr_tail())));
+        return Err(Cause(format!("{command}: {}", output.stderr_tail())));
     }
     // The kernel would take two overlays with the same UUID for one.
     rustix::fs::removexattr(to.as_str(), "trusted.overlay.uuid").unwrap_or_default();
     Ok(())
 }
 
-async fn size(folder: &Utf8Path) -> Result<u64, Why> {
+async fn size(folder: &Utf8Path) -> Result<u64, Cause> {
     let command = Command::new("du").args(["-s", "--block-size=1", "--", folder.as_str()]);
     let output = LocalHost::new("lab").run_ok(&command).await?;
     let text = output.stdout_text();
     let bytes = text.split_whitespace().next().and_then(|word| word.parse().ok());
-    bytes.ok_or_else(|| Why(format!("{command}: no number in {text:?}")))
+    bytes.ok_or_else(|| Cause(format!("{command}: no number in {text:?}")))
 }

@@ -3,9 +3,9 @@
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 
+use super::cause::Cause;
 use super::names::{LabNames, router_link};
 use super::usage::Usage;
-use super::why::Why;
 use super::{cgroup, namespace};
 
 /// Major number of loop devices. All of a server's loop devices are volumes, except for its separate disk.
@@ -21,7 +21,7 @@ pub(crate) async fn read(
     names: &LabNames,
     server: u64,
     own_disk: Option<&str>,
-) -> Result<Usage, Why> {
+) -> Result<Usage, Cause> {
     let folders = cgroup::folders(&names.server_cgroup(server))?;
     let mut usage = Usage { cpu_nanos: cpu_nanos(&folders), ..Usage::default() };
     disk(&folders, own_disk, &mut usage);

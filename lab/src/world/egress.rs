@@ -8,10 +8,10 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use serde::{Deserialize, Serialize};
 
+use super::cause::Cause;
 use super::names::LabNames;
 use super::namespace;
 use super::place::LabPlace;
-use super::why::Why;
 
 /// The changes on this machine.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ struct Changed {
 }
 
 /// Enables access, and repairs missing parts.
-pub(crate) async fn open(place: &LabPlace) -> Result<(), Why> {
+pub(crate) async fn open(place: &LabPlace) -> Result<(), Cause> {
     let names = place.names();
     let changed = if let Some(changed) = read(&place.state)? {
         changed
@@ -31,7 +31,7 @@ pub(crate) async fn open(place: &LabPlace) -> Result<(), Why> {
         let uplink = uplink().await?;
         let now = files::read_text(&forwarding(&uplink))?.unwrap_or_default();
         let changed = Changed { uplink, forwarding_was_off: now.trim() == "0" };
-        let text = serde_json::to_string(&changed).map_err(|error| Why::of(&error))?;
+        let text = serde_json::to_string(&changed).map_err(|error| Cause::of(&error))?;
         files::write(&note(&place.state), text)?;
         changed
     };
@@ -50,14 +50,14 @@ pub(crate) async fn open(place: &LabPlace) -> Result<(), Why> {
 }
 
 /// Disables access while the lab keeps running.
-pub(crate) async fn close_all(place: &LabPlace) -> Result<(), Why> {
+pub(crate) async fn close_all(place: &LabPlace) -> Result<(), Cause> {
     let lines = ["route flush exact default".to_owned(), "route flush type unreachable".to_owned()];
     namespace::script_in(&place.names().internet(), &lines).await?;
     close(&place.names(), &place.state).await
 }
 
 /// Reverts the changes outside the lab's namespaces; no-op if there are none.
-pub(crate) async fn close(names: &LabNames, state: &Utf8Path) -> Result<(), Why> {
+pub(crate) async fn close(names: &LabNames, state: &Utf8Path) -> Result<(), Cause> {
     let Some(changed) = read(state)? else { return Ok(()) };
     let path = forwarding(&changed.uplink);
     // The link may have been removed.
@@ -85,10 +85,10 @@ fn script(names: &LabNames, public: &str, changed: &Changed) -> String {
     )
 }
 
-async fn uplink() -> Result<String, Why> {
+async fn uplink() -> Result<String, Cause> {
     let command = Command::new("ip").args(["-4", "-o", "route", "show", "default"]);
     let text = LocalHost::new("lab").run_ok(&command).await?.stdout_text();
-    parse_uplink(&text).ok_or_else(|| Why("this machine has no default route".to_owned()))
+    parse_uplink(&text).ok_or_else(|| Cause("this machine has no default route".to_owned()))
 }
 
 fn parse_uplink(text: &str) -> Option<String> {
@@ -96,7 +96,7 @@ fn parse_uplink(text: &str) -> Option<String> {
     words.nth(1).map(str::to_owned)
 }
 
-async fn nft(script: String) -> Result<(), Why> {
+async fn nft(script: String) -> Result<(), Cause> {
     let command = Command::new("nft").args(["-f", "-"]).stdin(script);
     LocalHost::new("lab").run_ok(&command).await?;
     Ok(())
@@ -106,10 +106,10 @@ fn note(state: &Utf8Path) -> Utf8PathBuf {
     state.join("egress.json")
 }
 
-fn read(state: &Utf8Path) -> Result<Option<Changed>, Why> {
+fn read(state: &Utf8Path) -> Result<Option<Changed>, Cause> {
     let path = note(state);
     let Some(text) = files::read_text(&path)? else { return Ok(None) };
-    serde_json::from_str(&text).map(Some).map_err(|error| Why(format!("{path}: {error}")))
+    serde_json::from_str(&text).map(Some).map_err(|error| Cause(format!("{path}: {error}")))
 }
 
 fn forwarding(link: &str) -> Utf8PathBuf {
@@ -117,8 +117,8 @@ fn forwarding(link: &str) -> Utf8PathBuf {
 }
 
 #[expect(clippy::disallowed_methods, reason = "kernel settings cannot be replaced like files")]
-fn set(path: &Utf8Path, value: &str) -> Result<(), Why> {
-    std::fs::write(path, value).map_err(|error| Why(format!("write {value} to {path}: {error}")))
+fn set(path: &Utf8Path, value: &str) -> Result<(), Cause> {
+    std::fs::write(path, value).map_err(|error| Cause(format!("write {value} to {path}: {error}")))
 }
 
 #[cfg(test)]

@@ -4,11 +4,11 @@
 //! name, so they survive a server's power cycle. Traffic in private networks is not filtered, because it goes through
 //! other routers. Neither is traffic to the services on the router itself: metadata, DNS and the API.
 
+use super::cause::Cause;
 use super::names::router_link;
 use super::place::LabPlace;
 use super::record::{ServerRecord, all_servers};
 use super::ruleset::Ruleset;
-use super::why::Why;
 use super::{Direction, PacketRule, Protocol};
 
 /// The table's name.
@@ -18,7 +18,7 @@ const TABLE: &str = "firewall";
 const FORWARD: &str = "type filter hook forward priority -20; policy accept;";
 
 /// Applies the filters of all records.
-pub(crate) async fn apply(place: &LabPlace) -> Result<(), Why> {
+pub(crate) async fn apply(place: &LabPlace) -> Result<(), Cause> {
     let servers = all_servers(place)?;
     rules(&servers).apply(&place.names().internet()).await
 }

@@ -1,4 +1,5 @@
-//! Turns a new root file system into that of a specific server, once, before its first start.
+//! Turns a new root file system into that of a specific server before its first start, and does what the cloud does at
+//! every start.
 
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, files};
@@ -7,14 +8,17 @@ use ennead_model::sha256_hex;
 use crate::image::CLOUD_INIT_OFF;
 
 use super::Password;
+use super::cause::Cause;
 use super::place::ServerPlace;
 use super::record::ServerRecord;
-use super::root_files::{make_folder, remove, write};
-use super::user_data::{FirstStart, RootFile, first_start};
-use super::why::Why;
+use super::root_files::{make_folder, read, remove, write};
+use super::user_data::{FirstStart, RootFile, first_start, hosts_file};
 
 /// Where cloud-init looks for the data of its NoCloud source.
 const SEED: &str = "/var/lib/cloud/seed/nocloud";
+
+/// The file that `lab-private-networks.service` applies, and then removes.
+const PRIVATE_NETWORKS: &str = "/etc/lab-private-networks";
 
 /// Prepares a server's mounted root; no-op if that is already done. If a killed daemon left it incomplete, all of it is
 /// prepared again.
@@ -22,7 +26,7 @@ pub(crate) async fn prepare(
     place: &ServerPlace,
     name: &str,
     record: &ServerRecord,
-) -> Result<(), Why> {
+) -> Result<(), Cause> {
     if files::exists(&place.prepared())? {
         return Ok(());
     }
@@ -48,8 +52,32 @@ pub(crate) async fn prepare(
     Ok(())
 }
 
+/// Does what happens at every boot in the cloud: `/etc/hosts` is written again, and the private networks come late.
+/// `private_networks` has the lines for `ip -batch` that configure them.
+pub(crate) fn before_every_start(
+    root: &Utf8Path,
+    record: &ServerRecord,
+    private_networks: &[String],
+) -> Result<(), Cause> {
+    let seed = &record.seed;
+    // Without its template, cloud-init leaves the file alone.
+    if let Ok(template) = read(root, "etc/cloud/templates/hosts.debian.tmpl")
+        && let Some(hosts) = hosts_file(&seed.name, seed.user_data.as_deref(), &template)
+    {
+        write(root, &hosts)?;
+    }
+    if private_networks.is_empty() {
+        return remove(root, PRIVATE_NETWORKS);
+    }
+    put(root, PRIVATE_NETWORKS, private_networks.join("\n") + "\n", 0o644)?;
+    let unit = include_str!("lab-private-networks.service").to_owned();
+    put(root, "/etc/systemd/system/lab-private-networks.service", unit, 0o644)?;
+    let wants = "[Unit]\nWants=lab-private-networks.service\n".to_owned();
+    put(root, "/etc/systemd/system/multi-user.target.d/lab.conf", wants, 0o644)
+}
+
 /// Sets root's password. Passes it on standard input, because arguments are visible in process lists and errors.
-async fn set_password(root: &Utf8Path, password: &Password) -> Result<(), Why> {
+async fn set_password(root: &Utf8Path, password: &Password) -> Result<(), Cause> {
     let entry = format!("root:{}\n", password.0);
     let command = Command::new("chroot").args([root.as_str(), "chpasswd"]).stdin(entry);
     LocalHost::new("lab").run_ok(&command).await?;
@@ -58,23 +86,23 @@ async fn set_password(root: &Utf8Path, password: &Password) -> Result<(), Why> {
 
 /// A disk from a snapshot belonged to another server. So its host keys and cloud-init's seed are removed, and
 /// cloud-init is disabled again until [`prepare`] needs it.
-fn forget_first_life(root: &Utf8Path) -> Result<(), Why> {
+fn forget_first_life(root: &Utf8Path) -> Result<(), Cause> {
     for kind in ["ed25519", "ecdsa", "rsa"] {
         remove(root, &format!("/etc/ssh/ssh_host_{kind}_key"))?;
         remove(root, &format!("/etc/ssh/ssh_host_{kind}_key.pub"))?;
     }
-    for name in ["meta-data", "user-data"] {
+    for name in ["meta-data", "user-data", "vendor-data"] {
         remove(root, &format!("{SEED}/{name}"))?;
     }
     put(root, CLOUD_INIT_OFF, String::new(), 0o644)
 }
 
-fn put(root: &Utf8Path, path: &str, content: String, mode: u32) -> Result<(), Why> {
+fn put(root: &Utf8Path, path: &str, content: String, mode: u32) -> Result<(), Cause> {
     write(root, &RootFile { path: path.to_owned(), content: content.into_bytes(), mode })
 }
 
 /// Generates a host key if the server was not given one, like cloud-init (which generates two more kinds).
-async fn ensure_host_key(root: &Utf8Path) -> Result<(), Why> {
+async fn ensure_host_key(root: &Utf8Path) -> Result<(), Cause> {
     let key = "etc/ssh/ssh_host_ed25519_key";
     if files::exists(&root.join(key))? {
         return Ok(());
@@ -88,7 +116,7 @@ async fn ensure_host_key(root: &Utf8Path) -> Result<(), Why> {
 
 /// Runs the real cloud-init at the first start. Hetzner's own data source does not work in a container, because
 /// cloud-init does not read DMI data there. So a seed provides the same data.
-fn seed_cloud_init(root: &Utf8Path, record: &ServerRecord, user_data: &str) -> Result<(), Why> {
+fn seed_cloud_init(root: &Utf8Path, record: &ServerRecord, user_data: &str) -> Result<(), Cause> {
     let seed = &record.seed;
     // JSON is valid YAML.
     let meta = serde_json::json!({
@@ -98,5 +126,8 @@ fn seed_cloud_init(root: &Utf8Path, record: &ServerRecord, user_data: &str) -> R
     });
     put(root, &format!("{SEED}/meta-data"), format!("{meta}\n"), 0o600)?;
     put(root, &format!("{SEED}/user-data"), user_data.to_owned(), 0o600)?;
+    // As in the cloud. It outranks the settings on the server's disk.
+    let vendor_data = "#cloud-config\nmanage_etc_hosts: true\n".to_owned();
+    put(root, &format!("{SEED}/vendor-data"), vendor_data, 0o600)?;
     remove(root, CLOUD_INIT_OFF)
 }

@@ -3,8 +3,8 @@
 use camino::Utf8Path;
 use ennead_host::files;
 
+use super::cause::Cause;
 use super::cgroup::{folders, write};
-use super::why::Why;
 
 /// The period of the processor quota in microseconds, which is the kernel's default. Source:
 /// Documentation/scheduler/sched-bwc.rst.
@@ -20,7 +20,7 @@ pub(crate) struct Limits {
 
 impl Limits {
     /// Sets the limits of a folder's group, if its hierarchy has the controllers.
-    pub(crate) fn put_into(self, folder: &Utf8Path) -> Result<(), Why> {
+    pub(crate) fn put_into(self, folder: &Utf8Path) -> Result<(), Cause> {
         limit_memory(folder, self.memory_bytes)?;
         limit_cores(folder, self.cores)
     }
@@ -32,7 +32,7 @@ impl Limits {
     }
 }
 
-fn limit_memory(folder: &Utf8Path, memory_bytes: u64) -> Result<(), Why> {
+fn limit_memory(folder: &Utf8Path, memory_bytes: u64) -> Result<(), Cause> {
     for name in ["memory.limit_in_bytes", "memory.max"] {
         let path = folder.join(name);
         if files::exists(&path)? {
@@ -43,8 +43,8 @@ fn limit_memory(folder: &Utf8Path, memory_bytes: u64) -> Result<(), Why> {
 }
 
 /// Sets no limit if the machine has fewer processors than the type.
-fn limit_cores(folder: &Utf8Path, cores: u32) -> Result<(), Why> {
-    let available = std::thread::available_parallelism().map_err(|error| Why::of(&error))?;
+fn limit_cores(folder: &Utf8Path, cores: u32) -> Result<(), Cause> {
+    let available = std::thread::available_parallelism().map_err(|error| Cause::of(&error))?;
     for (name, text) in cpu_quota(cores, available.get()) {
         let path = folder.join(name);
         if !files::exists(&path)? {
@@ -73,7 +73,7 @@ fn cpu_quota(cores: u32, available: usize) -> Vec<(&'static str, String)> {
 }
 
 /// Returns whether the processors of a group can be limited.
-pub(crate) fn has_cpu_quota(group: &str) -> Result<bool, Why> {
+pub(crate) fn has_cpu_quota(group: &str) -> Result<bool, Cause> {
     for folder in folders(group)? {
         for name in ["cpu.cfs_quota_us", "cpu.max"] {
             if files::exists(&folder.join(name))? {

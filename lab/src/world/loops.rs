@@ -6,8 +6,8 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, files};
 
+use super::cause::Cause;
 use super::throttle;
-use super::why::Why;
 
 /// How long other programs may still use a device. A program that started in the meantime, such as an image build, has
 /// its own copy of the mount.
@@ -28,15 +28,15 @@ impl Loop {
     }
 
     /// Returns its device number, for example `7:3`.
-    pub(crate) fn numbers(&self) -> Result<String, Why> {
+    pub(crate) fn numbers(&self) -> Result<String, Cause> {
         let path = format!("/sys/block/{}/dev", self.name);
         let text = files::read_text(Utf8Path::new(&path))?;
-        text.map(|text| text.trim().to_owned()).ok_or_else(|| Why(format!("{path} is missing")))
+        text.map(|text| text.trim().to_owned()).ok_or_else(|| Cause(format!("{path} is missing")))
     }
 }
 
 /// Returns the devices whose files are at or below a path.
-pub(crate) fn below(path: &Utf8Path) -> Result<Vec<Loop>, Why> {
+pub(crate) fn below(path: &Utf8Path) -> Result<Vec<Loop>, Cause> {
     // The kernel reports the file's path with symbolic links resolved.
     let path = path.canonicalize_utf8().unwrap_or_else(|_| path.to_owned());
     let mut found = Vec::new();
@@ -56,18 +56,18 @@ pub(crate) fn below(path: &Utf8Path) -> Result<Vec<Loop>, Why> {
 }
 
 /// Returns a file's device; creates it if there is none.
-pub(crate) async fn ensure(file: &Utf8Path) -> Result<Loop, Why> {
+pub(crate) async fn ensure(file: &Utf8Path) -> Result<Loop, Cause> {
     if let Some(found) = below(file)?.into_iter().next() {
         return Ok(found);
     }
     run(&["--find", file.as_str()]).await?;
     let made = below(file)?.into_iter().next();
-    made.ok_or_else(|| Why(format!("{file} has no loop device after losetup")))
+    made.ok_or_else(|| Cause(format!("{file} has no loop device after losetup")))
 }
 
 /// Removes the speed limits from the devices of all files at or below a path. Otherwise, pending writes could block the
 /// removal.
-pub(crate) fn end_limits(path: &Utf8Path) -> Result<(), Why> {
+pub(crate) fn end_limits(path: &Utf8Path) -> Result<(), Cause> {
     for found in below(path)? {
         throttle::set_for_root_group(&found.numbers()?, None)?;
     }
@@ -75,7 +75,7 @@ pub(crate) fn end_limits(path: &Utf8Path) -> Result<(), Why> {
 }
 
 /// Grows the device of a file that has grown; no-op if there is none.
-pub(crate) async fn grow(file: &Utf8Path) -> Result<(), Why> {
+pub(crate) async fn grow(file: &Utf8Path) -> Result<(), Cause> {
     for found in below(file)? {
         run(&["--set-capacity", &found.device()]).await?;
     }
@@ -83,7 +83,7 @@ pub(crate) async fn grow(file: &Utf8Path) -> Result<(), Why> {
 }
 
 /// Frees the devices of a file or of all files below a folder. Returns once they are free.
-pub(crate) async fn release(path: &Utf8Path) -> Result<(), Why> {
+pub(crate) async fn release(path: &Utf8Path) -> Result<(), Cause> {
     for found in below(path)? {
         // It may have been freed in the meantime. A device in use is freed after its last user.
         if let Err(why) = run(&["--detach", &found.device()]).await
@@ -97,10 +97,10 @@ pub(crate) async fn release(path: &Utf8Path) -> Result<(), Why> {
         left.first().map_or(Ok(()), |left| Err(format!("{} is still in use", left.device())))
     })
     .await
-    .map_err(|error| Why(format!("free the loop device of {path}: {error}")))
+    .map_err(|error| Cause(format!("free the loop device of {path}: {error}")))
 }
 
-async fn run(arguments: &[&str]) -> Result<(), Why> {
+async fn run(arguments: &[&str]) -> Result<(), Cause> {
     let command = Command::new("losetup").args(arguments.iter().copied());
     LocalHost::new("lab").run_ok(&command).await?;
     Ok(())

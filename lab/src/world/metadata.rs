@@ -11,19 +11,20 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 
+use super::cause::Cause;
 use super::namespace;
 use super::network::METADATA;
 use super::place::{LabPlace, ids};
 use super::record::{ServerRecord, find_server, load_network};
-use super::why::Why;
 use crate::state::{Prefix, PrefixExt as _};
 
 /// Answers until the returned future is dropped.
 pub(crate) async fn serve(
     place: LabPlace,
-) -> Result<impl Future<Output = std::io::Result<()>>, Why> {
+) -> Result<impl Future<Output = std::io::Result<()>>, Cause> {
     let listener = namespace::inside(&place.names().internet(), bind).await?;
-    let listener = tokio::net::TcpListener::from_std(listener).map_err(|error| Why::of(&error))?;
+    let listener =
+        tokio::net::TcpListener::from_std(listener).map_err(|error| Cause::of(&error))?;
     let routes = Router::new()
         .route("/hetzner/v1/userdata", get(user_data))
         .route("/hetzner/v1/metadata", get(summary))
@@ -34,17 +35,17 @@ pub(crate) async fn serve(
 }
 
 /// Binds the socket. It stays in the namespace in which it was created.
-fn bind() -> Result<TcpListener, Why> {
+fn bind() -> Result<TcpListener, Cause> {
     let bind = || {
         let listener = TcpListener::bind((METADATA, 80))?;
         listener.set_nonblocking(true)?;
         Ok(listener)
     };
-    bind().map_err(|error: std::io::Error| Why(format!("listen on {METADATA}:80: {error}")))
+    bind().map_err(|error: std::io::Error| Cause(format!("listen on {METADATA}:80: {error}")))
 }
 
 /// Returns the server that sent the request.
-fn server_at(place: &LabPlace, from: SocketAddr) -> Result<Option<ServerRecord>, Why> {
+fn server_at(place: &LabPlace, from: SocketAddr) -> Result<Option<ServerRecord>, Cause> {
     let IpAddr::V4(address) = from.ip() else { return Ok(None) };
     for id in ids(&place.servers())? {
         // The server may have been removed in the meantime.

@@ -2,6 +2,7 @@
 //!
 //! Every method is idempotent, so the daemon can repeat it after it was killed.
 
+pub(crate) mod cause;
 pub(crate) mod cgroup;
 mod copy;
 mod counters;
@@ -35,7 +36,6 @@ mod throttle;
 pub mod usage;
 mod user_data;
 mod volume;
-pub(crate) mod why;
 mod wires;
 
 pub use disks::{Disks, Password, ServerSize, VolumeSeed, VolumeUse};

@@ -4,10 +4,10 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
 
-use super::why::Why;
+use super::cause::Cause;
 
 /// Returns the mount points at or below a folder, innermost first.
-pub(crate) fn mounts_below(folder: &Utf8Path) -> Result<Vec<Utf8PathBuf>, Why> {
+pub(crate) fn mounts_below(folder: &Utf8Path) -> Result<Vec<Utf8PathBuf>, Cause> {
     let table = files::read_text(Utf8Path::new("/proc/self/mountinfo"))?.unwrap_or_default();
     Ok(parse_mounts_below(&table, folder))
 }
@@ -28,12 +28,12 @@ pub(crate) fn mount_overlay(
     upper: &Utf8Path,
     work: &Utf8Path,
     target: &Utf8Path,
-) -> Result<(), Why> {
+) -> Result<(), Cause> {
     if mounts_below(target)?.iter().any(|point| point == target) {
         return Ok(());
     }
     let data = format!("lowerdir={lower},upperdir={upper},workdir={work}");
-    let data = std::ffi::CString::new(data).map_err(|error| Why::of(&error))?;
+    let data = std::ffi::CString::new(data).map_err(|error| Cause::of(&error))?;
     rustix::mount::mount(
         "overlay",
         target.as_str(),
@@ -41,28 +41,28 @@ pub(crate) fn mount_overlay(
         MountFlags::empty(),
         Some(data.as_c_str()),
     )
-    .map_err(|error| Why(format!("mount overlay {target}: {error}")))
+    .map_err(|error| Cause(format!("mount overlay {target}: {error}")))
 }
 
 /// Makes unmounts below a folder propagate to all other mount namespaces. Every new container gets a copy of all
 /// mounts, and a copy of a disk's mount would otherwise keep that disk in use. No-op if the folder is already a mount.
 /// With systemd as init, the whole machine already works like this.
-pub(crate) fn share(folder: &Utf8Path) -> Result<(), Why> {
+pub(crate) fn share(folder: &Utf8Path) -> Result<(), Cause> {
     if mounts_below(folder)?.iter().any(|point| point == folder) {
         return Ok(());
     }
     let bound = rustix::mount::mount_bind(folder.as_str(), folder.as_str());
     bound
         .and_then(|()| rustix::mount::mount_change(folder.as_str(), MountPropagationFlags::SHARED))
-        .map_err(|error| Why(format!("make {folder} a shared mount: {error}")))
+        .map_err(|error| Cause(format!("make {folder} a shared mount: {error}")))
 }
 
 /// Unmounts everything at or below a folder. A mount in use disappears after its last user.
-pub(crate) fn unmount_below(folder: &Utf8Path) -> Result<(), Why> {
+pub(crate) fn unmount_below(folder: &Utf8Path) -> Result<(), Cause> {
     for point in mounts_below(folder)? {
         rustix::mount::unmount(point.as_str(), UnmountFlags::empty())
             .or_else(|_| rustix::mount::unmount(point.as_str(), UnmountFlags::DETACH))
-            .map_err(|error| Why(format!("unmount {point}: {error}")))?;
+            .map_err(|error| Cause(format!("unmount {point}: {error}")))?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use super::why::Why;
+use super::cause::Cause;
 
 /// Folder of named network namespaces, which `ip netns` uses too.
 const FOLDER: &str = "/run/netns";
@@ -18,34 +18,34 @@ pub(crate) fn path(name: &str) -> Utf8PathBuf {
 }
 
 /// Returns whether a namespace exists.
-pub(crate) fn exists(name: &str) -> Result<bool, Why> {
+pub(crate) fn exists(name: &str) -> Result<bool, Cause> {
     Ok(files::exists(&path(name))?)
 }
 
 /// Returns the names of all namespaces that begin with a prefix.
-pub(crate) fn list(prefix: &str) -> Result<Vec<String>, Why> {
+pub(crate) fn list(prefix: &str) -> Result<Vec<String>, Cause> {
     let names = files::list(Utf8Path::new(FOLDER))?;
     Ok(names.into_iter().filter(|name| name.starts_with(prefix)).collect())
 }
 
 /// Runs `ip -batch` in the root namespace.
-pub(crate) async fn script(lines: &[String]) -> Result<(), Why> {
+pub(crate) async fn script(lines: &[String]) -> Result<(), Cause> {
     batch(Command::new("ip").args(["-batch", "-"]), lines).await
 }
 
 /// Runs `ip -batch` in a namespace.
-pub(crate) async fn script_in(name: &str, lines: &[String]) -> Result<(), Why> {
+pub(crate) async fn script_in(name: &str, lines: &[String]) -> Result<(), Cause> {
     batch(Command::new("ip").args(["-n", name, "-batch", "-"]), lines).await
 }
 
-async fn batch(command: Command, lines: &[String]) -> Result<(), Why> {
+async fn batch(command: Command, lines: &[String]) -> Result<(), Cause> {
     let command = command.stdin(lines.join("\n") + "\n");
     LocalHost::new("lab").run_ok(&command).await?;
     Ok(())
 }
 
 /// Runs an `nft` script in a namespace, as one transaction.
-pub(crate) async fn nft_in(name: &str, script: String) -> Result<(), Why> {
+pub(crate) async fn nft_in(name: &str, script: String) -> Result<(), Cause> {
     let net = format!("--net={}", path(name));
     let command = Command::new("nsenter").args([net.as_str(), "nft", "-f", "-"]).stdin(script);
     LocalHost::new("lab").run_ok(&command).await?;
@@ -54,7 +54,7 @@ pub(crate) async fn nft_in(name: &str, script: String) -> Result<(), Why> {
 
 /// Removes a namespace; no-op if it does not exist. Its links, addresses, routes, rules and connections
 /// disappear with the last process in it.
-pub(crate) async fn remove(name: &str) -> Result<(), Why> {
+pub(crate) async fn remove(name: &str) -> Result<(), Cause> {
     if exists(name)? {
         let command = Command::new("ip").args(["netns", "delete", name]);
         LocalHost::new("lab").run_ok(&command).await?;
@@ -66,19 +66,19 @@ pub(crate) async fn remove(name: &str) -> Result<(), Why> {
 #[expect(clippy::disallowed_methods, reason = "a namespace is entered by its file's descriptor")]
 pub(crate) async fn inside<T: Send + 'static>(
     name: &str,
-    work: impl FnOnce() -> Result<T, Why> + Send + 'static,
-) -> Result<T, Why> {
+    work: impl FnOnce() -> Result<T, Cause> + Send + 'static,
+) -> Result<T, Cause> {
     let path = path(name);
     let (sender, result) = tokio::sync::oneshot::channel();
     // Not on the runtime's thread pool, because this thread stays in the namespace until it ends.
     std::thread::spawn(move || {
         let enter = || {
-            let file = File::open(&path).map_err(|error| Why(format!("open {path}: {error}")))?;
+            let file = File::open(&path).map_err(|error| Cause(format!("open {path}: {error}")))?;
             move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network))
-                .map_err(|error| Why(format!("enter {path}: {error}")))
+                .map_err(|error| Cause(format!("enter {path}: {error}")))
         };
         // The receiver may have been dropped.
         sender.send(enter().and_then(|()| work())).map_err(drop).unwrap_or_default();
     });
-    result.await.map_err(|error| Why::of(&error))?
+    result.await.map_err(|error| Cause::of(&error))?
 }

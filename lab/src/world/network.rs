@@ -18,10 +18,10 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 use futures::future::try_join_all;
 
+use super::cause::Cause;
 use super::names::{LabNames, private_interface, router_link};
 use super::place::LabPlace;
 use super::record::{Attached, NetworkRecord, ServerRecord, find_network, load_network};
-use super::why::Why;
 use super::{namespace, routes};
 use crate::state::{Prefix, PrefixExt as _};
 
@@ -49,7 +49,7 @@ const ROUTER_SETTINGS: [(&str, &str); 6] = [
 ];
 
 /// Creates the internet router and this machine's link to it. Repairs missing parts.
-pub(crate) async fn ensure_internet(place: &LabPlace) -> Result<(), Why> {
+pub(crate) async fn ensure_internet(place: &LabPlace) -> Result<(), Cause> {
     let names = place.names();
     let (internet, host) = (names.internet(), names.host_link());
     let name_server = place.name_server().ip().to_string();
@@ -71,7 +71,7 @@ pub(crate) async fn ensure_internet(place: &LabPlace) -> Result<(), Why> {
 }
 
 /// Removes this machine's link to the lab's internet.
-pub(crate) async fn remove_host_link(names: &LabNames) -> Result<(), Why> {
+pub(crate) async fn remove_host_link(names: &LabNames) -> Result<(), Cause> {
     let host = names.host_link();
     if link_exists(&host)? {
         namespace::script(&[format!("link delete {host}")]).await?;
@@ -80,16 +80,16 @@ pub(crate) async fn remove_host_link(names: &LabNames) -> Result<(), Why> {
 }
 
 /// Returns whether the root namespace has a link.
-pub(crate) fn link_exists(link: &str) -> Result<bool, Why> {
+pub(crate) fn link_exists(link: &str) -> Result<bool, Cause> {
     Ok(files::exists(&Utf8PathBuf::from(format!("/sys/class/net/{link}")))?)
 }
 
 /// Creates a private network's router.
-pub(crate) async fn ensure_network(names: &LabNames, id: u64, range: Prefix) -> Result<(), Why> {
+pub(crate) async fn ensure_network(names: &LabNames, id: u64, range: Prefix) -> Result<(), Cause> {
     ensure_router(&names.network(id), &[&range.gateway().to_string()]).await
 }
 
-async fn ensure_router(name: &str, addresses: &[&str]) -> Result<(), Why> {
+async fn ensure_router(name: &str, addresses: &[&str]) -> Result<(), Cause> {
     if !namespace::exists(name)? {
         namespace::script(&[format!("netns add {name}")]).await?;
     }
@@ -101,18 +101,19 @@ async fn ensure_router(name: &str, addresses: &[&str]) -> Result<(), Why> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "kernel settings cannot be replaced like files")]
-fn set(key: &str, value: &str) -> Result<(), Why> {
+fn set(key: &str, value: &str) -> Result<(), Cause> {
     let path = format!("/proc/sys/{key}");
     match std::fs::write(&path, value) {
         // Without IPv6 in the kernel, there is nothing to disable.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(Why(format!("write {path}: {error}"))),
+        Err(error) => Err(Cause(format!("write {path}: {error}"))),
         Ok(()) => Ok(()),
     }
 }
 
-/// Creates a server's namespace with all its links, before its init starts.
-pub(crate) async fn connect(place: &LabPlace, record: &ServerRecord) -> Result<(), Why> {
+/// Creates a server's namespace with all its links, before its init starts. Returns the lines for `ip -batch` with which
+/// the server configures its private interfaces.
+pub(crate) async fn connect(place: &LabPlace, record: &ServerRecord) -> Result<Vec<String>, Cause> {
     let names = place.names();
     let own = names.server(record.seed.id);
     let link = router_link(record.seed.id);
@@ -127,11 +128,12 @@ pub(crate) async fn connect(place: &LabPlace, record: &ServerRecord) -> Result<(
             format!("route add default via {PUBLIC_GATEWAY} dev eth0 onlink"),
         ]);
     }
+    let mut private = Vec::new();
     for attached in &record.attached {
         let network = attached.attachment.network;
         let range = network_range(place, network)?;
         make.push(private_link_line(&names, record.seed.id, attached));
-        inside.extend(private_lines(attached, range));
+        private.extend(private_lines(attached, range));
     }
     namespace::script(&make).await?;
     namespace::script_in(&own, &inside).await?;
@@ -146,11 +148,11 @@ pub(crate) async fn connect(place: &LabPlace, record: &ServerRecord) -> Result<(
         let lines = private_router_lines(record.seed.id, attached, network.as_ref());
         namespace::script_in(&names.network(attached.attachment.network), &lines).await?;
     }
-    Ok(())
+    Ok(private)
 }
 
 /// Connects a running server to a private network.
-pub(crate) async fn plug(place: &LabPlace, server: u64, attached: &Attached) -> Result<(), Why> {
+pub(crate) async fn plug(place: &LabPlace, server: u64, attached: &Attached) -> Result<(), Cause> {
     let names = place.names();
     let network = attached.attachment.network;
     let range = network_range(place, network)?;
@@ -176,13 +178,13 @@ fn private_router_lines(
 }
 
 /// Removes a server's interface to a private network; no-op if there is none.
-pub(crate) async fn unplug(place: &LabPlace, server: u64, network: u64) -> Result<(), Why> {
+pub(crate) async fn unplug(place: &LabPlace, server: u64, network: u64) -> Result<(), Cause> {
     delete_link(place.names().network(network), router_link(server)).await
 }
 
 /// Cuts all links of a server at once. They are deleted at the routers' ends, so the server can neither prevent that
 /// nor restore them.
-pub(crate) async fn cut(place: &LabPlace, record: &ServerRecord) -> Result<(), Why> {
+pub(crate) async fn cut(place: &LabPlace, record: &ServerRecord) -> Result<(), Cause> {
     let names = place.names();
     let private = record.attached.iter().map(|it| names.network(it.attachment.network));
     let routers = std::iter::once(names.internet()).chain(private);
@@ -192,7 +194,7 @@ pub(crate) async fn cut(place: &LabPlace, record: &ServerRecord) -> Result<(), W
 }
 
 /// Deletes both ends of a link; no-op if it or its namespace does not exist.
-async fn delete_link(name: String, link: String) -> Result<(), Why> {
+async fn delete_link(name: String, link: String) -> Result<(), Cause> {
     if !namespace::exists(&name)? {
         return Ok(());
     }
@@ -204,15 +206,15 @@ async fn delete_link(name: String, link: String) -> Result<(), Why> {
 }
 
 /// Returns the links of the thread's network namespace.
-fn present_links() -> Result<Vec<String>, Why> {
+fn present_links() -> Result<Vec<String>, Cause> {
     let table = files::read_text(Utf8Path::new("/proc/thread-self/net/dev"))?.unwrap_or_default();
     let name = |line: &str| line.split_once(':').map(|(name, _)| name.trim().to_owned());
     Ok(table.lines().filter_map(name).collect())
 }
 
-fn network_range(place: &LabPlace, network: u64) -> Result<Prefix, Why> {
+fn network_range(place: &LabPlace, network: u64) -> Result<Prefix, Cause> {
     let range = load_network(place, network)?.ip_range;
-    Prefix::parse(&range).ok_or_else(|| Why(format!("{range} is not a prefix")))
+    Prefix::parse(&range).ok_or_else(|| Cause(format!("{range} is not a prefix")))
 }
 
 fn link_line(

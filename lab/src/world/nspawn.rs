@@ -13,10 +13,10 @@ use ennead_model::order::ARTIFACTS;
 
 use crate::image::ARTIFACT_CACHE;
 
+use super::cause::Cause;
 use super::limits::Limits;
 use super::place::{DiskPlace, ServerPlace};
 use super::process::{Process, Run, container_init};
-use super::why::Why;
 use super::{cgroup, mounts, namespace, run};
 
 /// How long a container's init may take to start running.
@@ -34,13 +34,7 @@ const POWER_OFF_SIGNAL: &str = "38";
 ///
 /// Timers in a server may expire 1 ms late. By default, the runtime of each Go program wakes up every 70 µs while the
 /// program is busy, and on shared processors these wake-ups cost more than the work.
-const STARTER: &str = r#"run=$1; shift
-while [ "$1" != -- ]; do echo $$ > "$1"; shift; done; shift
-echo 1000000 > /proc/$$/timerslack_ns
-{ read -r boot; } < /proc/sys/kernel/random/boot_id
-{ read -r stat; } < /proc/$$/stat
-printf '%s\n%s\n' "$boot" "$stat" > "$run"
-exec setsid "$@""#;
+const STARTER: &str = include_str!("start-container.sh");
 
 /// Runs the given command and writes its exit status to a file. It opens the file first, because the server may be
 /// removed in the meantime. It stays outside the server's control groups, because a process in them would prevent
@@ -72,7 +66,7 @@ pub(crate) struct Container<'a> {
 }
 
 /// Starts a container, and returns it once its init is running.
-pub(crate) async fn start(container: &Container<'_>) -> Result<Process, Why> {
+pub(crate) async fn start(container: &Container<'_>) -> Result<Process, Cause> {
     let place = container.place;
     let joins = cgroup::ensure(container.group, container.limits)?;
     files::remove(&place.run())?;
@@ -86,7 +80,7 @@ pub(crate) async fn start(container: &Container<'_>) -> Result<Process, Why> {
             None => Err("the container has no init".to_owned()),
         }
     });
-    seen.await.map_err(|error| Why(format!("boot: {error}; see {}", place.console())))
+    seen.await.map_err(|error| Cause(format!("boot: {error}; see {}", place.console())))
 }
 
 fn start_command(container: &Container<'_>, joins: &[Utf8PathBuf]) -> Command {
@@ -134,18 +128,18 @@ fn nspawn_arguments(container: &Container<'_>) -> Vec<String> {
 }
 
 /// Returns a server's container; `None` if none is running.
-pub(crate) fn find(place: &ServerPlace) -> Result<Option<Process>, Why> {
+pub(crate) fn find(place: &ServerPlace) -> Result<Option<Process>, Cause> {
     let text = files::read_text(&place.run())?.unwrap_or_default();
     Run::parse(&text).map_or(Ok(None), |run| run.hold())
 }
 
 /// Returns whether a server whose container has ended requested a reboot; false if its exit status is unknown.
-pub(crate) fn is_rebooting(place: &ServerPlace) -> Result<bool, Why> {
+pub(crate) fn is_rebooting(place: &ServerPlace) -> Result<bool, Cause> {
     Ok(exit_status(place)? == Some(REBOOT_STATUS))
 }
 
 /// Like [`is_rebooting`], for a container that has only just ended.
-pub(crate) async fn wants_reboot(place: &ServerPlace) -> Result<bool, Why> {
+pub(crate) async fn wants_reboot(place: &ServerPlace) -> Result<bool, Cause> {
     let noted = wait_until(EXIT_DEADLINE, Duration::from_millis(5), || async {
         let status = exit_status(place).map_err(|why| why.to_string())?;
         status.ok_or_else(|| "no exit status".to_owned())
@@ -157,7 +151,7 @@ pub(crate) async fn wants_reboot(place: &ServerPlace) -> Result<bool, Why> {
     }
 }
 
-fn exit_status(place: &ServerPlace) -> Result<Option<i32>, Why> {
+fn exit_status(place: &ServerPlace) -> Result<Option<i32>, Cause> {
     let text = files::read_text(&place.exit())?.unwrap_or_default();
     Ok(text.strip_suffix('\n').and_then(|status| status.parse().ok()))
 }
@@ -166,7 +160,7 @@ fn exit_status(place: &ServerPlace) -> Result<Option<i32>, Why> {
 ///
 /// The init is killed first. The kernel then kills all other processes in its namespace, and init exits after the last
 /// one.
-pub(crate) async fn kill(container: Process) -> Result<(), Why> {
+pub(crate) async fn kill(container: Process) -> Result<(), Cause> {
     let init = container_init(container.id());
     if let Some(init) = &init {
         init.kill();
@@ -179,12 +173,12 @@ pub(crate) async fn kill(container: Process) -> Result<(), Why> {
         container.ended().await
     };
     tokio::time::timeout(KILL_DEADLINE, gone).await.unwrap_or_else(|_| {
-        Err(Why(format!("still running {} s after being killed", KILL_DEADLINE.as_secs())))
+        Err(Cause(format!("still running {} s after being killed", KILL_DEADLINE.as_secs())))
     })
 }
 
 /// Requests a power-off from a container's init; no-op if none is running.
-pub(crate) async fn ask_to_power_off(place: &ServerPlace) -> Result<(), Why> {
+pub(crate) async fn ask_to_power_off(place: &ServerPlace) -> Result<(), Cause> {
     let Some(init) = find(place)?.and_then(|container| container_init(container.id())) else {
         return Ok(());
     };
@@ -196,7 +190,7 @@ pub(crate) async fn ask_to_power_off(place: &ServerPlace) -> Result<(), Why> {
 
 /// Returns the init of a server's container, once it runs the server's own program. Before that, it is still
 /// `systemd-nspawn`, which prepares the root. `None` if no container is running.
-pub(crate) async fn own_init(place: &ServerPlace) -> Result<Option<Process>, Why> {
+pub(crate) async fn own_init(place: &ServerPlace) -> Result<Option<Process>, Cause> {
     let program = |id: i32| {
         let path = format!("/proc/{id}/exe");
         rustix::fs::readlink(path, Vec::new()).map_err(|error| error.to_string())
@@ -209,7 +203,7 @@ pub(crate) async fn own_init(place: &ServerPlace) -> Result<Option<Process>, Why
         }
         Ok(Some(init))
     });
-    seen.await.map_err(|error| Why::of(&error))
+    seen.await.map_err(|error| Cause::of(&error))
 }
 
 /// Returns a command that runs in a container, beside its init, but in this machine's network namespace.
@@ -219,7 +213,7 @@ pub(crate) fn inside(init: &Process) -> Command {
 }
 
 /// Removes everything that an ended container left on this machine, except its disk.
-pub(crate) async fn clear(place: &ServerPlace, name: &str, group: &str) -> Result<(), Why> {
+pub(crate) async fn clear(place: &ServerPlace, name: &str, group: &str) -> Result<(), Cause> {
     // Its processes may have outlived `systemd-nspawn`.
     cgroup::kill_all(group).await?;
     namespace::remove(name).await?;
@@ -231,7 +225,7 @@ pub(crate) async fn clear(place: &ServerPlace, name: &str, group: &str) -> Resul
 }
 
 /// Removes the folders in /run that a killed `systemd-nspawn` left behind.
-pub(crate) fn clear_runtime(name: &str) -> Result<(), Why> {
+pub(crate) fn clear_runtime(name: &str) -> Result<(), Cause> {
     let runtime = Utf8Path::new("/run/systemd/nspawn");
     for kind in ["propagate", "unix-export"] {
         let folder = runtime.join(kind).join(name);

@@ -12,8 +12,8 @@ use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 use rustix::mount::MountFlags;
 
+use super::cause::Cause;
 use super::place::ServerPlace;
-use super::why::Why;
 use super::{loops, mounts, run, volume};
 
 /// Timeout for creating, checking or growing a file system. All of them take seconds at most.
@@ -45,7 +45,7 @@ fn filler(place: &ServerPlace) -> Utf8PathBuf {
 }
 
 /// Creates an empty disk for a stopped server, or replaces the existing one.
-pub(crate) async fn make(place: &ServerPlace, size_gb: u64) -> Result<(), Why> {
+pub(crate) async fn make(place: &ServerPlace, size_gb: u64) -> Result<(), Cause> {
     put_away(place).await?;
     files::make_directory(&place.own_mount())?;
     let fresh = place.folder.join("disk.new");
@@ -56,7 +56,7 @@ pub(crate) async fn make(place: &ServerPlace, size_gb: u64) -> Result<(), Why> {
 }
 
 /// Mounts a server's disk; no-op if it is already mounted. A newly mounted disk is never filled.
-pub(crate) async fn mount(place: &ServerPlace) -> Result<(), Why> {
+pub(crate) async fn mount(place: &ServerPlace) -> Result<(), Cause> {
     let (file, target) = (place.own_disk(), place.own_mount());
     if mounts::mounts_below(&target)?.contains(&target) {
         return Ok(());
@@ -73,25 +73,25 @@ pub(crate) async fn mount(place: &ServerPlace) -> Result<(), Why> {
         MountFlags::empty(),
         Some(OPTIONS),
     );
-    made.map_err(|error| Why(format!("mount {file} at {target}: {error}")))?;
+    made.map_err(|error| Cause(format!("mount {file} at {target}: {error}")))?;
     empty(place)
 }
 
 /// Unmounts the disk of a stopped server and frees its device; no-op if it has none.
-pub(crate) async fn put_away(place: &ServerPlace) -> Result<(), Why> {
+pub(crate) async fn put_away(place: &ServerPlace) -> Result<(), Cause> {
     loops::end_limits(&place.own_disk())?;
     mounts::unmount_below(&place.folder)?;
     loops::release(&place.own_disk()).await
 }
 
 /// Grows the disk of a stopped server, with its file system.
-pub(crate) async fn grow(place: &ServerPlace, size_gb: u64) -> Result<(), Why> {
+pub(crate) async fn grow(place: &ServerPlace, size_gb: u64) -> Result<(), Cause> {
     put_away(place).await?;
     let file = place.own_disk();
-    let facts = files::facts(&file)?.ok_or_else(|| Why(format!("{file} is missing")))?;
+    let facts = files::facts(&file)?.ok_or_else(|| Cause(format!("{file} is missing")))?;
     let has_gb = facts.len / volume::GB;
     if size_gb < has_gb {
-        return Err(Why(format!("its disk has {has_gb} GB and cannot shrink")));
+        return Err(Cause(format!("its disk has {has_gb} GB and cannot shrink")));
     }
     volume::set_size(&file, size_gb)?;
     // resize2fs requires a check first. Status 1 means that errors were corrected.
@@ -100,14 +100,14 @@ pub(crate) async fn grow(place: &ServerPlace, size_gb: u64) -> Result<(), Why> {
 }
 
 /// Fills a mounted disk completely.
-pub(crate) async fn fill(place: &ServerPlace) -> Result<(), Why> {
+pub(crate) async fn fill(place: &ServerPlace) -> Result<(), Cause> {
     let path = filler(place);
     let filled = tokio::task::spawn_blocking(move || fill_with(&path)).await;
-    filled.map_err(|error| Why::of(&error))?
+    filled.map_err(|error| Cause::of(&error))?
 }
 
 /// Removes the file that fills a disk; no-op if the disk is not mounted.
-pub(crate) fn empty(place: &ServerPlace) -> Result<(), Why> {
+pub(crate) fn empty(place: &ServerPlace) -> Result<(), Cause> {
     files::remove(&filler(place))?;
     Ok(())
 }
@@ -115,11 +115,11 @@ pub(crate) fn empty(place: &ServerPlace) -> Result<(), Why> {
 /// Allocates all free blocks of a file system to a file. The blocks are only reserved, so the file takes no space on
 /// the underlying disk. The file's own metadata needs blocks too, and a running server keeps writing. So this takes
 /// several rounds, and the last ones allocate single blocks.
-fn fill_with(path: &Utf8Path) -> Result<(), Why> {
-    let failed = |what: &str, error: Errno| Why(format!("{what} {path}: {error}"));
+fn fill_with(path: &Utf8Path) -> Result<(), Cause> {
+    let failed = |what: &str, error: Errno| Cause(format!("{what} {path}: {error}"));
     let mut options = File::options();
     let file = options.create(true).append(true).open(path);
-    let file = file.map_err(|error| Why(format!("open {path}: {error}")))?;
+    let file = file.map_err(|error| Cause(format!("open {path}: {error}")))?;
     let mut share = 1;
     for _ in 0..ROUNDS {
         // This allocates the blocks of delayed writes.
@@ -129,7 +129,7 @@ fn fill_with(path: &Utf8Path) -> Result<(), Why> {
             return Ok(());
         }
         let end = rustix::fs::fstat(&file).map_err(|error| failed("stat", error))?.st_size;
-        let end = u64::try_from(end).map_err(|error| Why::of(&error))?;
+        let end = u64::try_from(end).map_err(|error| Cause::of(&error))?;
         let bytes = (space.f_bavail / share).max(1) * space.f_frsize;
         match rustix::fs::fallocate(&file, FallocateFlags::empty(), end, bytes) {
             Ok(()) => share = 1,
@@ -139,14 +139,14 @@ fn fill_with(path: &Utf8Path) -> Result<(), Why> {
             Err(error) => return Err(failed("fill the disk with", error)),
         }
     }
-    Err(Why(format!("fill the disk with {path}: space is still free after {ROUNDS} attempts")))
+    Err(Cause(format!("fill the disk with {path}: space is still free after {ROUNDS} attempts")))
 }
 
-async fn ran(command: Command, good: &[i32]) -> Result<(), Why> {
+async fn ran(command: Command, good: &[i32]) -> Result<(), Cause> {
     let command = command.deadline(DEADLINE);
     let output = LocalHost::new("lab").run(&command).await?;
     if good.contains(&output.status) {
         return Ok(());
     }
-    Err(Why(format!("{command}: {}", output.stderr_tail())))
+    Err(Cause(format!("{command}: {}", output.stderr_tail())))
 }

@@ -5,8 +5,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 
+use super::cause::Cause;
 use super::names::LabNames;
-use super::why::Why;
 use crate::state::{Prefix, PrefixExt as _};
 
 /// A file that marks a folder as a lab's. Without it, nothing in the folder is removed.
@@ -63,10 +63,13 @@ impl LabPlace {
     }
 
     /// Creates and marks its folder.
-    pub(crate) fn prepare(&self) -> Result<(), Why> {
+    pub(crate) fn prepare(&self) -> Result<(), Cause> {
         // These characters separate the options of an overlay mount or a container's bind mount.
         if self.state.as_str().contains([',', ':', ' ', '\\', '\n']) {
-            return Err(Why(format!("{}: the path must not contain , : \\ or spaces", self.state)));
+            return Err(Cause(format!(
+                "{}: the path must not contain , : \\ or spaces",
+                self.state
+            )));
         }
         files::make_directory(&self.servers())?;
         files::make_directory(&self.networks())?;
@@ -157,7 +160,7 @@ impl DiskPlace {
     }
 
     /// Creates its folders.
-    pub(crate) fn prepare(&self) -> Result<(), Why> {
+    pub(crate) fn prepare(&self) -> Result<(), Cause> {
         for folder in [self.upper(), self.work()] {
             files::make_directory(&folder)?;
         }
@@ -169,7 +172,7 @@ impl DiskPlace {
 }
 
 /// Returns the ids of all objects that have a folder or file named after their id.
-pub(crate) fn ids(folder: &Utf8Path) -> Result<Vec<u64>, Why> {
+pub(crate) fn ids(folder: &Utf8Path) -> Result<Vec<u64>, Cause> {
     let names = files::list(folder)?;
     let id = |name: &String| name.trim_end_matches(".json").parse().ok();
     Ok(names.iter().filter_map(id).collect())

@@ -9,7 +9,7 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-use super::why::Why;
+use super::cause::Cause;
 
 /// A handle to a running process, which stays valid if its id is reused.
 #[derive(Debug)]
@@ -44,11 +44,11 @@ impl Process {
         deprecated,
         reason = "the successor is unsafe; an owned descriptor keeps the promise that it asks for"
     )]
-    pub(crate) async fn ended(self) -> Result<(), Why> {
+    pub(crate) async fn ended(self) -> Result<(), Cause> {
         let handle = AsyncFd::with_interest(self.handle, Interest::READABLE)
-            .map_err(|error| Why::of(&error))?;
+            .map_err(|error| Cause::of(&error))?;
         // Readable means that the process has ended. The guard is dropped without being cleared.
-        let guard = handle.readable().await.map_err(|error| Why::of(&error))?;
+        let guard = handle.readable().await.map_err(|error| Cause::of(&error))?;
         drop(guard);
         Ok(())
     }
@@ -72,14 +72,14 @@ impl Run {
     }
 
     /// Returns the text that [`Run::parse`] reads, for the current process.
-    pub(crate) fn of_this_process() -> Result<String, Why> {
+    pub(crate) fn of_this_process() -> Result<String, Cause> {
         let boot = files::read_text(Utf8Path::new("/proc/sys/kernel/random/boot_id"))?;
         let stat = files::read_text(Utf8Path::new("/proc/self/stat"))?;
         Ok(format!("{}\n{}", boot.unwrap_or_default().trim(), stat.unwrap_or_default()))
     }
 
     /// Opens its process; `None` if it has ended or belongs to an earlier boot.
-    pub(crate) fn hold(&self) -> Result<Option<Process>, Why> {
+    pub(crate) fn hold(&self) -> Result<Option<Process>, Cause> {
         let boot = files::read_text(Utf8Path::new("/proc/sys/kernel/random/boot_id"))?;
         if boot.is_none_or(|boot| boot.trim() != self.boot) {
             return Ok(None);

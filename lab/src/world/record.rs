@@ -7,8 +7,8 @@ use std::net::Ipv4Addr;
 
 use camino::{Utf8Path, Utf8PathBuf};
 
+use super::cause::Cause;
 use super::place::{DiskPlace, LabPlace, ids};
-use super::why::Why;
 use super::{Attachment, NetworkRoute, NetworkSeed, PacketFilter, ServerSeed};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,12 +83,12 @@ impl ServerRecord {
 }
 
 /// Reads a server's record; `None` if it does not exist.
-pub(crate) fn find_server(place: &LabPlace, server: u64) -> Result<Option<ServerRecord>, Why> {
+pub(crate) fn find_server(place: &LabPlace, server: u64) -> Result<Option<ServerRecord>, Cause> {
     load(&place.server(server).record())
 }
 
 /// Reads all servers' records, except for servers that are being removed.
-pub(crate) fn all_servers(place: &LabPlace) -> Result<Vec<ServerRecord>, Why> {
+pub(crate) fn all_servers(place: &LabPlace) -> Result<Vec<ServerRecord>, Cause> {
     let mut ids = ids(&place.servers())?;
     ids.sort_unstable();
     let records = ids.into_iter().map(|id| find_server(place, id));
@@ -96,39 +96,39 @@ pub(crate) fn all_servers(place: &LabPlace) -> Result<Vec<ServerRecord>, Why> {
 }
 
 /// Reads a server's record.
-pub(crate) fn load_server(place: &LabPlace, server: u64) -> Result<ServerRecord, Why> {
-    find_server(place, server)?.ok_or_else(|| Why("there is no such server".to_owned()))
+pub(crate) fn load_server(place: &LabPlace, server: u64) -> Result<ServerRecord, Cause> {
+    find_server(place, server)?.ok_or_else(|| Cause("there is no such server".to_owned()))
 }
 
 /// Writes a server's record. Its user data may contain keys, so only root can read it.
-pub(crate) fn save_server(place: &LabPlace, record: &ServerRecord) -> Result<(), Why> {
+pub(crate) fn save_server(place: &LabPlace, record: &ServerRecord) -> Result<(), Cause> {
     save(&place.server(record.seed.id).record(), record)
 }
 
 /// Reads the data that a network was created from, with later changes.
-pub(crate) fn load_network(place: &LabPlace, network: u64) -> Result<NetworkSeed, Why> {
+pub(crate) fn load_network(place: &LabPlace, network: u64) -> Result<NetworkSeed, Cause> {
     let found = find_network(place, network)?;
-    found.map(|it| it.seed).ok_or_else(|| Why(format!("there is no network {network}")))
+    found.map(|it| it.seed).ok_or_else(|| Cause(format!("there is no network {network}")))
 }
 
 /// Reads a network's record; `None` if it does not exist.
-pub(crate) fn find_network(place: &LabPlace, id: u64) -> Result<Option<NetworkRecord>, Why> {
+pub(crate) fn find_network(place: &LabPlace, id: u64) -> Result<Option<NetworkRecord>, Cause> {
     load(&network_path(place, id))
 }
 
 /// Writes a network's record, and keeps its routes.
-pub(crate) fn save_network(place: &LabPlace, seed: &NetworkSeed) -> Result<(), Why> {
+pub(crate) fn save_network(place: &LabPlace, seed: &NetworkSeed) -> Result<(), Cause> {
     let routes = find_network(place, seed.id)?.map(|it| it.routes).unwrap_or_default();
     save_network_record(place, &NetworkRecord { seed: seed.clone(), routes })
 }
 
 /// Writes a network's record.
-pub(crate) fn save_network_record(place: &LabPlace, network: &NetworkRecord) -> Result<(), Why> {
+pub(crate) fn save_network_record(place: &LabPlace, network: &NetworkRecord) -> Result<(), Cause> {
     save(&network_path(place, network.seed.id), network)
 }
 
 /// Removes a network's record.
-pub(crate) fn remove_network(place: &LabPlace, network: u64) -> Result<(), Why> {
+pub(crate) fn remove_network(place: &LabPlace, network: u64) -> Result<(), Cause> {
     files::remove(&network_path(place, network))?;
     Ok(())
 }
@@ -138,14 +138,14 @@ fn network_path(place: &LabPlace, network: u64) -> Utf8PathBuf {
 }
 
 /// Reads a record; `None` if it does not exist.
-pub(crate) fn load<T: DeserializeOwned>(path: &Utf8Path) -> Result<Option<T>, Why> {
+pub(crate) fn load<T: DeserializeOwned>(path: &Utf8Path) -> Result<Option<T>, Cause> {
     let Some(bytes) = files::read(path)? else { return Ok(None) };
-    serde_json::from_slice(&bytes).map(Some).map_err(|error| Why(format!("{path}: {error}")))
+    serde_json::from_slice(&bytes).map(Some).map_err(|error| Cause(format!("{path}: {error}")))
 }
 
 /// Writes a record that only root can read.
-pub(crate) fn save<T: Serialize>(path: &Utf8Path, value: &T) -> Result<(), Why> {
-    let bytes = serde_json::to_vec_pretty(value).map_err(|error| Why::of(&error))?;
+pub(crate) fn save<T: Serialize>(path: &Utf8Path, value: &T) -> Result<(), Cause> {
+    let bytes = serde_json::to_vec_pretty(value).map_err(|error| Cause::of(&error))?;
     Ok(files::write_private(path, bytes)?)
 }
 

@@ -11,12 +11,12 @@ use camino::Utf8Path;
 use rustix::fs::{AtFlags, Mode, OFlags, ResolveFlags};
 use rustix::io::Errno;
 
+use super::cause::Cause;
 use super::user_data::RootFile;
-use super::why::Why;
 
 /// Writes a file and creates missing parent folders with mode 0755.
-pub(crate) fn write(root: &Utf8Path, file: &RootFile) -> Result<(), Why> {
-    let failed = |error| Why(format!("write {} in {root}: {error}", file.path));
+pub(crate) fn write(root: &Utf8Path, file: &RootFile) -> Result<(), Cause> {
+    let failed = |error| Cause(format!("write {} in {root}: {error}", file.path));
     let handle = open_root(root).map_err(failed)?;
     let path = file.path.trim_start_matches('/');
     if let Some((folders, _)) = path.rsplit_once('/') {
@@ -27,18 +27,27 @@ pub(crate) fn write(root: &Utf8Path, file: &RootFile) -> Result<(), Why> {
     rustix::fs::fchmod(&made, Mode::from(file.mode)).map_err(failed)?;
     File::from(made)
         .write_all(&file.content)
-        .map_err(|error| Why(format!("write {} in {root}: {error}", file.path)))
+        .map_err(|error| Cause(format!("write {} in {root}: {error}", file.path)))
 }
 
-pub(crate) fn make_folder(root: &Utf8Path, path: &str, mode: u32) -> Result<(), Why> {
-    let failed = |error| Why(format!("make {path} in {root}: {error}"));
+/// Reads a text file.
+pub(crate) fn read(root: &Utf8Path, path: &str) -> Result<String, Cause> {
+    let flags = OFlags::RDONLY | OFlags::CLOEXEC;
+    let file = open_root(root).and_then(|handle| open(&handle, path, flags, Mode::empty()));
+    let text =
+        file.map_err(std::io::Error::from).and_then(|it| std::io::read_to_string(File::from(it)));
+    text.map_err(|error| Cause(format!("read {path} in {root}: {error}")))
+}
+
+pub(crate) fn make_folder(root: &Utf8Path, path: &str, mode: u32) -> Result<(), Cause> {
+    let failed = |error| Cause(format!("make {path} in {root}: {error}"));
     let handle = open_root(root).map_err(failed)?;
     let folder = make_folders(&handle, path.trim_start_matches('/')).map_err(failed)?;
     rustix::fs::fchmod(&folder, Mode::from(mode)).map_err(failed)
 }
 
 /// Removes a file; no-op if it does not exist.
-pub(crate) fn remove(root: &Utf8Path, path: &str) -> Result<(), Why> {
+pub(crate) fn remove(root: &Utf8Path, path: &str) -> Result<(), Cause> {
     let path = path.trim_start_matches('/');
     let (folder, name) = path.rsplit_once('/').unwrap_or((".", path));
     let removed = open_root(root).and_then(|handle| {
@@ -48,7 +57,7 @@ pub(crate) fn remove(root: &Utf8Path, path: &str) -> Result<(), Why> {
     });
     match removed {
         Ok(()) | Err(Errno::NOENT) => Ok(()),
-        Err(error) => Err(Why(format!("remove {path} in {root}: {error}"))),
+        Err(error) => Err(Cause(format!("remove {path} in {root}: {error}"))),
     }
 }
 

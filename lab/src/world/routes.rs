@@ -5,10 +5,10 @@
 
 use std::net::Ipv4Addr;
 
+use super::cause::Cause;
 use super::names::router_link;
 use super::place::LabPlace;
 use super::record::{Attached, ServerRecord, all_servers};
-use super::why::Why;
 use super::{NetworkRoute, namespace};
 
 /// The protocol number of routes to floating addresses. Numbers from 192 on are not assigned to any program.
@@ -58,8 +58,8 @@ pub(crate) async fn set_added(
     place: &LabPlace,
     network: u64,
     routes: &[NetworkRoute],
-    is_running: impl Fn(&ServerRecord) -> Result<bool, Why>,
-) -> Result<(), Why> {
+    is_running: impl Fn(&ServerRecord) -> Result<bool, Cause>,
+) -> Result<(), Cause> {
     let mut lines = vec![format!("route flush proto {ADDED}")];
     for record in all_servers(place)? {
         let Some(attached) = record.attached_to(network) else { continue };

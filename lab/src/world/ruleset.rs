@@ -5,8 +5,8 @@
 
 use ennead_host::{Command, Host as _, LocalHost};
 
+use super::cause::Cause;
 use super::namespace;
-use super::why::Why;
 
 /// A base chain: name, hook, rules.
 pub(crate) type Base = (&'static str, &'static str, Vec<String>);
@@ -24,7 +24,7 @@ pub(crate) struct Ruleset {
 
 impl Ruleset {
     /// Replaces the table's content. A ruleset without base chains removes the table.
-    pub(crate) async fn apply(&self, namespace: &str) -> Result<(), Why> {
+    pub(crate) async fn apply(&self, namespace: &str) -> Result<(), Cause> {
         let present = present_chains(namespace, self.table).await?;
         if self.bases.is_empty() && present.is_none() {
             return Ok(());
@@ -58,7 +58,7 @@ impl Ruleset {
 }
 
 /// Returns the names of a table's chains; `None` if it does not exist.
-async fn present_chains(namespace: &str, table: &str) -> Result<Option<Vec<String>>, Why> {
+async fn present_chains(namespace: &str, table: &str) -> Result<Option<Vec<String>>, Cause> {
     let net = format!("--net={}", namespace::path(namespace));
     let command = Command::new("nsenter").args([net.as_str(), "nft", "list", "chains", "ip"]);
     let text = LocalHost::new("lab").run_ok(&command).await?.stdout_text();

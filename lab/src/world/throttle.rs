@@ -6,15 +6,15 @@
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 
+use super::cause::Cause;
 use super::cgroup;
-use super::why::Why;
 
 /// Sets or removes a group's limit on the disk of a folder.
 pub(crate) fn set(
     group: &str,
     folder: &Utf8Path,
     bytes_per_second: Option<u64>,
-) -> Result<(), Why> {
+) -> Result<(), Cause> {
     let device = whole_disk(folder)?;
     let mut done = false;
     for own in cgroup::folders(group)? {
@@ -35,12 +35,12 @@ pub(crate) fn set(
     if done {
         return Ok(());
     }
-    Err(Why("this machine's control groups have neither blkio.throttle nor io.max".to_owned()))
+    Err(Cause("this machine's control groups have neither blkio.throttle nor io.max".to_owned()))
 }
 
 /// Sets or removes the root group's limit on a device that only one server uses. It also slows down delayed writes,
 /// which version 1 counts for the root group. No-op in version 2.
-pub(crate) fn set_for_root_group(device: &str, bytes_per_second: Option<u64>) -> Result<(), Why> {
+pub(crate) fn set_for_root_group(device: &str, bytes_per_second: Option<u64>) -> Result<(), Cause> {
     for own in cgroup::folders("")? {
         for name in ["blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device"] {
             let path = own.join(name);
@@ -59,7 +59,7 @@ fn is_about(line: &str, device: &str) -> bool {
 }
 
 /// Returns whether a group has a limit.
-pub(crate) fn is_set(group: &str) -> Result<bool, Why> {
+pub(crate) fn is_set(group: &str) -> Result<bool, Cause> {
     for own in cgroup::folders(group)? {
         for name in ["blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device", "io.max"]
         {
@@ -73,13 +73,13 @@ pub(crate) fn is_set(group: &str) -> Result<bool, Why> {
 }
 
 /// Returns the device number of the disk below a folder. Limits apply to disks, not to partitions.
-pub(crate) fn whole_disk(folder: &Utf8Path) -> Result<String, Why> {
+pub(crate) fn whole_disk(folder: &Utf8Path) -> Result<String, Cause> {
     let stat =
-        rustix::fs::stat(folder.as_str()).map_err(|error| Why(format!("{folder}: {error}")))?;
+        rustix::fs::stat(folder.as_str()).map_err(|error| Cause(format!("{folder}: {error}")))?;
     let (major, minor) = (rustix::fs::major(stat.st_dev), rustix::fs::minor(stat.st_dev));
     let device = Utf8PathBuf::from(format!("/sys/dev/block/{major}:{minor}"));
     if !files::exists(&device)? {
-        return Err(Why(format!("cannot limit the speed of {folder}'s disk ({major}:{minor})")));
+        return Err(Cause(format!("cannot limit the speed of {folder}'s disk ({major}:{minor})")));
     }
     if files::exists(&device.join("partition"))? {
         let parent = files::read_text(&device.join("../dev"))?.unwrap_or_default();

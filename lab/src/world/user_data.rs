@@ -72,6 +72,17 @@ pub(crate) fn first_start(name: &str, ssh_keys: &[String], user_data: Option<&st
     }
 }
 
+/// Returns the `/etc/hosts` that cloud-init writes at every boot, as the cloud's vendor data demands; `None` if the user
+/// data forbids that, or if the real cloud-init runs. `template` is the server's `hosts.debian.tmpl`.
+pub(crate) fn hosts_file(name: &str, user_data: Option<&str>, template: &str) -> Option<RootFile> {
+    let config = parse(&decoded(user_data.unwrap_or_default()))?;
+    files(name, &[], &config).filter(|_| config.manage_etc_hosts != Some(false))?;
+    let is_debians = template.starts_with("## template:jinja");
+    let host_name = config.hostname.as_deref().unwrap_or(name);
+    let content = if is_debians { hosts(name, host_name) } else { template.to_owned() };
+    Some(text_file("/etc/hosts", content, 0o644))
+}
+
 /// The cloud also accepts user data in base64.
 fn decoded(text: &str) -> String {
     let compact: String = text.split_whitespace().collect();
@@ -103,7 +114,6 @@ fn files(name: &str, ssh_keys: &[String], config: &CloudConfig) -> Option<Vec<Ro
         || config.disable_root == Some(true)
         || config.ssh_pwauth == Some(true)
         || config.ssh_deletekeys == Some(false)
-        || config.manage_etc_hosts == Some(false)
     {
         return None;
     }
@@ -113,7 +123,6 @@ fn files(name: &str, ssh_keys: &[String], config: &CloudConfig) -> Option<Vec<Ro
         files.push(entry.file()?);
     }
     files.push(text_file("/etc/hostname", format!("{host_name}\n"), 0o644));
-    files.push(text_file("/etc/hosts", hosts(name, host_name), 0o644));
     if let Some(keys) = &config.ssh_keys {
         let path = "/etc/ssh/ssh_host_ed25519_key";
         files.push(text_file(path, keys.ed25519_private.clone(), 0o600));

@@ -10,11 +10,11 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use serde::{Deserialize, Serialize};
 
+use super::cause::Cause;
 use super::nspawn::inside;
 use super::place::{LabPlace, ids};
 use super::process::Process;
 use super::record::{load, save};
-use super::why::Why;
 use super::{VolumeSeed, VolumeUse, loops, run};
 
 /// Bytes in a GB of a volume, as the cloud counts them.
@@ -25,25 +25,10 @@ const FORMAT_DEADLINE: Duration = Duration::from_mins(5);
 
 /// Creates the device node and the link, and mounts the file system if requested. As in the cloud, the server itself
 /// mounts it, so the attachment succeeds even if the mount fails.
-const PLUG: &str = r#"name=$1; numbers=$2; id=$3; automount=$4
-link=/dev/disk/by-id/scsi-0HC_Volume_$id; point=/mnt/HC_Volume_$id
-mkdir -p /dev/disk/by-id
-[ -b "/dev/$name" ] || mknod -m 0660 "/dev/$name" b "${numbers%:*}" "${numbers#*:}"
-ln -sfn "../../$name" "$link"
-if [ "$automount" = true ]; then
-  mkdir -p "$point"
-  mountpoint -q "$point" || mount -o discard,nofail "$link" "$point" || true
-fi"#;
+const PLUG: &str = include_str!("plug-volume.sh");
 
 /// Removes mounts, link and device node. A mount in use is unmounted after its last user exits.
-const UNPLUG: &str = r#"name=$1; id=$2
-if [ -b "/dev/$name" ]; then
-  while grep -q "^/dev/$name \|^/dev/disk/by-id/scsi-0HC_Volume_$id " /proc/self/mounts; do
-    umount -A "/dev/$name" || umount -l "/dev/$name"
-  done
-fi
-rmdir "/mnt/HC_Volume_$id" || true
-rm -f "/dev/disk/by-id/scsi-0HC_Volume_$id" "/dev/$name""#;
+const UNPLUG: &str = include_str!("unplug-volume.sh");
 
 /// A volume's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,22 +53,22 @@ fn fresh_path(place: &LabPlace, id: u64) -> Utf8PathBuf {
 }
 
 /// Reads a volume's record; `None` if it does not exist.
-pub(crate) fn find(place: &LabPlace, id: u64) -> Result<Option<VolumeRecord>, Why> {
+pub(crate) fn find(place: &LabPlace, id: u64) -> Result<Option<VolumeRecord>, Cause> {
     load(&record_path(place, id))
 }
 
 /// Reads a volume's record.
-pub(crate) fn get(place: &LabPlace, id: u64) -> Result<VolumeRecord, Why> {
-    find(place, id)?.ok_or_else(|| Why("there is no such volume".to_owned()))
+pub(crate) fn get(place: &LabPlace, id: u64) -> Result<VolumeRecord, Cause> {
+    find(place, id)?.ok_or_else(|| Cause("there is no such volume".to_owned()))
 }
 
 /// Writes a volume's record.
-pub(crate) fn put(place: &LabPlace, record: &VolumeRecord) -> Result<(), Why> {
+pub(crate) fn put(place: &LabPlace, record: &VolumeRecord) -> Result<(), Cause> {
     save(&record_path(place, record.seed.id), record)
 }
 
 /// Creates a volume's file; no-op if it exists.
-pub(crate) async fn create(place: &LabPlace, seed: &VolumeSeed) -> Result<(), Why> {
+pub(crate) async fn create(place: &LabPlace, seed: &VolumeSeed) -> Result<(), Cause> {
     if find(place, seed.id)?.is_some() {
         return Ok(());
     }
@@ -98,24 +83,24 @@ pub(crate) async fn create(place: &LabPlace, seed: &VolumeSeed) -> Result<(), Wh
             .arg(fresh.as_str())
             .deadline(FORMAT_DEADLINE);
         let made = LocalHost::new("lab").run_ok(&command).await;
-        made.map_err(|error| Why(format!("format it as {format}: {}", Why::of(&error))))?;
+        made.map_err(|error| Cause(format!("format it as {format}: {}", Cause::of(&error))))?;
     }
     run::rename(&fresh, &file_path(place, seed.id))?;
     put(place, &VolumeRecord { seed: seed.clone(), place: None })
 }
 
-pub(super) fn set_size(path: &Utf8Path, size_gb: u64) -> Result<(), Why> {
-    let failed = |error| Why(format!("resize {path}: {error}"));
+pub(super) fn set_size(path: &Utf8Path, size_gb: u64) -> Result<(), Cause> {
+    let failed = |error| Cause(format!("resize {path}: {error}"));
     let mut options = File::options();
     let file = options.create(true).append(true).open(path).map_err(failed)?;
     file.set_len(size_gb * GB).map_err(failed)
 }
 
 /// Increases a volume's size, whether or not it is in use.
-pub(crate) async fn resize(place: &LabPlace, id: u64, size_gb: u64) -> Result<(), Why> {
+pub(crate) async fn resize(place: &LabPlace, id: u64, size_gb: u64) -> Result<(), Cause> {
     let mut record = get(place, id)?;
     if size_gb < record.seed.size_gb {
-        return Err(Why(format!("it has {} GB and cannot shrink", record.seed.size_gb)));
+        return Err(Cause(format!("it has {} GB and cannot shrink", record.seed.size_gb)));
     }
     set_size(&file_path(place, id), size_gb)?;
     loops::grow(&file_path(place, id)).await?;
@@ -124,7 +109,7 @@ pub(crate) async fn resize(place: &LabPlace, id: u64, size_gb: u64) -> Result<()
 }
 
 /// Removes a volume; no-op if it does not exist.
-pub(crate) async fn delete(place: &LabPlace, id: u64) -> Result<(), Why> {
+pub(crate) async fn delete(place: &LabPlace, id: u64) -> Result<(), Cause> {
     loops::release(&file_path(place, id)).await?;
     files::remove(&record_path(place, id))?;
     files::remove(&file_path(place, id))?;
@@ -133,7 +118,7 @@ pub(crate) async fn delete(place: &LabPlace, id: u64) -> Result<(), Why> {
 }
 
 /// Returns the attachments of a server's volumes.
-pub(crate) fn of_server(place: &LabPlace, server: u64) -> Result<Vec<VolumeUse>, Why> {
+pub(crate) fn of_server(place: &LabPlace, server: u64) -> Result<Vec<VolumeUse>, Cause> {
     let mut found = Vec::new();
     for id in ids(&place.volumes())? {
         let usage = find(place, id)?.and_then(|record| record.place);
@@ -143,7 +128,7 @@ pub(crate) fn of_server(place: &LabPlace, server: u64) -> Result<Vec<VolumeUse>,
 }
 
 /// Attaches a volume to a running server.
-pub(crate) async fn plug(place: &LabPlace, usage: &VolumeUse, init: &Process) -> Result<(), Why> {
+pub(crate) async fn plug(place: &LabPlace, usage: &VolumeUse, init: &Process) -> Result<(), Cause> {
     let device = loops::ensure(&file_path(place, usage.volume)).await?;
     let numbers = device.numbers()?;
     let (id, automount) = (usage.volume.to_string(), usage.automount.to_string());
@@ -151,7 +136,7 @@ pub(crate) async fn plug(place: &LabPlace, usage: &VolumeUse, init: &Process) ->
 }
 
 /// Detaches a volume from a running server.
-pub(crate) async fn unplug(place: &LabPlace, id: u64, init: &Process) -> Result<(), Why> {
+pub(crate) async fn unplug(place: &LabPlace, id: u64, init: &Process) -> Result<(), Cause> {
     let file = file_path(place, id);
     for device in loops::below(&file)? {
         script(init, UNPLUG, &[&device.name, &id.to_string()]).await?;
@@ -160,19 +145,19 @@ pub(crate) async fn unplug(place: &LabPlace, id: u64, init: &Process) -> Result<
 }
 
 /// Frees the device of a detached volume.
-pub(crate) async fn release(place: &LabPlace, id: u64) -> Result<(), Why> {
+pub(crate) async fn release(place: &LabPlace, id: u64) -> Result<(), Cause> {
     loops::release(&file_path(place, id)).await
 }
 
 /// Frees the devices of a stopped server.
-pub(crate) async fn release_all(place: &LabPlace, server: u64) -> Result<(), Why> {
+pub(crate) async fn release_all(place: &LabPlace, server: u64) -> Result<(), Cause> {
     for usage in of_server(place, server)? {
         release(place, usage.volume).await?;
     }
     Ok(())
 }
 
-async fn script(init: &Process, script: &str, arguments: &[&str]) -> Result<(), Why> {
+async fn script(init: &Process, script: &str, arguments: &[&str]) -> Result<(), Cause> {
     let command =
         inside(init).args(["sh", "-ec", script, "volume"]).args(arguments.iter().copied());
     LocalHost::new("lab").run_ok(&command).await?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use jiff::Timestamp;
+use ennead_lab::api::description;
 use serde_json::Value;
 
 use crate::documented::{details_fault, may_refuse};
@@ -63,82 +63,7 @@ pub(crate) fn check(method: &str, path: &str, status: u16, text: &str) -> Option
     Some(operation)
 }
 
-/// Returns everything that is wrong with a value, each with its path.
 fn faults(schema: &Value, value: &Value, place: &str) -> Vec<String> {
-    let schema = schema["$ref"].as_str().map_or(schema, |name| &ALL["shared"][name]);
-    if !has_type(&schema["type"], value) {
-        return vec![format!("{place} is {value}, not {}", schema["type"])];
-    }
-    let mut found = Vec::new();
-    let words = schema["enum"].as_array();
-    if !value.is_null() && words.is_some_and(|words| !words.contains(value)) {
-        found.push(format!("{place} is {value}, not one of {}", schema["enum"]));
-    }
-    if schema["format"] == "date-time" && value.as_str().is_some_and(is_no_time) {
-        found.push(format!("{place} is {value}, not a time"));
-    }
-    for one in schema["allOf"].as_array().into_iter().flatten() {
-        found.extend(faults(one, value, place));
-    }
-    for key in ["oneOf", "anyOf"] {
-        let Some(all) = schema[key].as_array() else { continue };
-        let each: Vec<_> = all.iter().map(|one| faults(one, value, place)).collect();
-        if each.iter().all(|faults| !faults.is_empty()) {
-            found.push(format!("{place} is none of {}: {each:?}", all.len()));
-        }
-    }
-    found.extend(faults_inside(schema, value, place));
-    found
-}
-
-fn faults_inside(schema: &Value, value: &Value, place: &str) -> Vec<String> {
-    let mut found = Vec::new();
-    for name in schema["required"].as_array().into_iter().flatten() {
-        let name = name.as_str().unwrap();
-        if value.is_object() && value.get(name).is_none() {
-            found.push(format!("{place}.{name} is missing"));
-        }
-    }
-    for (name, inner) in schema["properties"].as_object().into_iter().flatten() {
-        if let Some(value) = value.get(name) {
-            found.extend(faults(inner, value, &format!("{place}.{name}")));
-        }
-    }
-    if schema["additionalProperties"].is_object() {
-        for (name, value) in value.as_object().into_iter().flatten() {
-            found.extend(faults(
-                &schema["additionalProperties"],
-                value,
-                &format!("{place}.{name}"),
-            ));
-        }
-    }
-    for (index, value) in value.as_array().into_iter().flatten().enumerate() {
-        if schema["items"].is_object() {
-            found.extend(faults(&schema["items"], value, &format!("{place}[{index}]")));
-        }
-    }
-    found
-}
-
-fn is_no_time(text: &str) -> bool {
-    text.parse::<Timestamp>().is_err()
-}
-
-fn has_type(wanted: &Value, value: &Value) -> bool {
-    let one = |word: &str| match word {
-        "object" => value.is_object(),
-        "array" => value.is_array(),
-        "string" => value.is_string(),
-        "boolean" => value.is_boolean(),
-        "integer" => value.is_i64() || value.is_u64(),
-        "number" => value.is_number(),
-        "null" => value.is_null(),
-        _ => false,
-    };
-    match wanted {
-        Value::String(word) => one(word),
-        Value::Array(words) => words.iter().filter_map(Value::as_str).any(one),
-        _ => true,
-    }
+    let faults = description::faults(&ALL["shared"], schema, value, place);
+    faults.into_iter().map(|(place, why)| format!("{place} {why}")).collect()
 }

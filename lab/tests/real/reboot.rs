@@ -35,12 +35,13 @@ async fn a_server_that_reboots_by_itself_comes_back() {
         world.create_server(&seed).await.unwrap();
         world.start(1).await.unwrap();
         lab.wait_for_ssh(1).await;
-        lab.ssh_ok(&seed, "echo kept > /root/file").await;
+        lab.ssh_ok(&seed, "echo kept > /root/file; echo 192.0.2.1 lost >> /etc/hosts").await;
         let first = life(&lab, &seed).await.unwrap();
         // The connection may end before the response.
         lab.ssh(&seed, "systemctl reboot").await;
         let second = next_life(&lab, &seed, &first).await;
         assert!(second.ends_with("kept\n"), "{second}");
+        lab.ssh_ok(&seed, "! grep lost /etc/hosts").await;
 
         // Once more, after another daemon has taken over the server.
         drop(world);

@@ -109,10 +109,15 @@ impl TestLab {
         }
     }
 
-    /// Waits until a server answers on port 22 of its public address.
+    /// Waits until a server answers on port 22 of its public address, and has its private ones.
     pub(crate) async fn wait_for_ssh(&self, server: u64) {
         let address = (self.address(server), 22);
+        let pending =
+            &self.place.state.join(format!("servers/{server}/root/etc/lab-private-networks"));
         wait_until(BOOT_DEADLINE, Duration::from_millis(10), || async move {
+            if pending.exists() {
+                return Err("no private addresses".to_owned());
+            }
             let stream = tokio::net::TcpStream::connect(address);
             let answer = tokio::time::timeout(Duration::from_secs(1), stream).await;
             answer.map_err(|_| "silence".to_owned())?.map(drop).map_err(|error| error.to_string())

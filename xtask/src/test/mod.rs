@@ -26,7 +26,7 @@ const SUITES: [(&str, Format, &str); 7] = [
     ("crm", Format::Status, "apps/crm/test"),
     ("judges", Format::Tap, "lab/judges/run"),
     ("clippy", Format::Status, "cargo clippy --locked --workspace --all-targets -- -D warnings"),
-    ("go-vet", Format::Status, "scripts/lint-go"),
+    ("go", Format::Status, "scripts/test-go"),
     ("shellcheck", Format::Status, "scripts/lint-shell"),
     ("rustfmt", Format::Status, "cargo fmt --all --check"),
 ];

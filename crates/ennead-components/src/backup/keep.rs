@@ -29,45 +29,10 @@ const TIME: &str = "%Y%m%dT%H%M%SZ";
 /// Begins a new state if there is a new backup, otherwise adds new WAL segments to the newest state. Skips names that
 /// pgBackRest does not use, and second versions of a segment, which would make the first one useless. Then removes each
 /// state whose successor began more than `days` ago.
-const KEEP: &str = r#"set -eu; export LC_ALL=C
-live=$1 kept=$2 stanza=$3 days=$4 info="backup/$3/backup.info"
-[ -e "$live/$info" ] || exit 0
-mkdir -p -m 0700 "$kept"; exec 9< "$kept"; flock 9; cd "$kept"
-own() { find "$1" -type f -user postgres -exec sh -c 'chown root:postgres "$@" && chmod 0640 "$@"' sh {} +; }
-wal() {
-  cd "$1"; find "archive/$stanza" -regextype posix-extended -type f -regex \
-    '.*/([0-9A-F]{8}\.history|[0-9A-F]{16}/[0-9A-F]{24}(\.partial)?-[0-9a-f]{40}(\.[a-z0-9]+)?)'
-}
-newest=$(ls | tail -n 1)
-if [ "$live/$info" -ef "$newest/$info" ]; then
-  { (wal "$newest"); echo; (wal "$live"); } |
-    awk '!NF { new = 1; next } { name = $0; sub(/-[0-9a-f]+(\.[a-z0-9]+)?$/, "", name) } !seen[name]++ && new' |
-    (cd "$live"; xargs -r -d '\n' cp -l --parents -t "$kept/$newest" --)
-  own "$newest"
-else
-  rm -rf .new
-  # Files may appear and disappear meanwhile.
-  cp -al "$live" .new 2> /dev/null || [ -e ".new/$info" ]
-  find .new -name '*.pgbackrest.tmp' -delete
-  # An unfinished backup is still written to, even if it was interrupted.
-  find ".new/backup/$stanza" -mindepth 1 -maxdepth 1 -type d -name '2*' \
-    -exec sh -c '[ -e "$1/backup.manifest" ] || rm -rf "$1"' sh {} \;
-  own .new
-  mv -T .new "$(date -u +%Y%m%dT%H%M%SZ)"
-fi
-end=$(date -u -d "-$days days" +%Y%m%dT%H%M%SZ) before=
-for state in *; do
-  if [ -n "$before" ] && [ "$state" \< "$end" ]; then rm -rf "$before"; fi
-  before=$state
-done"#;
+const KEEP: &str = include_str!("scripts/keep.sh");
 
 /// Replaces the repository with a state. pgBackRest owns the folders again, root still owns the files.
-const REVERT: &str = r#"set -eu; live=$1 kept=$2 state=$3
-exec 9< "$kept"; flock 9; cd "$kept"; rm -rf .new .old
-cp -al "$state" .new; find .new -type d -exec chown postgres:postgres {} +
-# It does not exist if an earlier attempt was killed at this point.
-[ ! -e "$live" ] || mv -T "$live" .old
-mv -T .new "$live"; rm -rf .old"#;
+const REVERT: &str = include_str!("scripts/revert.sh");
 
 /// Records whether WAL has been missing since the newest backup, for the metrics and for `ennead status`.
 const MARK: &str = r#"echo "$2" > "$1""#;

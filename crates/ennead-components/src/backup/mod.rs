@@ -42,6 +42,7 @@ pub static COMPONENT: Component = Component {
         "a new passphrase could not read existing backups; if they are at S3, replace the access key",
     )],
     observe: |host| Box::pin(observe::observe(host)),
+    warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &plan::declare)
 };

@@ -11,7 +11,7 @@ use super::repository::all_backups;
 use super::restore;
 use super::schedule::FULL_TIMER_PATH;
 use super::store::Store;
-use crate::component::{ComponentError, Observed};
+use crate::component::{ComponentError, Facts, Observed};
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     if host.facts(FULL_TIMER_PATH.into()).await?.is_none() {
@@ -35,4 +35,14 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
     }
     facts.extend(doubt.map(|why| ("unproved".to_owned(), why)));
     Ok(Observed { role: Some("repository".to_owned()), facts, ..Observed::default() })
+}
+
+pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
+    let unproved = facts
+        .get("unproved")
+        .map(|why| format!("backup on {node}: {why}; run `ennead backup prove`"));
+    let gap = facts.get("gap").map(|gap| {
+        format!("backup on {node}: {gap} until its next backup, which is being made; see `ennead backup list`")
+    });
+    unproved.into_iter().chain(gap).collect()
 }

@@ -27,10 +27,7 @@ const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 pub(super) const DATABASES: &str =
     "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY datname";
 /// Counts users' tables and their rows. PostgreSQL has no single statement for the rows of all tables.
-const COUNT: &str = "SELECT count(*), coalesce(sum((xpath('/row/n/text()', query_to_xml(\
-    format('SELECT count(*) AS n FROM %s', oid::regclass), false, true, '')))[1]::text::bigint), 0) \
-    FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' AND \
-    relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)";
+const COUNT: &str = include_str!("scripts/count.sql");
 
 /// Arguments of `prove`.
 #[derive(Debug, Serialize, Deserialize)]

@@ -36,16 +36,7 @@ pub const TRIES: usize = 7;
 /// Path of pgBackRest's settings without the database nodes that do not answer.
 const REACHABLE_CONFIG: &str = "/run/ennead-backup.conf";
 /// Script that writes these settings, and prints the names of the nodes that do not answer.
-const LEAVE_OUT: &str = r#"set -eu; umask 027
-install -m 0640 -g postgres "$1" "$2"
-sed -n 's/^pg\([0-9]*\)-host=/\1 /p' "$1" | while read -r number name; do
-  runuser -u postgres -- pgbackrest --io-timeout=1 server-ping "$name" > /dev/null 2>&1 < /dev/null && continue
-  sed -i "/^pg$number-/d" "$2"; echo "$name"
-done
-# pgBackRest requires consecutive numbers, beginning with 1.
-awk '/^pg[0-9]+-/ { split($0, part, "-"); old = part[1]; if (!(old in new)) new[old] = "pg" ++count; sub(old, new[old]) }
-  { print }' "$2" > "$2.new"
-install -m 0640 -g postgres "$2.new" "$2"; rm "$2.new""#;
+const LEAVE_OUT: &str = include_str!("scripts/leave-out.sh");
 
 /// A backup in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -243,7 +234,7 @@ pub(super) async fn find(
     target: Option<Target>,
 ) -> Result<Option<(String, u64)>, ComponentError> {
     let stanzas = stanzas(host, Store::Disk, Some(stanza)).await?;
-    expect_readable(&stanzas)?;
+    require_readable(&stanzas)?;
     let all = stanzas.into_iter().flat_map(|stanza| stanza.backup);
     let is_candidate = |entry: &Entry| {
         source.repository.is_none_or(|number| number == entry.database.repository)
@@ -255,7 +246,7 @@ pub(super) async fn find(
 }
 
 /// Fails if a repository cannot be read and the others have no backups.
-fn expect_readable(stanzas: &[Stanza]) -> Result<(), ComponentError> {
+fn require_readable(stanzas: &[Stanza]) -> Result<(), ComponentError> {
     let mut repositories = stanzas.iter().flat_map(|stanza| &stanza.repo);
     match repositories.find(|it| it.status.code == UNREADABLE) {
         Some(Repository { status }) if stanzas.iter().all(|it| it.backup.is_empty()) => {
@@ -314,7 +305,7 @@ pub async fn contents(
     store: Store,
 ) -> Result<Contents, ComponentError> {
     let stanzas = stanzas(host, store, Some(stanza)).await?;
-    expect_readable(&stanzas)?;
+    require_readable(&stanzas)?;
     let files = WalFiles::of(host, stanza, store).await?;
     let gaps = files.gaps(stanzas.iter().flat_map(|stanza| &stanza.backup));
     Ok(Contents { backups: backups(stanzas), changes_until: files.until(), gaps })

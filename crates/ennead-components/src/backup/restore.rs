@@ -52,10 +52,7 @@ const RESTORED: &str = "restored";
 const KEYS: [&str; 7] = ["initialize", "leader", "status", "sync", "history", "failsafe", RESTORED];
 
 /// Statements that remove the settings for recovery. With them, a later replica would stop replaying at the same time.
-const RECOVERY_SETTINGS: &str = "ALTER SYSTEM RESET restore_command;
-ALTER SYSTEM RESET recovery_target_time;
-ALTER SYSTEM RESET recovery_target_action;
-ALTER SYSTEM RESET recovery_target_timeline;";
+const RECOVERY_SETTINGS: &str = include_str!("scripts/reset-recovery.sql");
 
 const HAS_TABLES: &str = "SELECT EXISTS (SELECT FROM pg_class WHERE relkind IN ('r', 'p') AND \
     relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace))";

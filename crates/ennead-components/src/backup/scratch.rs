@@ -23,10 +23,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Free space that is needed for WAL, besides the database itself.
 const WAL_BYTES: u64 = 1 << 30;
 
-const START: &str = r#"exec "$1/pg_ctl" -D "$2" -l "$2/restore.log" -s -w -t 86400 start -o "-c listen_addresses='' \
--c unix_socket_directories='$2' -c hba_file='$2/pg_hba.conf' -c ident_file='$2/pg_ident.conf' -c hot_standby=off -c archive_mode=on -c archive_command='' -c ssl=off \
--c max_logical_replication_workers=0 -c synchronous_standby_names='' -c shared_buffers=128MB \
--c logging_collector=off -c log_destination=stderr $3""#;
+const START: &str = include_str!("scripts/start-scratch.sh");
 
 /// PostgreSQL's message if no transaction was committed after the requested time.
 const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target was reached";
@@ -53,7 +50,7 @@ pub(super) struct RestoreTime {
 }
 
 /// Fails if there is too little space: a full disk would stop everything else on the node.
-async fn expect_space(host: &dyn Host, database_bytes: u64) -> Result<(), ComponentError> {
+async fn require_space(host: &dyn Host, database_bytes: u64) -> Result<(), ComponentError> {
     let free = ["--output=avail", "--block-size=1", "/var/lib/postgresql"];
     let free = host.run_ok(&Command::new("df").args(free)).await?.stdout_text();
     let free = free.lines().last().and_then(|line| line.trim().parse::<u64>().ok());
@@ -98,7 +95,7 @@ impl Scratch {
         self.clear(host).await?;
         let found = find(host, &self.stanza, source, target).await?;
         let Some((backup, bytes)) = found else { return Ok(None) };
-        expect_space(host, bytes).await?;
+        require_space(host, bytes).await?;
         let repository = source
             .repository
             .map_or_else(|| OWN_REPOSITORY.to_owned(), |number| format!("--repo={number}"));
@@ -127,7 +124,7 @@ impl Scratch {
         match (self.recover(host, "").await, target) {
             (Err(error), Some(target)) if error.to_string().contains(NO_LATER_COMMIT) => {
                 self.recover(host, "-c recovery_target_time=''").await?;
-                self.expect_end(host, target).await?;
+                self.require_end(host, target).await?;
             }
             (recovered, _) => recovered?,
         }
@@ -145,7 +142,7 @@ impl Scratch {
     }
 
     /// Fails if WAL was missing before the timeline's end.
-    async fn expect_end(&self, host: &dyn Host, target: Target) -> Result<(), ComponentError> {
+    async fn require_end(&self, host: &dyn Host, target: Target) -> Result<(), ComponentError> {
         let ask = self.query("postgres", "SELECT pg_walfile_name(pg_last_wal_replay_lsn())");
         let last = host.run_ok(&ask).await?.stdout_text().trim().to_owned();
         if segment_number(&last).is_some_and(|number| number >= target.end) {

@@ -9,8 +9,8 @@ use super::NAME;
 use super::plan::UPDATES_PATH;
 use crate::component::{ComponentError, Observed};
 
-/// How long updates may take: several hundred megabytes from a slow mirror.
-const INSTALL_MAX: Duration = Duration::from_mins(29);
+/// How long `apt` may be silent while it installs updates.
+const SILENCE_MAX: Duration = Duration::from_mins(15);
 /// How long the download of package lists may take.
 const LISTS_MAX: Duration = Duration::from_mins(3);
 
@@ -35,6 +35,24 @@ pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, Component
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     Ok(Observed { facts: pending(host).await?, ..Observed::default() })
+}
+
+/// What a node reports about its updates.
+#[derive(Debug, Default)]
+pub struct Updates {
+    /// How many packages can be updated, or `unknown`; `None` if they were never counted.
+    pub count: Option<String>,
+    /// Why it needs a reboot.
+    pub reboot: Option<String>,
+}
+
+impl Updates {
+    pub fn of(base: &ennead_model::Observation) -> Self {
+        Self {
+            count: base.facts.get("updates").cloned(),
+            reboot: base.facts.get("reboot").cloned(),
+        }
+    }
 }
 
 /// Returns how many `updates` are pending, and why a `reboot` is needed.
@@ -68,5 +86,5 @@ async fn install(host: &dyn Host) -> Result<bool, ComponentError> {
 /// Allows packages to restart their services, and disables prompts.
 fn as_update(command: Command) -> Command {
     let command = command.env("ENNEAD_UPDATE", "1").env("DEBIAN_FRONTEND", "noninteractive");
-    command.deadline(INSTALL_MAX)
+    command.while_it_advances(SILENCE_MAX)
 }

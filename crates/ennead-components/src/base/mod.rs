@@ -4,7 +4,7 @@ mod apply;
 mod plan;
 mod spec;
 
-pub use apply::refresh;
+pub use apply::{Updates, refresh};
 pub use spec::Options;
 
 use crate::Component;

@@ -1,12 +1,15 @@
 //! What every node needs.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::Options;
-use crate::action::{directory, file, owned_file, secret_file, succeeds, sysctl, tcp, unit};
+use crate::action::{
+    boot_script, directory, file, owned_file, script, secret_file, succeeds, sysctl, tcp, unit,
+};
 use crate::leaf::{CA_PATH, internal_name};
 use crate::render::render;
 use crate::{ALL, Context, Declaration, Peers, haproxy, runs_on};
@@ -35,6 +38,20 @@ pub(super) const UPDATES_PATH: &str = "/etc/ennead/updates";
 /// Where this script caches the number of updates, because counting them takes seconds.
 const COUNT_PATH: &str = "/var/lib/ennead/updates";
 const TIMESYNCD_PATH: &str = "/etc/systemd/timesyncd.conf.d/ennead.conf";
+/// At each boot, cloud-init copies this file to `/etc/hosts`, unless the server's user data forbids it. Its own settings
+/// cannot: the cloud's vendor data outranks them. Source: cloud-init, `cc_update_etc_hosts`.
+const HOSTS_TEMPLATE_PATH: &str = "/etc/cloud/templates/hosts.debian.tmpl";
+/// Script that succeeds if the node has its private address.
+const ADDRESS_PATH: &str = "/etc/ennead/private-address";
+const ADDRESS_UNIT: &str = "ennead-private-address.service";
+/// How long the private address may take after the node answers, in seconds. Seen on emulated servers: 23.
+const ADDRESS_DEADLINE_S: u32 = 90;
+
+#[derive(Template)]
+#[template(path = "base/templates/private-address", escape = "none")]
+struct PrivateAddress {
+    address: Ipv4Addr,
+}
 
 #[derive(Template)]
 #[template(path = "base/templates/apt.conf", escape = "none")]
@@ -62,45 +79,18 @@ struct Hosts {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
-    let authority = Ref::new(RefKind::Ca, "platform").to_string();
-    let operator = Ref::new(RefKind::OperatorPublicKey, "platform");
-    let of_node = |kind| Ref::new(kind, &node.name).to_string();
-    Declaration {
-        packages: vec!["systemd-timesyncd".to_owned()],
+    let has_address = succeeds(&[ADDRESS_PATH]);
+    let mut declaration = Declaration {
+        packages: vec!["iproute2".to_owned(), "systemd-timesyncd".to_owned()],
         directories: vec![
             directory("/etc/ennead", "root", "root", 0o755),
             directory("/root/.ssh", "root", "root", 0o700),
             directory("/etc/cloud/cloud.cfg.d", "root", "root", 0o755),
+            directory("/etc/cloud/templates", "root", "root", 0o755),
             directory("/etc/systemd/journald.conf.d", "root", "root", 0o755),
             directory("/etc/systemd/timesyncd.conf.d", "root", "root", 0o755),
         ],
-        files: vec![
-            file("/etc/cloud/cloud.cfg.d/99-ennead.cfg", include_str!("templates/cloud.cfg")),
-            owned_file(
-                "/usr/sbin/policy-rc.d",
-                include_str!("templates/policy-rc.d"),
-                "root",
-                "root",
-                0o755,
-            ),
-            file(APT_PATH, render(&Apt { updates: UPDATES_PATH })),
-            owned_file(UPDATES_PATH, render(&Updates { count: COUNT_PATH }), "root", "root", 0o755),
-            file("/etc/hostname", format!("{}\n", node.name)),
-            file("/etc/hosts", render(&hosts(context))),
-            file(CA_PATH, authority),
-            owned_file(OWN_KEY_PATH, format!("{operator}\n"), "root", "root", 0o600),
-            secret_file(HOST_KEY_PATH, of_node(RefKind::HostKey), "root", "root"),
-            file(&format!("{HOST_KEY_PATH}.pub"), of_node(RefKind::HostPublicKey)),
-            owned_file(
-                AUTHORIZED_KEYS_PATH,
-                authorized_keys(&context.options.base),
-                "root",
-                "root",
-                0o600,
-            ),
-            file(JOURNALD_PATH, include_str!("templates/journald.conf")),
-            file(TIMESYNCD_PATH, include_str!("templates/timesyncd.conf")),
-        ],
+        files: files(context, node),
         // Only settings of the network namespace: in a container, all others are the host's.
         sysctls: vec![
             sysctl("net.ipv4.ip_nonlocal_bind", "1"),
@@ -112,10 +102,16 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             host_name(node),
             restart_if_changed("systemd-journald.service", JOURNALD_PATH),
             restart_if_changed("systemd-timesyncd.service", TIMESYNCD_PATH),
+            NodeAction::WaitUntil {
+                condition: has_address.clone(),
+                deadline_s: ADDRESS_DEADLINE_S,
+            },
         ],
+        units: vec![unit(ADDRESS_UNIT, OnChange::Nothing, &[])],
         finish: vec![unit("ssh.service", OnChange::Reload, &[HOST_KEY_PATH.into()])],
         health: Some(Condition::All {
             of: vec![
+                has_address,
                 Condition::PathExists { path: CA_PATH.into() },
                 Condition::UnitActive { unit: "systemd-journald.service".to_owned() },
             ],
@@ -124,7 +120,37 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         memory_mib: SYSTEM_MIB,
         disk_gib: SYSTEM_GIB,
         ..offers(context, node)
-    }
+    };
+    boot_script(&mut declaration, "huge-pages", include_str!("templates/huge-pages"), None);
+    declaration
+}
+
+fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
+    let operator = Ref::new(RefKind::OperatorPublicKey, "platform");
+    let of_node = |kind| Ref::new(kind, &node.name).to_string();
+    let hosts = render(&hosts(context));
+    let keys = authorized_keys(&context.options.base);
+    vec![
+        file("/etc/cloud/cloud.cfg.d/99-ennead.cfg", include_str!("templates/cloud.cfg")),
+        script("/usr/sbin/policy-rc.d", include_str!("templates/policy-rc.d")),
+        file(APT_PATH, render(&Apt { updates: UPDATES_PATH })),
+        script(UPDATES_PATH, render(&Updates { count: COUNT_PATH })),
+        file("/etc/hostname", format!("{}\n", node.name)),
+        file(HOSTS_TEMPLATE_PATH, &hosts),
+        file("/etc/hosts", hosts),
+        file(CA_PATH, Ref::new(RefKind::Ca, "platform").to_string()),
+        owned_file(OWN_KEY_PATH, format!("{operator}\n"), "root", "root", 0o600),
+        secret_file(HOST_KEY_PATH, of_node(RefKind::HostKey), "root", "root"),
+        file(&format!("{HOST_KEY_PATH}.pub"), of_node(RefKind::HostPublicKey)),
+        owned_file(AUTHORIZED_KEYS_PATH, keys, "root", "root", 0o600),
+        file(JOURNALD_PATH, include_str!("templates/journald.conf")),
+        file(TIMESYNCD_PATH, include_str!("templates/timesyncd.conf")),
+        script(ADDRESS_PATH, render(&PrivateAddress { address: node.address })),
+        file(
+            &format!("/etc/systemd/system/{ADDRESS_UNIT}"),
+            include_str!("templates/ennead-private-address.service"),
+        ),
+    ]
 }
 
 fn authorized_keys(options: &Options) -> String {

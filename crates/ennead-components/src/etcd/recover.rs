@@ -15,13 +15,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// Starts etcd once as a new cluster with the old data. Then removes the setting, because another start with it would
 /// remove the other members again.
-const FORCE_NEW_CLUSTER: &str = "set -e
-drop_in=/run/systemd/system/$1.d/recover.conf
-trap 'rm -f $drop_in; systemctl daemon-reload' EXIT
-mkdir -p \"${drop_in%/*}\"
-printf '[Service]\\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true\\n' > $drop_in
-systemctl daemon-reload
-systemctl restart \"$1\"";
+const FORCE_NEW_CLUSTER: &str = include_str!("force-new-cluster.sh");
 
 /// Makes this member the only one of its cluster. It keeps its data.
 pub(super) async fn continue_alone(

@@ -5,7 +5,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange};
 use serde_json::json;
 
 use super::rules::rules;
-use crate::action::{directory, file, succeeds, unit, unit_off, verb};
+use crate::action::{directory, file, script, succeeds, unit, unit_off, verb};
 use crate::render::render;
 use crate::{Context, Declaration};
 
@@ -25,6 +25,7 @@ const UNIT_PATH: &str = "/etc/systemd/system/ennead-firewall.service";
 const ROLLBACK_PATH: &str = "/etc/systemd/system/ennead-firewall-rollback.service";
 const TIMER_PATH: &str = "/etc/systemd/system/ennead-firewall-rollback.timer";
 
+const CHECK_PATH: &str = "/etc/ennead/check-firewall";
 /// Timeout of an action in seconds. Each runs a few short commands.
 const VERB_DEADLINE_S: u32 = 30;
 const HEALTH_DEADLINE_S: u32 = 15;
@@ -50,6 +51,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(WANTED_PATH, rules(context, node)),
             file(UNIT_PATH, render(&BootUnit { confirmed })),
             file(ROLLBACK_PATH, render(&RollbackUnit { confirmed })),
+            script(CHECK_PATH, include_str!("templates/check-firewall")),
             file(TIMER_PATH, include_str!("templates/ennead-firewall-rollback.timer")),
         ],
         prepare: vec![command("prepare")],
@@ -72,16 +74,10 @@ fn command(name: &str) -> NodeAction {
 
 /// Healthy if the wanted rules are confirmed, and the kernel's rules have not changed since.
 fn health() -> Condition {
-    let same = format!(
-        "cmp --quiet {WANTED_PATH} {CONFIRMED_PATH} || \
-         {{ echo 'the rules in {WANTED_PATH} are not confirmed' >&2; exit 1; }}; \
-         nft --stateless list table inet ennead | sha256sum --check --status {LISTING_PATH} || \
-         {{ echo 'the table inet ennead was changed since it was confirmed' >&2; exit 1; }}"
-    );
     Condition::All {
         of: vec![
             Condition::UnitActive { unit: UNIT_NAME.to_owned() },
-            succeeds(&["sh", "-c", &same]),
+            succeeds(&[CHECK_PATH, WANTED_PATH, CONFIRMED_PATH, LISTING_PATH]),
         ],
     }
 }

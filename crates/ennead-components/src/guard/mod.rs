@@ -28,5 +28,6 @@ pub static COMPONENT: Component = Component {
         }
     },
     observe: |host| Box::pin(observe::observe(host)),
+    warnings: observe::warnings,
     ..Component::new(NAME, &plan::declare)
 };

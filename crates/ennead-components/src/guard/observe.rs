@@ -5,7 +5,7 @@ use ennead_host::Host;
 use serde_json::Value;
 
 use super::NAME;
-use crate::component::{ComponentError, Observed};
+use crate::component::{ComponentError, Facts, Observed};
 
 const STATUS_PATH: &str = "/run/ennead/guard.json";
 
@@ -29,6 +29,11 @@ fn summary(status: &Value) -> Observed {
         facts: facts.into_iter().collect(),
         ..Observed::default()
     }
+}
+
+pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
+    let why = facts.get("held_back").filter(|why| !why.is_empty());
+    Vec::from_iter(why.map(|why| format!("the guard would not fence a dead primary: {why}")))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ mod plan;
 mod spec;
 mod web;
 
-pub use observe::{serves, statistics};
+pub use observe::serves;
 pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
 pub use spec::Options;
 pub use web::{PUBLIC_PATH, THUMBPRINT_PATH, backends, entries, public_names, route_ports};
@@ -15,7 +15,7 @@ use crate::Component;
 
 pub(crate) const NAME: &str = "haproxy";
 /// Its runtime socket.
-pub(crate) const SOCKET: &str = "/run/haproxy/admin.sock";
+pub const SOCKET: &str = "/run/haproxy/admin.sock";
 
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "postgres", "pgbouncer"],

@@ -87,8 +87,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let status_url = |path: &str| format!("https://{}:{STATUS_PORT}{path}", node.address);
     let connections_max = connections_max(context, node);
     let mut declaration = Declaration {
-        // Python queries the statistics socket.
-        packages: vec!["haproxy".to_owned(), "python3".to_owned()],
+        packages: vec!["haproxy".to_owned()],
         directories: vec![
             directory("/etc/haproxy", "root", "root", 0o755),
             directory(TLS_DIRECTORY, "root", "root", 0o700),

@@ -15,6 +15,7 @@ pub static COMPONENT: Component = Component {
     after: &["base", "firewall", "etcd", "haproxy"],
     check: check::check,
     observe: |host| Box::pin(observe::observe(host)),
+    warnings: observe::warnings,
     apply: Some(|host, verb, _| Box::pin(apply::apply(host, verb))),
     ..Component::new(NAME, &plan::declare)
 };

@@ -6,7 +6,7 @@ use camino::Utf8Path;
 use ennead_host::Host;
 use serde_json::Value;
 
-use crate::component::{ComponentError, Observed};
+use crate::component::{ComponentError, Facts, Observed};
 
 /// The daemon's status file.
 const STATUS_PATH: &str = "/run/ennead/entry.json";
@@ -23,4 +23,10 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
         facts.insert("without_certificate".to_owned(), failed.join("; "));
     }
     Ok(Observed { role: role.map(str::to_owned), facts, ..Observed::default() })
+}
+
+pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
+    Vec::from_iter(
+        facts.get("without_certificate").map(|why| format!("no new public certificate for {why}")),
+    )
 }

@@ -10,7 +10,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange};
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
 use super::{NAME, k3s};
 use crate::action::{
-    directory, file, metrics, owned_file, peers, succeeds, sysctl, tcp, udp, unit, unit_off,
+    directory, file, metrics, peers, script, succeeds, sysctl, tcp, udp, unit, unit_off,
 };
 use crate::artifact::KUBE;
 use crate::kubernetes::k3s::JOIN_PORT;
@@ -218,6 +218,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         ],
         files: [network_files(context, node), program_files(context, node, pods_mib)].concat(),
         sysctls: vec![sysctl("net.ipv4.ip_forward", "1")],
+        prepare: vec![install_apparmor()],
         units,
         ports: vec![
             tcp(KUBELET_PORT, peers(&[kubernetes::NAME, "prometheus"]), "kubelet"),
@@ -239,6 +240,22 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         ..Declaration::default()
     };
     if is_k3s { k3s::add(node, declaration) } else { declaration }
+}
+
+/// containerd confines pods with AppArmor only if it finds this package. It is not among the declared ones, because a
+/// container cannot use it.
+fn install_apparmor() -> NodeAction {
+    let install = "apt-get -q update; DEBIAN_FRONTEND=noninteractive \
+                   apt-get -q -y -o DPkg::Lock::Timeout=600 install --no-install-recommends apparmor";
+    let is_needless =
+        "test -x /usr/sbin/apparmor_parser || systemd-detect-virt --quiet --container";
+    NodeAction::Command {
+        argv: ["sh", "-c", install].map(str::to_owned).to_vec(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: Some(succeeds(&["sh", "-c", is_needless])),
+        deadline_s: 900,
+    }
 }
 
 /// Healthy if the API reports the node as ready, and kube-proxy, DNS and the local load balancer run.
@@ -325,13 +342,8 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         login(PROXY),
         login(NAMES),
         file(&path("kubelet.yaml"), render(&config)),
-        owned_file(
-            &path("reserve-memory"),
-            render(&ReserveMemory { pods_mib }),
-            "root",
-            "root",
-            0o755,
-        ),
+        script(&path("reserve-memory"), render(&ReserveMemory { pods_mib })),
+        script(&path("fit-machine"), include_str!("templates/fit-machine")),
         file(&path("kube-proxy.yaml"), render(&ProxyConfig { pods: cluster_prefix() })),
         file(&path("Corefile"), render(&Names { address, cache })),
         file(&path("kube-api.cfg"), render(&balancer)),

@@ -10,6 +10,8 @@ use super::shell;
 use crate::leaf::{CA_PATH, database_name};
 use crate::{Context, SET_BY_YOU, SecretRequest, haproxy, supabase, valkey};
 
+/// Annotation with the time when a version of an application was deployed.
+pub const VERSION: &str = "ennead/version";
 /// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers and workers stop
 /// sending them within one second.
 const DRAIN_S: u32 = 3;
@@ -138,7 +140,7 @@ pub fn platform_variables(
 /// are all its objects.
 pub fn manifest(release: &Release<'_>) -> Value {
     if let Some(schedule) = &release.app.schedule {
-        return list(&[secret(release), timetable(release, schedule)]);
+        return list(&[secret(release), cron_job(release, schedule)]);
     }
     let name = &release.app.name;
     let labels = json!({ "app": name });
@@ -188,8 +190,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
         shell::add_probes(&mut container, app, port, &release.host);
     }
     // A changed secret makes a new version.
-    let mut annotations =
-        json!({ "ennead/secrets": digest(&release.secrets), "ennead/version": version });
+    let mut annotations = json!({ "ennead/secrets": digest(&release.secrets), VERSION: version });
     if let Some((path, port)) = app.metrics.as_ref().zip(app.port) {
         annotations["prometheus.io/scrape"] = "true".into();
         annotations["prometheus.io/path"] = path.as_str().into();
@@ -221,11 +222,11 @@ pub fn deployment(release: &Release<'_>) -> Value {
 }
 
 /// Returns the `CronJob` that runs a release on its schedule, never twice at the same time.
-fn timetable(release: &Release<'_>, schedule: &str) -> Value {
+fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
     let labels = mark(release.app, json!({ "app": release.app.name }));
     let mut pod = pod(&container(release));
     pod["restartPolicy"] = "Never".into();
-    let annotations = json!({ "ennead/version": release.version });
+    let annotations = json!({ VERSION: release.version });
     let metadata = json!({ "labels": labels, "annotations": annotations });
     let is_hourly = schedule.split_whitespace().nth(1).is_some_and(|hour| hour == "*");
     let [hourly, other] = RUN_MAX_S;

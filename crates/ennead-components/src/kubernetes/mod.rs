@@ -49,6 +49,7 @@ pub static COMPONENT: Component = Component {
         "the cluster could not read its data with a new one; the secret works only inside the private network",
     )],
     observe: |host| Box::pin(observe::observe(host)),
+    warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &declare)
 };

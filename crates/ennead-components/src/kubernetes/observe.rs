@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use ennead_host::Host;
 
 use super::kubectl;
-use crate::component::{ComponentError, Observed};
+use crate::component::{ComponentError, Facts, Observed};
 
 /// Maximum number of unhealthy pods to name. The others are only counted.
 const NAMED_MAX: usize = 10;
@@ -43,6 +43,10 @@ fn unhealthy(line: &str) -> Option<String> {
         other => other,
     };
     Some(format!("{namespace}/{name} ({why})"))
+}
+
+pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
+    Vec::from_iter(facts.get("unhealthy_pods").map(|pods| format!("unhealthy pods: {pods}")))
 }
 
 #[cfg(test)]

@@ -16,24 +16,28 @@ const RUN: &str = r#"[ -x /bin/sh ] && exec /bin/sh -c "$0"; exec /ennead/busybo
 
 /// Script that sends a request to the replica's address, as other clients do. Fails and prints the reason unless the
 /// response's status is below a limit.
-const PROBE: &str = r#"
-port=$0 path=$1 host=$2 limit=$3
-result=$(nc -w 5 "$(hostname -i)" "$port" -e /ennead/busybox sh -c '
-  printf "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: ennead\r\nAccept: */*\r\nConnection: close\r\n\r\n" "$0" "$1"
-  if read -r -t 10 _ status _; then echo "answered $status" >&2; else echo "was not answered" >&2; fi
-' "$path" "$host" 2>&1 | tr -d '\r')
-case $result in
-  *refused*)
-    if nc -w 1 127.0.0.1 "$port" -e /ennead/busybox true 2>/dev/null
-    then echo "it listens on 127.0.0.1 only: make it listen on 0.0.0.0, port $port"
-    else echo "connection refused on port $port"; fi
-    exit 1 ;;
-  "answered "[1-9][0-9][0-9]*) echo "GET $path $result"; [ "${result#answered }" -lt "$limit" ] ;;
-  *) echo "GET $path was not answered"; exit 1 ;;
-esac"#;
+const PROBE: &str = include_str!("probe.sh");
 
-/// How the message of [`PROBE`] begins if other machines cannot reach the program.
-pub const LOCAL_ONLY: &str = "it listens on 127.0.0.1 only";
+/// What [`PROBE`] has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProbeResult {
+    /// The program answered with this HTTP status.
+    Status(u16),
+    /// Other machines cannot reach the program.
+    LocalOnly,
+    NoAnswer,
+}
+
+impl ProbeResult {
+    /// Reads the line that the script prints.
+    pub fn parse(line: &str) -> Self {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["GET", _, "answered", status] => status.parse().map_or(Self::NoAnswer, Self::Status),
+            ["it", "listens", ..] => Self::LocalOnly,
+            _ => Self::NoAnswer,
+        }
+    }
+}
 
 /// A limit that accepts any status: every response shows that a replica does not hang.
 const ANY_STATUS: u32 = 1000;
@@ -50,14 +54,12 @@ pub fn run(command: &str) -> [&str; 5] {
     [IN_CONTAINER, "sh", "-c", RUN, command]
 }
 
-/// Returns a command for a pod's container that sends the application a request and prints the result; `None` if the
-/// application accepts no requests.
-pub fn question(pod: &Value) -> Option<Vec<String>> {
-    let command = &pod["spec"]["containers"][0]["livenessProbe"]["exec"]["command"];
-    let words = command.as_array()?.iter().filter_map(Value::as_str);
-    // A response with an error is still a result.
-    let begin = [IN_CONTAINER, "sh", "-c", r#""$@"; true"#, "sh"];
-    Some(begin.into_iter().chain(words).map(str::to_owned).collect())
+/// Returns a command for a container that runs its probe, and succeeds whatever that prints.
+pub fn report(probe: &[String]) -> Vec<&str> {
+    [IN_CONTAINER, "sh", "-c", r#""$@"; true"#, "sh"]
+        .into_iter()
+        .chain(probe.iter().map(String::as_str))
+        .collect()
 }
 
 pub(super) fn volume() -> Value {

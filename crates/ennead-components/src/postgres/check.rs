@@ -50,14 +50,14 @@ fn timing(context: &Context<'_>) -> Vec<Finding> {
             )
             .hint("Patroni would raise them silently"),
         );
-    } else if wait.saturating_add(retry.saturating_mul(2)) > ttl {
+    } else if wait.saturating_add(retry.saturating_mul(2)).saturating_add(4) > ttl {
         findings.push(
             Finding::error(
                 "postgres-timing",
                 "components.postgres.ttl_s",
-                format!("ttl_s is {ttl}, but must be at least loop_wait_s + 2 x retry_timeout_s ({wait} + 2 x {retry})"),
+                format!("ttl_s is {ttl}, but must be at least loop_wait_s + 2 x retry_timeout_s + 4 ({wait} + 2 x {retry} + 4)"),
             )
-            .hint("the lease could expire while a primary still tries to renew it"),
+            .hint("the watchdog could reboot a primary that still tries to renew its lease"),
         );
     }
     findings

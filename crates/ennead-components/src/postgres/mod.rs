@@ -54,6 +54,7 @@ pub static COMPONENT: Component = Component {
         ("postgres-rewind", BETWEEN_MEMBERS),
     ],
     observe: |host| Box::pin(observe::observe(host)),
+    warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &plan::declare)
 };

@@ -14,7 +14,8 @@ use super::{
     connections_max,
 };
 use crate::action::{
-    directory, file, https_ok, metrics, owned_file, peers, secret_file, tcp, unit, unit_off, verb,
+    boot_script, directory, file, https_ok, metrics, owned_file, peers, secret_file, tcp, unit,
+    unit_off, verb,
 };
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::render::render;
@@ -146,7 +147,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let app_password = format!("*:*:*:{APP}:{}\n", secret(APP_SECRET));
     let role_changed =
         RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pgbouncer::PORT };
-    Declaration {
+    let mut declaration = Declaration {
         packages: vec![
             format!("postgresql-{version}"),
             "patroni".to_owned(),
@@ -167,23 +168,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
             psql(context),
         ],
-        prepare: Vec::new(),
-        units: vec![
-            // The distribution's own cluster would occupy the port.
-            unit_off("postgresql.service"),
-            unit(
-                "patroni.service",
-                OnChange::Reload,
-                &[
-                    CONFIG_PATH.into(),
-                    PATRONI.cert_path(),
-                    PATRONI.key_path(),
-                    SERVER.cert_path(),
-                    SERVER.key_path(),
-                    CA_PATH.into(),
-                ],
-            ),
-        ],
+        units: units(),
         finish: vec![
             verb("configure", &configure(context), CONFIGURE_DEADLINE_S),
             bootstrap(context, node),
@@ -205,7 +190,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         memory_mib: memory_mib(context, node),
         disk_gib: WAL_GIB + KEPT_WAL_GIB,
         ..Declaration::default()
-    }
+    };
+    let watchdog = include_str!("templates/watchdog");
+    boot_script(&mut declaration, "watchdog", watchdog, Some("patroni.service"));
+    declaration
+}
+
+fn units() -> Vec<NodeAction> {
+    let certificates = [PATRONI, SERVER].map(|it| [it.cert_path(), it.key_path()]).concat();
+    let watches = [vec![CONFIG_PATH.into()], certificates, vec![CA_PATH.into()]].concat();
+    // The distribution's own cluster would occupy the port.
+    vec![unit_off("postgresql.service"), unit("patroni.service", OnChange::Reload, &watches)]
 }
 
 fn program_directory(context: &Context<'_>) -> String {

@@ -7,7 +7,7 @@ mod grafana;
 mod plan;
 mod spec;
 
-pub use plan::{alerts_question, query, query_hour};
+pub use plan::{alerts_request, query, query_hour};
 pub use spec::{Email, Options};
 
 use crate::Component;

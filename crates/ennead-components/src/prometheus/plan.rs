@@ -377,7 +377,7 @@ pub fn query_hour(node: &Node, expression: &str, until: Timestamp) -> Command {
 
 /// Returns the command that prints the firing alerts, on a node with Alertmanager: the response of `/api/v2/alerts`
 /// without alerts that are silenced or inhibited.
-pub fn alerts_question(node: &Node) -> Command {
+pub fn alerts_request(node: &Node) -> Command {
     let address = node.address.to_string();
     alerts_api(&address, "alerts?silenced=false&inhibited=false")
 }

@@ -20,10 +20,7 @@ const HAND_OVER_DEADLINE: Duration = Duration::from_secs(10);
 /// Initial pause between checks.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Removes the files of the Valkey cluster that ennead ran until December 2026.
-const CLEAN: &str = "test -e /etc/valkey/cluster.json || exit 0
-    rm -rf /etc/systemd/system/ennead-valkey.* /etc/systemd/system/valkey-server@.service.d \
-      /var/lib/valkey/6379 /var/lib/valkey/6380 /etc/valkey/users.conf /etc/valkey/valkey-63*.conf
-    systemctl daemon-reload && systemctl reset-failed && rm /etc/valkey/cluster.json";
+const CLEAN: &str = include_str!("remove-old-cluster.sh");
 
 pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
     if verb == "test" && host.read(NODES_PATH.into()).await?.is_none() {

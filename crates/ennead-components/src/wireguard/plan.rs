@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use askama::Template;
 use ennead_model::fleet::Prefix;
-use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
-use crate::action::{directory, file, secret_file, succeeds, udp, unit};
+use crate::action::{directory, file, script, secret_file, succeeds, udp, unit};
 use crate::render::render;
 use crate::{Context, Declaration, Interface, Peers};
 
@@ -17,8 +17,7 @@ pub(crate) const PORT: u16 = 51820;
 const CONFIG_PATH: &str = "/etc/wireguard/wg0.conf";
 const UNIT_NAME: &str = "ennead-wireguard.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-wireguard.service";
-/// Maximum age of the last handshake, in seconds. While keepalive packets flow, a handshake follows every two minutes.
-const HANDSHAKE_AGE_S_MAX: u32 = 180;
+const CHECK_PATH: &str = "/etc/ennead/check-tunnels";
 /// How long the first handshake may take, in seconds: the peers start at about the same time.
 const HEALTH_DEADLINE_S: u32 = 60;
 
@@ -42,8 +41,15 @@ struct Config {
 struct Unit<'a> {
     config: &'a str,
     address: String,
-    peers: String,
-    prefixes: Vec<String>,
+    peers: &'a str,
+    prefixes: &'a [String],
+}
+
+#[derive(Template)]
+#[template(path = "wireguard/templates/check-tunnels", escape = "none")]
+struct Check<'a> {
+    peers: &'a str,
+    prefixes: &'a [String],
 }
 
 /// Returns whether nodes are in more than one site.
@@ -56,26 +62,27 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let peers = peers(context, node);
     let addresses: Vec<&str> = peers.iter().map(|peer| peer.address.as_str()).collect();
     let prefixes = other_prefixes(context, node);
-    let unit_file = Unit {
-        config: CONFIG_PATH,
-        address: node.address.to_string(),
-        peers: addresses.join(" "),
-        prefixes: prefixes.iter().map(Prefix::to_string).collect(),
-    };
-    let unit_file = render(&unit_file);
+    let addresses = addresses.join(" ");
+    let routes: Vec<String> = prefixes.iter().map(Prefix::to_string).collect();
+    let address = node.address.to_string();
+    let unit_file =
+        render(&Unit { config: CONFIG_PATH, address, peers: &addresses, prefixes: &routes });
+    let check = render(&Check { peers: &addresses, prefixes: &routes });
     let config = Config {
         private_key: Ref::new(RefKind::WgPrivate, &node.name).to_string(),
         peers,
         port: PORT,
     };
     Declaration {
-        packages: vec!["wireguard-tools".to_owned(), "iproute2".to_owned()],
+        packages: ["wireguard-tools", "iproute2", "iputils-ping"].map(str::to_owned).to_vec(),
         directories: vec![directory("/etc/wireguard", "root", "root", 0o700)],
         files: vec![
             secret_file(CONFIG_PATH, render(&config), "root", "root"),
             file(UNIT_PATH, unit_file),
+            script(CHECK_PATH, check),
         ],
         units: vec![unit(UNIT_NAME, OnChange::Reload, &[CONFIG_PATH.into(), UNIT_PATH.into()])],
+        finish: vec![restore_routes()],
         ports: vec![udp(PORT, Peers::World, "tunnels from nodes of other sites")],
         interfaces: vec![Interface {
             name: INTERFACE.to_owned(),
@@ -112,18 +119,19 @@ fn other_prefixes(context: &Context<'_>, node: &Node) -> Vec<Prefix> {
         .collect()
 }
 
-/// Healthy if there was a recent handshake with any peer. The kernel reports the time of the handshake, the userspace
-/// program its age.
-fn health() -> Condition {
-    let lately = format!(
-        "wg show wg0 latest-handshakes | awk -v now=\"$(date +%s)\" \
-         '{{ age = $2 > 1000000000 ? now - $2 : $2 }} \
-         $2 > 0 && age < {HANDSHAKE_AGE_S_MAX} {{ ok = 1 }} END {{ exit !ok }}'"
-    );
-    Condition::All {
-        of: vec![
-            Condition::UnitActive { unit: UNIT_NAME.to_owned() },
-            succeeds(&["sh", "-c", &lately]),
-        ],
+/// The unit sets the routes only when it starts or reloads.
+fn restore_routes() -> NodeAction {
+    NodeAction::Command {
+        argv: ["systemctl", "reload", UNIT_NAME].map(str::to_owned).to_vec(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: Some(succeeds(&[CHECK_PATH, "--routes"])),
+        deadline_s: HEALTH_DEADLINE_S,
     }
+}
+
+/// Healthy if there is a route to every other site, and any peer answers through its tunnel.
+fn health() -> Condition {
+    let runs = Condition::UnitActive { unit: UNIT_NAME.to_owned() };
+    Condition::All { of: vec![runs, succeeds(&[CHECK_PATH])] }
 }

@@ -10,10 +10,10 @@ use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
 use super::{DrillError, Progress, RunError, Tell};
-use crate::ground::{DrillOptions, Ground};
 use crate::mark::MarkKind;
 use crate::plan::{Move, Plan, joined};
 use crate::platform::Platform;
+use crate::platform_info::{DrillOptions, PlatformInfo};
 use crate::steady::{GUARD, Steady, primaries, steady};
 use crate::watch::Watch;
 
@@ -40,7 +40,7 @@ pub(super) enum State {
 /// One run, with its results so far.
 pub(super) struct Rehearsal<'a> {
     pub(super) platform: &'a dyn Platform,
-    pub(super) ground: &'a Ground,
+    pub(super) ground: &'a PlatformInfo,
     pub(super) options: &'a DrillOptions,
     pub(super) number: u32,
     pub(super) clock: Stopwatch,
@@ -69,7 +69,7 @@ pub(super) struct Rehearsal<'a> {
 impl<'a> Rehearsal<'a> {
     pub(super) fn new(
         platform: &'a dyn Platform,
-        ground: &'a Ground,
+        ground: &'a PlatformInfo,
         options: &'a DrillOptions,
         number: u32,
         tell: Tell<'a>,

@@ -15,9 +15,9 @@ use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
 use crate::drill::drill_of;
-use crate::ground::{DrillOptions, Ground};
 use crate::mark::MarkKind;
 use crate::platform::{Platform, PlatformError};
+use crate::platform_info::{DrillOptions, PlatformInfo};
 use crate::report::{DrillReport, REPORT_FORMAT_VERSION};
 use crate::steady::{POSTGRES, Steady};
 use crate::verdict::Verdict;
@@ -125,7 +125,7 @@ pub type Tell<'a> = &'a (dyn Fn(Progress) + Send + Sync);
 /// [`DrillError`] if nothing was started.
 pub async fn rehearse(
     platform: &dyn Platform,
-    ground: &Ground,
+    ground: &PlatformInfo,
     options: &DrillOptions,
     tell: Tell<'_>,
     cancel: &CancellationToken,
@@ -173,7 +173,7 @@ pub async fn rehearse(
 /// [`DrillError`]: everything that [`rehearse`] would refuse before it changes anything.
 pub fn may_begin(
     platform: &dyn Platform,
-    ground: &Ground,
+    ground: &PlatformInfo,
     options: &DrillOptions,
 ) -> Result<(), DrillError> {
     let fleet = &ground.fleet;

@@ -13,8 +13,8 @@ use tokio::io::{AsyncWriteExt as _, BufReader};
 
 use super::{Database, fleet, healthy, name};
 use crate::fault::{LabFault, Process};
-use crate::ground::Ground;
 use crate::platform::{Pipe, Platform, PlatformError};
+use crate::platform_info::PlatformInfo;
 
 const SERVER_NAME: &str = "db.shop.internal";
 const CA: &str = "/etc/ennead/ca.pem";
@@ -99,8 +99,8 @@ impl FakePlatform {
 }
 
 /// Returns the inputs for a drill on that platform.
-pub(crate) fn ground(platform: &FakePlatform) -> Ground {
-    Ground {
+pub(crate) fn ground(platform: &FakePlatform) -> PlatformInfo {
+    PlatformInfo {
         fleet: fleet(),
         drills: true,
         spec_sha256: ennead_model::sha256_hex("spec"),

@@ -90,9 +90,7 @@ async fn fetch_one(
 async fn read(copies: &dyn Copies, node: &NodeName, from: u64) -> Result<ReadAnswer, Missing> {
     let answer = copies.read(node, from).await.map_err(Missing::Silent)?;
     match answer.problem {
-        Some(problem) if !problem.ends_with(&ennead_audit::Wrong::Torn.to_string()) => {
-            Err(Missing::Damaged(problem))
-        }
+        Some(problem) if !answer.is_torn => Err(Missing::Damaged(problem)),
         _ => Ok(answer),
     }
 }

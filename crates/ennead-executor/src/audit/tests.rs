@@ -40,7 +40,13 @@ impl Copies for Remembered {
         let chain = self.chain(node)?;
         let lines = chain.iter().filter(|record| record.sequence >= from).map(Record::line);
         let lines = lines.collect();
-        Ok(ReadAnswer { format_version: 1, head: head_of(&chain), lines, problem: None })
+        Ok(ReadAnswer {
+            format_version: 1,
+            head: head_of(&chain),
+            lines,
+            problem: None,
+            is_torn: false,
+        })
     }
 
     async fn append(&self, node: &NodeName, lines: Vec<String>) -> Result<AppendAnswer, String> {

@@ -20,19 +20,19 @@ use super::{owner, shared_key_mark};
 const POWER_OFF_MAX: Duration = Duration::from_mins(2);
 
 /// Why an action failed. The caller adds which action.
-pub(super) enum Why {
+pub(super) enum Cause {
     Cloud(CloudError),
     Resolve(ResolveError),
     Missing { kind: &'static str, name: String },
 }
 
-impl From<CloudError> for Why {
+impl From<CloudError> for Cause {
     fn from(error: CloudError) -> Self {
         Self::Cloud(error)
     }
 }
 
-impl From<ResolveError> for Why {
+impl From<ResolveError> for Cause {
     fn from(error: ResolveError) -> Self {
         Self::Resolve(error)
     }
@@ -57,9 +57,9 @@ pub async fn apply_cloud(
     match Box::pin(scope.apply(action, resolver)).await {
         Ok(true) => Ok(Outcome::Changed),
         Ok(false) => Ok(Outcome::Unchanged),
-        Err(Why::Cloud(source)) => Err(CloudStepError::Cloud { action: summary(), source }),
-        Err(Why::Resolve(source)) => Err(CloudStepError::Resolve { action: summary(), source }),
-        Err(Why::Missing { kind, name }) => {
+        Err(Cause::Cloud(source)) => Err(CloudStepError::Cloud { action: summary(), source }),
+        Err(Cause::Resolve(source)) => Err(CloudStepError::Resolve { action: summary(), source }),
+        Err(Cause::Missing { kind, name }) => {
             Err(CloudStepError::Missing { action: summary(), kind, name })
         }
     }
@@ -73,7 +73,7 @@ pub(super) struct Scope<'a> {
 }
 
 impl Scope<'_> {
-    async fn apply(&self, action: &CloudAction, resolver: &dyn RefResolver) -> Result<bool, Why> {
+    async fn apply(&self, action: &CloudAction, resolver: &dyn RefResolver) -> Result<bool, Cause> {
         let Self { client, owner, mark } = self;
         Ok(match action {
             CloudAction::CreateSshKey { name, public_key, labels } => {
@@ -133,7 +133,7 @@ impl Scope<'_> {
         })
     }
 
-    async fn attach(&self, server: &str, network: &str, ip: Ipv4Addr) -> Result<bool, Why> {
+    async fn attach(&self, server: &str, network: &str, ip: Ipv4Addr) -> Result<bool, Cause> {
         let (id, network) =
             futures::future::try_join(self.server_id(server), self.network_id(network)).await?;
         Ok(self.client.ensure_attached(id, network, ip).await?.changed)
@@ -143,21 +143,21 @@ impl Scope<'_> {
         &self,
         firewall: &str,
         server: &str,
-    ) -> Result<(u64, u64), Why> {
+    ) -> Result<(u64, u64), Cause> {
         futures::future::try_join(self.firewall_id(firewall), self.server_id(server)).await
     }
 
-    pub(super) async fn firewall_id(&self, name: &str) -> Result<u64, Why> {
+    pub(super) async fn firewall_id(&self, name: &str) -> Result<u64, Cause> {
         let found = self.client.firewall_named(name).await?;
         self.own("firewall", name, found.map(|firewall| (firewall.id, firewall.labels)))
     }
 
-    pub(super) async fn server_id(&self, name: &str) -> Result<u64, Why> {
+    pub(super) async fn server_id(&self, name: &str) -> Result<u64, Cause> {
         let found = self.client.server_named(name).await?;
         self.own("server", name, found.map(|server| (server.id, server.labels)))
     }
 
-    async fn network_id(&self, name: &str) -> Result<u64, Why> {
+    async fn network_id(&self, name: &str) -> Result<u64, Cause> {
         let found = self.client.network_named(name).await?;
         self.own("network", name, found.map(|network| (network.id, network.labels)))
     }
@@ -168,15 +168,15 @@ impl Scope<'_> {
         kind: &'static str,
         name: &str,
         found: Option<(u64, Labels)>,
-    ) -> Result<u64, Why> {
+    ) -> Result<u64, Cause> {
         match found {
             Some((id, labels)) if self.owner.owns(&labels) => Ok(id),
-            Some(_) => Err(Why::Cloud(CloudError::Foreign {
+            Some(_) => Err(Cause::Cloud(CloudError::Foreign {
                 kind,
                 name: name.to_owned(),
                 owner: self.owner.selector(),
             })),
-            None => Err(Why::Missing { kind, name: name.to_owned() }),
+            None => Err(Cause::Missing { kind, name: name.to_owned() }),
         }
     }
 }

@@ -6,7 +6,7 @@ use ennead_hcloud::types::{
 use ennead_model::CloudAction;
 use ennead_model::inventory::with_maintenance;
 
-use super::apply::{Scope, Why};
+use super::apply::{Cause, Scope};
 use super::observe_zones::ADDRESS;
 
 /// The file system of new volumes.
@@ -15,7 +15,7 @@ const FILE_SYSTEM: &str = "ext4";
 impl Scope<'_> {
     /// Carries out an action on labels, server types, backups, floating IPs, volumes or DNS. Returns whether something
     /// changed. Ignores all other actions.
-    pub(super) async fn apply_beside(&self, action: &CloudAction) -> Result<bool, Why> {
+    pub(super) async fn apply_beside(&self, action: &CloudAction) -> Result<bool, Cause> {
         let Self { client, owner, .. } = self;
         Ok(match action {
             CloudAction::SetMaintenance { server, operation } => {
@@ -77,7 +77,7 @@ impl Scope<'_> {
         })
     }
 
-    async fn apply_name(&self, action: &CloudAction) -> Result<bool, Why> {
+    async fn apply_name(&self, action: &CloudAction) -> Result<bool, Cause> {
         let Self { client, owner, .. } = self;
         Ok(match action {
             CloudAction::CreateZone { name, labels } => {
@@ -117,21 +117,21 @@ impl Scope<'_> {
         })
     }
 
-    async fn volume_id(&self, name: &str) -> Result<u64, Why> {
+    async fn volume_id(&self, name: &str) -> Result<u64, Cause> {
         let found = self.client.volume_named(name).await?;
         self.own("volume", name, found.map(|it| (it.id, it.labels)))
     }
 
-    async fn floating_ip(&self, name: &str) -> Result<FloatingIp, Why> {
+    async fn floating_ip(&self, name: &str) -> Result<FloatingIp, Cause> {
         let found = self.client.floating_ip_named(name).await?;
         self.own("floating IP", name, found.as_ref().map(|it| (it.id, it.labels.clone())))?;
-        found.ok_or_else(|| Why::Missing { kind: "floating IP", name: name.to_owned() })
+        found.ok_or_else(|| Cause::Missing { kind: "floating IP", name: name.to_owned() })
     }
 
     /// Returns the ID of a zone, even if somebody else created it. Only its records must be ours.
-    async fn zone_id(&self, name: &str) -> Result<u64, Why> {
+    async fn zone_id(&self, name: &str) -> Result<u64, Cause> {
         let found = self.client.zone_named(name).await?;
-        let missing = || Why::Missing { kind: "zone", name: name.to_owned() };
+        let missing = || Cause::Missing { kind: "zone", name: name.to_owned() };
         found.map(|zone| zone.id).ok_or_else(missing)
     }
 }

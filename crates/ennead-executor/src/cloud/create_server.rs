@@ -4,14 +4,14 @@ use ennead_hcloud::types::{CreateServer, CreateServerFirewall};
 use ennead_model::user_data::resolve_user_data;
 use ennead_model::{CloudAction, RefResolver};
 
-use super::apply::{Scope, Why};
+use super::apply::{Cause, Scope};
 
 /// Carries out [`CloudAction::CreateServer`]; returns whether a server was created. Ignores all other actions.
 pub(super) async fn create_server(
     scope: &Scope<'_>,
     action: &CloudAction,
     resolver: &dyn RefResolver,
-) -> Result<bool, Why> {
+) -> Result<bool, Cause> {
     let CloudAction::CreateServer {
         name,
         server_type,
@@ -57,7 +57,7 @@ pub(super) async fn create_server(
 }
 
 /// Returns the names of the keys in the cloud. A key shared with others may have a different name there.
-async fn key_names(scope: &Scope<'_>, wanted: &[String]) -> Result<Vec<String>, Why> {
+async fn key_names(scope: &Scope<'_>, wanted: &[String]) -> Result<Vec<String>, Cause> {
     if wanted.is_empty() {
         return Ok(Vec::new());
     }
@@ -65,13 +65,13 @@ async fn key_names(scope: &Scope<'_>, wanted: &[String]) -> Result<Vec<String>, 
     let name = |wanted: &String| {
         let shared = keys.iter().find(|key| key.labels.get(&scope.mark) == Some(wanted));
         let ours = || keys.iter().find(|k| k.name == *wanted && scope.owner.owns(&k.labels));
-        let missing = || Why::Missing { kind: "SSH key", name: wanted.clone() };
+        let missing = || Cause::Missing { kind: "SSH key", name: wanted.clone() };
         shared.or_else(ours).map(|key| key.name.clone()).ok_or_else(missing)
     };
     wanted.iter().map(name).collect()
 }
 
-async fn group_id(scope: &Scope<'_>, name: Option<&str>) -> Result<Option<u64>, Why> {
+async fn group_id(scope: &Scope<'_>, name: Option<&str>) -> Result<Option<u64>, Cause> {
     let Some(name) = name else { return Ok(None) };
     let found = scope.client.placement_group_named(name).await?;
     scope.own("placement group", name, found.map(|group| (group.id, group.labels))).map(Some)

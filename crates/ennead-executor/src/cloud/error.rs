@@ -53,8 +53,8 @@ pub fn cloud_hint(error: &CloudError) -> &'static str {
         CloudError::Unauthorized { .. } => "use a token of the project that the servers are in",
         CloudError::Readonly { .. } => "create a token with permission to read and write",
         CloudError::LimitExceeded { .. } => {
-            "ask for a higher limit in the cloud's console, then run the same command \
-             again; `ennead down` deletes what already exists"
+            "ask for a higher limit in the cloud's console, then run the same command again; \
+             `ennead check --live` says which limits the platform needs"
         }
         CloudError::ResourceUnavailable { .. } => {
             "choose another server type or location in the spec, or try again later"

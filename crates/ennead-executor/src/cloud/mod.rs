@@ -10,11 +10,13 @@ mod create_server;
 mod error;
 mod observe;
 mod observe_zones;
+mod preflight;
 mod wanted;
 
 pub use apply::apply_cloud;
 pub use error::{CloudStepError, cloud_hint};
 pub use observe::observe_cloud;
+pub use preflight::preflight;
 pub use wanted::WantedNames;
 
 use ennead_hcloud::Owner;

@@ -173,10 +173,10 @@ fn floating_ip_facts(floating_ip: FloatingIp) -> Option<(String, FloatingIpFacts
 
 fn volume_facts(volume: Volume) -> (String, VolumeFacts) {
     let facts = VolumeFacts {
+        server: volume.attached_to(),
         id: volume.id,
         size_gb: volume.size,
         location: volume.location.name,
-        server: volume.server,
     };
     (volume.name, facts)
 }

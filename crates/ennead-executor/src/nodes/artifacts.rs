@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use ennead_components::artifact::FOLDER;
@@ -11,16 +10,10 @@ use ennead_model::{NodeAction, NodeOrder};
 use tokio::sync::Mutex;
 
 use super::error::NodeError;
-use super::reach::from_host;
-
-/// Timeout for the upload: tens of megabytes over a slow connection.
-const UPLOAD: Duration = Duration::from_mins(20);
+use super::reach::{UPLOAD_STALL, UPLOADS, from_host};
 
 /// Unpacks the folder from standard input, and gives it its final name once it is complete.
-const PUT: &str = r#"set -e; umask 022; mkdir -p -- "$1"; cd -- "$1"
-n="$2.$$.new"; trap 'rm -rf -- "$n"' EXIT; mkdir -- "$n"
-tar --extract --gzip --no-same-owner --directory "$n"; sync -f -- "$n"
-test -e "$2" || mv -T -- "$n/$2" "$2""#;
+const PUT: &str = include_str!("put-artifact.sh");
 
 /// Artifacts on this machine.
 pub(super) struct Artifacts {
@@ -42,7 +35,10 @@ impl Artifacts {
             let look = Command::new("test").args(["-e", &path]);
             if !host.run(&look).await.map_err(failed)?.success() {
                 let packed = self.packed(id).await?;
-                let put = Command::new("sh").args(["-c", PUT, "sh", FOLDER, id]).deadline(UPLOAD);
+                let put = Command::new("sh")
+                    .args(["-c", PUT, "sh", FOLDER, id])
+                    .while_it_advances(UPLOAD_STALL);
+                let _permit = UPLOADS.acquire().await;
                 let output = host.run_with_bytes(&put, &packed).await.map_err(failed)?;
                 if !output.success() {
                     return Err(NodeError::Died {

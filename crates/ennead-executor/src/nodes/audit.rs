@@ -21,13 +21,13 @@ impl Copies for NodePool {
     async fn read(&self, node: &NodeName, from: u64) -> Result<ReadAnswer, String> {
         let request = ReadRequest { format_version: WIRE_FORMAT_VERSION, from };
         let question = json(node, &request).map_err(|error| error.to_string())?;
-        limited(self.ask(node, "audit read", question, COPY)).await
+        limited(self.call(node, "audit read", question, COPY)).await
     }
 
     async fn append(&self, node: &NodeName, lines: Vec<String>) -> Result<AppendAnswer, String> {
         let request = AppendRequest { format_version: WIRE_FORMAT_VERSION, lines };
         let question = json(node, &request).map_err(|error| error.to_string())?;
-        limited(self.ask(node, "audit append", question, COPY)).await
+        limited(self.call(node, "audit append", question, COPY)).await
     }
 }
 

@@ -4,11 +4,13 @@
 mod artifacts;
 mod audit;
 mod error;
+mod host;
 mod pool;
 mod program;
 mod reach;
 
 pub use error::NodeError;
+pub use host::PoolHost;
 pub use pool::{NodeAccess, NodePool, Tested};
 pub use program::{Directories, Program};
 pub use reach::Reached;

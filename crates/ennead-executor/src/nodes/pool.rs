@@ -306,7 +306,7 @@ impl NodePool {
     /// answers.
     pub async fn observe(&self, node: &NodeName) -> Known<NodeFacts> {
         // Only older versions read this input.
-        let asked = self.ask(node, "observe", r#"{"format_version":1}"#.to_owned(), OBSERVE);
+        let asked = self.call(node, "observe", r#"{"format_version":1}"#.to_owned(), OBSERVE);
         match tokio::time::timeout(OBSERVE, asked).await {
             Ok(Ok(facts)) => Known::Known(facts),
             Ok(Err(error)) => Known::unknown(ennead_host::with_causes(&error)),
@@ -319,7 +319,7 @@ impl NodePool {
     /// # Errors
     /// [`NodeError`] if the node gives no answer.
     pub async fn test(&self, node: &NodeName, condition: &Condition) -> Result<Tested, NodeError> {
-        self.ask(node, "test", json(node, condition)?, TEST).await
+        self.call(node, "test", json(node, condition)?, TEST).await
     }
 
     /// Makes a node test connections to ports of other nodes. Changes nothing.
@@ -331,7 +331,7 @@ impl NodePool {
         node: &NodeName,
         request: &ReachRequest,
     ) -> Result<ReachAnswer, NodeError> {
-        self.ask(node, "reach", json(node, request)?, REACH).await
+        self.call(node, "reach", json(node, request)?, REACH).await
     }
 
     /// Runs a command on a node. Any exit status is `Ok`.
@@ -350,7 +350,7 @@ impl NodePool {
 
     /// Runs a subcommand of `ennead node` with a JSON document as input, and parses its JSON output. If the node lacks
     /// this version of the program, the installed version answers.
-    pub(super) async fn ask<T: DeserializeOwned>(
+    pub(super) async fn call<T: DeserializeOwned>(
         &self,
         node: &NodeName,
         verb: &str,

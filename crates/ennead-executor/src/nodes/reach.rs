@@ -17,8 +17,11 @@ const PORT_TIMEOUT: Duration = Duration::from_millis(700);
 /// First pause between two attempts; it grows to eight times this value.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Timeout for the upload: a few megabytes over a slow connection.
-const UPLOAD: Duration = Duration::from_mins(10);
+/// How long an upload may stand still. At its end, SSH still has to send the 2 MB in its buffer.
+pub(super) const UPLOAD_STALL: Duration = Duration::from_mins(10);
+
+/// Permits to upload. If all nodes shared a slow line, SSH would take each of its connections for dead.
+pub(super) static UPLOADS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(2);
 
 /// A node keeps the three newest versions. In a list with the newest first, removal starts at this position.
 const FIRST_REMOVED: &str = "4";
@@ -37,12 +40,7 @@ const LOOK: &str = r#"[ -x "$1" ] && [ "$(readlink -- "$2")" = "$1" ] && echo th
 uname -m; getconf GNU_LIBC_VERSION || echo none"#;
 
 /// Unpacks the program from standard input. It gets its final name only if the checksum matches.
-const PUT: &str = r#"set -e; umask 022; mkdir -p -- "$(dirname -- "$1")" "$(dirname -- "$2")"
-n="$1.$$.new"; trap 'rm -f -- "$n"' EXIT
-gzip -dc > "$n"; echo "$3  $n" | sha256sum --check --quiet -
-chmod 0755 -- "$n"; sync -- "$n"; mv -fT -- "$n" "$1"
-ln -sfnT -- "$1" "$2.$$.new"; mv -fT -- "$2.$$.new" "$2"
-ls -1t -- "$(dirname -- "$1")"/ennead-* | tail -n "+$4" | xargs -r rm -f --"#;
+const PUT: &str = include_str!("put-program.sh");
 
 /// Waits until the node accepts an SSH connection.
 pub(super) async fn wait(entry: &Entry, deadline: Duration) -> Result<SshHost, NodeError> {
@@ -89,8 +87,10 @@ pub(super) async fn put_program(
     let (machine, libc) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
     check_system(node, program.needs().await?, machine, libc)?;
     let put = Command::new("sh").args(["-c", PUT, "sh"]).args(names);
-    let put = put.args([program.sha256.as_str(), FIRST_REMOVED]).deadline(UPLOAD);
-    let output = host.run_with_bytes(&put, packed.await?).await.map_err(failed)?;
+    let put = put.args([program.sha256.as_str(), FIRST_REMOVED]).while_it_advances(UPLOAD_STALL);
+    let packed = packed.await?;
+    let _permit = UPLOADS.acquire().await;
+    let output = host.run_with_bytes(&put, packed).await.map_err(failed)?;
     if output.success() {
         tracing::debug!(%node, version = %program.digest16(), "the program was installed");
         return Ok(Reached::Pushed);

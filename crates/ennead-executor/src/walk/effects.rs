@@ -37,12 +37,18 @@ pub trait Effects: Send + Sync {
     /// [`EffectError`] if it still fails after retries.
     async fn cloud(&self, action: &CloudAction) -> Result<bool, EffectError>;
 
-    /// Waits until the node answers over SSH with its own host key, and installs the ennead program if it is missing.
-    /// Returns whether it was installed. Has no timeout: it is cancelled at the step's deadline.
+    /// Waits until the node answers over SSH with its own host key. Has no timeout: it is cancelled at the step's
+    /// deadline.
     ///
     /// # Errors
-    /// [`EffectError`] if waiting cannot help, for example because of an unknown host key or a system that is too old.
-    async fn reach(&self, node: &NodeName) -> Result<bool, EffectError>;
+    /// [`EffectError`] if waiting cannot help, for example because of an unknown host key.
+    async fn reach(&self, node: &NodeName) -> Result<(), EffectError>;
+
+    /// Uploads the ennead program to a node that answers, if it is missing there. Returns whether it was.
+    ///
+    /// # Errors
+    /// [`EffectError`] if the upload stops advancing, or if the node's system is too old.
+    async fn install(&self, node: &NodeName) -> Result<bool, EffectError>;
 
     /// Waits, without a timeout, until this machine has the programs that an order needs.
     ///

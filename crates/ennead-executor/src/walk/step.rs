@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, timeout, wait_until};
-use ennead_model::{Gate, NodeReport, Outcome, Step, StepAction};
+use ennead_model::{Gate, NodeOrder, NodeReport, Outcome, Step, StepAction};
 use futures::future::join_all;
 
 use super::effects::EffectError;
@@ -90,11 +90,11 @@ impl Walk<'_> {
             pause_for(self.limits.grace).await;
         };
         let ended = tokio::select! {
-            ended = timeout(deadline, self.act(step)) => Some(ended),
+            ended = self.act(step, deadline) => Some(ended),
             () = cut => None,
         };
         let (held_up, hint) = match ended {
-            Some(Some(result)) => return result,
+            Some(Some(result)) => return result.unwrap_or_else(|it| failed(it.error, it.hint)),
             Some(None) => {
                 let hint = "find out what blocks it, then run the same command again";
                 (format!(": timed out after {} s", step.deadline_s), hint)
@@ -110,34 +110,35 @@ impl Walk<'_> {
         failed(error, hint)
     }
 
-    async fn act(&self, step: &Step) -> StepResult {
-        let changed = match &step.action {
-            StepAction::Cloud { action } => self.effects.cloud(action).await,
-            StepAction::Reach { node } => self.effects.reach(node).await,
-            StepAction::Converge { order } => {
-                return match self.effects.converge(order).await {
-                    Ok(report)
-                        if report.node != order.node || report.component != order.component =>
-                    {
-                        let error = format!(
-                            "{} answered for {} on {}",
-                            order.node, report.component, report.node
-                        );
-                        failed(error, "")
-                    }
-                    Ok(report) => of_node(&report),
-                    Err(error) => failed(error.error, error.hint),
-                };
+    /// Returns `None` if the deadline passes.
+    async fn act(
+        &self,
+        step: &Step,
+        deadline: Duration,
+    ) -> Option<Result<StepResult, EffectError>> {
+        let done = |changed| StepResult::Done { changed: usize::from(changed) };
+        Some(match &step.action {
+            StepAction::Cloud { action } => {
+                timeout(deadline, self.effects.cloud(action)).await?.map(done)
             }
-        };
-        match changed {
-            Ok(changed) => StepResult::Done { changed: usize::from(changed) },
-            Err(error) => failed(error.error, error.hint),
-        }
+            StepAction::Reach { node } => {
+                match timeout(deadline, self.effects.reach(node)).await? {
+                    Ok(()) => self.effects.install(node).await.map(done),
+                    Err(error) => Err(error),
+                }
+            }
+            StepAction::Converge { order } => {
+                self.effects.converge(order).await.map(|report| of_node(order, &report))
+            }
+        })
     }
 }
 
-fn of_node(report: &NodeReport) -> StepResult {
+fn of_node(order: &NodeOrder, report: &NodeReport) -> StepResult {
+    if report.node != order.node || report.component != order.component {
+        let NodeReport { component, node, .. } = report;
+        return failed(format!("{} answered for {component} on {node}", order.node), "");
+    }
     if let Some(action) = report.failed()
         && let Outcome::Failed { error, hint } = &action.outcome
     {

@@ -49,8 +49,12 @@ impl Effects for World {
         Ok(true)
     }
 
-    async fn reach(&self, _node: &NodeName) -> Result<bool, EffectError> {
+    async fn reach(&self, _node: &NodeName) -> Result<(), EffectError> {
         std::future::pending().await
+    }
+
+    async fn install(&self, _node: &NodeName) -> Result<bool, EffectError> {
+        Ok(false)
     }
 
     async fn converge(&self, _order: &NodeOrder) -> Result<NodeReport, EffectError> {
@@ -72,6 +76,7 @@ fn step(name: &str, after: &[&str]) -> Step {
     Step {
         id: StepId(name.to_owned()),
         action: StepAction::Cloud { action: CloudAction::PowerOn { server: name.to_owned() } },
+        task: None,
         after: after.iter().map(|id| StepId((*id).to_owned())).collect(),
         gates: Vec::new(),
         risk: Risk::None,

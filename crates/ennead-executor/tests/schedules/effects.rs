@@ -84,7 +84,11 @@ impl Effects for Operator<'_> {
         Ok(outcome == Outcome::Changed)
     }
 
-    async fn reach(&self, node: &NodeName) -> Result<bool, EffectError> {
+    async fn install(&self, node: &NodeName) -> Result<bool, EffectError> {
+        self.bench.nodes.install(node).await
+    }
+
+    async fn reach(&self, node: &NodeName) -> Result<(), EffectError> {
         self.kill.begin().await;
         self.learn_address(node).await?;
         // If an earlier run was still attaching or starting the server, it answers only after that.

@@ -49,7 +49,9 @@ impl Client {
         let mut attempts = Attempts::new(self.policy());
         while sorted(&ensured.object.rules) != wanted {
             let id = ensured.object.id;
-            let set = self.firewall_action(id, "set_rules", &json!({ "rules": body.rules })).await;
+            let set = self
+                .firewall_action(id, "set_rules", &json!({ "rules": json!(body)["rules"] }))
+                .await;
             if let Err(error) = set {
                 attempts.after(error).await?;
             }

@@ -41,7 +41,7 @@ impl Client {
         let mut changed = false;
         loop {
             let object: Volume = self.find_id(id).await?;
-            match object.server {
+            match object.attached_to() {
                 Some(at) if at == server => return Ok(Ensured { object, changed }),
                 Some(at) => {
                     return Err(CloudError::Differs {
@@ -94,7 +94,7 @@ impl Client {
     /// # Errors
     /// [`CloudError::Foreign`] if it belongs to somebody else, and any error of a request or action.
     pub async fn ensure_no_volume(&self, name: &str, owner: &Owner) -> Result<bool, CloudError> {
-        self.ensure_freed_and_gone(name, owner, "detach", |volume: &Volume| volume.server).await
+        self.ensure_freed_and_gone(name, owner, "detach", Volume::attached_to).await
     }
 
     async fn resize_volume(&self, id: u64, size_gb: u64) -> Result<Action, CloudError> {

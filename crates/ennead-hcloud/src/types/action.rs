@@ -13,6 +13,7 @@ pub struct Action {
     /// In percent.
     pub progress: u8,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub started: String,
     /// RFC 3339 timestamp; null while running.
     pub finished: Option<String>,
@@ -69,8 +70,10 @@ pub struct Meta {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pagination {
     /// The number of this page, starting at 1.
+    #[serde(default)]
     pub page: u64,
     /// Entries on a full page.
+    #[serde(default)]
     pub per_page: u64,
     pub previous_page: Option<u64>,
     pub next_page: Option<u64>,

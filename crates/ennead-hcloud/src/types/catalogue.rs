@@ -6,19 +6,26 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Location {
+    #[serde(default)]
     pub id: u64,
     /// For example `hil`.
     pub name: String,
     /// For example `Hillsboro, OR`.
+    #[serde(default)]
     pub description: String,
     /// ISO 3166-1 code.
+    #[serde(default)]
     pub country: String,
+    #[serde(default)]
     pub city: String,
     /// Degrees north.
+    #[serde(default)]
     pub latitude: f64,
     /// Degrees east.
+    #[serde(default)]
     pub longitude: f64,
     /// For example `us-west`.
+    #[serde(default)]
     pub network_zone: String,
 }
 
@@ -26,8 +33,10 @@ pub struct Location {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deprecation {
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub unavailable_after: String,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub announced: String,
 }
 
@@ -37,6 +46,7 @@ pub struct Price {
     /// Without VAT.
     pub net: String,
     /// With VAT.
+    #[serde(default)]
     pub gross: String,
 }
 
@@ -59,6 +69,7 @@ pub struct LocationPrice {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerTypeLocation {
     /// The location's ID.
+    #[serde(default)]
     pub id: u64,
     /// The location's name.
     pub name: String,
@@ -67,31 +78,41 @@ pub struct ServerTypeLocation {
     /// Whether it is in stock; not guaranteed.
     pub available: bool,
     /// Whether the cloud recommends it there.
+    #[serde(default)]
     pub recommended: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ServerType {
+    #[serde(default)]
     pub id: u64,
     /// For example `ccx23`.
     pub name: String,
     /// For example `CCX23`.
+    #[serde(default)]
     pub description: String,
     /// For example `General Purpose`.
     #[serde(default)]
     pub category: Option<String>,
     /// Virtual processors.
+    #[serde(default)]
     pub cores: u32,
     /// Memory in GiB, which the cloud calls GB.
+    #[serde(default)]
     pub memory: f64,
     /// Disk in GB.
+    #[serde(default)]
     pub disk: u64,
+    #[serde(default, deserialize_with = "super::or_default")]
     pub prices: Vec<LocationPrice>,
     /// `local` or `network`.
+    #[serde(default)]
     pub storage_type: String,
     /// `shared` or `dedicated`.
+    #[serde(default)]
     pub cpu_type: String,
     /// `x86` or `arm`.
+    #[serde(default)]
     pub architecture: String,
     /// When it is no longer sold anywhere.
     #[serde(default)]

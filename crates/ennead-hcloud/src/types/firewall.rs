@@ -84,6 +84,7 @@ pub struct Firewall {
     pub name: String,
     pub labels: Labels,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
     /// At most 50 rules. Incoming packets that match none are dropped. Outgoing packets that match none are dropped
     /// only if there is a rule for `out`.
@@ -98,7 +99,7 @@ pub struct CreateFirewall {
     pub name: String,
     #[serde(default)]
     pub labels: Labels,
-    #[serde(default)]
+    #[serde(default, serialize_with = "super::without_nulls")]
     pub rules: Vec<FirewallRule>,
     /// What it is applied to.
     #[serde(default)]

@@ -22,13 +22,17 @@ pub struct FloatingIp {
     /// The server that it is assigned to.
     pub server: Option<u64>,
     /// Reverse DNS names.
+    #[serde(default)]
     pub dns_ptr: Vec<DnsPointer>,
     pub home_location: Location,
     /// Whether the cloud blocked it.
+    #[serde(default)]
     pub blocked: bool,
+    #[serde(default)]
     pub protection: IpProtection,
     pub labels: Labels,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
 }
 

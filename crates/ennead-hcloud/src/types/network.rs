@@ -45,15 +45,18 @@ pub struct Network {
     /// Its whole range.
     pub ip_range: String,
     pub subnets: Vec<Subnet>,
+    #[serde(default)]
     pub routes: Vec<Route>,
     /// IDs of attached servers.
     pub servers: Vec<u64>,
     /// IDs of attached load balancers.
     #[serde(default)]
     pub load_balancers: Vec<u64>,
+    #[serde(default)]
     pub protection: NetworkProtection,
     pub labels: Labels,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
     /// Whether its routes reach the vswitch.
     #[serde(default)]
@@ -66,7 +69,7 @@ pub struct CreateNetwork {
     pub name: String,
     /// Whole range.
     pub ip_range: String,
-    #[serde(default)]
+    #[serde(default, serialize_with = "super::without_nulls")]
     pub subnets: Vec<Subnet>,
     #[serde(default)]
     pub routes: Vec<Route>,

@@ -16,6 +16,7 @@ pub struct PublicIpv4 {
     /// The address.
     pub ip: String,
     /// Whether the cloud blocked it.
+    #[serde(default)]
     pub blocked: bool,
     /// Reverse DNS name.
     pub dns_ptr: Option<String>,
@@ -29,6 +30,7 @@ pub struct PublicIpv6 {
     pub id: Option<u64>,
     pub ip: String,
     /// Whether the cloud blocked it.
+    #[serde(default)]
     pub blocked: bool,
     /// Reverse DNS names.
     #[serde(default)]
@@ -41,6 +43,7 @@ pub struct PublicNet {
     pub ipv4: Option<PublicIpv4>,
     pub ipv6: Option<PublicIpv6>,
     /// IDs of floating IPs.
+    #[serde(default)]
     pub floating_ips: Vec<u64>,
     /// Firewalls: `{id, status}`.
     #[serde(default)]
@@ -55,14 +58,18 @@ pub struct PrivateNet {
     /// Its address.
     pub ip: String,
     /// Additional addresses.
+    #[serde(default)]
     pub alias_ips: Vec<String>,
+    #[serde(default)]
     pub mac_address: String,
 }
 
 /// Which changes are forbidden.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerProtection {
+    #[serde(default)]
     pub delete: bool,
+    #[serde(default)]
     pub rebuild: bool,
 }
 
@@ -75,6 +82,7 @@ pub struct Server {
     /// `rebuilding` or `unknown`.
     pub status: String,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
     /// The public network interface.
     pub public_net: PublicNet,
@@ -83,13 +91,16 @@ pub struct Server {
     pub server_type: ServerType,
     pub location: Location,
     /// The image that it was created from.
+    #[serde(default, deserialize_with = "super::or_default")]
     pub image: Option<Image>,
     /// Attached ISO.
     #[serde(default)]
     pub iso: Option<serde_json::Value>,
     /// Whether the rescue system is enabled.
+    #[serde(default)]
     pub rescue_enabled: bool,
     /// Whether an action has locked it.
+    #[serde(default)]
     pub locked: bool,
     /// The hours (UTC) in which the cloud backs up the disk, for example `22-02`; null if backups are disabled.
     pub backup_window: Option<String>,
@@ -99,6 +110,7 @@ pub struct Server {
     pub ingoing_traffic: Option<u64>,
     /// Free outgoing bytes in this month.
     pub included_traffic: Option<u64>,
+    #[serde(default)]
     pub protection: ServerProtection,
     pub labels: Labels,
     /// IDs of volumes.
@@ -108,6 +120,7 @@ pub struct Server {
     #[serde(default)]
     pub load_balancers: Vec<u64>,
     /// Disk in GB.
+    #[serde(default)]
     pub primary_disk_size: u64,
     #[serde(default)]
     pub placement_group: Option<PlacementGroup>,

@@ -18,6 +18,7 @@ pub struct SshKey {
     pub public_key: String,
     pub labels: Labels,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
 }
 
@@ -37,10 +38,11 @@ pub struct PlacementGroup {
     /// Its name, unique in the project.
     pub name: String,
     /// `spread`.
-    #[serde(rename = "type")]
+    #[serde(rename = "type", default)]
     pub kind: String,
     pub labels: Labels,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
     /// IDs of its servers, at most ten.
     pub servers: Vec<u64>,

@@ -11,23 +11,31 @@ pub struct Zone {
     /// For example `example.com`, unique in the project.
     pub name: String,
     /// `primary` or `secondary`.
+    #[serde(default)]
     pub mode: String,
     /// `ok`, `updating` or `error`.
+    #[serde(default)]
     pub status: String,
     /// Default TTL of record sets, in seconds.
+    #[serde(default)]
     pub ttl: u32,
     /// Number of records.
+    #[serde(default)]
     pub record_count: u64,
     pub labels: Labels,
+    #[serde(default)]
     pub protection: ZoneProtection,
     /// Where a secondary zone is copied from; empty for a primary one.
     #[serde(default)]
     pub primary_nameservers: Vec<serde_json::Value>,
     /// Its authoritative name servers.
+    #[serde(default)]
     pub authoritative_nameservers: AuthoritativeNameservers,
     /// `hetzner`, `other` or `unknown`.
+    #[serde(default)]
     pub registrar: String,
     /// RFC 3339 timestamp.
+    #[serde(default)]
     pub created: String,
 }
 
@@ -38,11 +46,13 @@ pub struct ZoneProtection {
 }
 
 /// The authoritative name servers of a zone.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthoritativeNameservers {
     /// The cloud's name servers for it.
+    #[serde(default)]
     pub assigned: Vec<String>,
     /// The name servers to which the parent zone delegates.
+    #[serde(default)]
     pub delegated: Vec<String>,
     /// RFC 3339 timestamp.
     pub delegation_last_check: Option<String>,
@@ -55,6 +65,7 @@ pub struct AuthoritativeNameservers {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RrSet {
     /// Name and type, for example `www/AAAA`.
+    #[serde(default)]
     pub id: String,
     /// Relative to the zone; `@` is the zone itself.
     pub name: String,
@@ -64,9 +75,11 @@ pub struct RrSet {
     /// TTL in seconds; the zone's default if absent.
     pub ttl: Option<u32>,
     pub labels: Labels,
+    #[serde(default)]
     pub protection: RrSetProtection,
     pub records: Vec<ResourceRecord>,
     /// The zone's ID.
+    #[serde(default)]
     pub zone: u64,
 }
 

@@ -262,6 +262,10 @@ pub async fn open_shell(
         args.push("-t".to_owned());
     }
     args.extend(["--".to_owned(), target.address.clone()]);
+    // The shell would take a quoted `NAME=value` for a program.
+    if argv.first().is_some_and(|word| word.contains('=')) {
+        args.push("env".to_owned());
+    }
     args.extend(argv.iter().map(|word| super::quote::quote(word)));
     let start =
         |source| HostError::Start { host: target.name.clone(), command: "ssh".to_owned(), source };

@@ -9,13 +9,13 @@ use camino::{Utf8Path, Utf8PathBuf};
 use openssh::{
     Child, ChildStderr, ChildStdin, ChildStdout, Error, ForwardType, Session, Socket, Stdio,
 };
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::connect::{self, Identity, SshTarget};
 use super::quote;
 use crate::causes::with_causes;
 use crate::command::{Command, Output};
 use crate::host::{FileFacts, FileWrite, Host, HostError};
+use crate::streams::Streams;
 
 /// Exit status of the scripts below if the path does not exist.
 const ABSENT: i32 = 44;
@@ -170,37 +170,25 @@ impl SshHost {
         command: &Command,
         input: &[u8],
     ) -> Result<Output, HostError> {
-        let talk = self.exchange(quote::line(command), input);
-        match tokio::time::timeout(command.deadline, talk).await {
-            Ok(answer) => answer,
-            Err(_) => Err(HostError::Deadline {
-                host: self.name.clone(),
-                command: command.to_string(),
-                seconds: command.deadline.as_secs(),
-            }),
-        }
+        let pipes = Streams::default();
+        pipes
+            .in_time(&self.name, command, self.exchange(quote::line(command), input, &pipes))
+            .await?
     }
 
-    async fn exchange(&self, line: String, input: &[u8]) -> Result<Output, HostError> {
+    async fn exchange(
+        &self,
+        line: String,
+        input: &[u8],
+        pipes: &Streams,
+    ) -> Result<Output, HostError> {
         let Conversation { child, stdin, stdout, stderr } = self.start(&line).await?;
         let (mut out, mut err) = (Vec::new(), Vec::new());
-        let feed = async {
-            if let Some(mut pipe) = stdin {
-                // If the program does not read its input, its exit status shows whether that is an error.
-                drop(pipe.write_all(input).await);
-            }
-        };
-        let read_out = async {
-            if let Some(mut pipe) = stdout {
-                drop(pipe.read_to_end(&mut out).await);
-            }
-        };
-        let read_err = async {
-            if let Some(mut pipe) = stderr {
-                drop(pipe.read_to_end(&mut err).await);
-            }
-        };
-        tokio::join!(feed, read_out, read_err);
+        tokio::join!(
+            pipes.feed(stdin, input),
+            pipes.drain(stdout, &mut out),
+            pipes.drain(stderr, &mut err)
+        );
         let status = match ended(child.wait().await) {
             Ok(status) => status,
             // Either the program was killed by a signal or the connection broke. Check the master to find out.

@@ -10,11 +10,8 @@ const GRACE_SECONDS: u64 = 2;
 
 /// Quotes a word for a POSIX shell.
 pub(crate) fn quote(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
+    // Only a zero byte could be refused, and no program can get one.
+    shlex::Quoter::new().allow_nul(true).quote(word).unwrap_or_default().into_owned()
 }
 
 /// Returns the line that runs a command with its environment, user and timeout.
@@ -22,7 +19,10 @@ pub(crate) fn line(command: &Command) -> String {
     let seconds = command.deadline.as_secs() + GRACE_SECONDS;
     // Because of `exit`, the shell does not replace itself with the program. If a signal kills the program, the shell
     // converts the signal to an exit status; `ssh` would not report it.
-    format!("timeout -k 1 {seconds} {}; exit $?", bare_line(command))
+    // A program whose deadline follows its progress ends with its input.
+    let limit =
+        if command.follows_progress { String::new() } else { format!("timeout -k 1 {seconds} ") };
+    format!("{limit}{}; exit $?", bare_line(command))
 }
 
 /// Like [`line()`], but without a timeout.
@@ -52,7 +52,7 @@ mod tests {
         assert_eq!(quote("/usr/bin/etcd"), "/usr/bin/etcd");
         assert_eq!(quote(""), "''");
         assert_eq!(quote("a b"), "'a b'");
-        assert_eq!(quote("it's $HOME"), r"'it'\''s $HOME'");
+        assert_eq!(quote("it's $HOME"), r#""it's "'$HOME'"#);
     }
 
     #[test]
@@ -60,7 +60,7 @@ mod tests {
         let command = Command::new("psql").arg("-c").arg("select 1").user("postgres");
         assert_eq!(
             line(&command.env("PGHOST", "/run")),
-            "timeout -k 1 62 env LC_ALL=C.UTF-8 PGHOST=/run runuser -u postgres -- \
+            "timeout -k 1 62 env LC_ALL=C.UTF-8 'PGHOST=/run' runuser -u postgres -- \
              psql -c 'select 1'; exit $?"
         );
     }

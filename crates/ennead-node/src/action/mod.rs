@@ -15,8 +15,9 @@ use ennead_model::{ComponentName, NodeAction};
 pub(crate) use account::missing as missing_users;
 pub(crate) use package::missing as missing_packages;
 pub(crate) use sysctl::{live_value, same_value};
-pub(crate) use unit::{UnitState, Units, show_units};
+pub(crate) use unit::{UnitState, Units, list_units};
 
+use crate::observe::require_no_drift;
 use crate::problem::Problem;
 use crate::state::StateDirectory;
 
@@ -54,7 +55,7 @@ pub(crate) struct Place<'a> {
 pub(crate) async fn carry_out(place: Place<'_>, action: &NodeAction) -> Result<Done, Problem> {
     let host = place.host;
     match action {
-        NodeAction::Artifact { id } => path::expect_artifact(host, id).await,
+        NodeAction::Artifact { id } => path::require_artifact(host, id).await,
         NodeAction::Packages { names } => {
             let _turn = place.state.turn("node").await?;
             package::install(host, names).await
@@ -99,6 +100,7 @@ pub(crate) async fn carry_out(place: Place<'_>, action: &NodeAction) -> Result<D
         NodeAction::Component { verb, arguments, deadline_s } => {
             command::component(place, verb, arguments, *deadline_s).await
         }
+        NodeAction::NoDrift => require_no_drift(host, place.state).await.map(|()| Done::Unchanged),
         NodeAction::Removed => removed::ensure(place).await,
     }
 }

@@ -9,8 +9,8 @@ use ennead_host::{Command, Host, HostError, Output, one_line};
 use super::Done;
 use crate::problem::Problem;
 
-/// Timeout for an installation, which may download several hundred megabytes from a slow mirror.
-const INSTALL_DEADLINE: Duration = Duration::from_mins(10);
+/// How long `apt` may be silent. It prints a line for each package that it downloads, unpacks or sets up.
+const SILENCE_MAX: Duration = Duration::from_mins(10);
 
 /// Seconds to wait for another `apt`: Debian starts one automatically after the first boot.
 const LOCK_SECONDS: u32 = 180;
@@ -77,7 +77,7 @@ fn apt(args: &[&str]) -> Command {
         .args(["-q", "-y", "-o", &lock, "-o", "DPkg::Options::=--force-confold"])
         .args(args.iter().copied())
         .env("DEBIAN_FRONTEND", "noninteractive")
-        .deadline(INSTALL_DEADLINE)
+        .while_it_advances(SILENCE_MAX)
 }
 
 fn apt_install(names: &[String]) -> Command {

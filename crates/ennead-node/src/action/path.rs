@@ -51,7 +51,7 @@ pub(super) async fn ensure_file(host: &dyn Host, file: &FileWrite) -> Result<Don
 }
 
 /// Checks that an artifact exists. The operator's machine installs it before it sends the order.
-pub(super) async fn expect_artifact(host: &dyn Host, id: &str) -> Result<Done, Problem> {
+pub(super) async fn require_artifact(host: &dyn Host, id: &str) -> Result<Done, Problem> {
     let path = Utf8Path::new(artifact::FOLDER).join(id);
     match host.facts(&path).await? {
         Some(_) => Ok(Done::Unchanged),

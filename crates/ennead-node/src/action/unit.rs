@@ -72,7 +72,7 @@ impl UnitState {
 }
 
 /// Returns the state of units, with a single query.
-pub(crate) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units, HostError> {
+pub(super) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units, HostError> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -82,6 +82,37 @@ pub(crate) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units,
     let output = host.run_ok(&command).await?.stdout_text();
     let blocks = output.split("\n\n").map(parse);
     Ok(names.iter().map(|name| (*name).to_owned()).zip(blocks).collect())
+}
+
+/// Returns the state of many units, except whether systemd has to read their files again.
+///
+/// `systemctl show` makes systemd compute every property of every unit. For the 28 units of a control node that took
+/// 235 ms, and the two lists 82 ms. The lists omit aliases, instances of templates and units that are not in memory, so
+/// only those are shown.
+pub(crate) async fn list_units(host: &dyn Host, names: &[&str]) -> Result<Units, HostError> {
+    if names.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    // A list without entries is an error for systemctl, but not here.
+    let list = async |verb: &str| {
+        let options = [verb, "--all", "--plain", "--full", "--no-legend", "--"];
+        let command = Command::new("systemctl").args(options).args(names.iter().copied());
+        Ok::<_, HostError>(host.run(&command).await?.stdout_text())
+    };
+    let (loaded, files) = tokio::try_join!(list("list-units"), list("list-unit-files"))?;
+    let column = |table: &str, name: &str, index: usize| {
+        let row = table.lines().find(|row| row.split_whitespace().next() == Some(name))?;
+        row.split_whitespace().nth(index).map(str::to_owned)
+    };
+    let listed = |name: &str| {
+        let (load, active) = (column(&loaded, name, 1)?, column(&loaded, name, 2)?);
+        Some(UnitState { load, active, file: column(&files, name, 1)?, needs_reload: false })
+    };
+    let mut units: Units =
+        names.iter().filter_map(|name| Some(((*name).to_owned(), listed(name)?))).collect();
+    let omitted: Vec<_> = names.iter().copied().filter(|name| !units.contains_key(*name)).collect();
+    units.extend(show_units(host, &omitted).await?);
+    Ok(units)
 }
 
 fn parse(block: &str) -> UnitState {

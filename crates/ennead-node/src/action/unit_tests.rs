@@ -125,3 +125,20 @@ async fn several_units_need_one_query() {
     assert!(states["a.service"].is_active() && states["a.service"].is_enabled());
     assert!(!states["b.service"].exists());
 }
+
+#[tokio::test]
+async fn only_units_that_the_lists_omit_are_shown() {
+    let loaded = "a.service loaded failed failed A\nb@1.service loaded active running B\n";
+    let host = FakeHost::new("n1")
+        .answer("systemctl list-units", 0, loaded)
+        .answer("systemctl list-unit-files", 0, "a.service disabled enabled\n")
+        .answer(
+            "systemctl show",
+            0,
+            "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\n",
+        );
+    let states = list_units(&host, &["a.service", "b@1.service"]).await.unwrap();
+    assert_eq!((states["a.service"].word(), states["a.service"].is_enabled()), ("failed", false));
+    assert!(states["b@1.service"].is_active() && states["b@1.service"].is_enabled());
+    assert!(host.lines().last().unwrap().ends_with("-- b@1.service"), "{:?}", host.lines());
+}

@@ -64,7 +64,7 @@ pub(super) async fn keep(config: &Config, board: &Board) {
     let mut silent = vec![0; config.addresses.len()];
     let (mut last_check, mut interval) = (Stopwatch::start(), Duration::ZERO);
     loop {
-        let is_master = config.master_address.is_none_or(is_here);
+        let is_master = config.master_address.is_none_or(is_here) && is_in_network(config);
         if is_master != was_master {
             tracing::info!(node = %config.node, is_master, "Keepalived changed this node's role");
             board.change(|status| status.is_master = is_master);
@@ -88,13 +88,27 @@ pub(super) async fn keep(config: &Config, board: &Board) {
 /// Returns whether this node has an address: a packet to the address would then have it as source too. (A successful
 /// `bind` would prove nothing, because nodes allow binding to any address.)
 fn is_here(address: Ipv4Addr) -> bool {
+    source_for(address) == Some(address)
+}
+
+/// Returns whether packets to the site's other load balancers go to the private network. Without it, Keepalived hears
+/// nobody and becomes master, although this node reaches no backend.
+fn is_in_network(config: &Config) -> bool {
+    config.peers.iter().all(|peer| source_for(peer.private).is_some_and(|own| own.is_private()))
+}
+
+/// Returns the source address of a packet to an address; `None` if there is no route.
+fn source_for(address: Ipv4Addr) -> Option<Ipv4Addr> {
     let connected = || {
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
         // Selects the route and sends nothing.
         socket.connect((address, 9))?;
         socket.local_addr()
     };
-    connected().is_ok_and(|own| own.ip() == address)
+    match connected() {
+        Ok(std::net::SocketAddr::V4(own)) => Some(*own.ip()),
+        _ => None,
+    }
 }
 
 /// Checks all addresses concurrently, so that a problem with one does not delay the others.

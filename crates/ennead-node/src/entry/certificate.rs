@@ -147,7 +147,7 @@ impl Certificates {
         if zone_of(&zones, name).is_none() {
             let thumbprint = account.key_thumbprint();
             self.publish(acme, thumbprint).await.map_err(early_failure)?;
-            challenge::expect_here(name, thumbprint).await.map_err(early_failure)?;
+            challenge::require_here(name, thumbprint).await.map_err(early_failure)?;
         }
         tracing::info!(name, directory = acme.directory, "ordering a certificate");
         let pem = acme::order(&account, &client, &zones, name).await;

@@ -46,7 +46,7 @@ pub(super) async fn set_thumbprint(socket: &Utf8Path, thumbprint: &str) -> Resul
 ///
 /// # Errors
 /// The problem, as text to append to the name.
-pub(super) async fn expect_here(name: &str, thumbprint: &str) -> Result<(), String> {
+pub(super) async fn require_here(name: &str, thumbprint: &str) -> Result<(), String> {
     let wrong = |what: &str| Err(format!("does not point to this platform: {what}"));
     let addresses = lookup_host((name, 80)).await.into_iter().flatten();
     let (mut is_here, mut silent) = (false, None);

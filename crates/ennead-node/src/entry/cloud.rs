@@ -49,7 +49,7 @@ impl Cloud {
                 let found = client.floating_ip(address).await;
                 found.map(|found| found.server).map_err(|error| chain(&error))
             }
-            Self::Proxied { .. } => Ok(self.ask(reqwest::Method::GET, address).await?.server),
+            Self::Proxied { .. } => Ok(self.request(reqwest::Method::GET, address).await?.server),
         }
     }
 
@@ -60,11 +60,11 @@ impl Cloud {
             Self::Direct(client) => {
                 client.ensure_held(address, server).await.map_err(|error| chain(&error))
             }
-            Self::Proxied { .. } => Ok(self.ask(reqwest::Method::POST, address).await?.moved),
+            Self::Proxied { .. } => Ok(self.request(reqwest::Method::POST, address).await?.moved),
         }
     }
 
-    async fn ask(&self, method: reqwest::Method, address: u64) -> Result<Held, String> {
+    async fn request(&self, method: reqwest::Method, address: u64) -> Result<Held, String> {
         let Self::Proxied { http, proxies } = self else {
             return Err("no load balancer to ask".to_owned());
         };

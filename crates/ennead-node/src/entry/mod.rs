@@ -35,7 +35,6 @@ use ennead_host::{HostError, files};
 use thiserror::Error;
 
 use crate::guard::etcd::{Etcd, TlsFiles};
-use crate::guard::notify::Supervisor;
 use certificate::Certificates;
 use config::{Config, EtcdConfig};
 use leader::Election;
@@ -70,11 +69,11 @@ pub enum EntryError {
 }
 
 /// Runs until the process ends. Problems with the cloud, etcd or other nodes are reported in [`STATUS_FILE`], not
-/// returned as errors. `notify` is `$NOTIFY_SOCKET` if systemd started the daemon.
+/// returned as errors.
 ///
 /// # Errors
 /// [`EntryError`] if it cannot start.
-pub async fn run(path: &Utf8Path, notify: Option<&str>) -> Result<(), EntryError> {
+pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
     let wrong = |why: String| EntryError::Config { path: path.to_string(), why };
     let config: Config = toml::from_str(&text(path)?).map_err(|error| wrong(error.to_string()))?;
     if config.format_version != config::VERSION {
@@ -85,14 +84,13 @@ pub async fn run(path: &Utf8Path, notify: Option<&str>) -> Result<(), EntryError
         )));
     }
     let etcd = Arc::new(connect(&config.etcd).map_err(wrong)?);
-    let supervisor = Supervisor::new(notify).map_err(|error| wrong(error.to_string()))?;
     let (board, leads) = (Board::new(), AtomicBool::new(false));
     tokio::join!(
         address::keep(&config, &board),
         proxy::serve(&config),
         lead(&config, Arc::clone(&etcd), &leads, &board),
         keep_certificate(&config, etcd, &leads, &board),
-        board.publish(Utf8Path::new(STATUS_FILE), &supervisor),
+        board.publish(Utf8Path::new(STATUS_FILE)),
     );
     Ok(())
 }

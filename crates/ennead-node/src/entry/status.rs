@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::time::timeout;
 
-use crate::guard::notify::Supervisor;
+use crate::notify;
+use sd_notify::NotifyState;
 
 /// Path of the file.
 pub const STATUS_FILE: &str = "/run/ennead/entry.json";
@@ -78,7 +79,7 @@ impl Status {
     ///
     /// # Errors
     /// [`StatusError::Troubled`] if a task has failed for too long.
-    pub fn expect_well(&self) -> Result<(), StatusError> {
+    pub fn require_health(&self) -> Result<(), StatusError> {
         let lasts = |it: &&Failure| self.at.as_second() - it.since.as_second() > FAILURE_MAX_S;
         let lasting = self.failures.values().filter(lasts).map(|it| it.why.as_str());
         let reasons: Vec<&str> = lasting.collect();
@@ -135,8 +136,8 @@ impl Board {
     }
 
     /// Writes the file, and tells systemd that the daemon is alive. Never returns.
-    pub(super) async fn publish(&self, path: &Utf8Path, supervisor: &Supervisor) {
-        supervisor.ready();
+    pub(super) async fn publish(&self, path: &Utf8Path) {
+        notify(NotifyState::Ready);
         loop {
             let mut text = String::new();
             self.change(|status| {
@@ -146,7 +147,7 @@ impl Board {
             if let Err(error) = files::write(path, text + "\n") {
                 tracing::warn!(%error, "the status was not written");
             }
-            supervisor.alive();
+            notify(NotifyState::Watchdog);
             pause_for(WRITE_EVERY).await;
         }
     }
@@ -163,10 +164,10 @@ mod tests {
         board.round::<()>("a task", second, std::future::pending()).await;
         board.round::<()>("another", second, async { Err("no token".to_owned()) }).await;
         let mut status = board.0.into_inner().unwrap();
-        status.expect_well().unwrap();
+        status.require_health().unwrap();
         let later = |s| Timestamp::from_second(now().as_second() + s).unwrap();
         status.at = later(70);
-        let error = status.expect_well().unwrap_err().to_string();
+        let error = status.require_health().unwrap_err().to_string();
         assert_eq!(error, "a task: not done within 0 s; another: no token");
         let folder = tempfile::tempdir().unwrap();
         let path = camino::Utf8PathBuf::from_path_buf(folder.path().join("entry.json")).unwrap();

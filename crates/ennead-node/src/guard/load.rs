@@ -46,7 +46,7 @@ pub enum GuardError {
         /// The cause.
         source: std::io::Error,
     },
-    /// The process could not notify systemd or handle signals.
+    /// The process could not handle signals.
     #[error("cannot {what}")]
     Process {
         /// The operation.

@@ -38,7 +38,6 @@ pub(crate) mod haproxy;
 mod keys;
 mod leader;
 mod load;
-pub(crate) mod notify;
 mod reach;
 mod reaction;
 mod refuse;
@@ -53,5 +52,5 @@ mod tests;
 mod workers;
 
 pub use load::{GuardError, load};
-pub use run::{Surroundings, forget_acts, run};
+pub use run::{forget_acts, run};
 pub use status::{STATUS_FILE, read as read_status};

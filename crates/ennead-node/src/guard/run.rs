@@ -5,7 +5,7 @@ use std::net::SocketAddrV4;
 use std::sync::Arc;
 use std::time::Duration;
 
-use camino::Utf8PathBuf;
+use camino::Utf8Path;
 use ennead_guard::config::Config;
 use ennead_guard::react::{Balancers, Kernels, Postgres, Reaction};
 use ennead_guard::words::domains;
@@ -25,11 +25,12 @@ use super::follow;
 use super::keys::KeyNames;
 use super::leader;
 use super::load::{GuardError, certificates};
-use super::notify::Supervisor;
 use super::reach::Prober;
 use super::store::Store;
 use super::tasks::{TaskEvent, Tasks};
 use super::workers;
+use crate::notify;
+use sd_notify::NotifyState;
 
 /// The component that reacts to a fence by revoking the dead primary's lease.
 const DATABASE: &str = "postgres";
@@ -46,28 +47,18 @@ const STATUS_EVERY: Duration = Duration::from_secs(1);
 /// Timeout for revoking the guard's own lease at the end.
 const REVOKE_MAX: Duration = Duration::from_secs(1);
 
-/// The daemon's settings from outside its configuration.
-#[derive(Debug, Clone)]
-pub struct Surroundings {
-    /// Path of its status file; see [`super::STATUS_FILE`].
-    pub status: Utf8PathBuf,
-    /// `$NOTIFY_SOCKET`, if systemd started it.
-    pub notify: Option<String>,
-}
-
-/// Runs the guard until `stop` completes. Then it revokes the guard's lease, which ends its leadership.
+/// Runs the guard until `stop` completes. Then it revokes the guard's lease, which ends its leadership. `status`
+/// is the path of its status file; see [`super::STATUS_FILE`].
 ///
 /// # Errors
 /// [`GuardError`] if it cannot start. Later problems with etcd, the cloud or nodes are reported as evidence, not as
 /// errors.
 pub async fn run(
     config: Config,
-    surroundings: Surroundings,
+    status: &Utf8Path,
     stop: impl Future<Output = ()>,
 ) -> Result<(), GuardError> {
-    let supervisor = Supervisor::new(surroundings.notify.as_deref())
-        .map_err(|source| GuardError::Process { what: "connect to systemd", source })?;
-    if let Some(folder) = surroundings.status.parent() {
+    if let Some(folder) = status.parent() {
         files::make_directory(folder)?;
     }
     let echoes = listen(&config).await?;
@@ -84,11 +75,11 @@ pub async fn run(
     let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
     let following = tokio::spawn(follow::follow(Arc::clone(&tasks)));
     let mut daemon = Daemon::new(Arc::clone(&tasks), guard);
-    supervisor.ready();
+    notify(NotifyState::Ready);
 
-    run_loop(&mut daemon, events, &tasks, &supervisor, &surroundings.status, stop).await;
+    run_loop(&mut daemon, events, &tasks, status, stop).await;
 
-    supervisor.stopping();
+    notify(NotifyState::Stopping);
     answering.abort();
     workers.abort();
     leader.abort();
@@ -116,8 +107,7 @@ async fn run_loop(
     daemon: &mut Daemon,
     mut events: UnboundedReceiver<TaskEvent>,
     tasks: &Arc<Tasks>,
-    supervisor: &Supervisor,
-    status: &Utf8PathBuf,
+    status: &Utf8Path,
     stop: impl Future<Output = ()>,
 ) {
     let interval_ms = (tasks.config.timing.probe_every_ms / 3).max(1);
@@ -132,8 +122,8 @@ async fn run_loop(
             Some(happened) = events.recv() => daemon.take(happened),
             _ = ticks.tick() => daemon.tick(),
             _ = seconds.tick() => {
-                supervisor.alive();
-                let (file, path) = (daemon.status(), status.clone());
+                notify(NotifyState::Watchdog);
+                let (file, path) = (daemon.status(), status.to_owned());
                 tokio::task::spawn_blocking(move || {
                     if let Err(error) = file.write(&path) {
                         tracing::warn!(%error, "the status was not written");

@@ -7,17 +7,17 @@ use ennead_host::{Host, HostError};
 use ennead_model::{ComponentName, sha256_hex};
 
 use crate::action::{
-    UnitState, Units, live_value, missing_packages, missing_users, same_value, show_units,
+    UnitState, Units, list_units, live_value, missing_packages, missing_users, same_value,
 };
 use crate::problem::Problem;
 use crate::record::{ExpectedPath, ExpectedUnit, Record};
 
-type Records = BTreeMap<ComponentName, Record>;
+pub(super) type Records = BTreeMap<ComponentName, Record>;
 
 /// Reads the state of all components' units.
 pub(super) async fn units(host: &dyn Host, records: &Records) -> Result<Units, HostError> {
     let names = records.values().flat_map(|record| record.expected.units.keys());
-    show_units(host, &names.map(String::as_str).collect::<Vec<_>>()).await
+    list_units(host, &names.map(String::as_str).collect::<Vec<_>>()).await
 }
 
 /// Returns one line for each difference, by component.

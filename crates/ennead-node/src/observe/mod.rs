@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use ennead_components::component::Observed;
 use ennead_host::Host;
+use ennead_host::clock::wait_until;
 use ennead_model::{ComponentName, Health, Known, NodeFacts, Observation};
 use futures::future::join_all;
 
@@ -22,6 +23,9 @@ use crate::state::StateDirectory;
 /// node.
 const LIMIT: Duration = Duration::from_secs(6);
 
+/// How long the last units of a boot may take to start, after the components are healthy.
+const SETTLE_MAX: Duration = Duration::from_secs(20);
+
 /// Returns the node's facts.
 ///
 /// # Errors
@@ -30,7 +34,26 @@ pub async fn observe(host: &dyn Host, state: &StateDirectory) -> Result<NodeFact
     gather(host, state).await.map_err(|problem| problem.error)
 }
 
-async fn gather(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, Problem> {
+/// Fails if anything has drifted from the recorded orders, and stays so for [`SETTLE_MAX`].
+pub(crate) async fn require_no_drift(
+    host: &dyn Host,
+    state: &StateDirectory,
+) -> Result<(), Problem> {
+    let records = records(host, state).await?;
+    let settled = wait_until(SETTLE_MAX, Duration::from_millis(500), || async {
+        let found =
+            async { drift::find(host, &records, &drift::units(host, &records).await?).await };
+        let lines = found.await.map_err(|problem| problem.error)?.into_values().flatten();
+        let lines: Vec<String> = lines.collect();
+        if lines.is_empty() { Ok(()) } else { Err(lines.join("; ")) }
+    });
+    settled.await.map_err(|late| {
+        Problem::new(late.last_seen)
+            .hint("`ennead up` repairs the node; until then, no other one is touched")
+    })
+}
+
+async fn records(host: &dyn Host, state: &StateDirectory) -> Result<drift::Records, Problem> {
     let mut records = BTreeMap::new();
     for component in ennead_components::ALL {
         let Some(record) = state.read_record(host, component.name).await? else { continue };
@@ -38,6 +61,11 @@ async fn gather(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, Pr
             records.insert(name, record);
         }
     }
+    Ok(records)
+}
+
+async fn gather(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, Problem> {
+    let records = records(host, state).await?;
     // Once, for both drift and health: each query is expensive for systemd.
     let units = drift::units(host, &records).await?;
     let each = records.iter().map(|(name, record)| observe_component(host, name, record, &units));

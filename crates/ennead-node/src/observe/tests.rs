@@ -69,9 +69,15 @@ async fn an_unchanged_node_has_no_drift_and_is_not_modified() {
     assert_eq!(seen.applied, order().digest);
     let lines = host.lines();
     assert!(
-        lines.iter().all(|line| ["dpkg-query", "systemctl show", "df", "etcdctl"]
-            .iter()
-            .any(|known| line.starts_with(known))),
+        lines.iter().all(|line| [
+            "dpkg-query",
+            "systemctl list-",
+            "systemctl show",
+            "df",
+            "etcdctl"
+        ]
+        .iter()
+        .any(|known| line.starts_with(known))),
         "{lines:?}"
     );
 }

@@ -9,9 +9,9 @@ use tokio::time::timeout;
 use super::event::{Ack, ProbeEvent, ReadAnswer};
 use super::ledger::Ledger;
 use super::reporter::Reporter;
+use super::retrier::Retrier;
 use super::session::{Session, Setting};
 use super::statement::{Prepare, ReadNewest, Write};
-use super::trier::Trier;
 
 /// Timeout for creating the table. A drill starts on a healthy platform.
 const PREPARE_DEADLINE: Duration = Duration::from_secs(20);
@@ -19,7 +19,7 @@ const PREPARE_DEADLINE: Duration = Duration::from_secs(20);
 /// Runs all writes and reads. A table that cannot be created is reported as a failure.
 pub(super) async fn run(setting: Arc<Setting>, reporter: Reporter, stop: watch::Receiver<bool>) {
     let mut prepare =
-        Trier::new(&setting, Prepare, &setting.config.write_endpoints, &reporter, &stop);
+        Retrier::new(&setting, Prepare, &setting.config.write_endpoints, &reporter, &stop);
     match timeout(PREPARE_DEADLINE, prepare.next()).await {
         Ok(answers) if !answers.is_empty() => {}
         Ok(_) => {
@@ -59,10 +59,10 @@ async fn write_continuously(
 ) {
     let write = Write { ledger: Arc::clone(ledger) };
     let endpoints = &setting.config.write_endpoints;
-    let mut trier = Trier::new(setting, write, endpoints, reporter, stop).on(session);
+    let mut retrier = Retrier::new(setting, write, endpoints, reporter, stop).on(session);
     let mut timeline = 0;
     loop {
-        let answers = trier.next().await;
+        let answers = retrier.next().await;
         if answers.is_empty() {
             return;
         }
@@ -79,7 +79,7 @@ async fn write_continuously(
                 endpoint: answered.endpoint,
             });
         }
-        trier.pace().await;
+        retrier.pace().await;
     }
 }
 
@@ -93,8 +93,8 @@ async fn read_continuously(
     if endpoints.is_empty() {
         return;
     }
-    let mut trier = Trier::new(&setting, ReadNewest { ledger }, endpoints, &reporter, &stop);
-    while let Some(answered) = trier.next().await.into_iter().next() {
+    let mut retrier = Retrier::new(&setting, ReadNewest { ledger }, endpoints, &reporter, &stop);
+    while let Some(answered) = retrier.next().await.into_iter().next() {
         let seen = answered.answer;
         reporter.read(ReadAnswer {
             at_us: seen.at_us,
@@ -103,6 +103,6 @@ async fn read_continuously(
             seen: seen.newest,
             behind: seen.behind,
         });
-        trier.pace().await;
+        retrier.pace().await;
     }
 }

@@ -18,10 +18,10 @@ mod load;
 mod ranges;
 mod readback;
 mod reporter;
+mod retrier;
 mod run;
 mod session;
 mod statement;
-mod trier;
 
 pub use config::{Endpoint, Login, Mode, Password, ProbeConfig, ProbeConfigError};
 pub use event::{Ack, PROBE_FORMAT_VERSION, ProbeEvent, ProbeLine, Purpose, ReadAnswer, Summary};

@@ -8,9 +8,9 @@ use tokio::time::timeout;
 
 use super::event::ProbeEvent;
 use super::reporter::Reporter;
+use super::retrier::Retrier;
 use super::session::{Session, Setting};
 use super::statement::{PAGE, ReadPage};
-use super::trier::Trier;
 
 /// Timeout for one page.
 const PAGE_DEADLINE: Duration = Duration::from_secs(30);
@@ -23,8 +23,9 @@ pub(super) async fn run(setting: Arc<Setting>, reporter: Reporter, stop: watch::
     let (mut after, mut count) = (0, 0_u64);
     loop {
         let page = ReadPage { after };
-        let mut trier = Trier::new(&setting, page, endpoints, &reporter, &stop).on(session.take());
-        let answer = timeout(PAGE_DEADLINE, trier.next()).await;
+        let mut retrier =
+            Retrier::new(&setting, page, endpoints, &reporter, &stop).on(session.take());
+        let answer = timeout(PAGE_DEADLINE, retrier.next()).await;
         let ids = match answer.map(|answers| answers.into_iter().next()) {
             Ok(Some(answered)) => answered.answer,
             Ok(None) => {
@@ -37,7 +38,7 @@ pub(super) async fn run(setting: Arc<Setting>, reporter: Reporter, stop: watch::
                 return reporter.event(ProbeEvent::Failed { what });
             }
         };
-        session = trier.into_session();
+        session = retrier.into_session();
         count += ids.len() as u64;
         let whole = ids.len() < PAGE;
         after = ids.last().copied().unwrap_or(after);

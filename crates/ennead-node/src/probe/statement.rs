@@ -45,10 +45,7 @@ impl Statement for Prepare {
     }
 
     async fn run(&self, setting: &Setting, session: &Session) -> Result<(), TryError> {
-        let sql = "CREATE TABLE IF NOT EXISTS ennead_probe (run text, id bigint, \
-                   written_at timestamptz NOT NULL DEFAULT clock_timestamp(), \
-                   PRIMARY KEY (run, id)); \
-                   DELETE FROM ennead_probe WHERE written_at < now() - interval '30 days'";
+        let sql = include_str!("prepare.sql");
         within(setting.config.statement_timeout() * 4, session, sql).await.map(drop)
     }
 }

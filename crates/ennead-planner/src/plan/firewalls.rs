@@ -147,9 +147,9 @@ fn plan_unused(
 ) {
     let cloud = &input.inventory.cloud;
     for (name, facts) in cloud.firewalls.iter().filter(|(name, _)| !wanted.contains_key(*name)) {
-        let prefix = format!("{}/lift/", object_id("firewall", name));
-        let steps = part.steps.iter().map(|step| &step.id);
-        let lifts: Vec<StepId> = steps.filter(|id| id.0.starts_with(&prefix)).cloned().collect();
+        let is_lift = |step: &&ennead_model::Step| matches!(&step.action, ennead_model::StepAction::Cloud { action: CloudAction::LiftFirewall { firewall, .. } } if firewall == name);
+        let lifts: Vec<StepId> =
+            part.steps.iter().filter(is_lift).map(|it| it.id.clone()).collect();
         if lifts.len() == facts.servers.len() {
             let action = CloudAction::DeleteFirewall { name: name.clone() };
             let id = StepId(format!("{}/delete", object_id("firewall", name)));

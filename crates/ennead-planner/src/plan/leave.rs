@@ -11,7 +11,6 @@ use ennead_model::{Blocked, Gate, Known, Node, NodeAction, NodeName, NodeOrder, 
 
 use super::PlanInput;
 use super::operate::{HEALTHY_S, Steps, as_it_is};
-use super::step::order_deadline_s;
 
 /// Returns the instances that are no longer in the spec. `input` must have the fleet of the spec, without the
 /// components that plans add to it.
@@ -84,8 +83,7 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
             order.actions = component.declare(&steps.context, node).leave;
             order.actions.push(NodeAction::Removed);
             (order.once, order.generation) = (true, steps.generation);
-            let deadline_s = order_deadline_s(&order, false);
-            steps.push(node, &format!("remove-{name}"), StepAction::Converge { order }, deadline_s);
+            steps.push(node, &format!("remove-{name}"), StepAction::Converge { order }, 0);
             gone.insert(node.name.clone());
         }
     }

@@ -125,3 +125,8 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
         blocked,
     }
 }
+
+/// Returns what in the cloud blocks `up`. Needs neither the nodes' facts nor fingerprints.
+pub fn blocked_in_cloud(input: &PlanInput<'_>) -> Vec<ennead_model::Blocked> {
+    cloud::plan_cloud(input).blocked
+}

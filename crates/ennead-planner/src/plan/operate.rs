@@ -7,13 +7,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ennead_components::base::Updates;
 use ennead_components::orders::{components_of, order_for};
 use ennead_components::{ALL, Component, Context, find};
 use ennead_model::catalogue::CatalogueServerType;
 use ennead_model::plan::PLAN_FORMAT_VERSION;
 use ennead_model::{
     Blocked, Catalogue, CloudAction, ComponentName, Condition, Fleet, Gate, Inventory, Known, Node,
-    NodeAction, NodeName, NodeOrder, Observation, Plan, Risk, Step, StepAction, StepId,
+    NodeAction, NodeName, NodeOrder, Observation, Plan, Risk, Step, StepAction, StepId, Task,
 };
 use serde_json::{Value, json};
 
@@ -21,7 +22,6 @@ use super::PlanInput;
 use super::leave::leaving;
 use super::nodes::LEADING_ROLES;
 use super::price::other_price;
-use super::step::order_deadline_s;
 
 /// Value of the maintenance label of a node that the operator took out of use.
 pub const MAINTENANCE: &str = "maintenance";
@@ -37,8 +37,8 @@ const SHORT_S: u32 = 60;
 const HAND_OVER_S: u32 = 120;
 /// Timeout in seconds for draining a worker. Disruption budgets may delay the eviction of pods.
 const DRAIN_S: u32 = 200;
-/// Timeout in seconds for downloading and installing updates.
-const INSTALL_S: u32 = 1800;
+/// Timeout in seconds for downloading and installing updates. `apt` is given up much sooner if it stops advancing.
+const INSTALL_S: u32 = 6 * 3600;
 /// Timeout in seconds for changing a server's type. The cloud may move its disk to another machine.
 const RESIZE_S: u32 = 1200;
 /// Timeout in seconds for a rebooted node to become healthy. Servers with a lot of memory take minutes.
@@ -161,12 +161,17 @@ fn one_by_one(
     nodes.sort_by_key(|(node, _)| (!is_begun(node), steps.leads("postgres", node)));
     for (node, why) in nodes {
         steps.why = why;
+        // An interrupted node may still be booting.
+        if !is_begun(node) {
+            steps.refuse_drift(node);
+        }
         steps.gates = (steps.others_are_healthy(node), HEALTHY_S);
         steps.take_out(node, name);
         steps.hand_over(node);
         steps.drain(node);
         work(&mut steps, node);
         steps.gates = (vec![steps.is_back(node)], BACK_S);
+        steps.order(node, "check-drift", ("base", &node.name), NodeAction::NoDrift);
         steps.put_back(node);
     }
     steps.plan()
@@ -174,8 +179,8 @@ fn one_by_one(
 
 /// Returns why a node has to be updated, if there is a reason.
 fn updates(inventory: &Inventory, node: &Node) -> Option<String> {
-    let seen = inventory.observation(node.name.as_str(), "base")?;
-    match (seen.facts.get("updates").map(String::as_str), seen.facts.get("reboot")) {
+    let seen = Updates::of(inventory.observation(node.name.as_str(), "base")?);
+    match (seen.count.as_deref(), seen.reboot) {
         (None, _) => Some("it is not known whether updates are available".to_owned()),
         (Some("0"), reboot) => reboot.map(|why| format!("it needs a reboot: {why}")),
         (Some("1"), _) => Some("1 update is available".to_owned()),
@@ -192,10 +197,10 @@ fn other_type(inventory: &Inventory, node: &Node) -> Option<String> {
 /// Splits the plan of an operation into one part for each node, so that it can stop between two nodes. Any other
 /// plan has one part.
 pub fn node_by_node(plan: &Plan) -> Vec<Plan> {
-    if plan.steps.first().is_some_and(|step| !step.is_of_operation()) {
+    if plan.steps.first().is_some_and(|step| step.task.is_none()) {
         return vec![plan.clone()];
     }
-    let node = |step: &Step| step.id.0.split_once('/').map(|(node, _)| node.to_owned());
+    let node = |step: &Step| step.task.as_ref().map(|task| task.node.clone());
     let parts = plan.steps.chunk_by(|one, next| node(one) == node(next));
     parts.map(|steps| part(plan, steps)).collect()
 }
@@ -312,8 +317,7 @@ impl<'a> Steps<'a> {
             seen.is_some_and(|seen| seen.applied == order.digest && seen.drift.is_empty());
         if self.answers(&node.name) && !is_applied {
             order.generation = self.generation;
-            let deadline_s = order_deadline_s(&order, false);
-            self.push(node, "set-failover", StepAction::Converge { order }, deadline_s);
+            self.push(node, "set-failover", StepAction::Converge { order }, 0);
         }
     }
 
@@ -340,14 +344,19 @@ impl<'a> Steps<'a> {
         arguments: Value,
         deadline_s: u32,
     ) {
-        let Ok(component) = ComponentName::new(by.0) else { return };
-        let mut order = NodeOrder::new(&self.context.fleet.platform, by.1.clone(), component);
         let action = NodeAction::Component { verb: verb.to_owned(), arguments, deadline_s };
-        (order.once, order.generation, order.actions) = (true, self.generation, vec![action]);
-        let deadline_s = order_deadline_s(&order, false);
-        self.push(node, verb, StepAction::Converge { order }, deadline_s);
+        self.order(node, verb, by, action);
     }
 
+    /// Adds a one-time order with a single action.
+    fn order(&mut self, node: &Node, what: &str, by: (&str, &NodeName), action: NodeAction) {
+        let Ok(component) = ComponentName::new(by.0) else { return };
+        let mut order = NodeOrder::new(&self.context.fleet.platform, by.1.clone(), component);
+        (order.once, order.generation, order.actions) = (true, self.generation, vec![action]);
+        self.push(node, what, StepAction::Converge { order }, 0);
+    }
+
+    /// Adds a step. `deadline_s` is the timeout of a cloud action; the actions of an order have their own.
     pub(super) fn push(&mut self, node: &Node, what: &str, action: StepAction, deadline_s: u32) {
         let (gates, waits_s) = std::mem::take(&mut self.gates);
         let restarts = matches!(
@@ -357,6 +366,7 @@ impl<'a> Steps<'a> {
         self.list.push(Step {
             id: StepId(format!("{}/{what}", node.name)),
             action,
+            task: Some(Task { node: node.name.clone(), name: what.to_owned() }),
             after: self.list.last().map(|step| step.id.clone()).into_iter().collect(),
             gates,
             risk: if restarts { Risk::Restart } else { Risk::None },
@@ -383,6 +393,24 @@ impl<'a> Steps<'a> {
             members.chain(balancers.map(|it| it.name.clone())).collect();
         let partners = partners.iter().filter_map(|it| fleet.node(it.as_str()));
         partners.for_each(|it| self.refuse_without(it));
+    }
+
+    /// Blocks an operation on a node that would not pass the checks after its reboot: it has drifted already, or `up`
+    /// has not yet given it the files that the checks need.
+    fn refuse_drift(&mut self, node: &Node) {
+        let facts = self.input.inventory.nodes.get(&node.name).and_then(Known::known);
+        let instances = facts.into_iter().flat_map(|facts| facts.components.values());
+        let drift = instances.flat_map(|seen| &seen.drift).next();
+        let base = find("base").map(|base| order_for(base, &self.context, node));
+        let wanted = base.and_then(|order| order.digest_with(self.input.fingerprints).ok());
+        let applied = self.input.inventory.observation(node.name.as_str(), "base");
+        let is_behind = wanted.is_some() && applied.is_some_and(|seen| seen.applied != wanted);
+        let behind = is_behind.then(|| "it lacks changes of the spec or of ennead".to_owned());
+        if let Some(why) = drift.map(|drift| format!("it has drifted: {drift}")).or(behind) {
+            let what = node.name.to_string();
+            let hint = "run `ennead up`, then the same command again".to_owned();
+            self.blocked.push(Blocked { what, why, hint, destroys: None });
+        }
     }
 
     /// Blocks operations on other nodes while this one is missing.

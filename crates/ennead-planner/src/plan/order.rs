@@ -19,7 +19,7 @@ use ennead_model::{Gate, NodeName, Ref, RefKind, Step, StepAction, StepId};
 use super::cloud::CloudPart;
 use super::dropped::DroppedPart;
 use super::nodes::{Need, NodesPart, Standing};
-use super::step::{converge_id, order_deadline_s, reach_id, reach_step};
+use super::step::{GATES_S, converge_id, reach_id, reach_step};
 
 /// Input for ordering the nodes' steps.
 struct Arrangement<'a> {
@@ -158,10 +158,11 @@ impl Arrangement<'_> {
         after.extend(before);
         let mut order = need.order.clone();
         order.generation = self.generation;
-        let deadline_s = order_deadline_s(&order, !gates.is_empty());
+        let deadline_s = if gates.is_empty() { 0 } else { GATES_S };
         Step {
             id: converge_id(node, need.component.name),
             action: StepAction::Converge { order },
+            task: None,
             after,
             gates,
             risk: need.risk,

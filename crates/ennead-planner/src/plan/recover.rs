@@ -157,12 +157,12 @@ fn refuse(steps: &mut Steps<'_>, what: &str, why: &str, hint: &str) {
 
 /// Returns whether a plan restores a backup. Otherwise it only finishes an interrupted restore.
 pub fn restores(plan: &Plan) -> bool {
-    plan.steps.iter().any(|step| step.id.0.ends_with(BEGIN))
+    plan.steps.iter().any(|step| is_task(step, BEGIN))
 }
 
 /// Splits the plan of a restore at the moment when the restored database becomes the primary.
 pub fn until_it_leads(plan: &Plan) -> (Plan, Plan) {
-    let leads = plan.steps.iter().position(|step| step.id.0.ends_with(REPLACE));
+    let leads = plan.steps.iter().position(|step| is_task(step, REPLACE));
     let (first, rest) = plan.steps.split_at(leads.map_or(0, |replace| replace + 1));
     (part(plan, first), part(plan, rest))
 }
@@ -214,4 +214,8 @@ fn begin_backups(steps: &mut Steps<'_>) {
             steps.task_with(node, "begin-full-backup", by, arguments, BACKUP_S);
         }
     }
+}
+
+fn is_task(step: &ennead_model::Step, name: &str) -> bool {
+    step.task.as_ref().is_some_and(|task| task.name == name)
 }

@@ -5,7 +5,7 @@
 //! dependencies. The plan's JSON always contains everything. Neither contains secrets: orders contain only references,
 //! and the text does not show orders.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_model::{CloudAction, Plan, Risk, Step, StepAction};
 
@@ -23,7 +23,7 @@ pub fn render_plan(plan: &Plan) -> String {
     let head = format!("plan for {}, generation {}", plan.platform, plan.generation);
     line(&mut text, &head);
     let (operation, others): (Vec<Step>, Vec<Step>) =
-        plan.steps.iter().cloned().partition(Step::is_of_operation);
+        plan.steps.iter().cloned().partition(|step| step.task.is_some());
     if !others.is_empty() {
         let plan = &Plan { steps: others, ..plan.clone() };
         render_cloud(plan, &mut text);
@@ -61,14 +61,12 @@ fn counted(steps: usize) -> String {
 
 /// Renders one line for each node, with its steps in order.
 fn render_operation(steps: &[Step], text: &mut String) {
-    let split = |step: &Step| {
-        let (node, what) = step.id.0.split_once('/').unwrap_or_default();
-        (node.to_owned(), what.replace('-', " "))
-    };
-    for steps in steps.chunk_by(|one, next| split(one).0 == split(next).0) {
-        let (node, why) = (split(&steps[0]).0, &steps[0].why);
-        let what: Vec<String> = steps.iter().map(|step| split(step).1).collect();
-        line(text, &format!("  {node}: {why}: {}", what.join(", ")));
+    let tasks: Vec<_> =
+        steps.iter().filter_map(|step| Some((step.task.as_ref()?, &step.why))).collect();
+    for tasks in tasks.chunk_by(|one, next| one.0.node == next.0.node) {
+        let names: Vec<String> =
+            tasks.iter().map(|(task, _)| task.name.replace('-', " ")).collect();
+        line(text, &format!("  {}: {}: {}", tasks[0].0.node, tasks[0].1, names.join(", ")));
     }
 }
 
@@ -116,7 +114,7 @@ fn render_components(plan: &Plan, text: &mut String) {
         }
     }
     for (component, steps) in groups {
-        line(text, &format!("\n{component} ({}){}", steps.len(), waits(component, &steps)));
+        line(text, &format!("\n{component} ({}){}", steps.len(), waits(plan, component, &steps)));
         let width = steps.iter().filter_map(|s| s.node()).map(|n| n.as_str().len()).max();
         for step in steps {
             let node = step.node().map_or("", |node| node.as_str());
@@ -127,14 +125,12 @@ fn render_components(plan: &Plan, text: &mut String) {
 }
 
 /// Returns the dependencies of a component's steps, for its heading.
-fn waits(component: &str, steps: &[&Step]) -> String {
+fn waits(plan: &Plan, component: &str, steps: &[&Step]) -> String {
     let mut earlier: Vec<&str> = Vec::new();
     let mut in_a_row = false;
-    for id in steps.iter().flat_map(|step| &step.after) {
-        let name = match id.0.split('/').collect::<Vec<_>>().as_slice() {
-            ["node", _, name] if *name != "reach" => *name,
-            _ => continue,
-        };
+    let after: BTreeSet<_> = steps.iter().flat_map(|step| &step.after).collect();
+    let before = plan.steps.iter().filter(|step| after.contains(&step.id));
+    for name in before.filter_map(|step| Some(step.component()?.as_str())) {
         if name == component {
             in_a_row = true;
         } else if !earlier.contains(&name) {

@@ -15,6 +15,7 @@ use serde_json::json;
 pub fn user_data(node: &Node) -> String {
     render_user_data(&json!({
         "hostname": node.name,
+        "manage_etc_hosts": false,
         "disable_root": false,
         "ssh_pwauth": false,
         "ssh_deletekeys": true,

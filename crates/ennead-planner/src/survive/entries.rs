@@ -9,7 +9,7 @@
 use ennead_model::{Fleet, SiteName};
 
 use super::layout::Layout;
-use super::outcome::{Outcome, Verdict, Why};
+use super::outcome::{Outcome, Reason, Verdict};
 use super::set::Servers;
 use super::times::{self, Formula};
 
@@ -51,20 +51,20 @@ fn alone(at: usize, entry: &PlacedEntry, side: Servers, etcd: Outcome) -> Verdic
     let fewer = entry.sites.iter().position(|(_, holders)| !holders.within(side));
     let any_left = entry.sites.iter().any(|(_, holders)| !holders.and(side).is_empty());
     let (outcome, why) = match (lost, fewer, entry.ttl_s) {
-        _ if !any_left => (Outcome::Down, Why::NobodyHolds { at }),
-        (Some(site), _, None) => (Outcome::Down, Why::NoName { at, site }),
+        _ if !any_left => (Outcome::Down, Reason::NobodyHolds { at }),
+        (Some(site), _, None) => (Outcome::Down, Reason::NoName { at, site }),
         (Some(site), _, Some(_)) if !etcd.by_itself() => {
-            (Outcome::ByHand, Why::NameByHand { at, site })
+            (Outcome::ByHand, Reason::NameByHand { at, site })
         }
         (Some(site), _, Some(ttl_s)) => {
             let seconds = times::rename(ttl_s).most_s();
-            (Outcome::UpAfter { seconds }, Why::NameMoves { at, site })
+            (Outcome::UpAfter { seconds }, Reason::NameMoves { at, site })
         }
         (None, Some(site), _) => {
             let seconds = times::hold().most_s();
-            (Outcome::UpAfter { seconds }, Why::AddressMoves { at, site })
+            (Outcome::UpAfter { seconds }, Reason::AddressMoves { at, site })
         }
-        (None, None, _) => (Outcome::Up, Why::Whole),
+        (None, None, _) => (Outcome::Up, Reason::Whole),
     };
     Verdict::new(outcome, why)
 }

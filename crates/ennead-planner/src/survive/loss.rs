@@ -7,7 +7,7 @@
 
 use super::entries;
 use super::layout::Layout;
-use super::outcome::{Outcome, Outcomes, Verdict, Why};
+use super::outcome::{Outcome, Outcomes, Reason, Verdict};
 use super::services;
 use super::set::Servers;
 use super::times::{self, Besides};
@@ -78,7 +78,7 @@ pub(super) fn worst(
         outcomes(layout, scene, &fate)
     });
     each.reduce(|one, other| one.worse(&other)).unwrap_or_else(|| {
-        let none = Verdict::new(Outcome::Down, Why::NoneRuns("database"));
+        let none = Verdict::new(Outcome::Down, Reason::NoneRuns("database"));
         let fate = Fate { writes: none, reads: none, primaries: Servers::NONE, side: None };
         outcomes(layout, scene, &fate)
     })
@@ -106,20 +106,20 @@ fn coordinate(layout: &Layout, scene: Situation<'_>) -> Verdict {
     let all = layout.voters.len();
     let left = layout.voters.and(scene.alive).len();
     if all == 0 {
-        return Verdict::new(Outcome::Down, Why::NoneRuns("etcd"));
+        return Verdict::new(Outcome::Down, Reason::NoneRuns("etcd"));
     }
     match scene.sides.iter().find(|side| layout.decides(**side)) {
         Some(side) => match side.and(layout.voters).len() {
-            here if here == all => Verdict::new(Outcome::Up, Why::Whole),
+            here if here == all => Verdict::new(Outcome::Up, Reason::Whole),
             here => {
                 let seconds = times::elect(&layout.settings).most_s();
-                Verdict::new(Outcome::UpAfter { seconds }, Why::Left("voters", here, all))
+                Verdict::new(Outcome::UpAfter { seconds }, Reason::Left("voters", here, all))
             }
         },
-        None if left >= layout.majority() => Verdict::new(Outcome::Down, Why::NoSide),
+        None if left >= layout.majority() => Verdict::new(Outcome::Down, Reason::NoSide),
         None => {
             let outcome = if left == 0 { Outcome::Down } else { Outcome::ByHand };
-            Verdict::new(outcome, Why::TooFew(left, all, layout.majority()))
+            Verdict::new(outcome, Reason::TooFew(left, all, layout.majority()))
         }
     }
 }
@@ -127,10 +127,10 @@ fn coordinate(layout: &Layout, scene: Situation<'_>) -> Verdict {
 fn enter(layout: &Layout, side: Servers) -> Verdict {
     let (left, all) = (layout.balancers.and(side).len(), layout.balancers.len());
     match left {
-        _ if all == 0 => Verdict::new(Outcome::Down, Why::NoneRuns("load balancer")),
-        0 => Verdict::new(Outcome::Down, Why::Left("load balancers", 0, all)),
-        _ if left == all => Verdict::new(Outcome::Up, Why::Whole),
-        _ => Verdict::new(Outcome::Up, Why::Left("load balancers", left, all)),
+        _ if all == 0 => Verdict::new(Outcome::Down, Reason::NoneRuns("load balancer")),
+        0 => Verdict::new(Outcome::Down, Reason::Left("load balancers", 0, all)),
+        _ if left == all => Verdict::new(Outcome::Up, Reason::Whole),
+        _ => Verdict::new(Outcome::Up, Reason::Left("load balancers", left, all)),
     }
 }
 
@@ -145,7 +145,7 @@ pub(super) fn judge(layout: &Layout, scene: Situation<'_>, database: Database) -
     if let Some(side) = own.filter(|side| running && set.within(*side)) {
         let fate = stay(layout, database, side);
         let writes = match fate.writes.outcome {
-            Outcome::Up => Verdict { why: Why::Failsafe, ..fate.writes },
+            Outcome::Up => Verdict { why: Reason::Failsafe, ..fate.writes },
             _ => fate.writes,
         };
         return Fate { writes, ..fate };
@@ -176,25 +176,25 @@ fn stay(layout: &Layout, database: Database, side: Servers) -> Fate {
     let settings = &layout.settings;
     let (outcome, why) = if !running {
         let seconds = times::resume(settings).most_s();
-        (Outcome::UpAfter { seconds }, Why::Resumed)
+        (Outcome::UpAfter { seconds }, Reason::Resumed)
     } else if here < confirming(layout, set) {
         let seconds = times::stall(settings).most_s();
-        (Outcome::UpAfter { seconds }, Why::Stalled(here))
+        (Outcome::UpAfter { seconds }, Reason::Stalled(here))
     } else if here < all {
-        (Outcome::Up, Why::Replicas(here, all))
+        (Outcome::Up, Reason::Replicas(here, all))
     } else {
-        (Outcome::Up, Why::Whole)
+        (Outcome::Up, Reason::Whole)
     };
     let verdict = |outcome, why| Verdict { outcome, why, primary: Some(primary) };
     let reads = if here == all {
-        verdict(Outcome::Up, Why::Whole)
+        verdict(Outcome::Up, Reason::Whole)
     } else {
         let seconds = times::check_out().most_s();
-        let why = if here == 0 { Why::ReadsAtPrimary } else { Why::ReadersMoved(here) };
+        let why = if here == 0 { Reason::ReadsAtPrimary } else { Reason::ReadersMoved(here) };
         verdict(Outcome::UpAfter { seconds }, why)
     };
     let writes = match why {
-        Why::Whole => Verdict::new(outcome, why),
+        Reason::Whole => Verdict::new(outcome, why),
         _ => verdict(outcome, why),
     };
     let fate = Fate { writes, reads, primaries: Servers::one(primary), side: Some(side) };
@@ -210,8 +210,11 @@ fn take_over(layout: &Layout, database: Database, side: Servers, candidates: Ser
     };
     let seconds = times::takeover(&layout.settings, besides).most_s();
     let outcome = Outcome::UpAfter { seconds };
-    let verdict =
-        Verdict { outcome, why: Why::Takeover(candidates.len()), primary: Some(database.primary) };
+    let verdict = Verdict {
+        outcome,
+        why: Reason::Takeover(candidates.len()),
+        primary: Some(database.primary),
+    };
     let fate = Fate { writes: verdict, reads: verdict, primaries: candidates, side: Some(side) };
     reach(layout, database, fate)
 }
@@ -224,10 +227,10 @@ fn reach(layout: &Layout, database: Database, fate: Fate) -> Fate {
     }
     let primary = Some(database.primary);
     let Some(without) = fate.primaries.minus(layout.poolers).iter().next() else { return fate };
-    let writes = Verdict { outcome: Outcome::ByHand, why: Why::NoPooler(without), primary };
+    let writes = Verdict { outcome: Outcome::ByHand, why: Reason::NoPooler(without), primary };
     let pooled = layout.members.and(layout.poolers).and(fate.side.unwrap_or_default());
     let reads = if pooled.is_empty() {
-        Verdict { outcome: Outcome::Down, why: Why::NoPooler(without), primary }
+        Verdict { outcome: Outcome::Down, why: Reason::NoPooler(without), primary }
     } else {
         fate.reads
     };
@@ -240,23 +243,23 @@ fn stop(layout: &Layout, scene: Situation<'_>, database: Database, home: Option<
     let candidates = set.and(scene.alive).minus(Servers::one(primary)).len();
     let whole = scene.alive.has(primary) || candidates >= needed(layout, set);
     let (outcome, why) = if copies.is_empty() {
-        (Outcome::Down, Why::NoCopy)
+        (Outcome::Down, Reason::NoCopy)
     } else if !whole {
         let up_to_s = times::SENDER_TIMEOUT_S.saturating_add(layout.settings.loop_wait_s);
-        (Outcome::DataLost { up_to_s }, Why::Unproven(candidates, needed(layout, set)))
+        (Outcome::DataLost { up_to_s }, Reason::Unproven(candidates, needed(layout, set)))
     } else if home.is_some() {
-        (Outcome::ReadOnly, Why::CutOff)
+        (Outcome::ReadOnly, Reason::CutOff)
     } else {
-        (Outcome::ReadOnly, Why::NoLock)
+        (Outcome::ReadOnly, Reason::NoLock)
     };
     let matters = Some(primary).filter(|_| !copies.is_empty());
     let writes = Verdict { outcome, why, primary: matters };
     let reads = if copies.is_empty() {
         writes
     } else if layout.balancers.is_empty() {
-        Verdict::new(Outcome::Up, Why::Left("instances", copies.len(), layout.members.len()))
+        Verdict::new(Outcome::Up, Reason::Left("instances", copies.len(), layout.members.len()))
     } else {
-        Verdict { outcome: Outcome::Down, why: Why::NoStream, primary: Some(primary) }
+        Verdict { outcome: Outcome::Down, why: Reason::NoStream, primary: Some(primary) }
     };
     Fate { writes, reads, primaries: Servers::NONE, side: None }
 }

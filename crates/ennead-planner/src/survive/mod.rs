@@ -30,7 +30,7 @@ pub use entries::PlacedEntry;
 pub use layout::{Layout, Settings};
 pub use loss::{lose, part};
 pub use matrix::{Matrix, MatrixRow, matrix};
-pub use outcome::{Outcome, Outcomes, SERVICES, Verdict, Why};
+pub use outcome::{Outcome, Outcomes, Reason, SERVICES, Verdict};
 pub use promises::{Kept, judge, judge_all, subsets};
 pub use report::{Entry, Survival, survive};
 pub use sequence::{Event, follow, maintain};

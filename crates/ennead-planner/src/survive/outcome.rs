@@ -52,7 +52,7 @@ impl std::fmt::Display for Outcome {
 
 /// The reason for an outcome. [`Verdict::reason`] converts it to a sentence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Why {
+pub enum Reason {
     /// Nothing that it needs is missing.
     Whole,
     /// The platform does not run it.
@@ -143,7 +143,7 @@ pub struct Verdict {
     /// What happens to the service.
     pub outcome: Outcome,
     /// The reason.
-    pub why: Why,
+    pub why: Reason,
     /// The server of the primary before the loss, if it matters.
     pub primary: Option<usize>,
 }
@@ -151,7 +151,7 @@ pub struct Verdict {
 impl Verdict {
     /// Creates a verdict that does not depend on the primary.
     #[must_use]
-    pub fn new(outcome: Outcome, why: Why) -> Self {
+    pub fn new(outcome: Outcome, why: Reason) -> Self {
         Self { outcome, why, primary: None }
     }
 
@@ -175,81 +175,85 @@ impl Verdict {
 
     fn why(&self, layout: &Layout) -> String {
         match self.why {
-            Why::Whole => "nothing that it needs is missing".to_owned(),
-            Why::NoneRuns(what) => format!("the platform runs no {what}"),
-            Why::Left(what, left, all) => format!("{left} of {all} {what} are left"),
-            Why::TooFew(left, all, needed) => {
+            Reason::Whole => "nothing that it needs is missing".to_owned(),
+            Reason::NoneRuns(what) => format!("the platform runs no {what}"),
+            Reason::Left(what, left, all) => format!("{left} of {all} {what} are left"),
+            Reason::TooFew(left, all, needed) => {
                 format!("{left} of {all} voters are left; {needed} are needed")
             }
-            Why::NoSide => "no side has a majority of the voters".to_owned(),
-            Why::Replicas(left, all) => {
+            Reason::NoSide => "no side has a majority of the voters".to_owned(),
+            Reason::Replicas(left, all) => {
                 format!("the primary continues with {left} of {all} replicas")
             }
-            Why::Stalled(left) => {
+            Reason::Stalled(left) => {
                 format!("commits wait until lost replicas are dropped; then {left} confirm them")
             }
-            Why::Failsafe => "etcd has no majority, but the primary reaches every instance and \
+            Reason::Failsafe => "etcd has no majority, but the primary reaches every instance and \
                               stays (failsafe mode)"
                 .to_owned(),
-            Why::Takeover(left) => {
+            Reason::Takeover(left) => {
                 format!("one of {left} replicas takes over when the primary's lease ends")
             }
-            Why::Resumed => "the former primary resumes its role".to_owned(),
-            Why::Unproven(left, needed) => format!(
+            Reason::Resumed => "the former primary resumes its role".to_owned(),
+            Reason::Unproven(left, needed) => format!(
                 "replicas left: {left}, needed to prove that nothing is missing: {needed}, so \
                  no replica is promoted"
             ),
-            Why::CutOff => "the primary steps down without etcd's majority, and the others cannot \
+            Reason::CutOff => {
+                "the primary steps down without etcd's majority, and the others cannot \
                             prove that nothing is missing until the partition ends"
-                .to_owned(),
-            Why::NoLock => {
+                    .to_owned()
+            }
+            Reason::NoLock => {
                 "etcd has no majority, so there can be no primary until it has one again".to_owned()
             }
-            Why::NoCopy => "no instance of the database is left".to_owned(),
-            Why::NoPooler(index) => format!(
+            Reason::NoCopy => "no instance of the database is left".to_owned(),
+            Reason::NoPooler(index) => format!(
                 "the primary may be on {}, which runs no connection pool",
                 layout.name(index)
             ),
-            Why::NoStream => "no replica streams without a primary, so the load balancers serve \
+            Reason::NoStream => {
+                "no replica streams without a primary, so the load balancers serve \
                               no reads; an instance may still answer direct connections"
-                .to_owned(),
-            Why::ReadersMoved(left) => {
+                    .to_owned()
+            }
+            Reason::ReadersMoved(left) => {
                 format!("load balancers move readers of lost instances to the {left} that are left")
             }
-            Why::ReadsAtPrimary => {
+            Reason::ReadsAtPrimary => {
                 "no replica is left, so the primary answers reads as well".to_owned()
             }
-            Why::Switchover(to) => {
+            Reason::Switchover(to) => {
                 format!("a planned switchover to one of {to} replicas")
             }
-            Why::Parts { at, left, all, needed } => {
+            Reason::Parts { at, left, all, needed } => {
                 let name = layout.service_name(at);
                 format!("{left} of {all} servers of {name} are left; it needs {needed}")
             }
-            Why::AddressMoves { .. }
-            | Why::NameMoves { .. }
-            | Why::NameByHand { .. }
-            | Why::NoName { .. }
-            | Why::NobodyHolds { .. } => self.why_of_entry(layout),
+            Reason::AddressMoves { .. }
+            | Reason::NameMoves { .. }
+            | Reason::NameByHand { .. }
+            | Reason::NoName { .. }
+            | Reason::NobodyHolds { .. } => self.why_of_entry(layout),
         }
     }
 
     fn why_of_entry(&self, layout: &Layout) -> String {
         match self.why {
-            Why::AddressMoves { at, site } => {
+            Reason::AddressMoves { at, site } => {
                 let entry = layout.entries.get(at).and_then(|entry| entry.sites.get(site));
                 let site = entry.map_or("?", |(site, _)| site.as_str());
                 format!("the address of site {site} goes to another node there")
             }
-            Why::NameMoves { at, site } => {
+            Reason::NameMoves { at, site } => {
                 let stranded = entries::stranded(layout, at, site);
                 format!("{stranded}; DNS directs its users to another site")
             }
-            Why::NameByHand { at, site } => {
+            Reason::NameByHand { at, site } => {
                 let stranded = entries::stranded(layout, at, site);
                 format!("{stranded}; without a majority in etcd, nothing changes DNS")
             }
-            Why::NoName { at, site } => {
+            Reason::NoName { at, site } => {
                 let stranded = entries::stranded(layout, at, site);
                 format!("{stranded}; without a DNS name, its users cannot reach another site")
             }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::layout::Layout;
 use super::loss::{Database, Situation, judge, lose, worst};
-use super::outcome::{Outcome, Outcomes, Verdict, Why};
+use super::outcome::{Outcome, Outcomes, Reason, Verdict};
 use super::services;
 use super::set::Servers;
 use super::times;
@@ -75,7 +75,7 @@ pub fn maintain(layout: &Layout, server: usize) -> Outcomes {
     let seconds = times::switchover().most_s();
     let moved = Verdict {
         outcome: Outcome::UpAfter { seconds },
-        why: Why::Switchover(set.len()),
+        why: Reason::Switchover(set.len()),
         primary: Some(server),
     };
     outcomes.writes = outcomes.writes.worse(moved);

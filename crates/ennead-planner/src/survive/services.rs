@@ -4,7 +4,7 @@ use ennead_components::{kubelet, valkey};
 use ennead_model::Fleet;
 
 use super::layout::Layout;
-use super::outcome::{Outcome, Verdict, Why};
+use super::outcome::{Outcome, Reason, Verdict};
 use super::set::Servers;
 
 /// The servers that a service needs to keep running.
@@ -66,6 +66,6 @@ fn alone(at: usize, service: &PlacedService, side: Servers) -> Verdict {
         _ if left < needed => Outcome::ByHand,
         _ => Outcome::UpAfter { seconds: service.after_s },
     };
-    let why = if left == all { Why::Whole } else { Why::Parts { at, left, all, needed } };
+    let why = if left == all { Reason::Whole } else { Reason::Parts { at, left, all, needed } };
     Verdict::new(outcome, why)
 }

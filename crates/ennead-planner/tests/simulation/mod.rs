@@ -11,7 +11,7 @@ use ennead_model::{Fingerprints, Fleet, Inventory, NodeName, Plan};
 use ennead_planner::plan::PlanInput;
 use tokio_util::sync::CancellationToken;
 
-/// Timeout of each step in seconds. Gates are tested only once, because nothing recovers by itself in this world.
+/// Timeout of each step in seconds. Gates get only one, because nothing recovers by itself in this world.
 const DEADLINE_S: u32 = 30;
 
 /// An operator, with the spec and the components.
@@ -71,10 +71,10 @@ impl Operator {
         self.world.set_members(&context, &self.components);
         let mut plan = plan.clone();
         for step in &mut plan.steps {
-            step.deadline_s = DEADLINE_S;
+            let only_for_gates = matches!(step.action, ennead_model::StepAction::Converge { .. });
+            step.deadline_s = if only_for_gates { 1 } else { DEADLINE_S };
         }
-        let limits =
-            Limits { gate_pause: Duration::from_secs(DEADLINE_S.into()), ..Limits::default() };
+        let limits = Limits { gate_pause: Duration::from_secs(1), ..Limits::default() };
         let cancel = CancellationToken::new();
         let walk = walk_within(&plan, &self.world, &NoProgress, &cancel, limits);
         tokio::select! {
@@ -93,7 +93,10 @@ fn assert_well_formed(plan: &Plan) {
             assert!(earlier.contains(id), "{} comes before {id}", step.id);
         }
         assert!(earlier.insert(step.id.clone()), "{} occurs twice", step.id);
-        assert!(step.deadline_s > 0 && !step.why.is_empty(), "{}", step.id);
+        // An order runs as long as it advances.
+        let is_order = matches!(step.action, ennead_model::StepAction::Converge { .. });
+        let may_wait = step.deadline_s > 0 || (is_order && step.gates.is_empty());
+        assert!(may_wait && !step.why.is_empty(), "{}", step.id);
     }
 }
 

@@ -1,4 +1,4 @@
-//! All secret texts of a vault, for tests that look for leaks.
+//! All secret texts of a vault, to keep them out of reports.
 
 use ennead_model::{Ref, RefKind};
 
@@ -7,8 +7,6 @@ use super::contents::Vault;
 impl Vault {
     /// Returns every secret value by its reference or name: passwords, private keys, the salt. Certificates and public
     /// keys are not secrets.
-    ///
-    /// For tests that search outputs and files; the program itself does not use it.
     pub fn secret_texts(&self) -> Vec<(String, secrecy::SecretString)> {
         let mut texts = Vec::new();
         for (kind, _) in RefKind::ALL {

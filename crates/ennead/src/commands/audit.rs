@@ -8,12 +8,12 @@ use ennead_host::environment;
 use ennead_model::{Finding, NodeName, Severity};
 
 use crate::cli::Global;
-use crate::cli_audit::{AuditCommand, AuditShowArgs, AuditVerifyArgs};
+use crate::cli::audit::{AuditCommand, AuditShowArgs, AuditVerifyArgs};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::paths;
 use crate::session::{Session, check_spec};
 use crate::ui::{self, Cell, Tone};
-use crate::{commands, paths};
 
 /// Number of digits shown of a digest.
 const DIGEST_DIGITS: usize = 12;
@@ -102,7 +102,7 @@ async fn verify(global: &Global, args: &AuditVerifyArgs) -> Result<Exit, Command
     if args.json {
         ui::json(&findings);
     } else {
-        commands::check::print(&findings, Severity::Note);
+        crate::findings::print(&findings, Severity::Note);
         let runs = runs(&records);
         let open = runs.iter().filter(|run| run.ending == Ending::Unknown).count();
         ui::say(format!(

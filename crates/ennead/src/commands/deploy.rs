@@ -1,35 +1,25 @@
 //! `ennead deploy`: builds or pulls the images of applications, and runs them.
 
-use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
-
 use ennead_components::haproxy::entries;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Node};
 use ennead_spec::Spec;
-use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use tokio_util::sync::CancellationToken;
 
-use super::apps::VERSION;
-use super::backup::tally;
-use super::cluster::Cluster;
-use super::deploy_image::{delete_old, push};
-use super::deploy_nodes;
-use super::deployer::{Deployer, make_image};
-use super::supabase;
+use crate::apps::cluster::Cluster;
+use crate::apps::objects::Kind;
+use crate::apps::{deploy, find, image, listing, registries, routes};
 use crate::cli::Global;
-use crate::cli_apps::DeployArgs;
+use crate::cli::apps::DeployArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::platform::supabase;
 use crate::progress::say_with_time;
 use crate::session::{Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
 
 /// The kinds of objects that an application may consist of.
 const ALL_KINDS: &str = "deployment,cronjob,service,pdb,secret";
-/// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows ten.
-const PARALLEL: usize = 4;
 
 /// Builds and runs applications.
 pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, CommandError> {
@@ -42,10 +32,11 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let apps = choose(session.spec(), &args.apps)?;
     tell_new_secrets(&session, &apps, begun);
     // Building needs no lock, so others can change the platform in the meantime.
-    let images = make_images(global, session.spec(), &apps).await?;
+    let images = image::make_all(global, session.spec(), &apps).await?;
     let _lock = session.lock("deploy", true).await?;
     let cluster = Cluster::open(&session).await?;
-    let unknown = unknown(&session, &cluster).await?;
+    let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
+    let unknown = listing::unknown(session.spec(), &running);
     let (left, kept) = if args.prune { (unknown, Vec::new()) } else { (Vec::new(), unknown) };
     if !kept.is_empty() {
         let names = kept.join(", ");
@@ -59,25 +50,21 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let cancel = cancelled_by_ctrl_c()?;
     let names: Vec<&str> = apps.iter().map(|app| app.name.as_str()).collect();
     let what = format!("deploy {}", names.join(" "));
-    let audit = session.begin_audit(global, &what, None).await?;
-    let deployer = Deployer { session: &session, cluster };
-    let done = async {
-        deploy_nodes::tell(&session, global, &audit, &kept, &cancel).await?;
+    let deployed = session.audited_with(&what, apps.len(), async |audit| {
+        routes::update(&session, &cluster, audit, &kept, &cancel).await?;
         let supabase = supabase::ensure(&session).await?;
-        deploy_all(&deployer, &apps, &images, &cancel).await?;
+        deploy::all(&session, &cluster, &apps, &images, &cancel).await?;
         for name in &left {
             say_with_time(&format!("{name}: removing it, because it is no longer in the spec"));
-            deployer.remove(ALL_KINDS, name).await?;
+            cluster.remove(ALL_KINDS, name).await?;
         }
         if let Some(primary) = supabase {
             let open = supabase::open_tables(&session, &primary).await;
             supabase::warnings(&open).for_each(ui::say);
         }
-        delete_old(&session, &deployer.cluster).await
-    };
-    let done = done.await;
-    audit.end(tally(apps.len(), usize::from(done.is_err())), true).await?;
-    done?;
+        registries::delete_old(&session, &cluster).await
+    });
+    deployed.await?;
     for app in apps {
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
@@ -90,77 +77,18 @@ async fn build_only(global: &Global, names: &[AppName]) -> Result<Exit, CommandE
     if apps.is_empty() {
         return Err(no_applications());
     }
-    make_images(global, &spec, &apps).await?;
+    image::make_all(global, &spec, &apps).await?;
     for app in apps {
         ui::line(format!("{} is built", app.name));
     }
     Ok(Exit::Done)
 }
 
-/// Returns the image of each application. Applications with the same source share one.
-async fn make_images(
-    global: &Global,
-    spec: &Spec,
-    apps: &[&App],
-) -> Result<Vec<String>, CommandError> {
-    let mut images: Vec<String> = Vec::new();
-    for app in apps {
-        let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source);
-        let image = match same {
-            Some((_, image)) => image.clone(),
-            None => make_image(global, spec, app).await?,
-        };
-        images.push(image);
-    }
-    Ok(images)
-}
-
-/// Deploys applications in parallel, except for those that share a database. After a failure, no more are started.
-async fn deploy_all(
-    deployer: &Deployer<'_>,
-    apps: &[&App],
-    images: &[String],
-    cancel: &CancellationToken,
-) -> Result<(), CommandError> {
-    let mut groups: BTreeMap<&str, Vec<(&App, String)>> = BTreeMap::new();
-    for (app, built) in apps.iter().zip(images) {
-        say_with_time(&format!("{}: pushing", app.name));
-        // Push one image at a time, so that each registry is forwarded to its usual local port. With another port,
-        // buildah would upload all layers again.
-        let image = push(deployer.session, app, built).await?;
-        let group = app.database.as_deref().unwrap_or(app.name.as_str());
-        groups.entry(group).or_default().push((app, image));
-    }
-    let has_failed = Cell::new(false);
-    let deploys = groups.into_values().map(async |group| {
-        for (app, image) in group {
-            if has_failed.get() {
-                break;
-            }
-            if cancel.is_cancelled() {
-                has_failed.set(true);
-                return Err(CommandError::new(
-                    Exit::ApplyFailed,
-                    format!("stopped before {}", app.name),
-                )
-                .hint("run the same command again to continue"));
-            }
-            deployer.deploy(app, &image).await.inspect_err(|_| has_failed.set(true))?;
-        }
-        Ok(())
-    });
-    let ended: Vec<_> = stream::iter(deploys).buffer_unordered(PARALLEL).collect().await;
-    let mut errors = ended.into_iter().filter_map(Result::err);
-    let Some(first) = errors.next() else { return Ok(()) };
-    errors.for_each(|error: CommandError| ui::say(format!("also failed: {}", error.message)));
-    Err(first)
-}
-
 /// Returns the named applications, or all. Those with a migration come first, because others may use the same database.
 fn choose<'s>(spec: &'s Spec, names: &[AppName]) -> Result<Vec<&'s App>, CommandError> {
     let all = &spec.fleet.apps;
     for name in names {
-        find_in(spec, name)?;
+        find(spec, name)?;
     }
     let mut apps: Vec<&App> =
         all.values().filter(|app| names.is_empty() || names.contains(&app.name)).collect();
@@ -176,26 +104,6 @@ fn no_applications() -> CommandError {
         .hint("add [apps.NAME] with `source`, the folder of a Dockerfile; see docs/guide/deploy.md")
 }
 
-/// Returns the running applications that are not in the spec. They may be in a colleague's spec.
-pub(super) async fn unknown(
-    session: &Session,
-    cluster: &Cluster<'_>,
-) -> Result<Vec<String>, CommandError> {
-    let seen = cluster.get("deployments,cronjobs", "app").await?;
-    let apps = &session.spec().fleet.apps;
-    let mut unknown = BTreeSet::new();
-    for object in seen["items"].as_array().into_iter().flatten() {
-        // Objects that do not belong to ennead may have the same label.
-        let places = [&object["metadata"], &object["spec"]["template"]["metadata"]];
-        let is_ours = places.iter().any(|place| place["annotations"][VERSION].is_string());
-        let name = object["metadata"]["labels"]["app"].as_str().unwrap_or_default();
-        if is_ours && apps.keys().all(|app| app.as_str() != name) {
-            unknown.insert(name.to_owned());
-        }
-    }
-    Ok(unknown.into_iter().collect())
-}
-
 /// Lists secrets that were just created with random values, because the operator must set keys for external services.
 fn tell_new_secrets(session: &Session, apps: &[&App], begun: Timestamp) {
     let vault = session.vault();
@@ -209,20 +117,6 @@ fn tell_new_secrets(session: &Session, apps: &[&App], begun: Timestamp) {
             ));
         }
     }
-}
-
-/// Returns an application in the spec.
-pub(super) fn find<'s>(session: &'s Session, name: &AppName) -> Result<&'s App, CommandError> {
-    find_in(session.spec(), name)
-}
-
-fn find_in<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError> {
-    let all = &spec.fleet.apps;
-    all.get(name).ok_or_else(|| {
-        let names: Vec<&str> = all.keys().map(AppName::as_str).collect();
-        CommandError::new(Exit::Usage, format!("the spec has no application {name}"))
-            .hint(format!("it has: {}", names.join(", ")))
-    })
 }
 
 fn address(session: &Session, app: &App) -> String {

@@ -1,15 +1,16 @@
 //! `ennead down`: deletes the platform's cloud objects, including all data.
 
 use ennead_audit::Verdict;
-use ennead_executor::walk::{StepReport, StepResult};
+use ennead_executor::walk::StepResult;
 use ennead_planner::plan::down_plan;
 
-use super::up;
 use crate::cli::{DownArgs, Global};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::platform::operation::failed;
 use crate::session::{Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui;
+use ennead_model::{CloudAction, StepAction};
 
 /// Deletes the platform after the operator has typed its name, or passed it with `--yes`.
 pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, CommandError> {
@@ -25,7 +26,7 @@ pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, Comman
         for step in &plan.steps {
             ui::say(format!("  {}", step.summary()));
         }
-        ui::ask(&format!("This deletes all data of {platform}. Type its name to continue:"))
+        ui::prompt(&format!("This deletes all data of {platform}. Type its name to continue:"))
     });
     if answer.as_ref() != Some(&platform) {
         return Err(CommandError::new(Exit::Usage, "not confirmed; nothing was deleted")
@@ -33,25 +34,25 @@ pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, Comman
     }
     let _lock = session.lock("down", args.wait).await?;
     let cancel = cancelled_by_ctrl_c()?;
-    let audit = session.begin_audit(global, "down", Some(&plan)).await?;
+    let audit = session.begin_audit("down", Some(&plan)).await?;
     let walked = session.walk(&plan, &cancel).await;
     let mut tally = nothing_yet();
     add_walk(&mut tally, &walked.report);
     // Unless something failed, the nodes with copies of the log no longer exist.
     audit.end(tally, tally.verdict != Verdict::Done).await?;
     if !walked.report.is_done() {
-        return Err(up::failed(&walked.report));
+        return Err(failed(&walked.report));
     }
     session.forget_connections().await;
     session.forget_nodes();
-    let stays = |step: &&StepReport| matches!(step.result, StepResult::Done { changed: 0 });
-    let zone = |step: &StepReport| {
-        Some(step.id.0.strip_prefix("cloud/zone/")?.strip_suffix("/delete")?.to_owned())
-    };
-    for name in walked.report.steps.iter().filter(stays).filter_map(zone) {
-        ui::say(format!(
-            "The DNS zone {name} stays, because it has records that ennead did not create."
-        ));
+    for (step, report) in plan.steps.iter().zip(&walked.report.steps) {
+        if let StepAction::Cloud { action: CloudAction::DeleteZone { name } } = &step.action
+            && matches!(report.result, StepResult::Done { changed: 0 })
+        {
+            ui::say(format!(
+                "The DNS zone {name} stays, because it has records that ennead did not create."
+            ));
+        }
     }
     ui::say(format!("{platform} is deleted: {} objects.", plan.steps.len()));
     Ok(Exit::Done)

@@ -1,15 +1,13 @@
 //! `ennead kubectl` and `ennead kubeconfig`: access to Kubernetes for operators.
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::kubernetes::{self, ADMIN, API_PORT, administrator, kubectl};
+use ennead_components::kubernetes::{ADMIN, API_PORT, administrator, kubectl};
 use ennead_host::{Command, files};
-use ennead_model::{Node, Ref, RefKind, RefResolver as _};
-use futures::StreamExt as _;
-use futures::stream::FuturesUnordered;
+use ennead_model::{Ref, RefKind, RefResolver as _};
 
+use crate::apps::cluster::server;
 use crate::cli::{Global, KubectlArgs};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -18,9 +16,6 @@ use crate::ui;
 
 /// The `kubectl` commands whose option `-f` names a manifest. In others, `-f` has another meaning.
 const TAKE_MANIFESTS: [&str; 5] = ["apply", "create", "delete", "diff", "replace"];
-
-/// Timeout for the API to report that it is ready.
-const READY_MAX: Duration = Duration::from_secs(20);
 
 /// Runs `kubectl` as the administrator on a control plane node, and returns its exit status. Files for `-f` are read on
 /// this machine.
@@ -56,27 +51,6 @@ pub(crate) async fn print_config(global: &Global) -> Result<Exit, CommandError> 
     let server = format!("{}:{API_PORT}", node.address);
     ui::line(administrator(&session.spec().platform, &server, &ca, &certificate, &key));
     Ok(Exit::Done)
-}
-
-/// Returns the control plane node whose API answers first.
-pub(super) async fn server<'a>(session: &'a Session) -> Result<&'a Node, CommandError> {
-    let nodes = session.running(kubernetes::NAME).await?;
-    if nodes.is_empty() {
-        let message = "no running server has a Kubernetes control plane";
-        return Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"));
-    }
-    let ready = |node| kubernetes::read(node, ["/readyz".to_owned()]).deadline(READY_MAX);
-    let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready(node)).await);
-    let mut asked: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
-    let mut problems = Vec::new();
-    while let Some((node, answer)) = asked.next().await {
-        match answer {
-            Ok(_) => return Ok(node),
-            Err(error) => problems.push(error.message),
-        }
-    }
-    let message = format!("the Kubernetes API does not answer: {}", problems.join("; "));
-    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
 }
 
 /// Replaces the files of `-f` with standard input, and returns their content.

@@ -1,23 +1,14 @@
-//! The commands. Related ones share a file; `main.rs` shows which file runs each.
+//! The commands: they check arguments, call the modules beside this folder, and print. `main.rs` shows which runs each.
 
 pub(crate) mod alerts;
 pub(crate) mod apps;
-pub(crate) mod apps_traffic;
 pub(crate) mod audit;
 pub(crate) mod backup;
-mod backup_revert;
-pub(crate) mod certs;
 pub(crate) mod check;
-pub(crate) mod cluster;
 pub(crate) mod completions;
-mod copy;
-mod cost;
 pub(crate) mod database;
 pub(crate) mod deploy;
-mod deploy_image;
-mod deploy_nodes;
-mod deployer;
-mod dockerfile;
+pub(crate) mod diagnose;
 pub(crate) mod down;
 pub(crate) mod drill;
 pub(crate) mod etcd;
@@ -25,21 +16,14 @@ pub(crate) mod init;
 pub(crate) mod kubernetes;
 pub(crate) mod lab;
 pub(crate) mod logs;
-mod logs_page;
 pub(crate) mod net;
 pub(crate) mod node;
 pub(crate) mod operate;
 pub(crate) mod plan;
 pub(crate) mod redis_cli;
-pub(crate) mod restore;
-mod rollout;
 pub(crate) mod secrets;
-mod secrets_recipients;
-mod secrets_rotate;
 pub(crate) mod ssh;
 pub(crate) mod status;
 pub(crate) mod supabase;
-pub(crate) mod survive;
 pub(crate) mod up;
-pub(crate) mod versions;
 pub(crate) mod vpn;

@@ -6,10 +6,10 @@ use ennead_model::{Inventory, Severity};
 use ennead_planner::net::{NetReport, judge, pairs, targets};
 use serde::Serialize;
 
-use super::check;
 use crate::cli::{Global, NetCommand};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::findings;
 use crate::session::Session;
 use crate::ui;
 
@@ -45,7 +45,7 @@ pub(crate) async fn run(global: &Global, command: &NetCommand) -> Result<Exit, C
 }
 
 fn print(platform: &str, took_ms: u64, report: &NetReport) {
-    check::print(&report.findings, Severity::Note);
+    findings::print(&report.findings, Severity::Note);
     let untold = match report.untold {
         0 => String::new(),
         count => format!(", {count} over UDP cannot be judged"),

@@ -1,9 +1,9 @@
 //! `ennead node`: commands that run on a node, called over SSH.
 
 use camino::Utf8Path;
+use ennead_host::LocalHost;
 use ennead_host::clock::now;
-use ennead_host::{LocalHost, environment};
-use ennead_node::guard::{self, GuardError, STATUS_FILE, Surroundings};
+use ennead_node::guard::{self, GuardError, STATUS_FILE};
 use ennead_node::{commands, entry, probe};
 use tokio::io::BufReader;
 use tokio::signal::unix::{SignalKind, signal};
@@ -53,11 +53,10 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<Exit, CommandError> {
             let status = entry::Status::read(Utf8Path::new(entry::STATUS_FILE), now());
             let status = status.or_exit(Exit::Internal)?;
             ui::line(status.metrics().trim_end());
-            status.expect_well().or_exit(Exit::Internal)?;
+            status.require_health().or_exit(Exit::Internal)?;
         }
         NodeCommand::Entry { config, .. } => {
-            let notify = environment::read("NOTIFY_SOCKET");
-            entry::run(config, notify.as_deref()).await.or_exit(Exit::Internal)?;
+            entry::run(config).await.or_exit(Exit::Internal)?;
         }
         NodeCommand::Guard { status: true, .. } => guard_status()?,
         NodeCommand::Guard { config, forget_acts: true, .. } => {
@@ -82,9 +81,7 @@ async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {
             _ = interrupt.recv() => {}
         }
     };
-    let surroundings =
-        Surroundings { status: STATUS_FILE.into(), notify: environment::read("NOTIFY_SOCKET") };
-    guard::run(config, surroundings, stop).await.or_exit(Exit::Internal)
+    guard::run(config, STATUS_FILE.into(), stop).await.or_exit(Exit::Internal)
 }
 
 fn guard_status() -> Result<(), CommandError> {

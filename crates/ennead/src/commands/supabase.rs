@@ -5,28 +5,18 @@ use std::time::Duration;
 
 use ennead_components::Context;
 use ennead_components::kubernetes::apps;
-use ennead_components::postgres::psql;
-use ennead_components::supabase::{DATABASE, KEY_ROLES, REST, key, login_secret};
+use ennead_components::supabase::{KEY_ROLES, REST, key};
 use ennead_host::environment::state_directory;
 use ennead_host::{Command, Host as _, LocalHost, files};
-use ennead_model::{Inventory, NodeName, Ref, RefKind, RefResolver as _};
+use ennead_model::{Inventory, Ref, RefKind, RefResolver as _};
 
-use super::database::{ask, primary};
-use super::drill::address;
 use crate::cli::Global;
-use crate::cli_apps::SupabaseCommand;
+use crate::cli::apps::SupabaseCommand;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::tell_while;
 use crate::session::Session;
-use crate::ui::{self, Tone};
-
-const BOOTSTRAP: &str = include_str!("supabase.sql");
-
-/// Privileges for Studio, which can read and change the whole database, as on Supabase's own platform. Applications use
-/// the same role, so it gets these privileges only if Studio is deployed.
-const FOR_STUDIO: &str = "ALTER ROLE supabase BYPASSRLS;\n\
-                          GRANT supabase_auth_admin, supabase_storage_admin TO supabase;\n";
+use crate::ui::{self};
 
 /// The tests of `ennead supabase test`.
 const SUITE: [(&str, &str); 3] = [
@@ -35,14 +25,6 @@ const SUITE: [(&str, &str); 3] = [
     ("suite.mjs", include_str!("../../tests/supabase/suite.mjs")),
 ];
 const TEST_MAX: Duration = Duration::from_mins(15);
-
-/// The roles with which services log in.
-const LOGINS: [&str; 3] = ["authenticator", "supabase_auth_admin", "supabase_storage_admin"];
-
-/// Finds tables that anyone with the public key can read and change.
-const OPEN: &str = "SELECT format('%I', relname) FROM pg_class WHERE relnamespace = 'public'::regnamespace \
-    AND relkind IN ('r', 'p') AND NOT relrowsecurity \
-    AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = pg_class.oid AND deptype = 'e') ORDER BY 1";
 
 /// The variable names from Supabase's examples.
 const KEY_VARIABLES: [&str; 2] = ["SUPABASE_ANON_KEY", "SUPABASE_SERVICE_ROLE_KEY"];
@@ -94,7 +76,7 @@ async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> 
         .deadline(TEST_MAX);
     if session.is_lab() {
         // Only the lab's own name server knows its names.
-        run = run.env("ADDRESS", address(session).await?.to_string());
+        run = run.env("ADDRESS", session.public_address().await?.to_string());
     }
     let ran = tell_while("testing Supabase", LocalHost::new("this machine").run(&run)).await;
     let output = ran.or_exit(Exit::Internal)?;
@@ -105,55 +87,4 @@ async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> 
     let message = format!("Supabase's tests failed: {}", output.stderr_tail());
     Err(CommandError::new(Exit::Findings, message.trim_end_matches([':', ' ']).to_owned())
         .hint("see `ennead apps` and `ennead logs supabase-rest`"))
-}
-
-/// Creates Supabase's database and sets its services' passwords. Returns the primary; `None` without Supabase.
-pub(super) async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError> {
-    if !session.spec().fleet.apps.contains_key(REST) {
-        return Ok(None);
-    }
-    let login = |role: &str| {
-        // The vault has no password for a service that is not in the spec.
-        let password = Ref::new(RefKind::Secret, login_secret(role));
-        let password = session.vault().resolve(&password).ok()?;
-        Some(format!("ALTER ROLE {role} LOGIN PASSWORD '{password}';\n"))
-    };
-    let logins = LOGINS.into_iter().filter_map(login).collect::<Vec<_>>().concat();
-    let has_studio = session.spec().fleet.apps.contains_key("supabase-studio");
-    let studio = if has_studio { FOR_STUDIO } else { "" };
-    let sql = format!(
-        "SET log_statement = 'none'; SET log_min_duration_statement = -1;\n\
-         SELECT 'CREATE ROLE {DATABASE}' WHERE NOT EXISTS \
-         (SELECT FROM pg_roles WHERE rolname = '{DATABASE}') \\gexec\n\
-         SELECT 'CREATE DATABASE {DATABASE} OWNER {DATABASE}' WHERE NOT EXISTS \
-         (SELECT FROM pg_database WHERE datname = '{DATABASE}') \\gexec\n\
-         REVOKE CONNECT ON DATABASE {DATABASE} FROM PUBLIC;\n\
-         \\connect {DATABASE}\n\
-         SET log_statement = 'none'; SET log_min_duration_statement = -1;\n\
-         {BOOTSTRAP}{studio}{logins}"
-    );
-    let run = psql("postgres").args(["--quiet", "--set", "ON_ERROR_STOP=1"]);
-    let primary = primary(session).await?;
-    session.run_on(&primary, run.user("postgres").stdin(sql)).await?;
-    Ok(Some(primary))
-}
-
-/// Returns the tables that anyone with the public key can read and change; empty if the database does not answer.
-pub(super) async fn open_tables(session: &Session, primary: &NodeName) -> Vec<String> {
-    if !session.spec().fleet.apps.contains_key(REST) {
-        return Vec::new();
-    }
-    let names = ask(session, primary, DATABASE, OPEN).await.unwrap_or_default();
-    names.lines().map(str::to_owned).collect()
-}
-
-/// Returns a warning for each table.
-pub(super) fn warnings(tables: &[String]) -> impl Iterator<Item = String> {
-    let word = ui::paint("warning", Tone::Warn);
-    tables.iter().map(move |name| {
-        format!(
-            "{word}: anyone with the public key can read and change the table {name}; protect it with `ALTER TABLE \
-             {name} ENABLE ROW LEVEL SECURITY` and policies"
-        )
-    })
 }

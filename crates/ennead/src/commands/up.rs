@@ -3,19 +3,22 @@
 use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
-use ennead_executor::walk::{StepResult, WalkReport};
 use ennead_host::clock::{Stopwatch, patiently, wait_until};
-use ennead_model::{Inventory, Node, NodeName, Plan, Step};
+use ennead_model::{Catalogue, Inventory, NodeName, Plan};
+use ennead_planner::cost::{PriceList, bill, cents};
+use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_planner::plan::{
     PlanInput, next_plan, node_by_node, render_plan, resize_plan, whole_plan,
 };
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use super::{deploy_nodes, etcd, plan, restore, status};
+use crate::apps::routes;
 use crate::cli::{Global, UpArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::platform::operation::{failed, show};
+use crate::platform::{leaders, restore, status};
 use crate::progress::say_with_time;
 use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
@@ -28,10 +31,6 @@ const ROUNDS_MAX: u32 = 7;
 /// How long to keep observing unhealthy instances before sending their orders again: two observations of at most twenty
 /// seconds. Orders may take minutes, so this is worth the wait.
 const DOUBT_MAX: Duration = Duration::from_secs(40);
-
-/// Timeout for Patroni to elect another primary: its lease and a few loops.
-const ELECTION_MAX: Duration = Duration::from_mins(1);
-const ELECTION_PAUSE: Duration = Duration::from_secs(1);
 
 /// First pause between observations of unhealthy instances; later ones are longer.
 const DOUBT_PAUSE: Duration = Duration::from_millis(500);
@@ -63,7 +62,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     if args.dry_run {
         let inventory = session.observe().await?;
         let whole = session.decide(&inventory, &args.allow_destroy, whole_plan);
-        return plan::show(&whole, args.json);
+        return show(&whole, args.json);
     }
     session.make_artifacts().await?;
     let mut lock = Some(session.lock("up", args.wait).await?);
@@ -81,19 +80,19 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     // may not.
     let cancel = cancelled_by_ctrl_c()?;
     if !seen.1.blocked.is_empty() {
-        return plan::show(&seen.1, args.json);
+        return show(&seen.1, args.json);
     }
     if !seen.1.steps.is_empty() && !args.allow_older {
-        session.expect_newest(global).await?;
-        deploy_nodes::expect_all_apps(&session, &seen.0, &seen.1).await?;
+        session.require_newest().await?;
+        routes::require_all_apps(&session, &seen.0, &seen.1).await?;
     }
-    etcd::expect_a_majority(&session, &seen.0).await?;
-    expect_a_primary(&session, &seen.0).await?;
+    leaders::require_a_majority(&session, &seen.0).await?;
+    leaders::require_a_primary(&session, &seen.0).await?;
     let mut tally = nothing_yet();
     let inventory = if seen.1.steps.is_empty() {
         seen.0
     } else {
-        let audit = session.begin_audit(global, "up", Some(&seen.1)).await?;
+        let audit = session.begin_audit("up", Some(&seen.1)).await?;
         let run = Rounds { session: &session, args, audit: &audit, cancel: &cancel };
         let answer = run.walk(seen, &mut lock, &mut summary, &mut tally).await;
         if answer.is_err() && tally.verdict == Verdict::Done {
@@ -116,58 +115,6 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     Ok(finish(summary, &session, &inventory, watch, args.json))
 }
 
-/// Waits for an election if `leaderless` returns a node. Returns that node if there is no leader afterwards either.
-pub(super) async fn stays_without_leader(
-    session: &Session,
-    seen: &Inventory,
-    leaderless: impl Fn(&Session, &Inventory) -> Option<NodeName>,
-) -> Option<NodeName> {
-    let first = leaderless(session, seen)?;
-    let elected = wait_until(ELECTION_MAX, ELECTION_PAUSE, || async {
-        match session.observe().await {
-            Ok(seen) => leaderless(session, &seen).map_or(Ok(()), |node| Err(node.to_string())),
-            Err(error) => Err(error.message),
-        }
-    });
-    elected.await.is_err().then_some(first)
-}
-
-/// Returns the role that each answering instance of a component reports.
-pub(super) fn roles(
-    session: &Session,
-    seen: &Inventory,
-    component: &str,
-) -> Vec<(NodeName, String)> {
-    let instances = session.spec().fleet.running(component).filter_map(|node| {
-        let role = seen.observation(node.name.as_str(), component)?.role.clone()?;
-        Some((node.name.clone(), role))
-    });
-    instances.collect()
-}
-
-/// Fails if the database cannot recover automatically: the primary's server was deleted, and Patroni promotes none of
-/// the remaining replicas, because they may lack the last writes.
-async fn expect_a_primary(session: &Session, seen: &Inventory) -> Result<(), CommandError> {
-    let Some(first) = stays_without_leader(session, seen, orphaned).await else { return Ok(()) };
-    let message = "the database has no primary and cannot choose one: too many of its servers are \
-                   deleted, and those that are left may lack the last writes";
-    Err(CommandError::new(Exit::Blocked, message)
-        .hint(format!("`ennead database promote {first}` continues with the data on {first}"))
-        .hint("or see `ennead backup list` and docs/guide/recover.md"))
-}
-
-/// Returns a replica without a primary, if a database node has no server.
-fn orphaned(session: &Session, seen: &Inventory) -> Option<NodeName> {
-    let fleet = &session.spec().fleet;
-    let is_gone = |node: &&Node| !seen.cloud.servers.contains_key(node.name.as_str());
-    fleet.running("postgres").find(is_gone)?;
-    let roles = roles(session, seen, "postgres");
-    if roles.iter().any(|(_, role)| role == "primary") {
-        return None;
-    }
-    roles.into_iter().next().map(|(node, _)| node)
-}
-
 /// Asks the operator to confirm each deletion in the plan, if the terminal is interactive and nothing else blocks the
 /// plan. Returns `None` unless all were confirmed.
 fn ask_to_destroy(plan: &Plan, json: bool) -> Option<Vec<NodeName>> {
@@ -179,7 +126,7 @@ fn ask_to_destroy(plan: &Plan, json: bool) -> Option<Vec<NodeName>> {
     let mut permitted = Vec::new();
     for (blocked, name) in plan.blocked.iter().zip(names?) {
         ui::say(format!("{}: {}", blocked.what, blocked.why));
-        if ui::ask(&format!("Type {name} to agree:")).as_ref() != Some(name) {
+        if ui::prompt(&format!("Type {name} to agree:")).as_ref() != Some(name) {
             return None;
         }
         permitted.push(name.parse().ok()?);
@@ -198,14 +145,14 @@ fn may_switch_off(session: &Session, seen: &Inventory) -> bool {
     ui::say("These servers are switched off, one at a time, after all other changes.");
     ui::say("Their disks grow with the type, and cannot shrink again.");
     let platform = &session.spec().platform;
-    ui::ask(&format!("Type {platform} to allow it:")).as_ref() == Some(platform)
+    ui::prompt(&format!("Type {platform} to allow it:")).as_ref() == Some(platform)
 }
 
 /// Prints which servers still have a different type from the spec.
 fn tell_left(session: &Session, seen: &Inventory) {
     let left = session.decide(seen, &[], resize_plan);
     let mut nodes: Vec<&str> =
-        left.steps.iter().filter_map(|step| step.id.0.split('/').next()).collect();
+        left.steps.iter().filter_map(|step| Some(step.task.as_ref()?.node.as_str())).collect();
     nodes.dedup();
     if nodes.is_empty() {
         return;
@@ -240,7 +187,7 @@ impl Rounds<'_> {
             let (inventory, next) = seen;
             if !next.blocked.is_empty() {
                 tally.verdict = Verdict::Failed;
-                return Ok(Err(plan::show(&next, args.json)?));
+                return Ok(Err(show(&next, args.json)?));
             }
             if next.steps.is_empty() {
                 return Ok(Ok(inventory));
@@ -262,9 +209,10 @@ impl Rounds<'_> {
                 summary.steps += walked.report.steps.len();
                 summary.servers_ready_s = summary.servers_ready_s.or(walked.servers_ready_s);
                 if !walked.report.is_done() {
-                    return Err(failed(&walked.report));
+                    let error = failed(&walked.report);
+                    return Err(error.hint(running_costs(session).await.unwrap_or_default()));
                 }
-                if part.steps.iter().any(Step::is_of_operation) {
+                if part.steps.iter().any(|step| step.task.is_some()) {
                     // Lock again, because switching off the node may have released the lock.
                     *lock = None;
                     *lock = Some(session.lock("up", false).await?);
@@ -273,6 +221,30 @@ impl Rounds<'_> {
             seen = look(session, args).await?;
         }
     }
+}
+
+/// Says what already costs money, if some of the platform's servers, floating IPs or volumes are still missing.
+async fn running_costs(session: &Session) -> Option<String> {
+    let cloud = session.observe_cloud().await.ok()?.cloud;
+    let mut fleet = session.spec().fleet.clone();
+    let platform = fleet.platform.clone();
+    fleet.nodes.retain(|name, _| cloud.servers.contains_key(name.as_str()));
+    fleet.volumes.retain(|name, _| cloud.volumes.contains_key(&volume_name(&platform, name)));
+    for (name, entry) in &mut fleet.entries {
+        entry.sites.retain(|site| {
+            cloud.floating_ips.contains_key(&floating_ip_name(&platform, name, site))
+        });
+    }
+    let bill = bill(&fleet, &PriceList::from_table(Catalogue::embedded()));
+    let names: Vec<&str> = fleet.nodes.keys().map(NodeName::as_str).collect();
+    (fleet != session.spec().fleet && !names.is_empty()).then(|| {
+        format!(
+            "these servers exist, and cost about {} {} a month until `ennead down`, even if they are off: {}",
+            cents(bill.monthly),
+            bill.currency,
+            names.join(", ")
+        )
+    })
 }
 
 /// Observes and plans. If the only reason to send orders is that instances seem unhealthy, it observes again first: a
@@ -311,7 +283,7 @@ fn finish(
     json: bool,
 ) -> Exit {
     let status = status::status_of(session.spec(), session.endpoint(), inventory);
-    summary.healthy = status.healthy();
+    summary.healthy = status.healthy;
     summary.took_s = watch.elapsed().as_secs_f64();
     summary.entrances = session.entrances(&inventory.cloud);
     if json {
@@ -331,29 +303,6 @@ fn finish(
         }
     }
     Exit::Done
-}
-
-/// Combines the errors of an incomplete walk.
-pub(crate) fn failed(report: &WalkReport) -> CommandError {
-    let not_started = report.not_started().count();
-    let mut failures = report.failed();
-    let again = "run the same command again: it continues from here";
-    let Some(first) = failures.next() else {
-        return CommandError::new(
-            Exit::ApplyFailed,
-            format!("stopped: {not_started} steps were not started"),
-        )
-        .hint(again);
-    };
-    let (error, hint) = match &first.result {
-        StepResult::Failed { error, hint } => (error.clone(), hint.clone()),
-        _ => (String::new(), String::new()),
-    };
-    let others = failures.count();
-    let more = if others == 0 { String::new() } else { format!(" (and {others} more failed)") };
-    CommandError::new(Exit::ApplyFailed, format!("{}: {error}{more}", first.id))
-        .hint(hint)
-        .hint(again)
 }
 
 fn unsettled(plan: &Plan) -> CommandError {

@@ -10,15 +10,14 @@ use ennead_spec::vault::new_wireguard_key;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::alerts::ago;
-use super::backup::tally;
 use crate::cli::Global;
-use crate::cli_vpn::{VpnAddArgs, VpnCommand};
+use crate::cli::vpn::{VpnAddArgs, VpnCommand};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::profile::{Gateway, Profile};
 use crate::session::{Session, check_spec};
 use crate::ui::{self, Cell, Tone};
+use ennead_terminal::units::ago;
 
 /// Adds, lists or removes people.
 pub(crate) async fn run(global: &Global, command: &VpnCommand) -> Result<Exit, CommandError> {
@@ -59,11 +58,8 @@ async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, CommandError> {
         // A gateway without a server has no address yet.
         others: others.into_iter().filter_map(|node| describe(&session, node).ok()).collect(),
     };
-    let audit = session.begin_audit(global, &format!("vpn add {}", person.name), None).await?;
-    let saved = hand_over(&profile, args, &store, &people);
-    let ended = audit.end(tally(1, usize::from(saved.is_err())), true).await;
-    saved?;
-    ended?;
+    let add = async { hand_over(&profile, args, &store, &people) };
+    session.audited(&format!("vpn add {}", person.name), 1, add).await?;
     ui::say(format!("{} is added; `ennead up` lets them in.", person.name));
     Ok(Exit::Done)
 }
@@ -163,11 +159,7 @@ async fn remove(global: &Global, name: &PersonName) -> Result<Exit, CommandError
     people.remove(name).map_err(people_error)?;
     let session = Session::open(global).await?;
     session.observe_cloud().await?;
-    let audit = session.begin_audit(global, &format!("vpn remove {name}"), None).await?;
-    let saved = store.save(&people);
-    let ended = audit.end(tally(1, usize::from(saved.is_err())), true).await;
-    saved?;
-    ended?;
+    session.audited(&format!("vpn remove {name}"), 1, async { store.save(&people) }).await?;
     ui::say(format!("{name} is removed; `ennead up` cuts them off."));
     Ok(Exit::Done)
 }

@@ -2,16 +2,16 @@
 
 use ennead_components::kubernetes;
 use ennead_console::view::{App, Apps, Tone, Version};
-use serde_json::{Value, json};
 
-use crate::commands::apps::{Listed, all};
-use crate::commands::cluster::Cluster;
-use crate::commands::versions::{KeptVersion, kept};
+use crate::apps::cluster::Cluster;
+use crate::apps::listing::{Listed, all};
+use crate::apps::objects::Kind;
+use crate::apps::versions::{KeptVersion, kept};
 use crate::error::CommandError;
 use crate::session::Session;
 
 /// The objects that show which versions exist and where they run.
-const OBJECTS: &str = "deployments,replicasets,cronjobs,pods";
+const OBJECTS: &[Kind] = &[Kind::Deployment, Kind::ReplicaSet, Kind::CronJob, Kind::Pod];
 
 /// Returns all applications in the spec.
 pub(super) async fn look(session: &Session) -> Apps {
@@ -28,12 +28,7 @@ pub(super) async fn look(session: &Session) -> Apps {
 
 async fn list(session: &Session) -> Result<Vec<App>, CommandError> {
     let seen = Cluster::open(session).await?.get(OBJECTS, "app").await?;
-    let of = |name: &str| {
-        let items = seen["items"].as_array().into_iter().flatten();
-        let own: Vec<&Value> = items.filter(|it| it["metadata"]["labels"]["app"] == name).collect();
-        kept(&json!({ "items": own }))
-    };
-    Ok(all(session, &seen).await.into_iter().map(|it| app(&of(&it.app), it)).collect())
+    Ok(all(session, &seen).await.into_iter().map(|it| app(&kept(&seen, &it.app), it)).collect())
 }
 
 fn app(kept: &[KeptVersion], it: Listed) -> App {

@@ -15,12 +15,13 @@ use super::metrics::named;
 use super::orders::in_words;
 use super::servers::wait_for_visitors;
 use super::{Shown, change};
-use crate::commands::alerts::ago;
-use crate::commands::apps_traffic::ask_prometheus;
-use crate::commands::backup::{Listed, look, repositories, size};
-use crate::commands::logs::newest;
-use crate::commands::status::Status;
+use crate::apps::traffic::ask_prometheus;
+use crate::platform::backups::{Listed, look, repositories};
+use crate::platform::logs::newest;
+use crate::platform::status::Status;
 use crate::session::Session;
+use ennead_terminal::units::ago;
+use ennead_terminal::units::size;
 
 /// Pause between two updates. It is long, because listing a repository's backups keeps its node busy for a second or
 /// two.

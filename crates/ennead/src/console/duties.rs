@@ -2,7 +2,7 @@
 
 use ennead_console::view::Duty;
 
-use crate::commands::status::ComponentStatus;
+use crate::platform::status::ComponentStatus;
 
 /// The components' duties, the most important first. Other components only support these, and are shown only if they
 /// are unhealthy.

@@ -11,9 +11,10 @@ use serde_json::Value;
 use super::servers::wait_for_visitors;
 use super::trial::sentence;
 use super::{Shown, change};
-use crate::commands::alerts::{Alert as Firing, ago, firing};
-use crate::commands::apps_traffic::{ask_prometheus, slowest};
+use crate::apps::traffic::{ask_prometheus, slowest};
+use crate::platform::alerts::{Alert as Firing, firing};
 use crate::session::Session;
+use ennead_terminal::units::ago;
 
 /// Pause between two updates. Prometheus scrapes its targets every 15 seconds.
 const PAUSE: Duration = Duration::from_secs(15);

@@ -10,11 +10,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::trial::sentence;
 use super::{Shown, change, trial};
+use crate::apps::versions::roll_back;
 use crate::cli::Global;
-use crate::cli_apps::RollbackArgs;
-use crate::commands::apps::roll_back;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
+use crate::session::Session;
 
 /// Shows on the page that an action has started. Fails if another one is in progress.
 pub(super) fn begin(shown: &Shown, order: &Order) -> Result<(), String> {
@@ -71,7 +71,7 @@ pub(super) async fn carry_out(
 
 async fn return_to_previous(global: &Global, app: &str) -> Result<(), CommandError> {
     let app = AppName::new(app).or_exit(Exit::Usage)?;
-    roll_back(global, &RollbackArgs { app, version: None }).await.map(drop)
+    roll_back(&Session::open(global).await?, &app, None).await
 }
 
 /// Returns an error and its hints as sentences.

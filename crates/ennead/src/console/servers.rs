@@ -12,9 +12,9 @@ use ennead_spec::Spec;
 use super::data::databases;
 use super::duties::duties;
 use super::{Shown, change};
-use crate::commands::status::{ComponentStatus, NodeStatus, Status, status_of};
-use crate::commands::survive::needed;
 use crate::error::CommandError;
+use crate::platform::status::{ComponentStatus, NodeStatus, Status, status_of};
+use crate::platform::survival::needed;
 use crate::session::Session;
 
 /// Pause between two checks.

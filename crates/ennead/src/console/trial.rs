@@ -15,11 +15,10 @@ use tokio_util::sync::CancellationToken;
 use super::orders::in_words;
 use super::{Shown, change};
 use crate::cli::Global;
-use crate::cli_drill::{Asked, Course};
-use crate::commands::drill::address;
-use crate::commands::drill::client::Client;
-use crate::commands::drill::database::carry_out as carry_out_drill;
-use crate::commands::drill::users::{OUTAGE, Users};
+use crate::cli::drill::{Asked, RunOptions};
+use crate::drills::client::Client;
+use crate::drills::database::carry_out as carry_out_drill;
+use crate::drills::users::{OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
@@ -69,8 +68,8 @@ async fn cut(
     };
     let target = Target::Node(NodeName::new(server).or_exit(Exit::Usage)?);
     let (runs, rto_limit, json) = (1, None, false);
-    let course = Course { runs, rto_limit, evidence: "evidence".into(), json };
-    let asked = Asked { fault: Fault::PowerLoss { target }, without_api: false, course: &course };
+    let options = RunOptions { runs, rto_limit, evidence: "evidence".into(), json };
+    let asked = Asked { fault: Fault::PowerLoss { target }, without_api: false, options: &options };
     let drill = carry_out_drill(&session, global, &asked, Arc::clone(&written), &tell, cancel);
     tokio::select! {
         done = drill => done,
@@ -84,7 +83,7 @@ async fn browse<T>(session: &Session, client: &Client) -> T {
     let mut apps = session.spec().fleet.apps.values().filter(|app| app.is_public());
     let route = apps.find_map(|app| app.route.as_ref());
     let (host, path) = route.map_or((None, "/"), |it| (it.host.as_deref(), it.path.as_str()));
-    if let Ok(address) = address(session).await {
+    if let Ok(address) = session.public_address().await {
         let users = Users { addresses: &[address], host, path, pace: OUTAGE };
         let error = users.browse(client).await;
         tracing::warn!("cannot simulate users: {}", error.message);

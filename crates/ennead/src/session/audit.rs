@@ -35,11 +35,10 @@ impl Session {
     /// The log on this machine cannot be written, or is damaged. Nodes that do not answer are not an error.
     pub(crate) async fn begin_audit(
         &self,
-        global: &Global,
         command: &str,
         plan: Option<&Plan>,
     ) -> Result<AuditRun<'_>, CommandError> {
-        let recorder = self.recorder(global)?;
+        let recorder = self.recorder()?;
         let make = |copies_seen| Event::Began {
             command: command.to_owned(),
             spec_sha256: Digest(self.spec_sha256.clone()),
@@ -57,13 +56,43 @@ impl Session {
         Ok(run)
     }
 
+    /// Runs a change of `steps` parts between two records of the audit log.
+    ///
+    /// # Errors
+    /// The change's error, or that of [`Session::begin_audit`].
+    pub(crate) async fn audited<T>(
+        &self,
+        command: &str,
+        steps: usize,
+        change: impl Future<Output = Result<T, CommandError>>,
+    ) -> Result<T, CommandError> {
+        self.audited_with(command, steps, async |_| change.await).await
+    }
+
+    /// Like [`Session::audited`], for a change that records plans on its way.
+    pub(crate) async fn audited_with<T>(
+        &self,
+        command: &str,
+        steps: usize,
+        change: impl AsyncFnOnce(&AuditRun<'_>) -> Result<T, CommandError>,
+    ) -> Result<T, CommandError> {
+        let audit = self.begin_audit(command, None).await?;
+        let done = Box::pin(change(&audit)).await;
+        let (steps, failed) = (u64::try_from(steps).unwrap_or(u64::MAX), u64::from(done.is_err()));
+        let verdict = if done.is_ok() { Verdict::Done } else { Verdict::Failed };
+        let tally =
+            Tally { verdict, steps, changed: steps.saturating_sub(failed), failed, not_started: 0 };
+        let ended = audit.end(tally, true).await;
+        done.and_then(|value| ended.map(|()| value))
+    }
+
     /// Refuses secrets or a spec that are older than those on the platform, unless the operator agrees.
     ///
     /// # Errors
     /// The operator does not agree, or the errors of [`Session::begin_audit`].
-    pub(crate) async fn expect_newest(&self, global: &Global) -> Result<(), CommandError> {
+    pub(crate) async fn require_newest(&self) -> Result<(), CommandError> {
         let nodes = self.pool.names();
-        let recorder = self.recorder(global)?;
+        let recorder = self.recorder()?;
         let records = recorder.catch_up(self.pool.as_ref(), &nodes, clock::now()).await;
         let runs = runs(&records.map_err(|error| nothing_changed(&error))?);
         let (own, spec) = (self.vault.revision(), Digest(self.spec_sha256.clone()));
@@ -86,7 +115,7 @@ impl Session {
         if ui::can_ask() {
             ui::say(format!("{message}."));
             let question = format!("Type {platform} to go back to the older one:");
-            if ui::ask(&question).as_ref() == Some(platform) {
+            if ui::prompt(&question).as_ref() == Some(platform) {
                 return Ok(());
             }
         }
@@ -95,11 +124,11 @@ impl Session {
             .hint("or go back to the older one with `ennead up --allow-older`"))
     }
 
-    fn recorder(&self, global: &Global) -> Result<Recorder, CommandError> {
+    fn recorder(&self) -> Result<Recorder, CommandError> {
         Ok(Recorder {
-            log: AuditLog::new(paths::audit_log(global, &self.spec)),
+            log: AuditLog::new(paths::audit_log(&self.global, &self.spec)),
             platform: self.spec.platform.clone(),
-            who: who(global)?,
+            who: who(&self.global)?,
             keepers: keepers(&self.spec.fleet),
         })
     }

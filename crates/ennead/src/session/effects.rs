@@ -25,8 +25,11 @@ use crate::artifacts;
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
 
-/// Longer than any step's timeout. The walk enforces those by cancelling the effect.
-const NO_DEADLINE: Duration = Duration::from_hours(1);
+/// The node limits each action of an order. This only ends an order whose node hangs, but keeps its connection.
+const ORDER_MAX: Duration = Duration::from_hours(7);
+
+/// Timeout for connecting to a node that has just answered.
+const RECONNECT: Duration = Duration::from_secs(30);
 
 /// How long to wait for the build to fail, for example because a compiler is missing.
 const MISSING_AFTER: Duration = Duration::from_secs(1);
@@ -117,14 +120,6 @@ impl<'a> RealEffects<'a> {
         Ok(())
     }
 
-    async fn reach_once(&self, node: &NodeName, time: Duration) -> Result<Reached, NodeError> {
-        self.pool.answers(node, time).await?;
-        if let Ok(mut answered) = self.answered.lock() {
-            *answered = Some(self.watch.elapsed());
-        }
-        self.pool.reach(node, REACH_TRY).await
-    }
-
     /// Returns the time from the start of the walk until the last node answered.
     pub(crate) fn answered(&self) -> Option<Duration> {
         self.answered.lock().ok().and_then(|answered| *answered)
@@ -147,21 +142,29 @@ impl Effects for RealEffects<'_> {
         Ok(outcome == Outcome::Changed)
     }
 
-    async fn reach(&self, node: &NodeName) -> Result<bool, EffectError> {
+    async fn reach(&self, node: &NodeName) -> Result<(), EffectError> {
         self.learn_address(node).await?;
         let mut time = FIRST_TRY;
-        loop {
-            match self.reach_once(node, time).await {
-                Ok(reached) => return Ok(reached == Reached::Pushed),
-                Err(error) => {
-                    self.note(node, &error);
-                    if !error.may_pass() {
-                        return Err(EffectError::new(chain(&error)).hint(error.hint()));
-                    }
-                    time = REACH_TRY;
-                }
+        while let Err(error) = self.pool.answers(node, time).await {
+            self.note(node, &error);
+            if !error.may_pass() {
+                return Err(node_error(&error));
             }
+            time = REACH_TRY;
         }
+        if let Ok(mut answered) = self.answered.lock() {
+            *answered = Some(self.watch.elapsed());
+        }
+        Ok(())
+    }
+
+    async fn install(&self, node: &NodeName) -> Result<bool, EffectError> {
+        let mut reached = self.pool.reach(node, RECONNECT).await;
+        // cloud-init may restart the SSH server of a new node once.
+        if reached.as_ref().is_err_and(NodeError::may_pass) {
+            reached = self.pool.reach(node, RECONNECT).await;
+        }
+        reached.map(|it| it == Reached::Pushed).map_err(|error| node_error(&error))
     }
 
     async fn prepare(&self, order: &NodeOrder) -> Result<(), EffectError> {
@@ -177,8 +180,8 @@ impl Effects for RealEffects<'_> {
         let fingerprints = self.resolver.fingerprints();
         let mut resolved = order.resolve(self.resolver.as_ref()).map_err(effect_error)?;
         resolved.digest = Some(order.digest_with(&fingerprints).map_err(effect_error)?);
-        let report = self.pool.converge(&resolved, NO_DEADLINE).await;
-        report.map_err(|error| EffectError::new(chain(&error)).hint(error.hint()))
+        let report = self.pool.converge(&resolved, ORDER_MAX).await;
+        report.map_err(|error| node_error(&error))
     }
 
     async fn test(&self, node: &NodeName, condition: &Condition) -> (bool, String) {
@@ -202,4 +205,8 @@ const FIRST_TRY: Duration = Duration::from_secs(2);
 
 fn effect_error(error: impl std::error::Error + 'static) -> EffectError {
     EffectError::new(chain(&error))
+}
+
+fn node_error(error: &NodeError) -> EffectError {
+    EffectError::new(chain(error)).hint(error.hint())
 }

@@ -1,10 +1,10 @@
 //! A command's access to a platform: its spec, its secrets, its cloud and its nodes.
 
 mod audit;
+mod drills;
 mod effects;
 mod lock;
 mod net;
-mod platform;
 mod remembered;
 mod spec;
 mod vault;
@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::{Arc, OnceLock};
 
-use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud};
-use ennead_executor::nodes::{NodeAccess, NodePool};
+use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud, preflight};
+use ennead_executor::nodes::{NodeAccess, NodePool, PoolHost};
 use ennead_executor::walk::{Limits, WalkReport, walk_within};
 use ennead_hcloud::{Client, CloudError, RetryPolicy};
 use ennead_host::ssh::{Identity, SshTarget, open_shell};
@@ -23,8 +23,8 @@ use ennead_host::{clock, environment};
 use ennead_lab::ask::LabClient;
 use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
 use ennead_model::{
-    CloudInventory, Entry, FloatingIpFacts, Inventory, Known, Node, NodeName, Plan, Ref, RefKind,
-    ServerFacts,
+    CloudInventory, Entry, Finding, FloatingIpFacts, Inventory, Known, Node, NodeName, Plan, Ref,
+    RefKind, ServerFacts,
 };
 use ennead_planner::plan::objects::{floating_ip_name, ssh_key_name};
 use ennead_planner::plan::{PlanInput, is_only_doubt, plan};
@@ -177,6 +177,11 @@ impl Session {
 
     pub(crate) fn pool(&self) -> &NodePool {
         &self.pool
+    }
+
+    /// Returns a node as a host, which connects again if its connection breaks.
+    pub(crate) fn host(&self, node: &NodeName) -> PoolHost {
+        PoolHost { pool: Arc::clone(&self.pool), node: node.clone() }
     }
 
     pub(crate) fn vault(&self) -> &Vault {
@@ -441,6 +446,18 @@ impl Session {
         // A server that is not in the spec has no key in the vault, so it is never trusted.
         self.vault.known_host_keys(node.as_str()).unwrap_or_default()
     }
+}
+
+/// Returns what in the cloud would stop `up`. Needs no vault, and creates nothing.
+pub(crate) async fn check_cloud(
+    global: &Global,
+    spec: &Spec,
+) -> Result<Vec<Finding>, CommandError> {
+    let access = cloud_access(global, spec)?;
+    let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
+        .or_exit(Exit::Usage)?;
+    let found = preflight(&client, &spec.fleet, &spec.options, &spec.cloud.image);
+    Box::pin(found).await.map_err(|error| cloud_error(spec, &error))
 }
 
 /// Returns whether two public keys are the same, ignoring their comments.

@@ -9,9 +9,9 @@ use ennead_spec::{Spec, TokenSource, parse_spec};
 use secrecy::SecretString;
 
 use crate::cli::Global;
-use crate::commands;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::findings;
 
 /// A spec and its findings.
 pub(crate) struct Checked {
@@ -53,7 +53,7 @@ impl Checked {
         match self.spec {
             Some(spec) if !refused => Ok((spec, self.sha256)),
             _ => {
-                commands::check::say(&self.findings, Severity::Error);
+                findings::say(&self.findings, Severity::Error);
                 let path = self.path;
                 Err(CommandError::new(Exit::Findings, format!("{path} has errors"))
                     .hint(format!("see `ennead --spec {path} check`")))

@@ -20,6 +20,12 @@ pub(crate) struct OperatorVault {
 }
 
 impl OperatorVault {
+    /// Reads and checks the spec, and returns its vault.
+    pub(crate) fn of_spec(global: &Global) -> Result<Self, CommandError> {
+        let (spec, _) = super::spec::check_spec(&global.spec)?.accepted()?;
+        Ok(Self::of(global, &spec))
+    }
+
     /// Returns the vault of a spec without opening it.
     pub(crate) fn of(global: &Global, spec: &Spec) -> Self {
         Self {

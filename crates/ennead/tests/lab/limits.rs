@@ -18,3 +18,44 @@ fn limits_and_pace_are_kept() {
     assert!(config().contains("\"servers\": 5"), "{}", config());
     place.ennead(&["lab", "up", "--limits", "many"]).expect_code(2);
 }
+
+#[test]
+fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
+    let options = ["--remember-only", "--limits", "new-account"];
+    let place = Place::with_lab("live", preset("crm"), &options);
+    let codes = |code: i32| {
+        let findings = place.ennead(&["check", "--live", "--json"]).expect_code(code).json();
+        let findings = findings.as_array().unwrap().iter();
+        findings
+            .map(|it| format!("{} {}\n", it["code"], it["message"]))
+            .collect::<Vec<_>>()
+            .concat()
+    };
+    let found = codes(0);
+    assert!(
+        found.contains("must allow 9 servers") && found.contains("zone-not-delegated"),
+        "{found}"
+    );
+
+    let fault = |words: &str| {
+        let words: Vec<&str> =
+            ["lab", "fault", "api"].into_iter().chain(words.split(' ')).collect();
+        place.ennead(&words).expect_code(0);
+    };
+    fault("sold-out --server-type ccx23 --location hil");
+    fault("refuse --method POST --path /ssh_keys --code token_readonly");
+    let spec = place.spec();
+    place.edit_spec("make_zone =", "# make_zone =");
+    let found = codes(3);
+    for wanted in ["ccx23 is sold out in hil", "token-read-only", "no zone for it"] {
+        assert!(found.contains(wanted), "{found}");
+    }
+    assert!(place.servers().is_empty() && !place.path().join("ennead.secrets.age").exists());
+
+    place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    place.put("ennead.toml", &spec);
+    let mut up = place.start(&["up"]);
+    up.wait_for("resource_limit_exceeded");
+    up.interrupt();
+    up.end().expect_code(5).expect_hint("a month until `ennead down`");
+}

@@ -4,7 +4,7 @@
 use std::process::ExitCode;
 
 use super::checks::Checks;
-use super::real::{Real, wait_until};
+use super::lab::{TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::preset;
 
@@ -26,7 +26,7 @@ address = "10.1.0.15"
 "#;
 
 pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(Real::new("backups", &format!("{}{NODES}", preset("seed"))));
+    let mut checks = Checks::new(TestLab::new("backups", &format!("{}{NODES}", preset("seed"))));
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();
         wait_for_a_backup(lab);
@@ -43,7 +43,7 @@ pub(super) fn run() -> ExitCode {
 
 /// A dropped table comes back from a separate copy of the database, and the other tables stay as they are.
 #[track_caller]
-fn expect_a_table_back_from_a_copy(lab: &Real) {
+fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     let primary = &lab.primary();
     let sql = |node: &str, text: &str| lab.sql_on(node, text);
     sql(primary, "CREATE TABLE orders AS SELECT generate_series(1, 50) AS number");
@@ -60,7 +60,7 @@ fn expect_a_table_back_from_a_copy(lab: &Real) {
 /// An operator can restore all repositories after a database node destroyed them, including the WAL since the last
 /// backup.
 #[track_caller]
-fn expect_destroyed_backups_back(lab: &Real) {
+fn expect_destroyed_backups_back(lab: &TestLab) {
     lab.place.ennead(&["backup"]).expect_code(0);
     let primary = &lab.primary();
     let sql = |node: &str, text: &str| lab.sql_on(node, text);
@@ -103,7 +103,7 @@ fn expect_destroyed_backups_back(lab: &Real) {
 /// All times that `backup list` offers can be restored, even just before a switchover, and just after one during which
 /// a repository was down. The gap in that repository is detected, and a new backup closes it.
 #[track_caller]
-fn expect_times_around_a_switchover_back(lab: &Real) {
+fn expect_times_around_a_switchover_back(lab: &TestLab) {
     let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
     let now = || sql("SELECT clock_timestamp() AT TIME ZONE 'UTC'").trim().to_owned();
     let primary = &lab.primary();
@@ -133,14 +133,14 @@ fn expect_times_around_a_switchover_back(lab: &Real) {
 }
 
 #[track_caller]
-fn wait_until_archived(lab: &Real, repository: &str, segment: &str) {
+fn wait_until_archived(lab: &TestLab, repository: &str, segment: &str) {
     let find = format!("find /var/lib/pgbackrest/{repository}/archive | grep {segment}");
     wait_until("the repository has the WAL", || lab.on(repository, &find).code == 0);
 }
 
 /// Removes a segment that no later backup needs. [`expect_a_gap`] waits for the consequences.
 #[track_caller]
-fn lose_a_segment(lab: &Real) {
+fn lose_a_segment(lab: &TestLab) {
     let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
     let repository = REPOSITORIES[0];
     let folder = format!("/var/lib/pgbackrest/{repository}/archive/seed");
@@ -155,7 +155,7 @@ fn lose_a_segment(lab: &Real) {
 
 /// The list of backups shows the gap, and that a later backup closed it.
 #[track_caller]
-fn expect_a_gap(lab: &Real) {
+fn expect_a_gap(lab: &TestLab) {
     let repository = REPOSITORIES[0];
     // Its timer would start it within five minutes.
     lab.on_ok(repository, "systemctl start ennead-backup-keep");
@@ -168,7 +168,7 @@ fn expect_a_gap(lab: &Real) {
 
 /// A backup reports a database server that does not answer, and uses the others.
 #[track_caller]
-fn expect_a_backup_without_a_silent_database(lab: &Real) {
+fn expect_a_backup_without_a_silent_database(lab: &TestLab) {
     let roles = lab.roles("postgres");
     let (replica, _) = roles.iter().find(|one| one.1 != "primary").unwrap();
     lab.on_ok(replica, "systemctl stop pgbackrest");

@@ -4,11 +4,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use super::real::Real;
+use super::lab::TestLab;
 
 /// The checks of a scenario, and their lab.
 pub(super) struct Checks {
-    lab: Real,
+    lab: TestLab,
     /// The result of the last check that all later ones need.
     required: Outcome,
     has_failed: bool,
@@ -25,17 +25,17 @@ pub(super) enum Outcome {
 }
 
 impl Checks {
-    pub(super) fn new(lab: Real) -> Self {
+    pub(super) fn new(lab: TestLab) -> Self {
         Self { lab, required: Outcome::Passed, has_failed: false }
     }
 
     /// Runs a check that all later ones need.
-    pub(super) fn require(&mut self, name: &'static str, check: impl FnOnce(&Real)) {
+    pub(super) fn require(&mut self, name: &'static str, check: impl FnOnce(&TestLab)) {
         self.required = self.report(&self.required.clone(), name, check);
     }
 
     /// Runs a check.
-    pub(super) fn run(&mut self, name: &'static str, check: impl FnOnce(&Real)) -> Outcome {
+    pub(super) fn run(&mut self, name: &'static str, check: impl FnOnce(&TestLab)) -> Outcome {
         self.after(&self.required.clone(), name, check)
     }
 
@@ -44,7 +44,7 @@ impl Checks {
         &mut self,
         needed: &Outcome,
         name: &'static str,
-        check: impl FnOnce(&Real),
+        check: impl FnOnce(&TestLab),
     ) -> Outcome {
         let outcome = self.report(needed, name, check);
         if matches!((needed, &outcome), (Outcome::Passed, Outcome::Failed(_))) {
@@ -58,7 +58,7 @@ impl Checks {
 
     /// Removes the lab, as the last check.
     pub(super) fn finish(mut self) -> ExitCode {
-        self.report(&Outcome::Passed, "the lab leaves nothing on this machine", Real::remove);
+        self.report(&Outcome::Passed, "the lab leaves nothing on this machine", TestLab::remove);
         if self.has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
     }
 
@@ -66,7 +66,7 @@ impl Checks {
         &mut self,
         needed: &Outcome,
         name: &'static str,
-        check: impl FnOnce(&Real),
+        check: impl FnOnce(&TestLab),
     ) -> Outcome {
         let begun = Instant::now();
         let outcome = match needed {

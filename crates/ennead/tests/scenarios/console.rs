@@ -6,10 +6,10 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::real::{Real, require_packages, wait_until};
+use super::lab::{TestLab, require_packages, wait_until};
 use crate::support::command_output;
 
-impl Real {
+impl TestLab {
     /// Needs an application whose source folder has the application's name.
     #[track_caller]
     pub(super) fn expect_console(&self, app: &str) {

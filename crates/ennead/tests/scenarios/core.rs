@@ -3,7 +3,7 @@
 use std::process::{Command, ExitCode};
 
 use super::checks::Checks;
-use super::real::{Real, in_repository, wait_until};
+use super::lab::{TestLab, in_repository, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::command_output;
 
@@ -11,8 +11,8 @@ const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
 
 pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(Real::new("core", include_str!("core.toml")));
-    checks.require("the platform comes up", Real::expect_up);
+    let mut checks = Checks::new(TestLab::new("core", include_str!("core.toml")));
+    checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", |lab| {
         let summary = lab.up();
         assert!(summary["changed"] == 0 && summary["healthy"] == true, "{summary}");
@@ -34,7 +34,7 @@ pub(super) fn run() -> ExitCode {
 }
 
 /// Compiles the example outside its image, where Go has its cache and no base image is needed.
-fn deploy(lab: &Real) {
+fn deploy(lab: &TestLab) {
     let mut go = Command::new("go");
     go.current_dir(in_repository("examples/apps/visits")).env("CGO_ENABLED", "0");
     go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]);
@@ -44,7 +44,7 @@ fn deploy(lab: &Real) {
     lab.place.ennead(&["deploy"]).expect_code(0);
 }
 
-fn visit(lab: &Real) -> String {
+fn visit(lab: &TestLab) -> String {
     let resolve = format!("app.example.com:443:{}", lab.addresses()[0]);
     let url = "https://app.example.com/visits";
     command_output(
@@ -54,11 +54,11 @@ fn visit(lab: &Real) -> String {
 }
 
 #[track_caller]
-fn sql(lab: &Real, text: &str) -> String {
+fn sql(lab: &TestLab, text: &str) -> String {
     lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).expect_code(0).out
 }
 
-fn cut_the_power(lab: &Real) {
+fn cut_the_power(lab: &TestLab) {
     // How long writes stop depends on this machine, so it must not decide the test.
     let primary = lab.primary();
     let drill = ["drill", "power-loss", "--rto-limit", "300", "--json"];
@@ -67,7 +67,7 @@ fn cut_the_power(lab: &Real) {
     assert_ne!(lab.primary(), primary);
 }
 
-fn restore(lab: &Real) {
+fn restore(lab: &TestLab) {
     wait_for_a_backup(lab);
     let before = sql(lab, "INSERT INTO visits DEFAULT VALUES; SELECT count(*) FROM visits");
     let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");

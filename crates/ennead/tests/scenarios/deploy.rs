@@ -1,6 +1,6 @@
 //! Tests deploying an application: it is built, serves requests, and is rolled back if it is broken.
 
-use super::real::{Real, wait_until};
+use super::lab::{TestLab, wait_until};
 use crate::support::command_output;
 
 /// A web server in a single file, which needs no base image. There is no `/bin/sh` and no page at `/`, and the server
@@ -40,7 +40,7 @@ metadata: { name: alone }
 spec: { podSelector: { matchLabels: { app: page } }, policyTypes: [Ingress] }
 ";
 
-impl Real {
+impl TestLab {
     /// Users at an address of the entry reach the application, even after a failed deploy.
     #[track_caller]
     pub(super) fn expect_deploy(&self) {

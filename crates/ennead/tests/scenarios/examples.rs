@@ -6,7 +6,7 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use serde_json::Value;
 
 use super::checks::Checks;
-use super::real::{Real, in_repository, wait_until};
+use super::lab::{TestLab, in_repository, wait_until};
 use crate::support::{Place, command_output};
 
 /// The request that opens a WebSocket.
@@ -21,12 +21,12 @@ struct User<'a> {
 
 pub(super) fn run() -> ExitCode {
     let spec = include_str!("../../../../examples/apps/ennead.toml");
-    let mut checks = Checks::new(Real::new("examples", spec));
+    let mut checks = Checks::new(TestLab::new("examples", spec));
     checks.require("the base images are built", |_| {
         let made = Command::new(in_repository("scripts/base-images")).output().unwrap();
         assert!(made.status.success(), "{made:?}");
     });
-    checks.require("the platform comes up", Real::expect_up);
+    checks.require("the platform comes up", TestLab::expect_up);
     let deployed = checks.run("all examples deploy at once", deploy_all);
     checks.after(&deployed, "Go, Flask, WebSockets and Celery", |lab| {
         expect_services(&User::of(lab));
@@ -45,7 +45,7 @@ pub(super) fn run() -> ExitCode {
     checks.finish()
 }
 
-fn deploy_all(lab: &Real) {
+fn deploy_all(lab: &TestLab) {
     for folder in std::fs::read_dir(in_repository("examples/apps")).unwrap() {
         let folder = folder.unwrap();
         if folder.path().is_dir() {
@@ -68,7 +68,7 @@ fn expect_services(user: &User<'_>) {
     wait_until("the worker has counted", || user.get(&count).contains(r#""words":3"#));
 }
 
-fn expect_forms(lab: &Real) {
+fn expect_forms(lab: &TestLab) {
     let (place, user) = (&lab.place, User::of(lab));
     for (page, field) in [
         ("guests.example.com/", "name"),
@@ -105,7 +105,7 @@ fn expect_supabase(place: &Place) {
 }
 
 impl<'a> User<'a> {
-    fn of(lab: &'a Real) -> Self {
+    fn of(lab: &'a TestLab) -> Self {
         let cookies = lab.place.path().join("cookies").to_str().unwrap().to_owned();
         Self { address: lab.addresses()[0], cookies }
     }

@@ -4,7 +4,7 @@
 use std::process::ExitCode;
 
 use super::checks::Checks;
-use super::real::{Real, wait_until};
+use super::lab::{TestLab, wait_until};
 use super::secrets::expect_no_secret_outside;
 use super::system::{a_missing_package_is_installed, an_old_c_library_is_named};
 use crate::support::preset;
@@ -22,9 +22,9 @@ address = "10.1.0.14"
 "#;
 
 pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(Real::new("harm", preset("seed")));
-    checks.require("the platform comes up", Real::expect_up);
-    checks.run("a second `up` changes nothing", Real::expect_settled);
+    let mut checks = Checks::new(TestLab::new("harm", preset("seed")));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("piped input arrives whole", piped_input_arrives_whole);
     checks.run(
         "a folder without secrets is refused",
@@ -52,7 +52,7 @@ pub(super) fn run() -> ExitCode {
     checks.finish()
 }
 
-fn piped_input_arrives_whole(lab: &Real) {
+fn piped_input_arrives_whole(lab: &TestLab) {
     for bytes in [10, 50_000_000] {
         let input = "x".repeat(bytes);
         let answer = lab.place.ennead_with_input(&["ssh", "seed-1", "--", "wc", "-c"], &input);
@@ -60,7 +60,7 @@ fn piped_input_arrives_whole(lab: &Real) {
     }
 }
 
-fn another_folder_without_the_secrets_changes_nothing(lab: &Real) {
+fn another_folder_without_the_secrets_changes_nothing(lab: &TestLab) {
     let elsewhere = lab.place.path().join("elsewhere");
     std::fs::create_dir(&elsewhere).unwrap();
     std::fs::write(elsewhere.join("ennead.toml"), preset("seed")).unwrap();
@@ -76,7 +76,7 @@ fn another_folder_without_the_secrets_changes_nothing(lab: &Real) {
     answer.expect_error("secrets are not here");
 }
 
-fn one_change_at_a_time(lab: &Real) {
+fn one_change_at_a_time(lab: &TestLab) {
     lab.on_ok("seed-2", "systemctl stop pgbouncer");
     let mut first = lab.place.start(&["up"]);
     first.wait_for("steps, generation");
@@ -87,7 +87,7 @@ fn one_change_at_a_time(lab: &Real) {
     first.end().expect_code(0);
 }
 
-fn applications_get_a_database_and_survive_a_dead_pooler(lab: &Real) {
+fn applications_get_a_database_and_survive_a_dead_pooler(lab: &TestLab) {
     let url = lab.place.ennead(&["database", "create", "reports"]).expect_code(0).out;
     lab.place.ennead(&["database", "create", "reports"]).expect_code(2).expect_error("already");
     // This name would take over the role with which replicas log in.
@@ -111,7 +111,7 @@ fn applications_get_a_database_and_survive_a_dead_pooler(lab: &Real) {
 
 /// Tries to log in with every role, and with one that does not exist, at the pooler, the load balancer and PostgreSQL
 /// itself.
-fn nobody_logs_in_without_the_password(lab: &Real, url: &str) {
+fn nobody_logs_in_without_the_password(lab: &TestLab, url: &str) {
     let (_, login) = url.split_once("://").unwrap();
     let (login, _) = login.split_once('@').unwrap();
     let roles = "cd /; runuser -u postgres -- psql -Atc 'select rolname from pg_roles'";
@@ -130,7 +130,7 @@ fn nobody_logs_in_without_the_password(lab: &Real, url: &str) {
     assert_eq!(entered, expected);
 }
 
-fn a_member_is_added(lab: &Real) {
+fn a_member_is_added(lab: &TestLab) {
     lab.place.put("ennead.toml", &format!("{}{REPLICA}", preset("seed")));
     lab.up();
     let roles = lab.roles("postgres");
@@ -138,7 +138,7 @@ fn a_member_is_added(lab: &Real) {
     lab.expect_settled();
 }
 
-fn older_secrets_are_refused(lab: &Real) {
+fn older_secrets_are_refused(lab: &TestLab) {
     let keys = || {
         let files = "/root/.ssh/authorized_keys /etc/ssh/ssh_host_ed25519_key.pub";
         lab.on_ok("seed-1", &format!("cat {files}")).lines().map(str::to_owned).collect::<Vec<_>>()
@@ -170,7 +170,7 @@ done
 sql "drop table filler"; sql checkpoint; sql checkpoint
 sql "alter system reset all"; sql "select pg_reload_conf()""#;
 
-fn a_replica_whose_wal_is_gone_is_copied_again(lab: &Real) {
+fn a_replica_whose_wal_is_gone_is_copied_again(lab: &TestLab) {
     let roles = lab.roles("postgres");
     let find = |role: &str| roles.iter().find(|one| one.1 == role).unwrap().0.clone();
     let (primary, replica) = (find("primary"), find("replica"));
@@ -183,7 +183,7 @@ fn a_replica_whose_wal_is_gone_is_copied_again(lab: &Real) {
     lab.expect_settled();
 }
 
-fn drift_is_put_back(lab: &Real) {
+fn drift_is_put_back(lab: &TestLab) {
     let started = "systemctl show -P ActiveEnterTimestampMonotonic pgbouncer";
     let before = lab.on_ok("seed-1", started);
     lab.on_ok("seed-1", "echo '# drifted' >> /etc/haproxy/haproxy.cfg; systemctl stop pgbouncer");
@@ -196,7 +196,7 @@ fn drift_is_put_back(lab: &Real) {
     lab.expect_settled();
 }
 
-fn a_full_disk_is_named_and_recovered_from(lab: &Real) {
+fn a_full_disk_is_named_and_recovered_from(lab: &TestLab) {
     lab.on_ok(
         "seed-1",
         "set -e; cp -a /etc/haproxy /root/kept; mount -t tmpfs -o size=64k none /etc/haproxy; \
@@ -213,7 +213,7 @@ fn a_full_disk_is_named_and_recovered_from(lab: &Real) {
     lab.expect_settled();
 }
 
-fn another_host_key_is_refused(lab: &Real) {
+fn another_host_key_is_refused(lab: &TestLab) {
     let released = lab.break_until_asked(
         "seed-2",
         "cp -a /etc/ssh /root/ssh; rm /etc/ssh/ssh_host_*; \
@@ -239,7 +239,7 @@ fn another_host_key_is_refused(lab: &Real) {
     lab.expect_settled();
 }
 
-fn a_silent_node_is_waited_for(lab: &Real) {
+fn a_silent_node_is_waited_for(lab: &TestLab) {
     let released = lab.break_until_asked(
         "seed-2",
         "systemctl stop ssh.socket ssh.service",
@@ -256,7 +256,7 @@ fn a_silent_node_is_waited_for(lab: &Real) {
     lab.up();
 }
 
-fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &Real) {
+fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &TestLab) {
     let role = || lab.roles("postgres").into_iter().find(|one| one.0 == "seed-4").unwrap().1;
     if role() == "primary" {
         // Any node may have become the primary. When Patroni stops there, it hands over, and later returns as a
@@ -282,7 +282,7 @@ fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &Real) {
     lab.expect_settled();
 }
 
-fn expect_blocked(lab: &Real) {
+fn expect_blocked(lab: &TestLab) {
     let plan = lab.place.ennead(&["plan"]).expect_code(4);
     assert!(plan.out.contains("postgres (replica)"), "{plan:?}");
     for arguments in [&["plan"][..], &["up"], &["up", "--json"]] {
@@ -294,7 +294,7 @@ fn expect_blocked(lab: &Real) {
     }
 }
 
-fn unknown(lab: &Real, node: &str, why: &str) -> bool {
+fn unknown(lab: &TestLab, node: &str, why: &str) -> bool {
     let status = lab.status();
     let mut nodes = status["nodes"].as_array().unwrap().iter();
     let node = nodes.find(|one| one["name"] == node).unwrap();

@@ -2,13 +2,13 @@
 
 use std::fs::File;
 
-use super::real::{Real, require_packages, wait_until};
+use super::lab::{TestLab, require_packages, wait_until};
 use crate::support::command_output;
 
 const STORES: [&str; 2] = ["crm-app-ash-1", "crm-app-hil-1"];
 const LINES: usize = 3000;
 
-impl Real {
+impl TestLab {
     /// Needs the application `page` and earlier requests to it.
     #[track_caller]
     pub(super) fn expect_logs(&self) {

@@ -5,6 +5,7 @@
 #![expect(
     clippy::disallowed_methods,
     clippy::unwrap_used,
+    clippy::panic,
     clippy::print_stdout,
     reason = "tests look at this machine from outside; a failure here fails the test"
 )]
@@ -19,10 +20,11 @@ mod core;
 mod deploy;
 mod examples;
 mod harm;
+mod lab;
 mod logs;
-mod real;
 mod recover;
 mod secrets;
+mod stock_debian;
 mod story;
 mod system;
 mod update;
@@ -38,6 +40,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("examples", examples::run),
     ("harm", harm::run),
     ("update", update::run),
+    ("stock-debian", stock_debian::run),
 ];
 
 /// Runs the scenario that `--scenario=NAME` names, so a plain `cargo test` runs none.

@@ -1,10 +1,10 @@
 //! Tests restoring the database of a platform with all tiers, whose guards must not interfere.
 
-use super::real::{Real, wait_until};
+use super::lab::{TestLab, wait_until};
 
 /// After a table was dropped, a restore brings its rows back on every database node.
 #[track_caller]
-pub(super) fn expect_a_dropped_table_back(lab: &Real) {
+pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
     wait_for_a_backup(lab);
     let primary = &lab.primary();
     let sql = |node: &str, text: &str| lab.sql_on(node, text);
@@ -33,7 +33,7 @@ pub(super) fn expect_a_dropped_table_back(lab: &Real) {
 }
 
 #[track_caller]
-pub(super) fn wait_for_a_backup(lab: &Real) {
+pub(super) fn wait_for_a_backup(lab: &TestLab) {
     wait_until("there is a backup", || {
         let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
         let mut repositories = listed.as_array().unwrap().iter();

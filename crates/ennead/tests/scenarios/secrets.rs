@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use super::real::Real;
+use super::lab::TestLab;
 use crate::support::command_output;
 use crate::support::scan::Scan;
 
 /// Fails if a secret is in a plan, a log, a list of processes, or a file that anyone can read.
-pub(super) fn expect_no_secret_outside(lab: &Real) {
+pub(super) fn expect_no_secret_outside(lab: &TestLab) {
     let scan = Scan::of(&lab.place);
     let mut places = BTreeMap::new();
     places.insert("plan".to_owned(), lab.place.ennead(&["plan", "--json"]).out);
@@ -37,7 +37,7 @@ pub(super) fn expect_no_secret_outside(lab: &Real) {
 
 /// The lab's state contains the same data as the real cloud would. That includes each server's host key, which is in
 /// the user data, but no other secret.
-fn expect_state_holds_only_what_the_cloud_was_given(lab: &Real) {
+fn expect_state_holds_only_what_the_cloud_was_given(lab: &TestLab) {
     let folder = lab.place.lab_folder();
     let is_host_key = |name: &str| name.starts_with("@{host-key:");
     expect_without(lab, &folder.join("lab.json"), |_| false);
@@ -49,7 +49,7 @@ fn expect_state_holds_only_what_the_cloud_was_given(lab: &Real) {
     }
 }
 
-fn expect_without(lab: &Real, path: &Path, allowed: impl Fn(&str) -> bool) {
+fn expect_without(lab: &TestLab, path: &Path, allowed: impl Fn(&str) -> bool) {
     let found = Scan::of(&lab.place).without(allowed).found_in(&text(path));
     assert_eq!(found, Vec::<String>::new(), "{}", path.display());
 }

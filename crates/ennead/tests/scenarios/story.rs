@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use super::checks::Checks;
-use super::real::{Real, wait_until};
+use super::lab::{TestLab, wait_until};
 use super::recover::expect_a_dropped_table_back;
 use crate::support::command_output;
 
@@ -12,33 +12,36 @@ const MASTER: &str = "169.254.51.1";
 
 pub(super) fn run() -> ExitCode {
     let spec = include_str!("../../../../examples/compact.toml");
-    let mut checks = Checks::new(Real::new("story", spec));
-    checks.require("`up` finishes after it was killed three times", Real::expect_up_despite_kills);
-    checks.run("nothing is planned", Real::expect_settled_plan);
-    checks.run("the public addresses follow the load balancers", Real::expect_entry);
-    let deployed = checks.run("deploy, a broken version and a rollback", Real::expect_deploy);
+    let mut checks = Checks::new(TestLab::new("story", spec));
+    checks
+        .require("`up` finishes after it was killed three times", TestLab::expect_up_despite_kills);
+    checks.run("nothing is planned", TestLab::expect_settled_plan);
+    checks.run("the public addresses follow the load balancers", TestLab::expect_entry);
+    checks
+        .run("a load balancer without its private address takes nothing", TestLab::expect_no_theft);
+    let deployed = checks.run("deploy, a broken version and a rollback", TestLab::expect_deploy);
     let mut image = String::new();
     let lost = checks.after(&deployed, "a registry keeps the running image", |lab| {
         image = lab.lose_images();
     });
-    checks.after(&deployed, "replicas are confined", Real::expect_confined);
+    checks.after(&deployed, "replicas are confined", TestLab::expect_confined);
     let cached = checks.after(&deployed, "an application uses the cache", |lab| {
         lab.expect_cache("SET job kept", "+OK\r\n+OK\r\n+OK\r\n+OK");
     });
-    checks.after(&deployed, "logs are found, also while a store is down", Real::expect_logs);
-    checks.after(&deployed, "the search page shows a request", Real::expect_request_on_page);
+    checks.after(&deployed, "logs are found, also while a store is down", TestLab::expect_logs);
+    checks.after(&deployed, "the search page shows a request", TestLab::expect_request_on_page);
     checks.after(&lost, "an empty registry is filled", |lab| lab.expect_image_back(&image));
     checks.run("`ssh` runs a command", |lab| {
         assert_eq!(lab.on_ok("crm-app-hil-1", "hostname"), "crm-app-hil-1\n");
         assert_eq!(lab.on("crm-app-hil-1", "exit 7").code, 7, "a command's own status comes back");
     });
-    checks.run("servers outlive the lab's daemon", Real::expect_servers_to_outlive_the_daemon);
+    checks.run("servers outlive the lab's daemon", TestLab::expect_servers_to_outlive_the_daemon);
     checks.run("a killed restore is finished", expect_a_dropped_table_back);
-    checks.run("a drill needs the spec's permission", Real::expect_refused_drill);
+    checks.run("a drill needs the spec's permission", TestLab::expect_refused_drill);
     checks.after(&deployed, "the console cuts power and rolls back", |lab| {
         lab.expect_console("page");
     });
-    checks.run("there is one primary", Real::expect_one_primary);
+    checks.run("there is one primary", TestLab::expect_one_primary);
     checks.after(&cached, "the cache has kept its data", |lab| {
         lab.expect_cache("GET job", "kept");
         for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
@@ -49,7 +52,7 @@ pub(super) fn run() -> ExitCode {
     checks.finish()
 }
 
-impl Real {
+impl TestLab {
     fn expect_up_despite_kills(&self) {
         for moment in
             ["done power on crm-ctrl-", "done converge etcd on", "done converge postgres on"]
@@ -102,6 +105,25 @@ impl Real {
             !is_master(first) && addresses.iter().all(|it| answers(it))
         });
         self.on_ok(first, "systemctl start haproxy");
+    }
+
+    /// Keepalived hears nobody then, and becomes master.
+    fn expect_no_theft(&self) {
+        let is_master = |node: &&str| self.on_ok(node, "ip address show dev lo").contains(MASTER);
+        let backup =
+            ["crm-ctrl-ash-1", "crm-ctrl-ash-2"].into_iter().find(|it| !is_master(it)).unwrap();
+        let changes = || self.on(backup, "journalctl -u ennead-entry | grep -c is_master=true").out;
+        let before = changes();
+        self.on_ok(backup, "ip link set enp7s0 down");
+        wait_until("Keepalived is master", || is_master(&backup));
+        // Takes longer than the daemon needs to notice that.
+        let status = self.place.ennead(&["status"]);
+        let routes = "ip route add 10.2.0.1 dev enp7s0; ip route add 10.2.0.0/24 via 10.2.0.1";
+        let after = changes();
+        self.on_ok(backup, &format!("ip link set enp7s0 up; {routes}"));
+        status.expect_code(3);
+        assert_eq!(after, before, "{backup} acted as the master");
+        wait_until("everything is healthy", || self.status()["healthy"] == true);
     }
 
     #[track_caller]

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use super::real::Real;
+use super::lab::TestLab;
 use crate::support::Answer;
 
 /// Rebuilds an installed package, with its scripts, and puts it into a repository on the node's disk.
@@ -26,7 +26,7 @@ rm -f /etc/apt/sources.list.d/* /etc/apt/sources.list
 echo "deb [trusted=yes] file:$repository ./" > /etc/apt/sources.list.d/local.list"#;
 
 /// Removes a package from a node, which at first cannot download it again.
-pub(super) fn a_missing_package_is_installed(lab: &Real) {
+pub(super) fn a_missing_package_is_installed(lab: &TestLab) {
     lab.on_ok("seed-3", REPACK);
     lab.on_ok("seed-3", "mv /etc/apt/sources.list.d/local.list /root/; dpkg --purge pgbouncer");
     let answer = lab.place.ennead(&["up"]).expect_code(5);
@@ -43,7 +43,7 @@ pub(super) fn a_missing_package_is_installed(lab: &Real) {
 }
 
 /// Uses a copy of the program that declares a C library newer than any node's.
-pub(super) fn an_old_c_library_is_named(lab: &Real) {
+pub(super) fn an_old_c_library_is_named(lab: &TestLab) {
     let path = lab.place.path().join("newer-ennead");
     let mut program = std::fs::read(env!("CARGO_BIN_EXE_ennead")).unwrap();
     program.extend_from_slice(b"\0GLIBC_9.99\0\0\0\0\0\0\0\0\0\0\0\0");

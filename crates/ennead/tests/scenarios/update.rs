@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use super::checks::Checks;
-use super::real::{Real, wait_until};
+use super::lab::{TestLab, wait_until};
 
 /// Installs a small package, and offers a newer version that requires a reboot, from a repository on the node's own
 /// disk.
@@ -22,16 +22,17 @@ echo 'deb [trusted=yes] file:/srv/apt ./' > /etc/apt/sources.list; apt-get updat
 
 pub(super) fn run() -> ExitCode {
     let spec = include_str!("../../../../examples/small.toml");
-    let mut checks = Checks::new(Real::new("update", spec));
-    checks.require("the platform comes up", Real::expect_up);
-    checks.run("a second `up` changes nothing", Real::expect_settled);
-    checks.run("a node in maintenance does not lead", Real::expect_maintenance);
-    checks.run("a killed update is finished", Real::expect_update);
-    checks.run("server types and components change", Real::expect_other_servers);
+    let mut checks = Checks::new(TestLab::new("update", spec));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.run("a second `up` changes nothing", TestLab::expect_settled);
+    checks.run("a node in maintenance does not lead", TestLab::expect_maintenance);
+    checks.run("a killed update is finished", TestLab::expect_update);
+    checks.run("an update stops at a node that drifts", TestLab::expect_drift_to_stop_an_update);
+    checks.run("server types and components change", TestLab::expect_other_servers);
     checks.finish()
 }
 
-impl Real {
+impl TestLab {
     /// The primary's node is updated and rebooted, even if the update is killed in the middle.
     #[track_caller]
     fn expect_update(&self) {
@@ -57,6 +58,19 @@ impl Real {
         assert_ne!(self.primary(), primary);
         let again = self.place.ennead(&["update"]).expect_code(0);
         assert!(!again.err.contains("plan for"), "{}", again.err);
+    }
+
+    fn expect_drift_to_stop_an_update(&self) {
+        let node = "small-nbg-1";
+        self.on_ok(node, "echo 192.0.2.1 other >> /etc/cloud/templates/hosts.debian.tmpl; touch /run/reboot-required");
+        self.place.ennead(&["status"]).expect_code(3);
+        self.place.ennead(&["update"]).expect_code(4).expect_hint("ennead up");
+        self.expect_up();
+        self.on_ok(node, "echo '@reboot root rm /etc/apt/apt.conf.d/99ennead /etc/cron.d/harm' > /etc/cron.d/harm");
+        let stopped = self.place.ennead(&["update"]).expect_code(5);
+        stopped.expect_error("/etc/apt/apt.conf.d/99ennead is gone").expect_hint("`ennead up`");
+        self.expect_up();
+        self.place.ennead(&["update"]).expect_code(0);
     }
 
     /// A node that is out of use does not become the primary, and `up` does not change that.

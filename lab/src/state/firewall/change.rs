@@ -19,14 +19,14 @@ pub enum FirewallChange {
 
 impl FirewallChange {
     /// Completes the change after the job succeeded.
-    pub(in crate::state) fn carry_over(&self, state: &mut State) {
+    pub(in crate::state) fn commit(&self, state: &mut State) {
         if let Self::Remove(id, to) = self {
             state.with_firewall(*id, |record| record.targets.retain(|target| target.to != *to));
         }
     }
 
     /// Reverts the change after the job failed.
-    pub(in crate::state) fn take_back(&self, state: &mut State, job: &Job) {
+    pub(in crate::state) fn roll_back(&self, state: &mut State, job: &Job) {
         match self {
             Self::Apply(id, to) => {
                 state.with_firewall(*id, |record| record.targets.retain(|target| target.to != *to));

@@ -42,14 +42,14 @@ pub enum FloatingIpChange {
 
 impl FloatingIpChange {
     /// Completes the change after the job succeeded.
-    pub(super) fn carry_over(&self, state: &mut State) {
+    pub(super) fn commit(&self, state: &mut State) {
         if let Self::Unassign(id) = self {
             state.with_floating_ip(*id, |record| record.server = None);
         }
     }
 
     /// Reverts the change after the job failed.
-    pub(super) fn take_back(&self, state: &mut State) {
+    pub(super) fn roll_back(&self, state: &mut State) {
         let (Self::Assign(id) | Self::Unassign(id)) = self;
         if let Self::Assign(_) = self {
             state.with_floating_ip(*id, |record| record.server = None);

@@ -16,7 +16,7 @@ pub enum ImageChange {
 
 impl ImageChange {
     /// Completes the change after the job succeeded.
-    pub(in crate::state) fn carry_over(&self, state: &mut State, ending: &Ending) {
+    pub(in crate::state) fn commit(&self, state: &mut State, ending: &Ending) {
         let Self::Create(id) = self;
         let Some(record) = state.images.get_mut(id) else { return };
         record.image.status = "available".into();
@@ -32,7 +32,7 @@ impl ImageChange {
     }
 
     /// Reverts the change after the job failed.
-    pub(in crate::state) fn take_back(&self, state: &mut State) {
+    pub(in crate::state) fn roll_back(&self, state: &mut State) {
         let Self::Create(id) = self;
         state.drop_image(*id);
     }

@@ -44,14 +44,14 @@ pub enum PrimaryIpChange {
 
 impl PrimaryIpChange {
     /// Completes the change after the job succeeded.
-    pub(super) fn carry_over(&self, state: &mut State) {
+    pub(super) fn commit(&self, state: &mut State) {
         if let Self::Unassign(id, server) = self {
             state.take_address(*id, *server);
         }
     }
 
     /// Reverts the change after the job failed.
-    pub(super) fn take_back(&self, state: &mut State, job: &Job) {
+    pub(super) fn roll_back(&self, state: &mut State, job: &Job) {
         let (Self::Assign(id, server) | Self::Unassign(id, server)) = self;
         if let Self::Assign(..) = self {
             state.take_address(*id, *server);

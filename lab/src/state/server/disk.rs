@@ -170,7 +170,7 @@ impl State {
 
 impl DiskChange {
     /// Completes the change after the job succeeded.
-    pub(in crate::state) fn carry_over(&self, state: &mut State) {
+    pub(in crate::state) fn commit(&self, state: &mut State) {
         let (Self::Rebuild(before) | Self::Resize(before)) = self;
         if let Some(record) = state.servers.get_mut(&before.id) {
             record.status = Status::Running;
@@ -178,7 +178,7 @@ impl DiskChange {
     }
 
     /// Reverts the change after the job failed. A later check determines whether the server is running.
-    pub(in crate::state) fn take_back(&self, state: &mut State) {
+    pub(in crate::state) fn roll_back(&self, state: &mut State) {
         let (Self::Rebuild(before) | Self::Resize(before)) = self;
         if let Some(record) = state.servers.get_mut(&before.id) {
             record.server_type.clone_from(&before.server_type);

@@ -21,7 +21,7 @@ pub enum VolumeChange {
 
 impl VolumeChange {
     /// Completes the change after the job succeeded.
-    pub(in crate::state) fn carry_over(&self, state: &mut State) {
+    pub(in crate::state) fn commit(&self, state: &mut State) {
         match self {
             Self::Create(id) => with(state, *id, |volume| volume.made = true),
             Self::Attach(id) => with(state, *id, |volume| {
@@ -35,7 +35,7 @@ impl VolumeChange {
     }
 
     /// Reverts the change after the job failed.
-    pub(in crate::state) fn take_back(
+    pub(in crate::state) fn roll_back(
         &self,
         state: &mut State,
         ending: &Ending,

@@ -4,7 +4,7 @@ mod change;
 mod create;
 mod place;
 
-use ennead_hcloud::types::{Action, Labels, Volume, VolumeProtection};
+use ennead_hcloud::types::{Action, Labels, Volume, VolumeAssignee, VolumeProtection};
 use serde::{Deserialize, Serialize};
 
 pub use change::VolumeChange;
@@ -78,6 +78,7 @@ impl State {
             created: record.created.clone(),
             name: record.name.clone(),
             server: attached.map(|place| place.server),
+            assignee: attached.map(|it| VolumeAssignee { kind: "server".into(), id: it.server }),
             location: catalogue::location(&record.location).ok_or_else(missing)?,
             size: record.size_gb,
             linux_device: format!("/dev/disk/by-id/scsi-0HC_Volume_{id}"),

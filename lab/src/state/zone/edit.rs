@@ -29,14 +29,14 @@ pub enum ZoneChange {
 
 impl ZoneChange {
     /// Completes the change after the job succeeded.
-    pub(in crate::state) fn carry_over(&self, state: &mut State) {
+    pub(in crate::state) fn commit(&self, state: &mut State) {
         if let Self::Delete(zone) = self {
             state.zones.remove(zone);
         }
     }
 
     /// Reverts the change after the job failed.
-    pub(in crate::state) fn take_back(
+    pub(in crate::state) fn roll_back(
         &self,
         state: &mut State,
         ending: &Ending,

@@ -14,7 +14,7 @@ use rustix::net::{RecvFlags, SendFlags};
 use tokio::sync::oneshot;
 
 use super::{QUEUES, messages};
-use crate::world::why::Why;
+use crate::world::cause::Cause;
 use crate::world::wires::Hold;
 
 /// Maximum number of messages to read before packets are released again.
@@ -61,9 +61,9 @@ impl Keeper {
         name: &str,
         socket: Arc<OwnedFd>,
         holds: &[Hold],
-    ) -> Result<Self, Why> {
+    ) -> Result<Self, Cause> {
         let bell = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)
-            .map_err(|error| Why::of(&error))?;
+            .map_err(|error| Cause::of(&error))?;
         let phase = AtomicU8::new(RUNS);
         let shared = Arc::new(Shared { holds: Mutex::new(holds.to_vec()), phase, bell });
         let (tell, drained) = oneshot::channel();
@@ -76,7 +76,7 @@ impl Keeper {
             tell.send(()).unwrap_or_default();
         });
         let keeper = Self { shared, drained: Some(drained) };
-        let thread = introduced.await.map_err(|error| Why::of(&error))?;
+        let thread = introduced.await.map_err(|error| Cause::of(&error))?;
         // Real-time priority, which is also best effort.
         let command = Command::new("chrt").args(["-f", "-p", "1", &thread.to_string()]);
         if let Err(error) = LocalHost::new("lab").run_ok(&command).await {

@@ -18,9 +18,9 @@ use rustix::fd::OwnedFd;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink};
 use tokio::sync::Mutex;
 
+use super::cause::Cause;
 use super::namespace;
 use super::ruleset::Ruleset;
-use super::why::Why;
 use super::wires::Hold;
 use keeper::Keeper;
 
@@ -48,10 +48,10 @@ pub(crate) struct Holds {
 
 impl Holds {
     /// Sets a router's delays: packets with the mark n get the nth one, counted from 1.
-    pub(crate) async fn set(&self, router: &str, holds: &[Hold]) -> Result<(), Why> {
+    pub(crate) async fn set(&self, router: &str, holds: &[Hold]) -> Result<(), Cause> {
         if holds.len() > usize::from(QUEUES) {
             let count = holds.len();
-            return Err(Why(format!("{count} different delays; a router supports {QUEUES}")));
+            return Err(Cause(format!("{count} different delays; a router supports {QUEUES}")));
         }
         let mut keepers = self.keepers.lock().await;
         if let Some(keeper) = keepers.get(router) {
@@ -70,7 +70,7 @@ impl Holds {
 
     /// Waits until all of a router's held packets have been released, each when it was due. Then removes the table. The
     /// marks must be removed first.
-    pub(crate) async fn end(&self, router: &str) -> Result<(), Why> {
+    pub(crate) async fn end(&self, router: &str) -> Result<(), Cause> {
         let keeper = self.keepers.lock().await.remove(router);
         if let Some(keeper) = keeper {
             keeper.end().await;
@@ -80,7 +80,7 @@ impl Holds {
 }
 
 /// Tests in a temporary namespace whether this machine can delay packets.
-pub(crate) async fn try_queues(name: &str) -> Result<(), Why> {
+pub(crate) async fn try_queues(name: &str) -> Result<(), Cause> {
     namespace::script(&[format!("netns add {name}")]).await?;
     let tried = async {
         let _socket = namespace::inside(name, open_queues).await?;
@@ -92,7 +92,7 @@ pub(crate) async fn try_queues(name: &str) -> Result<(), Why> {
     tried
 }
 
-async fn clear(router: &str) -> Result<(), Why> {
+async fn clear(router: &str) -> Result<(), Cause> {
     Ruleset { table: TABLE, bases: Vec::new(), chains: Vec::new() }.apply(router).await
 }
 
@@ -112,47 +112,47 @@ fn queue_rules(chains: &[String]) -> Ruleset {
 }
 
 /// Opens the queues of the calling thread's network namespace.
-fn open_queues() -> Result<Arc<OwnedFd>, Why> {
+fn open_queues() -> Result<Arc<OwnedFd>, Cause> {
     let socket = open()?;
     rustix::net::sockopt::set_socket_recv_buffer_size_force(&socket, BUFFER)
-        .map_err(|error| Why(format!("enlarge the buffer of the packet queues: {error}")))?;
+        .map_err(|error| Cause(format!("enlarge the buffer of the packet queues: {error}")))?;
     for queue in 1..=QUEUES {
         for message in messages::open_queue(queue, LENGTH) {
             ask(&socket, &message)
-                .map_err(|why| Why(format!("open the kernel's packet queue {queue}: {why}")))?;
+                .map_err(|why| Cause(format!("open the kernel's packet queue {queue}: {why}")))?;
         }
     }
     Ok(Arc::new(socket))
 }
 
 /// Adds the rules to the empty chains in the calling thread's network namespace.
-fn fill_chains() -> Result<(), Why> {
+fn fill_chains() -> Result<(), Cause> {
     let rules: Vec<(String, u16)> = chain_names().into_iter().zip(1..=QUEUES).collect();
     ask(&open()?, &messages::queue_targets(TABLE, &rules)).map_err(|why| {
-        Why(format!("hand packets to the queues (xt_NFQUEUE over nft_compat): {why}"))
+        Cause(format!("hand packets to the queues (xt_NFQUEUE over nft_compat): {why}"))
     })
 }
 
-fn open() -> Result<OwnedFd, Why> {
+fn open() -> Result<OwnedFd, Cause> {
     rustix::net::socket_with(
         AddressFamily::NETLINK,
         SocketType::RAW,
         SocketFlags::CLOEXEC,
         Some(netlink::NETFILTER),
     )
-    .map_err(|error| Why(format!("open a socket to the kernel's packet filter: {error}")))
+    .map_err(|error| Cause(format!("open a socket to the kernel's packet filter: {error}")))
 }
 
 /// Sends a message whose last part requests an acknowledgement, and reads it.
-fn ask(socket: &OwnedFd, message: &[u8]) -> Result<(), Why> {
-    let failed = |error: rustix::io::Errno| Why(error.to_string());
+fn ask(socket: &OwnedFd, message: &[u8]) -> Result<(), Cause> {
+    let failed = |error: rustix::io::Errno| Cause(error.to_string());
     rustix::net::send(socket, message, SendFlags::empty()).map_err(failed)?;
     let mut buffer = [0_u8; 8192];
     let (_, length) =
         rustix::net::recv(socket, &mut buffer[..], RecvFlags::empty()).map_err(failed)?;
     match messages::parse_answer(buffer.get(..length).unwrap_or_default()) {
         Some(0) => Ok(()),
-        Some(code) => Err(Why(rustix::io::Errno::from_raw_os_error(code).to_string())),
-        None => Err(Why("the kernel's answer cannot be parsed".to_owned())),
+        Some(code) => Err(Cause(rustix::io::Errno::from_raw_os_error(code).to_string())),
+        None => Err(Cause("the kernel's answer cannot be parsed".to_owned())),
     }
 }

@@ -5,45 +5,45 @@ use camino::Utf8PathBuf;
 use ennead_host::{Host as _, LocalHost, files};
 
 use super::{Inner, RealWorld, server_error};
+use crate::world::cause::Cause;
 use crate::world::nspawn::{self, inside};
 use crate::world::record::{find_server, load_server, save_server};
-use crate::world::why::Why;
 use crate::world::{
     Disks, Password, ServerSeed, ServerSize, VolumeSeed, VolumeUse, WorldError, copy, mounts,
     own_disk, volume,
 };
 
-fn volume_error(id: u64, verb: &'static str) -> impl FnOnce(Why) -> WorldError {
+fn volume_error(id: u64, verb: &'static str) -> impl FnOnce(Cause) -> WorldError {
     move |why| why.about(format!("volume {id}"), verb)
 }
 
-fn image_error(id: u64, verb: &'static str) -> impl FnOnce(Why) -> WorldError {
+fn image_error(id: u64, verb: &'static str) -> impl FnOnce(Cause) -> WorldError {
     move |why| why.about(format!("image {id}"), verb)
 }
 
 impl Inner {
-    fn check_off(&self, server: u64) -> Result<(), Why> {
+    fn check_off(&self, server: u64) -> Result<(), Cause> {
         match self.running(server)? {
-            Some(_) => Err(Why("it is running".to_owned())),
+            Some(_) => Err(Cause("it is running".to_owned())),
             None => Ok(()),
         }
     }
 
     /// Attaches all volumes of a running server.
-    pub(super) async fn plug_volumes(&self, server: u64) -> Result<(), Why> {
+    pub(super) async fn plug_volumes(&self, server: u64) -> Result<(), Cause> {
         let volumes = volume::of_server(&self.place, server)?;
         if volumes.is_empty() {
             return Ok(());
         }
         let init = nspawn::own_init(&self.place.server(server)).await?;
-        let init = init.ok_or_else(|| Why("it is not running".to_owned()))?;
+        let init = init.ok_or_else(|| Cause("it is not running".to_owned()))?;
         for usage in volumes {
             volume::plug(&self.place, &usage, &init).await?;
         }
         Ok(())
     }
 
-    async fn rebuild(&self, seed: &ServerSeed) -> Result<(), Why> {
+    async fn rebuild(&self, seed: &ServerSeed) -> Result<(), Cause> {
         self.check_off(seed.id)?;
         let mut record = load_server(&self.place, seed.id)?;
         mounts::unmount_below(&self.place.server(seed.id).root())?;
@@ -57,7 +57,7 @@ impl Inner {
         &self,
         seed: &ServerSeed,
         own: bool,
-    ) -> Result<Utf8PathBuf, Why> {
+    ) -> Result<Utf8PathBuf, Cause> {
         let place = self.place.server(seed.id);
         files::remove(&place.prepared())?;
         if !own {
@@ -70,7 +70,7 @@ impl Inner {
         filled
     }
 
-    async fn resize(&self, server: u64, size: ServerSize) -> Result<(), Why> {
+    async fn resize(&self, server: u64, size: ServerSize) -> Result<(), Cause> {
         self.check_off(server)?;
         let mut record = load_server(&self.place, server)?;
         if record.own_disk && size.disk_gb != record.seed.disk_gb {
@@ -82,16 +82,16 @@ impl Inner {
         save_server(&self.place, &record)
     }
 
-    async fn set_password(&self, server: u64, password: &Password) -> Result<(), Why> {
+    async fn set_password(&self, server: u64, password: &Password) -> Result<(), Cause> {
         let init = nspawn::own_init(&self.place.server(server)).await?;
-        let init = init.ok_or_else(|| Why("it is not running".to_owned()))?;
+        let init = init.ok_or_else(|| Cause("it is not running".to_owned()))?;
         // Uses standard input, because arguments are visible in process lists and errors.
         let command = inside(&init).arg("chpasswd").stdin(format!("root:{}\n", password.0));
         LocalHost::new("lab").run_ok(&command).await?;
         Ok(())
     }
 
-    async fn create_image(&self, image: u64, server: u64) -> Result<u64, Why> {
+    async fn create_image(&self, image: u64, server: u64) -> Result<u64, Cause> {
         files::make_directory(&self.place.images())?;
         let record = load_server(&self.place, server)?;
         let place = self.place.server(server);
@@ -105,16 +105,16 @@ impl Inner {
         copied
     }
 
-    async fn attach_volume(&self, wanted: &VolumeUse) -> Result<(), Why> {
+    async fn attach_volume(&self, wanted: &VolumeUse) -> Result<(), Cause> {
         if find_server(&self.place, wanted.server)?.is_none() {
-            return Err(Why(format!("there is no server {}", wanted.server)));
+            return Err(Cause(format!("there is no server {}", wanted.server)));
         }
         let mut record = volume::get(&self.place, wanted.volume)?;
         match record.place {
             // Does not change what the server has mounted or unmounted since.
             Some(place) if place == *wanted => return Ok(()),
             Some(place) if place.server != wanted.server => {
-                return Err(Why(format!("it is attached to server {}", place.server)));
+                return Err(Cause(format!("it is attached to server {}", place.server)));
             }
             _ => {}
         }
@@ -125,7 +125,7 @@ impl Inner {
         volume::put(&self.place, &record)
     }
 
-    async fn detach_volume(&self, id: u64, server: Option<u64>) -> Result<(), Why> {
+    async fn detach_volume(&self, id: u64, server: Option<u64>) -> Result<(), Cause> {
         let Some(mut record) = volume::find(&self.place, id)? else { return Ok(()) };
         if let Some(server) = server
             && let Some(init) = nspawn::own_init(&self.place.server(server)).await?
@@ -138,7 +138,7 @@ impl Inner {
     }
 
     /// Returns the server that a volume is attached to.
-    fn server_of(&self, volume: u64) -> Result<Option<u64>, Why> {
+    fn server_of(&self, volume: u64) -> Result<Option<u64>, Cause> {
         let place = volume::find(&self.place, volume)?.and_then(|record| record.place);
         Ok(place.map(|place| place.server))
     }

@@ -6,14 +6,14 @@ use ennead_host::files;
 
 use super::Inner;
 use crate::world::WorldEvent;
+use crate::world::cause::Cause;
 use crate::world::nspawn;
 use crate::world::process::Process;
 use crate::world::record::find_server;
-use crate::world::why::Why;
 
 impl Inner {
     /// Returns whether a server requested a reboot and has not been started again.
-    pub(super) fn was_rebooting(&self, id: u64) -> Result<bool, Why> {
+    pub(super) fn was_rebooting(&self, id: u64) -> Result<bool, Cause> {
         nspawn::is_rebooting(&self.place.server(id))
     }
 
@@ -32,7 +32,7 @@ impl Inner {
         }));
     }
 
-    async fn seen_ending(self: &Arc<Self>, id: u64, container: Process) -> Result<(), Why> {
+    async fn seen_ending(self: &Arc<Self>, id: u64, container: Process) -> Result<(), Cause> {
         let run = (id, container.id());
         container.ended().await?;
         let _turn = self.server_turn(id).await;

@@ -7,9 +7,9 @@ use ennead_host::files;
 
 use super::{Inner, RealWorld};
 use crate::commands::program;
+use crate::world::cause::Cause;
 use crate::world::place::ids;
 use crate::world::record::{ServerRecord, find_server};
-use crate::world::why::Why;
 use crate::world::{Harm, Harmful, WorldError, freezer, own_disk, throttle};
 
 /// Name of the lock for changing faults.
@@ -25,7 +25,7 @@ impl Harmful for RealWorld {
 }
 
 impl Inner {
-    async fn set_harm(&self, all: &[Harm]) -> Result<(), Why> {
+    async fn set_harm(&self, all: &[Harm]) -> Result<(), Cause> {
         self.check_possible(all)?;
         let before = self.wires.harm();
         self.wires.set_harm(all);
@@ -38,7 +38,7 @@ impl Inner {
         done
     }
 
-    async fn change_harm(&self, before: &[Harm], after: &[Harm]) -> Result<(), Why> {
+    async fn change_harm(&self, before: &[Harm], after: &[Harm]) -> Result<(), Cause> {
         self.rewire().await?;
         let (was, is) = (frozen(before), frozen(after));
         for server in was.symmetric_difference(&is) {
@@ -71,7 +71,7 @@ impl Inner {
 
     /// Reverts the faults of an earlier daemon, because faults are not stored. Also unmounts the disks of stopped
     /// servers.
-    pub(super) async fn heal(&self) -> Result<(), Why> {
+    pub(super) async fn heal(&self) -> Result<(), Cause> {
         for server in ids(&self.place.servers())? {
             let group = self.place.names().server_cgroup(server);
             if freezer::is_frozen(&group)? {
@@ -95,7 +95,7 @@ impl Inner {
     }
 
     /// Limits the speed of a running server's disk as the active faults require. Called at each start.
-    pub(super) fn slow_down(&self, server: u64) -> Result<(), Why> {
+    pub(super) fn slow_down(&self, server: u64) -> Result<(), Cause> {
         let all = slow(&self.wires.harm());
         if let Some(bytes) = all.get(&server) {
             return self.throttle(server, Some(*bytes));
@@ -107,14 +107,14 @@ impl Inner {
     }
 
     /// Fills a server's disk before it boots, if an active fault requires it.
-    pub(super) async fn fill_up(&self, record: &ServerRecord) -> Result<(), Why> {
+    pub(super) async fn fill_up(&self, record: &ServerRecord) -> Result<(), Cause> {
         if record.own_disk && full(&self.wires.harm()).contains(&record.seed.id) {
             own_disk::fill(&self.place.server(record.seed.id)).await?;
         }
         Ok(())
     }
 
-    pub(super) fn throttle(&self, server: u64, bytes_per_second: Option<u64>) -> Result<(), Why> {
+    pub(super) fn throttle(&self, server: u64, bytes_per_second: Option<u64>) -> Result<(), Cause> {
         let Some(record) = find_server(&self.place, server)? else { return Ok(()) };
         if self.running(server)?.is_none() {
             return Ok(());
@@ -129,10 +129,10 @@ impl Inner {
     }
 
     /// Fails if a disk would be filled that its server shares with others. Nothing has been changed at that point.
-    fn check_possible(&self, all: &[Harm]) -> Result<(), Why> {
+    fn check_possible(&self, all: &[Harm]) -> Result<(), Cause> {
         for server in full(all) {
             if find_server(&self.place, server)?.is_some_and(|record| !record.own_disk) {
-                return Err(Why(format!(
+                return Err(Cause(format!(
                     "server {server} has no disk of its own, so filling it would fill all others; \
                      servers that are created after `{} up --own-disks` have one",
                     program()

@@ -20,6 +20,7 @@ mod wiring;
 
 use wiring::Wiring;
 
+use super::cause::Cause;
 use super::limits::Limits;
 use super::nspawn::{self, Container};
 use super::place::{LabPlace, ids};
@@ -27,7 +28,6 @@ use super::process::Process;
 use super::record::{
     ServerRecord, find_server, load_server, remove_network, save_network, save_server,
 };
-use super::why::Why;
 use super::{
     Attachment, NetworkSeed, ServerSeed, World, WorldError, WorldEvent, cgroup, first_start,
     freezer, metadata, mounts, namespace, network, own_disk, run, throttle, volume,
@@ -61,11 +61,11 @@ impl Drop for RealWorld {
     }
 }
 
-fn server_error(id: u64, verb: &'static str) -> impl FnOnce(Why) -> WorldError {
+fn server_error(id: u64, verb: &'static str) -> impl FnOnce(Cause) -> WorldError {
     move |why| why.about(format!("server {id}"), verb)
 }
 
-fn network_error(id: u64, verb: &'static str) -> impl FnOnce(Why) -> WorldError {
+fn network_error(id: u64, verb: &'static str) -> impl FnOnce(Cause) -> WorldError {
     move |why| why.about(format!("network {id}"), verb)
 }
 
@@ -81,7 +81,7 @@ impl RealWorld {
         opened.map_err(|why| why.about(lab, "open"))
     }
 
-    async fn open_at(place: LabPlace) -> Result<Self, Why> {
+    async fn open_at(place: LabPlace) -> Result<Self, Cause> {
         place.prepare()?;
         clear_removed(&place)?;
         network::ensure_internet(&place).await?;
@@ -125,7 +125,7 @@ impl RealWorld {
 }
 
 /// Deletes the folders of removed servers that a killed daemon left behind. A folder is renamed before it is deleted.
-fn clear_removed(place: &LabPlace) -> Result<(), Why> {
+fn clear_removed(place: &LabPlace) -> Result<(), Cause> {
     for name in files::list(&place.servers())? {
         if name.starts_with(REMOVED) {
             let folder = place.servers().join(name);
@@ -152,18 +152,18 @@ impl Inner {
         self.turn(format!("server {id}")).await
     }
 
-    fn running(&self, id: u64) -> Result<Option<Process>, Why> {
+    fn running(&self, id: u64) -> Result<Option<Process>, Cause> {
         nspawn::find(&self.place.server(id))
     }
 
-    async fn clear(&self, id: u64) -> Result<(), Why> {
+    async fn clear(&self, id: u64) -> Result<(), Cause> {
         let names = self.place.names();
         let place = self.place.server(id);
         nspawn::clear(&place, &names.server(id), &names.server_cgroup(id)).await?;
         own_disk::put_away(&place).await
     }
 
-    async fn start(&self, id: u64) -> Result<Process, Why> {
+    async fn start(&self, id: u64) -> Result<Process, Cause> {
         let record = load_server(&self.place, id)?;
         // Removes what a crashed run left behind.
         network::cut(&self.place, &record).await?;
@@ -175,7 +175,7 @@ impl Inner {
         started
     }
 
-    async fn boot(&self, record: &ServerRecord) -> Result<Process, Why> {
+    async fn boot(&self, record: &ServerRecord) -> Result<Process, Cause> {
         let place = self.place.server(record.seed.id);
         let names = self.place.names();
         let name = names.server(record.seed.id);
@@ -187,7 +187,12 @@ impl Inner {
         mounts::mount_overlay(&record.image, &disk.upper(), &disk.work(), &place.root())?;
         let prepared = first_start::prepare(&place, &name, record);
         let connected = network::connect(&self.place, record);
-        tokio::try_join!(prepared, connected)?;
+        let ((), private_networks) = tokio::try_join!(prepared, connected)?;
+        // A full disk must not keep a server from starting.
+        if let Err(why) = first_start::before_every_start(&place.root(), record, &private_networks)
+        {
+            tracing::warn!(server = record.seed.name, %why, "its boot is not prepared");
+        }
         self.fill_up(record).await?;
         self.forget_password(record)?;
         let container = Container {
@@ -205,7 +210,7 @@ impl Inner {
     }
 
     /// Forgets the password once it is set, so that only the server itself has it.
-    fn forget_password(&self, record: &ServerRecord) -> Result<(), Why> {
+    fn forget_password(&self, record: &ServerRecord) -> Result<(), Cause> {
         if record.seed.root_password.is_none() {
             return Ok(());
         }
@@ -215,7 +220,7 @@ impl Inner {
     }
 
     /// Cuts power to a server. Its links are deleted first, so that it cannot answer while it is being killed.
-    async fn put_out(&self, record: &ServerRecord) -> Result<(), Why> {
+    async fn put_out(&self, record: &ServerRecord) -> Result<(), Cause> {
         network::cut(&self.place, record).await?;
         let group = self.place.names().server_cgroup(record.seed.id);
         // Processes that are waiting for a slow disk cannot be killed.
@@ -234,7 +239,7 @@ impl Inner {
         volume::release_all(&self.place, record.seed.id).await
     }
 
-    async fn attach(&self, server: u64, attachment: &Attachment) -> Result<(), Why> {
+    async fn attach(&self, server: u64, attachment: &Attachment) -> Result<(), Cause> {
         let mut record = load_server(&self.place, server)?;
         if record.attached_to(attachment.network).is_some_and(|it| it.attachment != *attachment) {
             record.detach(attachment.network);
@@ -247,14 +252,14 @@ impl Inner {
         Ok(())
     }
 
-    async fn detach(&self, server: u64, id: u64) -> Result<(), Why> {
+    async fn detach(&self, server: u64, id: u64) -> Result<(), Cause> {
         let Some(mut record) = find_server(&self.place, server)? else { return Ok(()) };
         network::unplug(&self.place, server, id).await?;
         record.detach(id);
         save_server(&self.place, &record)
     }
 
-    async fn create(&self, seed: &ServerSeed) -> Result<(), Why> {
+    async fn create(&self, seed: &ServerSeed) -> Result<(), Cause> {
         if find_server(&self.place, seed.id)?.is_some() {
             return Ok(());
         }
@@ -274,15 +279,15 @@ impl Inner {
         save_server(&self.place, &record)
     }
 
-    fn check_public(&self, address: Ipv4Addr) -> Result<(), Why> {
+    fn check_public(&self, address: Ipv4Addr) -> Result<(), Cause> {
         let public = &self.place.public;
         if public.contains(&address) && address != self.place.operator_address() {
             return Ok(());
         }
-        Err(Why(format!("{address} is not an address for servers in {public}")))
+        Err(Cause(format!("{address} is not an address for servers in {public}")))
     }
 
-    async fn remove(&self, id: u64) -> Result<(), Why> {
+    async fn remove(&self, id: u64) -> Result<(), Cause> {
         let folder = self.place.server(id).folder;
         if !files::exists(&folder)? {
             return Ok(());
@@ -296,7 +301,7 @@ impl Inner {
         run::rename(&folder, &removed)?;
         // A disk may contain many files, so this takes time.
         let emptied = tokio::task::spawn_blocking(move || files::remove_all(&removed)).await;
-        emptied.map_err(|error| Why::of(&error))??;
+        emptied.map_err(|error| Cause::of(&error))??;
         Ok(())
     }
 }
@@ -307,7 +312,7 @@ impl World for RealWorld {
         let _turn = self.inner.turn(format!("network {}", seed.id)).await;
         let create = async {
             let range = Prefix::parse(&seed.ip_range)
-                .ok_or_else(|| Why(format!("{} is not a prefix", seed.ip_range)))?;
+                .ok_or_else(|| Cause(format!("{} is not a prefix", seed.ip_range)))?;
             save_network(&self.inner.place, seed)?;
             network::ensure_network(&self.inner.place.names(), seed.id, range).await?;
             self.inner.rewire().await

@@ -6,11 +6,11 @@ use async_trait::async_trait;
 
 use super::{Inner, RealWorld, network_error, server_error};
 use crate::names::{NameServer, Sockets};
+use crate::world::cause::Cause;
 use crate::world::record::{
     ServerRecord, all_servers, find_network, find_server, load_server, save_network_record,
     save_server,
 };
-use crate::world::why::Why;
 use crate::world::{
     API_PORT, LabPlace, NetworkRoute, PacketFilter, PublicSide, WorldError, ZoneSeed, filter,
     namespace, routes,
@@ -27,19 +27,19 @@ const FILTERS: &str = "filters";
 pub(super) async fn serve_names(
     place: &LabPlace,
     names: &NameServer,
-) -> Result<impl Future<Output = std::io::Result<()>> + use<>, Why> {
+) -> Result<impl Future<Output = std::io::Result<()>> + use<>, Cause> {
     let address = place.name_server();
     let bind = move || {
         let sockets = Sockets::bind(address);
-        sockets.map_err(|error| Why(format!("listen on {address}: {error}")))
+        sockets.map_err(|error| Cause(format!("listen on {address}: {error}")))
     };
     let sockets = namespace::inside(&place.names().internet(), bind).await?;
-    names.serve(sockets).map_err(|error| Why::of(&error))
+    names.serve(sockets).map_err(|error| Cause::of(&error))
 }
 
 /// Listens for API requests on the name server's address. A socket stays in the namespace in which it was created, so
 /// only this lab's servers and this machine can reach it.
-pub(super) async fn listen_for_api(place: &LabPlace) -> Result<TcpListener, Why> {
+pub(super) async fn listen_for_api(place: &LabPlace) -> Result<TcpListener, Cause> {
     let address = SocketAddr::new(place.name_server().ip(), API_PORT);
     let bind = move || {
         let bind = || {
@@ -47,18 +47,18 @@ pub(super) async fn listen_for_api(place: &LabPlace) -> Result<TcpListener, Why>
             listener.set_nonblocking(true)?;
             Ok(listener)
         };
-        bind().map_err(|error: std::io::Error| Why(format!("listen on {address}: {error}")))
+        bind().map_err(|error: std::io::Error| Cause(format!("listen on {address}: {error}")))
     };
     namespace::inside(&place.names().internet(), bind).await
 }
 
 impl Inner {
-    async fn set_filter(&self, id: u64, filter: Option<&PacketFilter>) -> Result<(), Why> {
+    async fn set_filter(&self, id: u64, filter: Option<&PacketFilter>) -> Result<(), Cause> {
         {
             let _turn = self.server_turn(id).await;
             // A deleted server no longer has a filter.
             let Some(mut record) = find_server(&self.place, id)? else {
-                let missing = || Why("there is no such server".to_owned());
+                let missing = || Cause("there is no such server".to_owned());
                 return filter.map_or(Ok(()), |_| Err(missing()));
             };
             record.filter = filter.cloned();
@@ -68,12 +68,12 @@ impl Inner {
     }
 
     /// Writes the table of filters from the records.
-    pub(super) async fn apply_filters(&self) -> Result<(), Why> {
+    pub(super) async fn apply_filters(&self) -> Result<(), Cause> {
         let _turn = self.turn(FILTERS.to_owned()).await;
         filter::apply(&self.place).await
     }
 
-    async fn route_floating(&self, ip: Ipv4Addr, to: Option<u64>) -> Result<(), Why> {
+    async fn route_floating(&self, ip: Ipv4Addr, to: Option<u64>) -> Result<(), Cause> {
         self.check_public(ip)?;
         for record in all_servers(&self.place)? {
             let id = record.seed.id;
@@ -104,23 +104,23 @@ impl Inner {
         namespace::script_in(&internet, &[line]).await
     }
 
-    fn set_public_address(&self, id: u64, ip: Option<Ipv4Addr>) -> Result<(), Why> {
+    fn set_public_address(&self, id: u64, ip: Option<Ipv4Addr>) -> Result<(), Cause> {
         let mut record = load_server(&self.place, id)?;
         if record.seed.public_ip == ip {
             return Ok(());
         }
         if self.running(id)?.is_some() {
-            return Err(Why("it is running".to_owned()));
+            return Err(Cause("it is running".to_owned()));
         }
         ip.map_or(Ok(()), |ip| self.check_public(ip))?;
         record.seed.public_ip = ip;
         save_server(&self.place, &record)
     }
 
-    async fn set_aliases(&self, id: u64, network: u64, all: &[Ipv4Addr]) -> Result<(), Why> {
+    async fn set_aliases(&self, id: u64, network: u64, all: &[Ipv4Addr]) -> Result<(), Cause> {
         let mut record = load_server(&self.place, id)?;
         let mut attached = record.attached.iter_mut();
-        let missing = || Why(format!("it is not attached to network {network}"));
+        let missing = || Cause(format!("it is not attached to network {network}"));
         let attached = attached.find(|it| it.attachment.network == network).ok_or_else(missing)?;
         attached.aliases = all.to_vec();
         let attached = attached.clone();
@@ -135,9 +135,9 @@ impl Inner {
         namespace::script_in(&self.place.names().network(network), &lines).await
     }
 
-    async fn set_routes(&self, network: u64, all: &[NetworkRoute]) -> Result<(), Why> {
+    async fn set_routes(&self, network: u64, all: &[NetworkRoute]) -> Result<(), Cause> {
         let Some(mut record) = find_network(&self.place, network)? else {
-            let missing = || Why("there is no such network".to_owned());
+            let missing = || Cause("there is no such network".to_owned());
             return if all.is_empty() { Ok(()) } else { Err(missing()) };
         };
         record.routes = all.to_vec();
@@ -193,7 +193,7 @@ impl PublicSide for RealWorld {
 
     async fn publish_zone(&self, zone: &ZoneSeed) -> Result<(), WorldError> {
         let published = self.inner.names.publish(zone);
-        published.map_err(|why| Why(why).about(format!("zone {}", zone.name), "publish"))
+        published.map_err(|why| Cause(why).about(format!("zone {}", zone.name), "publish"))
     }
 
     async fn withdraw_zone(&self, name: &str) -> Result<(), WorldError> {

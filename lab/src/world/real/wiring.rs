@@ -6,12 +6,12 @@ use tokio::sync::Mutex;
 
 use super::{Inner, RealWorld};
 use crate::distance::Distance;
+use crate::world::cause::Cause;
 use crate::world::harm::Side;
 use crate::world::hold::Holds;
 use crate::world::place::ids;
 use crate::world::record::all_servers;
 use crate::world::ruleset::Ruleset;
-use crate::world::why::Why;
 use crate::world::wires::{self, Wires};
 use crate::world::{Harm, WorldError, egress, namespace};
 
@@ -46,7 +46,7 @@ impl Wiring {
     }
 
     /// Removes a router's rules before the router is removed.
-    pub(super) async fn forget(&self, router: &str) -> Result<(), Why> {
+    pub(super) async fn forget(&self, router: &str) -> Result<(), Cause> {
         let mut applied = self.applied.lock().await;
         if applied.remove(router).is_some_and(|wires| !wires.holds.is_empty()) {
             self.holds.end(router).await?;
@@ -55,7 +55,7 @@ impl Wiring {
     }
 
     /// Updates a router's rules. Packets that are being delayed are still released when they are due.
-    async fn apply(&self, router: &str, new: &Wires, old: Option<&Wires>) -> Result<(), Why> {
+    async fn apply(&self, router: &str, new: &Wires, old: Option<&Wires>) -> Result<(), Cause> {
         if old == Some(new) {
             return Ok(());
         }
@@ -79,7 +79,7 @@ impl Wiring {
 
 impl Inner {
     /// Updates all routers to the current servers, distances and faults.
-    pub(super) async fn rewire(&self) -> Result<(), Why> {
+    pub(super) async fn rewire(&self) -> Result<(), Cause> {
         let mut applied = self.wires.applied.lock().await;
         let wanted = self.wires.wanted().clone();
         let records = all_servers(&self.place)?;

@@ -2,7 +2,6 @@
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
-cgroupDriver: cgroupfs
 failCgroupV1: false
 failSwapOn: false
 authentication: { anonymous: { enabled: false }, x509: { clientCAFile: {{ ca }} }, webhook: { enabled: true } }

@@ -134,8 +134,12 @@ postgresql:
     - {{ pooler_map }} {{ pooler_user }} {{ app }}
     - {{ pooler_map }} {{ pooler_user }} {{ pooler }}
 
+# Used if the device exists: see /etc/ennead/watchdog.
 watchdog:
-  mode: 'off'
+  mode: automatic
+  device: /dev/patroni-watchdog
+  # Seconds before the lease ends. With more, a loop that waits twice for etcd and then for a replica reboots the node.
+  safety_margin: 1
 {%- if maintenance %}
 
 # Until `ennead maintenance {{ name }} --end`, this member does not become the primary.

@@ -6,7 +6,7 @@ use ennead_model::SiteName;
 
 use super::{cut, drill, options};
 use crate::fault::{Fault, Target};
-use crate::ground::DrillOptions;
+use crate::platform_info::DrillOptions;
 use crate::rehearsal::{DrillError, rehearse};
 use crate::report::DrillReport;
 use crate::testing::{FakePlatform, ground};

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{cut, options, write_evidence};
 use crate::fault::{Fault, Target};
-use crate::ground::{DrillOptions, Timing};
+use crate::platform_info::{DrillOptions, Timing};
 use crate::rehearsal::rehearse;
 use crate::testing::{FakePlatform, ground};
 

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 use super::{DrillError, Progress, rehearse};
 use crate::evidence;
 use crate::fault::{Fault, Target};
-use crate::ground::{DrillOptions, Timing};
 use crate::mark::MarkKind;
+use crate::platform_info::{DrillOptions, Timing};
 use crate::report::DrillReport;
 use crate::testing::{FakePlatform, ground, name};
 

@@ -276,10 +276,14 @@ impl Effects for SimulatedWorld {
         self.state().change_cloud(action)
     }
 
-    async fn reach(&self, node: &NodeName) -> Result<bool, EffectError> {
+    async fn reach(&self, node: &NodeName) -> Result<(), EffectError> {
         self.begin(&format!("reach {node}")).await?;
         tokio::task::yield_now().await;
-        self.state().reach(node)
+        self.state().check_runs(node)
+    }
+
+    async fn install(&self, node: &NodeName) -> Result<bool, EffectError> {
+        Ok(self.state().install(node))
     }
 
     async fn converge(&self, order: &NodeOrder) -> Result<NodeReport, EffectError> {

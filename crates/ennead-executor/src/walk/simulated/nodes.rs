@@ -56,14 +56,18 @@ impl State {
         Err(EffectError::new(format!("{node} does not answer")))
     }
 
-    pub(super) fn reach(&mut self, node: &NodeName) -> Result<bool, EffectError> {
+    pub(super) fn check_runs(&self, node: &NodeName) -> Result<(), EffectError> {
         let server = self.cloud.servers.get(node.as_str());
         let runs = server.is_some_and(|s| s.is_running() && !s.private_ips.is_empty());
         if !runs || self.silent.contains(node) {
             return Err(EffectError::new(format!("{node} does not answer")));
         }
+        Ok(())
+    }
+
+    pub(super) fn install(&mut self, node: &NodeName) -> bool {
         let machine = self.nodes.entry(node.clone()).or_default();
-        Ok(!std::mem::replace(&mut machine.reached, true))
+        !std::mem::replace(&mut machine.reached, true)
     }
 
     fn digest(&self, order: &NodeOrder) -> Result<Digest, EffectError> {

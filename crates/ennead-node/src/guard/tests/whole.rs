@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::super::echo;
-use super::super::run::{Surroundings, run};
+use super::super::run::run;
 use super::super::status;
 use super::super::store::Store;
 use super::super::testing::{self, Balancer, closed_port};
@@ -161,10 +161,10 @@ impl Platform {
             let socket = config.balancer_socket.clone().unwrap();
             self.balancers.push(Balancer::start(&socket, SERVERS, "\n"));
             let (stop, stopped) = oneshot::channel::<()>();
-            let place = Surroundings { status: self.status(own), notify: None };
+            let place = self.status(own);
             let task = tokio::spawn(async move {
                 let stop = async move { stopped.await.unwrap_or_default() };
-                run(config, place, stop).await.unwrap();
+                run(config, &place, stop).await.unwrap();
             });
             self.guards.push((stop, task));
         }

@@ -65,7 +65,7 @@ fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
     let (name, sides) = layout.partitions().pop().unwrap();
     assert_eq!(name, "ash | fsn | hil");
     let apart = part(&layout, &sides);
-    assert_eq!(apart.coordination.why, Why::NoSide);
+    assert_eq!(apart.coordination.why, Reason::NoSide);
     assert_eq!(apart.writes.outcome, Outcome::ReadOnly);
     // With one confirmation, Hillsboro cannot prove that it has every commit.
     let layout = crm(1, witness);
@@ -105,7 +105,7 @@ fn a_replica_that_every_commit_waits_for_stalls_them() {
     let settled = maintain(&layout, 1).writes;
     assert_eq!(
         (settled.outcome, settled.why),
-        (Outcome::UpAfter { seconds: 3 }, Why::Switchover(1))
+        (Outcome::UpAfter { seconds: 3 }, Reason::Switchover(1))
     );
 }
 
@@ -126,7 +126,7 @@ fn a_cut_inside_the_larger_site_goes_to_the_side_with_the_majority() {
     let apart = servers(&layout, &["crm-ctrl-ash-1", "crm-app-ash-1", "crm-svc-ash-1"]);
     let cut = part(&layout, &[apart, layout.all.minus(apart)]);
     assert!(cut.keeps(&layout), "{cut:?}");
-    assert_eq!(cut.entry.why, Why::Left("load balancers", 3, 4));
+    assert_eq!(cut.entry.why, Reason::Left("load balancers", 3, 4));
 }
 
 #[test]
@@ -148,11 +148,11 @@ fn voters_apart_from_the_database_leave_the_primary_in_place() {
     let layout = layout(&[0; 6], &[0, 1, 2], &[3, 4, 5], &[3, 4], 1);
     let voters = [0, 1].into_iter().collect();
     let lost = lose(&layout, voters);
-    assert_eq!((lost.coordination.outcome, lost.writes.why), (Outcome::ByHand, Why::Failsafe));
+    assert_eq!((lost.coordination.outcome, lost.writes.why), (Outcome::ByHand, Reason::Failsafe));
     assert!(lost.keeps(&layout));
     // If a single instance does not answer, the primary steps down.
     let lost = lose(&layout, Servers::one(4).or(voters));
-    assert_eq!((lost.writes.outcome, lost.writes.why), (Outcome::ReadOnly, Why::NoLock));
+    assert_eq!((lost.writes.outcome, lost.writes.why), (Outcome::ReadOnly, Reason::NoLock));
     assert_eq!(lost.reads.outcome, Outcome::Down);
 }
 

@@ -7,19 +7,17 @@ use ennead_drill::{APP_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, UPDATE_UNDER_LOAD};
 use ennead_host::Command;
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName};
-use ennead_planner::plan::objects::floating_ip_name;
-use serde_json::Value;
 
-use super::client::{Client, Impact, SERVED_MAX};
-use super::users::{CHANGES, OUTAGE, Users};
-use super::{audited, expect_drills_allowed, healthy};
+use crate::apps::cluster::{Cluster, Failure};
+use crate::apps::objects::Kind;
+use crate::apps::{deploy, find, image};
 use crate::cli::Global;
-use crate::commands::cluster::{Cluster, Failure};
-use crate::commands::deploy::find;
-use crate::commands::deployer::{Deployer, make_image};
-use crate::commands::operate;
+use crate::drills::client::{Client, Impact, SERVED_MAX};
+use crate::drills::frame::{audited, healthy, require_permission};
+use crate::drills::users::{CHANGES, OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
+use crate::platform::operation;
 use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui;
@@ -55,16 +53,16 @@ pub(crate) async fn run(
     scenario: Scenario,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    expect_drills_allowed(&session)?;
+    require_permission(&session)?;
     let app = match app {
-        Some(name) => find(&session, name)?,
+        Some(name) => find(session.spec(), name)?,
         None => first_with_users(&session)?,
     };
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
-    let address = address(&session).await?;
+    let address = session.public_address().await?;
     let rehearsal = Box::pin(rehearse(&session, global, app, address, scenario));
-    audited(&session, global, scenario.drill(), rehearsal).await
+    audited(&session, scenario.drill(), rehearsal).await
 }
 
 fn first_with_users(session: &Session) -> Result<&App, CommandError> {
@@ -72,19 +70,6 @@ fn first_with_users(session: &Session) -> Result<&App, CommandError> {
     apps.find(|app| app.is_public()).ok_or_else(|| {
         CommandError::new(Exit::Usage, "the spec has no application that users can reach")
             .hint("add `host` or `path` to one of [apps]")
-    })
-}
-
-/// Returns a public address of the platform.
-pub(crate) async fn address(session: &Session) -> Result<Ipv4Addr, CommandError> {
-    let (fleet, cloud) = (&session.spec().fleet, session.observe_cloud().await?.cloud);
-    let places =
-        fleet.entries.values().flat_map(|entry| entry.sites.iter().map(move |site| (entry, site)));
-    let mut names =
-        places.map(|(entry, site)| floating_ip_name(&fleet.platform, &entry.name, site));
-    names.find_map(|name| Some(cloud.floating_ips.get(&name)?.ip)).ok_or_else(|| {
-        CommandError::new(Exit::Usage, "the platform has no public address")
-            .hint("see [entries] in the spec")
     })
 }
 
@@ -110,10 +95,11 @@ async fn rehearse(
         }
         client.served_since(Duration::ZERO).await?;
         if scenario == Scenario::Changes {
-            let image = make_image(global, session.spec(), app).await?;
-            change(&Deployer { session, cluster }, app, &image).await?;
+            let image = image::make(global, session.spec(), app).await?;
+            let image = crate::apps::registries::push(session, app, &image).await?;
+            change(session, &cluster, app, &image).await?;
         } else {
-            Box::pin(reboot_all(global, session)).await?;
+            Box::pin(reboot_all(session)).await?;
         }
         client.served_since(client.clock.elapsed()).await?;
         Ok(None)
@@ -143,14 +129,14 @@ async fn rehearse(
 /// elsewhere.
 async fn lose_worker(
     session: &Session,
-    cluster: &Cluster<'_>,
+    cluster: &Cluster,
     app: &App,
     client: &Client,
 ) -> Result<(Impact, Duration), CommandError> {
     let selector = format!("app={}", app.name);
-    let pods = cluster.get("pods", &selector).await?;
+    let pods = cluster.get(&[Kind::Pod], &selector).await?;
     let mut nodes: Vec<NodeName> =
-        ready(&pods).filter_map(|node| NodeName::new(node).ok()).collect();
+        pods.nodes_of_ready_pods().filter_map(|node| NodeName::new(node).ok()).collect();
     // Preferably a worker that does nothing else, because the drill measures the loss of a worker.
     let fleet = &session.spec().fleet;
     nodes.sort_by_key(|node| fleet.node(node.as_str()).map(|it| it.components.len()));
@@ -163,12 +149,12 @@ async fn lose_worker(
     let look = || async {
         // The worker may have been part of the control plane.
         let pods = if cluster.is_on(lost) {
-            async { Cluster::open(session).await?.get("pods", &selector).await }.await
+            async { Cluster::open(session).await?.get(&[Kind::Pod], &selector).await }.await
         } else {
-            cluster.get("pods", &selector).await
+            cluster.get(&[Kind::Pod], &selector).await
         };
         let pods = pods.map_err(|error| error.message)?;
-        let elsewhere = ready(&pods).filter(|node| *node != lost.as_str()).count();
+        let elsewhere = pods.nodes_of_ready_pods().filter(|node| *node != lost.as_str()).count();
         let message = format!("{elsewhere} of {replicas} replicas are ready elsewhere");
         if elsewhere >= replicas { Ok(client.clock.elapsed()) } else { Err(message) }
     };
@@ -179,45 +165,38 @@ async fn lose_worker(
     client.lose_power(session, &nodes, moved).await
 }
 
-/// Returns the nodes of the pods that are ready.
-fn ready(pods: &Value) -> impl Iterator<Item = &str> {
-    let is_ready = |pod: &&Value| {
-        let conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-        let is_going = pod["metadata"]["deletionTimestamp"].is_string();
-        !is_going
-            && conditions.into_iter().any(|it| it["type"] == "Ready" && it["status"] == "True")
-    };
-    let all = pods["items"].as_array().into_iter().flatten();
-    all.filter(is_ready).filter_map(|pod| pod["spec"]["nodeName"].as_str())
-}
-
 /// Updates every node as if each had to reboot.
-async fn reboot_all(global: &Global, session: &Session) -> Result<(), CommandError> {
+async fn reboot_all(session: &Session) -> Result<(), CommandError> {
     let lock = session.lock("drill update-under-load", false).await?;
     for node in session.pool().names() {
         let needs_reboot = Command::new("touch").arg("/run/reboot-required");
         session.pool().run(&node, &needs_reboot).await.or_exit(Exit::DrillFailed)?;
     }
-    match Box::pin(operate::update_nodes(global, session, lock)).await? {
+    match Box::pin(operation::update_nodes(session, lock)).await? {
         Exit::Done => healthy(session).await,
         _ => Err(CommandError::new(Exit::DrillFailed, "the nodes cannot be updated now")),
     }
 }
 
 /// Deploys, rolls back, and drains each worker in turn.
-async fn change(deployer: &Deployer<'_>, app: &App, image: &str) -> Result<(), CommandError> {
+async fn change(
+    session: &Session,
+    cluster: &Cluster,
+    app: &App,
+    image: &str,
+) -> Result<(), CommandError> {
     let settled = async || {
         let failed = |failure: Failure| CommandError::new(Exit::DrillFailed, failure.why);
-        deployer.cluster.rolled_out(&app.name).await.map_err(failed)
+        cluster.rolled_out(&app.name).await.map_err(failed)
     };
-    deployer.deploy(app, image).await?;
+    deploy::one(session, cluster, app, image).await?;
     say_with_time("rolling back");
-    deployer.cluster.ask(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;
+    cluster.kubectl(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;
     settled().await?;
-    for node in deployer.session.spec().fleet.running("kubelet") {
-        let drained = deployer.cluster.drain(&node.name).await;
+    for node in session.spec().fleet.running("kubelet") {
+        let drained = cluster.drain(&node.name).await;
         let settled = settled().await;
-        deployer.cluster.uncordon(&node.name).await?;
+        cluster.uncordon(&node.name).await?;
         drained?;
         settled?;
     }

@@ -10,9 +10,9 @@ use ennead_host::clock::now;
 use ennead_host::{Command, Host};
 use ennead_model::{Node, NodeName, Ref, RefKind, RefResolver as _};
 
-use super::client::Client;
-use super::{audited, expect_drills_allowed, healthy};
 use crate::cli::Global;
+use crate::drills::client::Client;
+use crate::drills::frame::{audited, healthy, require_permission};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
@@ -26,7 +26,7 @@ const ANSWER_DEADLINE: Duration = Duration::from_secs(3);
 /// healthy.
 pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    expect_drills_allowed(&session)?;
+    require_permission(&session)?;
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
     let inventory = session.observe().await?;
@@ -45,7 +45,7 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
         )
         .hint("`ennead status` shows what each node runs"));
     };
-    audited(&session, global, &CACHE_NODE_LOSS, Box::pin(rehearse(&session, lost, client))).await
+    audited(&session, &CACHE_NODE_LOSS, Box::pin(rehearse(&session, lost, client))).await
 }
 
 async fn rehearse(

@@ -5,9 +5,9 @@ use ennead_components::{kubelet, kubernetes};
 use ennead_drill::CONTROL_NODE_LOSS;
 use ennead_model::{Condition, Node, NodeName};
 
-use super::client::Client;
-use super::{audited, expect_drills_allowed, healthy};
 use crate::cli::Global;
+use crate::drills::client::Client;
+use crate::drills::frame::{audited, healthy, require_permission};
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
@@ -16,7 +16,7 @@ use crate::session::Session;
 /// Cuts power to the leader of Kubernetes' etcd, or to another control plane node.
 pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    expect_drills_allowed(&session)?;
+    require_permission(&session)?;
     if session.spec().fleet.running(kubernetes::NAME).count() < 2 {
         return Err(CommandError::new(
             Exit::Usage,
@@ -46,7 +46,7 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
         .hint("see `ennead status` for nodes that run `kubernetes` and `kubelet`"));
     };
     let rehearsal = Box::pin(rehearse(&session, &lost.name, &worker.name));
-    audited(&session, global, &CONTROL_NODE_LOSS, rehearsal).await
+    audited(&session, &CONTROL_NODE_LOSS, rehearsal).await
 }
 
 async fn rehearse(

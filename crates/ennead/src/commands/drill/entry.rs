@@ -10,10 +10,10 @@ use ennead_host::clock::wait_until;
 use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
 use ennead_planner::plan::objects::floating_ip_name;
 
-use super::client::{Client, Impact, SERVED_MAX};
-use super::users::{OUTAGE, Users};
-use super::{audited, expect_drills_allowed, healthy};
 use crate::cli::Global;
+use crate::drills::client::{Client, Impact, SERVED_MAX};
+use crate::drills::frame::{audited, healthy, require_permission};
+use crate::drills::users::{OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
@@ -41,12 +41,12 @@ pub(crate) async fn run(
     is_whole_site: bool,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    expect_drills_allowed(&session)?;
+    require_permission(&session)?;
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
     let inventory = session.observe_cloud().await?;
     let loss = plan(&session, &inventory.cloud, site, is_whole_site)?;
-    audited(&session, global, loss.drill, Box::pin(rehearse(&session, &loss))).await
+    audited(&session, loss.drill, Box::pin(rehearse(&session, &loss))).await
 }
 
 fn plan<'a>(

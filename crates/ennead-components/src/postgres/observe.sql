@@ -1,0 +1,15 @@
+SELECT row_to_json(seen) FROM (SELECT
+    pg_is_in_recovery() AS in_recovery,
+    (SELECT timeline_id FROM pg_control_checkpoint()) AS timeline,
+    current_setting('server_version') AS version,
+    EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') AS streaming,
+    CASE WHEN pg_is_in_recovery() THEN (SELECT received_tli FROM pg_stat_wal_receiver) END AS received_timeline,
+    CASE WHEN pg_is_in_recovery()
+        THEN pg_wal_lsn_diff((SELECT latest_end_lsn FROM pg_stat_wal_receiver), pg_last_wal_replay_lsn())::bigint
+    END AS lag_bytes,
+    (SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming') AS replicas,
+    (SELECT string_agg(application_name, ',' ORDER BY application_name)
+        FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')) AS synchronous,
+    (SELECT last_failed_wal FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
+        AND last_failed_time > coalesce(last_archived_time, '-infinity')) AS unarchived,
+    (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections) seen

@@ -1,0 +1,104 @@
+//! The inputs of a drill.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use ennead_model::Fleet;
+use ennead_node::probe::Login;
+
+use crate::drill::drill_of;
+use crate::fault::Fault;
+
+/// The platform's data that a drill needs.
+#[derive(Debug, Clone)]
+pub struct PlatformInfo {
+    /// All nodes.
+    pub fleet: Fleet,
+    /// Whether the spec allows drills. If not, every drill is refused.
+    pub drills: bool,
+    /// SHA-256 of the spec in hex.
+    pub spec_sha256: String,
+    /// Versions by program, for the evidence: at least `ennead`.
+    pub versions: BTreeMap<String, String>,
+    /// The probe's database login.
+    pub login: Login,
+    /// The load balancers' port for writes.
+    pub write_port: u16,
+    /// The load balancers' port for reads.
+    pub read_port: u16,
+    /// The command that repeats the drill, for the evidence.
+    pub repeat: String,
+}
+
+/// The timeouts of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    /// How long the platform may take to reach the steady state before the fault.
+    pub steady_deadline: Duration,
+    /// How long writes must have been steady before the fault.
+    pub steady_for: Duration,
+    /// How long the confirmation of a fault may take: the cloud reports the power as off, the lab reports its fault as
+    /// active, or a node reports that its process was killed or that another node is primary.
+    pub power_deadline: Duration,
+    /// How long the repair waits for an unconfirmed power-off to take effect, before it switches the servers on.
+    pub doubt: Duration,
+    /// How long it may take until writes succeed again.
+    pub writes_deadline: Duration,
+    /// How long writes must continue afterwards.
+    pub keep_writing: Duration,
+    /// How long a lost server may take to rejoin, and then the whole platform to be as healthy as before.
+    pub healthy_deadline: Duration,
+    /// Interval between checks of a single server.
+    pub pause: Duration,
+    /// Interval between checks of the whole platform, which keep every node busy for a moment.
+    pub platform_pause: Duration,
+}
+
+impl Default for Timing {
+    fn default() -> Self {
+        Self {
+            steady_deadline: Duration::from_mins(1),
+            steady_for: Duration::from_secs(3),
+            power_deadline: Duration::from_secs(30),
+            doubt: Duration::from_secs(15),
+            writes_deadline: Duration::from_mins(1),
+            keep_writing: Duration::from_secs(5),
+            healthy_deadline: Duration::from_mins(3),
+            pause: Duration::from_millis(250),
+            platform_pause: Duration::from_secs(4),
+        }
+    }
+}
+
+/// What the operator requested.
+#[derive(Debug, Clone)]
+pub struct DrillOptions {
+    /// What to break.
+    pub fault: Fault,
+    /// Whether the lab blocks the servers' access to the cloud's API during the fault.
+    pub without_api: bool,
+    /// The number of runs.
+    pub runs: u32,
+    /// Longest time without an acknowledged write for a run to pass.
+    pub rto_limit: Duration,
+    /// The timeouts of a run.
+    pub timing: Timing,
+    /// Number of writes acknowledged so far.
+    pub written: Arc<AtomicU64>,
+}
+
+impl DrillOptions {
+    /// Returns the options for one run with the drill's own limit.
+    pub fn of(fault: Fault) -> Self {
+        Self {
+            rto_limit: Duration::from_secs(drill_of(&fault).rto_limit_s.into()),
+            fault,
+            without_api: false,
+            runs: 1,
+            timing: Timing::default(),
+            written: Arc::default(),
+        }
+    }
+}

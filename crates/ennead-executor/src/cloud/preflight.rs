@@ -1,0 +1,135 @@
+//! Finds what in a cloud project would stop `up`, without creating anything.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ennead_components::Options;
+use ennead_hcloud::types::{Server, ServerType, Zone};
+use ennead_hcloud::{Client, CloudError};
+use ennead_model::entry::relative;
+use ennead_model::{Entry, Finding, Fleet, Inventory, Node};
+use ennead_planner::plan::{PlanInput, blocked_in_cloud};
+
+use super::{WantedNames, observe_cloud};
+
+/// How many servers a new account may have. The API does not report limits. Source: Hetzner's documentation, "Servers".
+const NEW_ACCOUNT_SERVERS: usize = 5;
+
+/// Returns findings about the token, the stock of server types, DNS zones, taken names and the account's limits.
+///
+/// # Errors
+/// [`CloudError`] if the project cannot be read.
+pub async fn preflight(
+    client: &Client,
+    fleet: &Fleet,
+    options: &Options,
+    image: &str,
+) -> Result<Vec<Finding>, CloudError> {
+    let cloud = observe_cloud(client, &fleet.platform, &WantedNames::of(fleet, options)).await?;
+    let inventory = &Inventory { cloud, ..Inventory::empty() };
+    let is_new = |node: &&Node| !inventory.cloud.servers.contains_key(node.name.as_str());
+    let new: Vec<&Node> = fleet.nodes.values().filter(is_new).collect();
+
+    let mut findings = Vec::new();
+    if !client.may_write().await? {
+        let finding = Finding::error("token-read-only", "cloud", "the token may only read");
+        findings.push(finding.hint("create a token with permission to read and write"));
+    }
+    let (fingerprints, allow_destroy) = (&BTreeMap::new(), &BTreeSet::new());
+    let input = PlanInput { fleet, options, image, inventory, fingerprints, allow_destroy };
+    let blocked = blocked_in_cloud(&input).into_iter();
+    findings
+        .extend(blocked.map(|it| Finding::error("cloud-blocks", it.what, it.why).hint(it.hint)));
+    let types = client.server_types().await?;
+    findings.extend(sold_out(fleet, &new, &types));
+    if fleet.entries.values().any(|entry| entry.dns.is_some()) {
+        let zones = client.zones("").await?;
+        findings.extend(fleet.entries.values().filter_map(|entry| delegation(entry, &zones)));
+    }
+    findings.extend(limits(fleet, &new, &client.servers("").await?, &types));
+    Ok(findings)
+}
+
+fn sold_out(fleet: &Fleet, new: &[&Node], types: &[ServerType]) -> Vec<Finding> {
+    let in_stock = |kind: &ServerType, location: &str| {
+        kind.locations.iter().any(|at| at.name == location && at.available)
+    };
+    let wanted = new.iter().filter_map(|node| Some((&node.server_type, fleet.site_of(node)?)));
+    let wanted: BTreeSet<_> =
+        wanted.map(|(kind, site)| (kind, &site.name, &site.location)).collect();
+    let mut findings = Vec::new();
+    for (name, site, location) in wanted {
+        let kind = types.iter().find(|kind| kind.name == *name);
+        if kind.is_some_and(|kind| in_stock(kind, location)) {
+            continue;
+        }
+        let is_enough = |other: &&ServerType| {
+            kind.is_none_or(|it| other.architecture == it.architecture && other.memory >= it.memory)
+        };
+        let others = types.iter().filter(is_enough).filter(|other| in_stock(other, location));
+        let others: Vec<&str> = others.map(|other| other.name.as_str()).collect();
+        let hint = match others.as_slice() {
+            [] => "try again later, or choose another location".to_owned(),
+            others => format!("try again later, or choose a type in stock: {}", others.join(", ")),
+        };
+        let message = format!("{name} is sold out in {location}");
+        findings.push(Finding::error("sold-out", format!("sites.{site}"), message).hint(hint));
+    }
+    findings
+}
+
+/// `up` succeeds without a delegation, but nobody finds the platform, and it gets no public certificate.
+fn delegation(entry: &Entry, zones: &[Zone]) -> Option<Finding> {
+    let dns = entry.dns.as_ref()?;
+    let zones = zones.iter().filter(|zone| relative(&dns.name, &zone.name).is_some());
+    let (message, servers) = match zones.max_by_key(|zone| zone.name.len()) {
+        None => (
+            format!(
+                "`up` creates the zone {}, which is not delegated yet",
+                dns.make_zone.as_ref()?
+            ),
+            "those that the cloud's console shows for it".to_owned(),
+        ),
+        Some(Zone { name, authoritative_nameservers: servers, .. }) => {
+            let status = Some(&servers.delegation_status).filter(|status| *status != "valid")?;
+            let message =
+                format!("the zone {name} is not delegated to the cloud: its status is {status:?}");
+            (message, servers.assigned.join(", "))
+        }
+    };
+    let hint = format!(
+        "at your registrar, set the domain's name servers to {servers}; until then, {} is not found",
+        dns.name
+    );
+    Some(
+        Finding::warning("zone-not-delegated", format!("entries.{}.dns", entry.name), message)
+            .hint(hint),
+    )
+}
+
+/// Says what the account must allow, including the servers that the project already has.
+fn limits(
+    fleet: &Fleet,
+    new: &[&Node],
+    servers: &[Server],
+    types: &[ServerType],
+) -> Option<Finding> {
+    new.first()?;
+    let wanted = new.iter().filter_map(|node| types.iter().find(|it| it.name == node.server_type));
+    let all = wanted.chain(servers.iter().map(|server| &server.server_type));
+    let dedicated: Vec<u32> =
+        all.filter(|it| it.cpu_type == "dedicated").map(|it| it.cores).collect();
+    let count = new.len() + servers.len();
+    let message = format!(
+        "the account must allow {count} servers with a primary IP each, {} of them with {} dedicated \
+         processors in all, {} floating IPs and {} GB of volumes",
+        dedicated.len(),
+        dedicated.iter().sum::<u32>(),
+        fleet.entries.values().map(|entry| entry.sites.len()).sum::<usize>(),
+        fleet.volumes.values().map(|volume| volume.size_gb).sum::<u32>(),
+    );
+    let is_modest = count <= NEW_ACCOUNT_SERVERS && dedicated.is_empty();
+    let finding = if is_modest { Finding::note } else { Finding::warning };
+    Some(finding("account-limits", "cloud", message).hint(
+        "compare with \"Limits\" in the cloud's console, and ask for more there: a new account may have 5 servers",
+    ))
+}

@@ -1,0 +1,262 @@
+//! Access to the Kubernetes API, through a control plane node.
+
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ennead_components::kubernetes::shell::{self, ProbeResult};
+use ennead_components::kubernetes::{self, drain, kubectl, read};
+use ennead_host::clock::{Stopwatch, wait_until};
+use ennead_host::{Command, Host, one_line};
+use ennead_model::{AppName, Node, NodeName};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use serde_json::Value;
+
+use super::objects::{Kind, Objects};
+use super::rollout::{PodState, Rollout, Wait, of_deployment};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::{TELL_EVERY, say_with_time};
+use crate::session::Session;
+
+/// Timeout for each replica of a new version to become ready: some programs load for minutes.
+const ROLLOUT_MAX: Duration = Duration::from_mins(10);
+const REQUEST_MAX: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// A connection to the Kubernetes API.
+pub(crate) struct Cluster {
+    pub(super) host: Arc<dyn Host>,
+    pub(super) server: Node,
+    pub(super) timing: Timing,
+}
+
+/// How long a rollout waits.
+pub(super) struct Timing {
+    /// Interval between closer looks at a pod that is not ready.
+    pub(super) look: Duration,
+    /// Timeout for a replica that does not start, or that answers requests with an error such as 404.
+    pub(super) stuck: Duration,
+    /// First pause before a migration is retried. Later pauses are longer.
+    pub(super) retry: Duration,
+}
+
+const TIMING: Timing =
+    Timing { look: TELL_EVERY, stuck: Duration::from_mins(2), retry: Duration::from_secs(2) };
+
+/// Why an application or a job does not run, and the pod whose log may explain it.
+pub(crate) struct Failure {
+    pub(crate) pod: String,
+    pub(crate) why: String,
+}
+
+/// Whether a pod that is not ready will become so.
+#[derive(PartialEq, Eq)]
+enum Outlook {
+    Advances,
+    Stuck,
+    Hopeless,
+}
+
+impl Cluster {
+    /// Connects to a control plane node that answers.
+    pub(crate) async fn open(session: &Session) -> Result<Self, CommandError> {
+        let server = server(session).await?.clone();
+        Ok(Self { host: Arc::new(session.host(&server.name)), server, timing: TIMING })
+    }
+
+    /// Returns whether the connection goes through this node.
+    pub(crate) fn is_on(&self, node: &NodeName) -> bool {
+        self.server.name == *node
+    }
+
+    async fn run(&self, command: Command) -> Result<String, CommandError> {
+        let output =
+            self.host.run(&command.deadline(REQUEST_MAX)).await.or_exit(Exit::ApplyFailed)?;
+        if output.success() {
+            return Ok(output.stdout_text());
+        }
+        let message =
+            format!("Kubernetes on {}: {}", self.server.name, one_line(&output.stderr_tail()));
+        Err(CommandError::new(Exit::ApplyFailed, message))
+    }
+
+    /// Runs `kubectl` and returns its output.
+    pub(crate) async fn kubectl(&self, arguments: &[&str]) -> Result<String, CommandError> {
+        self.run(kubectl().args(arguments.iter().copied())).await
+    }
+
+    /// Runs `kubectl VERB` on objects. They are passed through standard input, because they may be secret.
+    pub(super) async fn send(&self, verb: &str, objects: &Value) -> Result<(), CommandError> {
+        self.run(kubectl().args([verb, "-f", "-"]).stdin(objects.to_string())).await.map(drop)
+    }
+
+    /// Changes an object, such as `deployment/shop`, with a JSON Patch.
+    pub(super) async fn patch(&self, object: &str, patch: &Value) -> Result<(), CommandError> {
+        let command = kubectl().args(["patch", object, "--type=json", "--patch-file=/dev/stdin"]);
+        self.run(command.stdin(patch.to_string())).await.map(drop)
+    }
+
+    /// Deletes an application's objects of these kinds.
+    pub(crate) async fn remove(&self, kinds: &str, app: &str) -> Result<(), CommandError> {
+        self.kubectl(&["delete", kinds, "-l", &format!("app={app}"), "--wait=false"])
+            .await
+            .map(drop)
+    }
+
+    /// Returns the objects of some kinds that match a label selector.
+    pub(crate) async fn get(
+        &self,
+        kinds: &[Kind],
+        selector: &str,
+    ) -> Result<Objects, CommandError> {
+        self.list(kinds, &format!("labelSelector={selector}")).await
+    }
+
+    async fn list(&self, kinds: &[Kind], query: &str) -> Result<Objects, CommandError> {
+        let paths = kinds.iter().map(|kind| format!("{}?{query}", kind.path()));
+        Objects::read(kinds, &self.run(read(&self.server, paths)).await?).or_exit(Exit::ApplyFailed)
+    }
+
+    /// Moves a worker's pods to other workers. The drained worker accepts no new pods until it is uncordoned.
+    pub(crate) async fn drain(&self, worker: &NodeName) -> Result<(), CommandError> {
+        say_with_time(&format!("draining {worker}"));
+        drain(&*self.host, worker.as_str()).await.map(drop).or_exit(Exit::ApplyFailed)
+    }
+
+    /// Lets a drained worker accept pods again.
+    pub(crate) async fn uncordon(&self, worker: &NodeName) -> Result<(), CommandError> {
+        self.kubectl(&["uncordon", worker.as_str()]).await.map(drop)
+    }
+
+    /// Waits until all replicas of an application run its newest version, and no other version runs.
+    pub(crate) async fn rolled_out(&self, app: &AppName) -> Result<(), Failure> {
+        let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
+        self.follow(app, &kinds, &format!("app={app}"), ROLLOUT_MAX, of_deployment).await
+    }
+
+    /// Watches objects until they are ready or have failed, and reports what is missing. A running pod may take up to
+    /// `ready_max` to become ready; a pod that does not start fails sooner.
+    pub(super) async fn follow(
+        &self,
+        app: &AppName,
+        kinds: &[Kind],
+        selector: &str,
+        ready_max: Duration,
+        judge: impl Fn(&Objects) -> Rollout,
+    ) -> Result<(), Failure> {
+        let look = || async {
+            let seen = self.get(kinds, selector).await;
+            seen.map_or_else(|error| Rollout::Waits(Wait::of(error.message)), |it| judge(&it))
+        };
+        // Both timeouts start again for each replica.
+        let (mut watch, mut stuck, mut pod) =
+            (Stopwatch::start(), Stopwatch::start(), String::new());
+        loop {
+            let ended = wait_until(self.timing.look, PAUSE, || async {
+                match look().await {
+                    Rollout::Waits(wait) => Err(wait.why),
+                    ended => Ok(ended),
+                }
+            });
+            let rollout = match ended.await {
+                Ok(ended) => ended,
+                Err(_) => look().await,
+            };
+            let wait = match rollout {
+                Rollout::Done => return Ok(()),
+                Rollout::Failed { pod, why } => return Err(Failure { pod, why }),
+                Rollout::Waits(wait) => wait,
+            };
+            let (outlook, why) = self.examine(&wait).await;
+            if !pod.is_empty() && wait.pod != pod {
+                (watch, stuck) = (Stopwatch::start(), Stopwatch::start());
+            }
+            pod.clone_from(&wait.pod);
+            let is_lost = match outlook {
+                Outlook::Advances => {
+                    stuck = Stopwatch::start();
+                    false
+                }
+                Outlook::Stuck => stuck.elapsed() >= self.timing.stuck,
+                Outlook::Hopeless => true,
+            };
+            if is_lost || watch.elapsed() >= ready_max {
+                return Err(Failure { pod: wait.pod, why });
+            }
+            say_with_time(&format!(
+                "{app}: not ready yet ({} s): {why}",
+                watch.elapsed().as_secs()
+            ));
+        }
+    }
+
+    /// Finds out why a pod is not ready: from its program's answer to a request, or from the pod's last event.
+    async fn examine(&self, wait: &Wait) -> (Outlook, String) {
+        let why = wait.why.clone();
+        match &wait.state {
+            PodState::Blocked => (Outlook::Stuck, why),
+            PodState::Runs { probe } if probe.is_empty() => (Outlook::Advances, why),
+            PodState::Runs { probe } => {
+                let probe = shell::report(probe);
+                let output =
+                    self.kubectl(&[&["exec", &wait.pod, "--"], probe.as_slice()].concat()).await;
+                let output = output.unwrap_or_default();
+                let outlook = match ProbeResult::parse(&output) {
+                    // The server works, but has no such page.
+                    ProbeResult::Status(400..500) => Outlook::Stuck,
+                    ProbeResult::LocalOnly => Outlook::Hopeless,
+                    ProbeResult::Status(_) | ProbeResult::NoAnswer => Outlook::Advances,
+                };
+                (outlook, if output.trim().is_empty() { why } else { output.trim().to_owned() })
+            }
+            PodState::Starts => {
+                let of_pod = format!("fieldSelector=involvedObject.name={}", wait.pod);
+                let events = self.list(&[Kind::Event], &of_pod).await.unwrap_or_default().events;
+                let Some(last) = events.iter().max_by_key(|it| &it.last_timestamp) else {
+                    return (Outlook::Stuck, why);
+                };
+                let outlook =
+                    if last.reason == "Pulling" { Outlook::Advances } else { Outlook::Stuck };
+                (outlook, format!("{why}; {}", last.message))
+            }
+        }
+    }
+}
+
+/// Runs `kubectl` on this terminal, and returns its exit status.
+pub(crate) async fn kubectl_on_terminal(
+    session: &Session,
+    arguments: Vec<String>,
+) -> Result<ExitCode, CommandError> {
+    let Command { program, args, .. } = kubectl().args(arguments);
+    session
+        .shell(&server(session).await?.name, &[vec![program], args].concat())
+        .await
+        .map(ExitCode::from)
+}
+
+/// Timeout for the API to report that it is ready.
+const READY_MAX: Duration = Duration::from_secs(20);
+
+/// Returns the control plane node whose API answers first.
+pub(crate) async fn server<'a>(session: &'a Session) -> Result<&'a Node, CommandError> {
+    let nodes = session.running(kubernetes::NAME).await?;
+    if nodes.is_empty() {
+        let message = "no running server has a Kubernetes control plane";
+        return Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"));
+    }
+    let ready = |node| kubernetes::read(node, ["/readyz".to_owned()]).deadline(READY_MAX);
+    let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready(node)).await);
+    let mut asked: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
+    let mut problems = Vec::new();
+    while let Some((node, answer)) = asked.next().await {
+        match answer {
+            Ok(_) => return Ok(node),
+            Err(error) => problems.push(error.message),
+        }
+    }
+    let message = format!("the Kubernetes API does not answer: {}", problems.join("; "));
+    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
+}

@@ -1,0 +1,108 @@
+//! Deploys applications whose images are built.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use ennead_components::Context;
+use ennead_components::kubernetes::apps::{self, Release};
+use ennead_host::clock;
+use ennead_model::reference::resolve_text;
+use ennead_model::{App, Inventory, Ref, RefKind, RefResolver as _};
+use futures::{StreamExt as _, stream};
+use tokio_util::sync::CancellationToken;
+
+use super::cluster::Cluster;
+use super::registries::push;
+use super::release::roll_out;
+use super::routes;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::database;
+use crate::progress::say_with_time;
+use crate::session::Session;
+use crate::ui;
+
+/// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows ten.
+const PARALLEL: usize = 4;
+
+/// Deploys applications in parallel, except for those that share a database. After a failure, no more are started.
+pub(crate) async fn all(
+    session: &Session,
+    cluster: &Cluster,
+    apps: &[&App],
+    images: &[String],
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let mut groups: BTreeMap<&str, Vec<(&App, String)>> = BTreeMap::new();
+    for (app, built) in apps.iter().zip(images) {
+        say_with_time(&format!("{}: pushing", app.name));
+        // Push one image at a time, so that each registry is forwarded to its usual local port. With another port,
+        // buildah would upload all layers again.
+        let image = push(session, app, built).await?;
+        let group = app.database.as_deref().unwrap_or(app.name.as_str());
+        groups.entry(group).or_default().push((app, image));
+    }
+    let has_failed = Cell::new(false);
+    let deploys = groups.into_values().map(async |group| {
+        for (app, image) in group {
+            if has_failed.get() {
+                break;
+            }
+            if cancel.is_cancelled() {
+                has_failed.set(true);
+                return Err(CommandError::new(
+                    Exit::ApplyFailed,
+                    format!("stopped before {}", app.name),
+                )
+                .hint("run the same command again to continue"));
+            }
+            one(session, cluster, app, &image).await.inspect_err(|_| has_failed.set(true))?;
+        }
+        Ok(())
+    });
+    let ended: Vec<_> = stream::iter(deploys).buffer_unordered(PARALLEL).collect().await;
+    let mut errors = ended.into_iter().filter_map(Result::err);
+    let Some(first) = errors.next() else { return Ok(()) };
+    errors.for_each(|error: CommandError| ui::say(format!("also failed: {}", error.message)));
+    Err(first)
+}
+
+/// Replaces the running version with an image from the registries.
+pub(crate) async fn one(
+    session: &Session,
+    cluster: &Cluster,
+    app: &App,
+    image: &str,
+) -> Result<(), CommandError> {
+    if let Some(name) = &app.database {
+        database::ensure(session, name, &secret(session, &apps::database_secret(name))?).await?;
+    }
+    roll_out(cluster, &release(session, app, image)?).await?;
+    routes::wait_for_requests(session, app).await
+}
+
+fn secret(session: &Session, name: &str) -> Result<String, CommandError> {
+    session.vault().resolve(&Ref::new(RefKind::Secret, name)).or_exit(Exit::Internal)
+}
+
+fn release<'r>(
+    session: &Session,
+    app: &'r App,
+    image: &'r str,
+) -> Result<Release<'r>, CommandError> {
+    let (spec, inventory) = (session.spec(), Inventory::empty());
+    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let own =
+        app.secrets.iter().map(|name| Ok((name.clone(), secret(session, &app.secret_name(name))?)));
+    let mut secrets: BTreeMap<_, _> = own.collect::<Result<_, CommandError>>()?;
+    let of_vault = |name: &str| secret(session, name).unwrap_or_default();
+    secrets.extend(apps::platform_variables(&context, app, of_vault));
+    for (name, value) in &app.environment {
+        let resolved = resolve_text(value, session.vault()).or_exit(Exit::Internal)?;
+        if resolved != *value {
+            secrets.insert(name.clone(), resolved);
+        }
+    }
+    let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
+    Ok(Release { app, image, version, host: apps::host(&context, app), secrets })
+}

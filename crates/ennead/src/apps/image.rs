@@ -1,0 +1,218 @@
+//! Builds or pulls applications' images on this machine.
+
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, environment, files};
+use ennead_model::{App, Build};
+use serde_json::Value;
+
+use super::dockerfile::{FILES, rewrite};
+use crate::cli::Global;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
+use crate::ui;
+use ennead_model::AppSource;
+use ennead_spec::Spec;
+
+const BUILD_MAX: Duration = Duration::from_hours(1);
+const PULL_MAX: Duration = Duration::from_mins(30);
+/// Number of lines shown of a failed build.
+const BUILD_LINES: usize = 30;
+/// Exit status of a shell if a program does not exist.
+const MISSING: i32 = 127;
+const PACKAGES: &str = "install the packages buildah and runc";
+/// Where build steps find the certificate authorities that this machine trusts.
+const AUTHORITIES: &str = "/run/ennead-authorities";
+/// Folders whose files may be lost when a replica ends.
+const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
+
+/// Returns the image of each application. Applications with the same source share one.
+pub(crate) async fn make_all(
+    global: &Global,
+    spec: &Spec,
+    apps: &[&App],
+) -> Result<Vec<String>, CommandError> {
+    let mut images: Vec<String> = Vec::new();
+    for app in apps {
+        let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source);
+        let image = match same {
+            Some((_, image)) => image.clone(),
+            None => make(global, spec, app).await?,
+        };
+        images.push(image);
+    }
+    Ok(images)
+}
+
+/// Builds or pulls the image of an application on this machine.
+pub(crate) async fn make(global: &Global, spec: &Spec, app: &App) -> Result<String, CommandError> {
+    let built = match &app.source {
+        AppSource::Build(source) => {
+            let folder = global.spec.parent().unwrap_or(".".into()).join(&source.folder);
+            say_with_time(&format!("{}: building {folder}", app.name));
+            build(&spec.platform, app, source, &folder).await?
+        }
+        AppSource::Image(image) => {
+            say_with_time(&format!("{}: pulling {image}", app.name));
+            pull(app, image).await?
+        }
+    };
+    refuse_volumes(app, &built).await?;
+    Ok(built)
+}
+
+/// Builds an image from a folder with a Dockerfile, and returns its local ID.
+async fn build(
+    platform: &str,
+    app: &App,
+    source: &Build,
+    folder: &Utf8Path,
+) -> Result<String, CommandError> {
+    let names =
+        source.dockerfile.as_deref().map_or(vec!["Dockerfile", "Containerfile"], |it| vec![it]);
+    let mut files = names.iter().map(|name| folder.join(name));
+    let Some(path) = files.find(|path| path.is_file()) else {
+        let message = format!("{}: {folder} has no {}", app.name, names.join(" or "));
+        return Err(CommandError::new(Exit::Usage, message)
+            .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
+    };
+    let work = MemoryFolder::make().or_exit(Exit::Internal)?;
+    let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
+    let has_authorities = has_own_authorities();
+    let text = files::read_text(&path).or_exit(Exit::Usage)?.unwrap_or_default();
+    let preamble = if has_authorities { trust_authorities() } else { String::new() };
+    let read = rewrite(&text, &preamble, |pattern| matching(folder, pattern));
+    let read = read.map_err(|why| CommandError::new(Exit::Usage, format!("{path}: {why}")))?;
+    files::write(&dockerfile, read.text).or_exit(Exit::Internal)?;
+    files::make_directory(&files).or_exit(Exit::Internal)?;
+    for (name, text) in read.files {
+        let path = files.join(name);
+        files::make_directory(path.parent().unwrap_or(&files)).or_exit(Exit::Internal)?;
+        files::write(&path, text).or_exit(Exit::Internal)?;
+    }
+    // The name keeps the image as a cache for the next build. Return the ID, because a concurrent build may take over
+    // the name.
+    let (image, id) = (format!("localhost/{platform}/{}", app.name), work.path().join("id"));
+    // A single stream keeps lines in order: build steps write to standard output, errors to standard error.
+    let mut build = Command::new("sh")
+        .args(["-c", r#"exec buildah "$@" 2>&1"#, "buildah"])
+        // The OCI format does not support `SHELL`.
+        .args(["build", "--format=docker", "--layers", "--pull=false", "--network=host"])
+        // runc also supports machines with cgroups v1. With OCI isolation, build steps see only their own processes.
+        .args(["--isolation=oci", "--runtime=runc", "--tag", &image, "--file", dockerfile.as_str()])
+        .arg(format!("--build-context={FILES}={files}"))
+        .arg(format!("--iidfile={id}"))
+        .args(source.target.iter().map(|target| format!("--target={target}")))
+        .args(source.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
+    if has_authorities {
+        build = build.arg(format!("--volume=/etc/ssl/certs:{AUTHORITIES}:ro"));
+    }
+    let build = short_names(build, work.path())?.arg(folder.as_str()).deadline(BUILD_MAX);
+    let building = format!("building {}", app.name);
+    let output = tell_while(&building, LocalHost::new("this machine").run(&build)).await;
+    let output = output.or_exit(Exit::ApplyFailed)?;
+    if output.success() {
+        let id = files::read_text(&id).or_exit(Exit::Internal)?.unwrap_or_default();
+        return Ok(id.trim().trim_start_matches("sha256:").to_owned());
+    }
+    let log = output.stdout_text();
+    let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
+    let last = lines.last().copied().unwrap_or_default().trim_start_matches("Error: ");
+    let last = last.trim_start_matches("\": ");
+    lines
+        .iter()
+        .skip(lines.len().saturating_sub(BUILD_LINES))
+        .for_each(|it| ui::say(format!("  {it}")));
+    let error = CommandError::new(
+        Exit::ApplyFailed,
+        format!("{}: the image was not built: {last}", app.name),
+    );
+    // A failed step can end with the same status.
+    let is_missing = output.status == MISSING && !log.contains("STEP ");
+    Err(if is_missing { error.hint(PACKAGES) } else { error })
+}
+
+/// Returns whether this machine trusts additional certificate authorities, for example that of a company's proxy.
+fn has_own_authorities() -> bool {
+    let folders = ["/usr/local/share/ca-certificates", "/etc/pki/ca-trust/source/anchors"];
+    folders.iter().any(|it| files::list(Utf8Path::new(it)).is_ok_and(|files| !files.is_empty()))
+}
+
+/// Returns an instruction that makes a stage's build steps trust this machine's certificate authorities. The image
+/// contains neither the authorities nor the variables.
+fn trust_authorities() -> String {
+    let programs = [
+        "SSL_CERT_FILE",
+        "CURL_CA_BUNDLE",
+        "GIT_SSL_CAINFO",
+        "PIP_CERT",
+        "REQUESTS_CA_BUNDLE",
+        "NODE_EXTRA_CA_CERTS",
+        "CARGO_HTTP_CAINFO",
+    ];
+    let all = programs.map(|name| format!(" {name}={AUTHORITIES}/ca-certificates.crt"));
+    format!("ARG{}", all.concat())
+}
+
+/// Returns the files and folders that match a pattern, relative to a folder.
+fn matching(folder: &Utf8Path, pattern: &str) -> Vec<String> {
+    let found = glob::glob(folder.join(pattern.trim_start_matches('/')).as_str());
+    let found = found.into_iter().flatten().flatten();
+    found.filter_map(|it| Some(it.strip_prefix(folder).ok()?.to_str()?.to_owned())).collect()
+}
+
+/// Configures buildah to resolve names such as `nginx` like Docker, unless this machine is configured differently.
+fn short_names(command: Command, work: &Utf8Path) -> Result<Command, CommandError> {
+    const VARIABLE: &str = "CONTAINERS_REGISTRIES_CONF";
+    let own =
+        environment::read(VARIABLE).unwrap_or_else(|| "/etc/containers/registries.conf".into());
+    let own = files::read_text(own.as_str().into()).or_exit(Exit::Usage)?.unwrap_or_default();
+    if own.lines().any(|line| line.starts_with("unqualified-search-registries")) {
+        return Ok(command);
+    }
+    let path = work.join("registries.conf");
+    files::write(&path, format!("unqualified-search-registries = [\"docker.io\"]\n{own}"))
+        .or_exit(Exit::Internal)?;
+    Ok(command.env(VARIABLE, path.as_str()))
+}
+
+/// Pulls an image from another registry, and returns its local name.
+async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
+    let host = LocalHost::new("this machine");
+    let work = MemoryFolder::make().or_exit(Exit::Internal)?;
+    let fetch = |policy| {
+        let fetch = Command::new("buildah").args(["pull", policy, image]).deadline(PULL_MAX);
+        short_names(fetch, work.path())
+    };
+    let pulling = format!("pulling {image}");
+    let Err(error) = tell_while(&pulling, host.run_ok(&fetch("--policy=always")?)).await else {
+        return Ok(image.to_owned());
+    };
+    // Fall back to an image that was built or pulled on this machine earlier.
+    if host.run_ok(&fetch("--policy=never")?).await.is_ok() {
+        say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
+        return Ok(image.to_owned());
+    }
+    Err(error).or_exit(Exit::ApplyFailed).map_err(|error: CommandError| {
+        error.hint("for a private registry run `buildah login` first")
+    })
+}
+
+/// Refuses images with volumes: each replica would have its own volume, and lose it when it ends.
+async fn refuse_volumes(app: &App, image: &str) -> Result<(), CommandError> {
+    let inspect = Command::new("buildah").args(["inspect", "--type", "image", image]);
+    let facts = LocalHost::new("this machine").run_ok(&inspect).await.or_exit(Exit::ApplyFailed)?;
+    let facts: Value = serde_json::from_slice(&facts.stdout).or_exit(Exit::ApplyFailed)?;
+    let volumes = facts["OCIv1"]["config"]["Volumes"].as_object().into_iter().flatten();
+    let is_kept = |path: &&String| !EPHEMERAL.contains(&path.trim_end_matches('/'));
+    let Some(path) = volumes.map(|(path, _)| path).find(is_kept) else { return Ok(()) };
+    let message = format!(
+        "{}: the image keeps files in {path} (VOLUME), which an application here would lose",
+        app.name
+    );
+    Err(CommandError::new(Exit::Usage, message).hint(format!(
+        "keep them in the database or in an object store, and remove VOLUME {path} from the Dockerfile"
+    )))
+}

@@ -1,0 +1,70 @@
+//! The state of applications, for `ennead apps` and the console.
+
+use std::collections::BTreeSet;
+
+use ennead_model::App;
+use ennead_spec::Spec;
+use serde::Serialize;
+
+use super::objects::{Objects, Phase, Workload};
+use super::traffic::{Traffic, traffic};
+use crate::session::Session;
+
+/// An application in the output of `--json`.
+#[derive(Debug, Serialize)]
+pub(crate) struct Listed {
+    pub(crate) app: String,
+    /// When the current version was deployed; null if there is none.
+    pub(crate) version: Option<String>,
+    pub(crate) ready: u64,
+    pub(crate) replicas: u64,
+    /// Its cron schedule; null if it always runs.
+    pub(crate) schedule: Option<String>,
+    /// When a scheduled run last succeeded.
+    pub(crate) last_success: Option<String>,
+    /// The nodes of its replicas.
+    pub(crate) nodes: BTreeSet<String>,
+    /// Its requests; null without a route.
+    pub(crate) traffic: Option<Traffic>,
+}
+
+/// Returns the spec's applications. `seen` has their objects in Kubernetes.
+pub(crate) async fn all(session: &Session, seen: &Objects) -> Vec<Listed> {
+    let traffic = traffic(session).await;
+    let apps = session.spec().fleet.apps.values();
+    apps.map(|app| listed(app, seen, traffic.get(app.name.as_str()))).collect()
+}
+
+fn listed(app: &App, seen: &Objects, traffic: Option<&Traffic>) -> Listed {
+    let name = app.name.as_str();
+    let deployment = seen.deployment(name);
+    let cron_job = seen.cron_jobs.iter().find(|it| it.metadata.app() == name);
+    let last_success = cron_job.and_then(|it| it.status.last_successful_time.as_ref());
+    // Evicted and finished pods are still listed.
+    let pods = seen
+        .pods
+        .iter()
+        .filter(|pod| pod.metadata.app() == name && pod.status.phase == Phase::Running);
+    Listed {
+        app: name.to_owned(),
+        version: deployment.or(cron_job).and_then(Workload::version).cloned(),
+        ready: deployment.map_or(0, |it| it.status.ready_replicas),
+        replicas: deployment.map_or(0, |it| it.spec.replicas),
+        schedule: app.schedule.clone(),
+        last_success: last_success.map(|time| time.replace('T', " ").replace('Z', " UTC")),
+        nodes: pods.map(|pod| pod.spec.node_name.clone()).collect(),
+        traffic: app.route.as_ref().and(traffic.copied()),
+    }
+}
+
+/// Returns the applications among deployments and cron jobs that are not in the spec. They may be in a colleague's.
+pub(crate) fn unknown(spec: &Spec, seen: &Objects) -> Vec<String> {
+    // Objects that do not belong to ennead may have the same label.
+    let ours = seen.deployments.iter().chain(&seen.cron_jobs).filter(|it| it.version().is_some());
+    let names: BTreeSet<&str> = ours.map(|it| it.metadata.app()).collect();
+    names
+        .into_iter()
+        .filter(|name| !spec.fleet.apps.contains_key(*name))
+        .map(str::to_owned)
+        .collect()
+}

@@ -1,0 +1,32 @@
+//! Applications: builds their images, runs them on Kubernetes, and rolls them back. `deploy.rs` has the steps.
+
+pub(crate) mod cluster;
+pub(crate) mod deploy;
+mod dockerfile;
+pub(crate) mod image;
+pub(crate) mod listing;
+pub(crate) mod objects;
+pub(crate) mod registries;
+mod release;
+mod rollout;
+pub(crate) mod routes;
+#[cfg(test)]
+mod tests;
+pub(crate) mod traffic;
+pub(crate) mod versions;
+
+use ennead_model::{App, AppName};
+use ennead_spec::Spec;
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+
+/// Returns an application in the spec.
+pub(crate) fn find<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError> {
+    let all = &spec.fleet.apps;
+    all.get(name).ok_or_else(|| {
+        let names: Vec<&str> = all.keys().map(AppName::as_str).collect();
+        CommandError::new(Exit::Usage, format!("the spec has no application {name}"))
+            .hint(format!("it has: {}", names.join(", ")))
+    })
+}

@@ -1,0 +1,118 @@
+//! Replaces the running version of an application: migrates, starts the new one, and rolls back if it fails.
+
+use std::time::Duration;
+
+use ennead_components::kubernetes::apps::{self, Release};
+use ennead_host::clock;
+use ennead_model::App;
+use serde_json::Value;
+
+use super::cluster::Cluster;
+use super::objects::Kind;
+use super::rollout::of_job;
+use super::versions::Versions;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::progress::say_with_time;
+use crate::ui;
+
+const MIGRATION_MAX: Duration = Duration::from_mins(30);
+/// Maximum number of attempts at a migration while a table is locked.
+const MIGRATION_TRIES: u32 = 8;
+/// Part of PostgreSQL's error for a locked table. Frameworks pass it on to their log, but not its code.
+const LOCKED: &str = "lock timeout";
+
+/// Number of lines shown of a failed replica's log.
+const LOG_LINES: &str = "--tail=20";
+
+/// Replaces the running version with a release.
+pub(super) async fn roll_out(cluster: &Cluster, release: &Release<'_>) -> Result<(), CommandError> {
+    let (app, name) = (release.app, release.app.name.as_str());
+    if let Some(job) = apps::migration(release) {
+        say_with_time(&format!("{name}: migrating the database"));
+        migrate(cluster, app, &job).await?;
+    }
+    cluster.send("apply", &apps::manifest(release)).await?;
+    if app.schedule.is_some() {
+        // Kubernetes starts it on schedule.
+        return cluster.remove("deployment,service,pdb", name).await;
+    }
+    say_with_time(&format!("{name}: starting"));
+    let versions = Versions::of(cluster, &app.name);
+    let verb = if versions.note().await? { "replace" } else { "create" };
+    cluster.send(verb, &apps::deployment(release)).await?;
+    serve_or_roll_back(cluster, app, &versions).await?;
+    // Only now do all replicas have the port that the service uses.
+    match apps::service(app) {
+        Some(service) => cluster.send("apply", &service).await?,
+        None => cluster.remove("service", name).await?,
+    }
+    cluster.remove("cronjob", name).await
+}
+
+/// Runs the migration while the old version serves requests. If a table is locked, the migration gives up and is
+/// retried, so that users' queries do not queue up behind it.
+async fn migrate(cluster: &Cluster, app: &App, job: &Value) -> Result<(), CommandError> {
+    let name = apps::migration_name(app);
+    let selector = format!("job-name={name}");
+    let mut tries = 1;
+    loop {
+        cluster.kubectl(&["delete", "job", &name, "--ignore-not-found", "--wait"]).await?;
+        cluster.send("apply", job).await?;
+        let kinds = &[Kind::Job, Kind::Pod];
+        let ended = cluster.follow(&app.name, kinds, &selector, MIGRATION_MAX, of_job).await;
+        let Err(failure) = ended else { return Ok(()) };
+        let log = log_of(cluster, &failure.pod).await;
+        if log.contains(LOCKED) && tries < MIGRATION_TRIES {
+            say_with_time(&format!(
+                "{}: a table that the migration changes is in use; trying again",
+                app.name
+            ));
+            clock::pause_for(cluster.timing.retry * tries).await;
+            tries += 1;
+            continue;
+        }
+        show(app, &log);
+        // Delete the job, or Kubernetes could retry it later.
+        cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await?;
+        let message = format!("{}: the migration failed: {}", app.name, failure.why);
+        return Err(CommandError::new(Exit::ApplyFailed, message)
+            .hint("the previous version still runs, if there is one"));
+    }
+}
+
+/// Waits until only the new version is running. If it fails, rolls back to the last version that served requests,
+/// or removes the application if there is none.
+async fn serve_or_roll_back(
+    cluster: &Cluster,
+    app: &App,
+    versions: &Versions<'_>,
+) -> Result<(), CommandError> {
+    let Err(failure) = versions.wait_until_serving().await else { return Ok(()) };
+    show(app, &log_of(cluster, &failure.pod).await);
+    let hint = if versions.roll_back().await? {
+        "the previous version still runs"
+    } else {
+        cluster.remove("deployment,service,pdb", app.name.as_str()).await?;
+        "it was removed, because no earlier version has served requests"
+    };
+    let message = format!("{}: the new version does not run: {}", app.name, failure.why);
+    Err(CommandError::new(Exit::ApplyFailed, message).hint(hint))
+}
+
+/// Returns the last lines of a pod's log.
+async fn log_of(cluster: &Cluster, pod: &str) -> String {
+    if pod.is_empty() {
+        return String::new();
+    }
+    let text = cluster.kubectl(&["logs", pod, LOG_LINES]).await.unwrap_or_default();
+    if !text.trim().is_empty() {
+        return text;
+    }
+    cluster.kubectl(&["logs", pod, LOG_LINES, "--previous"]).await.unwrap_or_default()
+}
+
+/// Prints log lines with the application's name, because several applications are deployed in parallel.
+fn show(app: &App, log: &str) {
+    log.lines().for_each(|line| ui::say(format!("  {}: {line}", app.name)));
+}

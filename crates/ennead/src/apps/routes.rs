@@ -1,0 +1,234 @@
+//! Configures nodes for applications: routes on load balancers, open ports on workers, users in the cache.
+//!
+//! `deploy` changes nothing else on nodes, because the operator has not seen the full plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ennead_components::{Context, find, haproxy, order_for, valkey};
+use ennead_host::clock;
+use ennead_model::{App, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId};
+use ennead_spec::Spec;
+use futures::future::join_all;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::cluster::Cluster;
+use super::listing::unknown;
+use super::objects::Kind;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::platform::operation::failed;
+use crate::progress::say_with_time;
+use crate::session::{AuditRun, Session};
+use crate::ui;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+const KNOW_APPS: [&str; 2] = ["haproxy", valkey::NAME];
+/// Timeout for a load balancer to find a new application's replicas.
+const NOTICED_MAX: Duration = Duration::from_secs(20);
+const PAUSE: Duration = Duration::from_millis(200);
+/// Timeout for Kubernetes to list its applications.
+const UNKNOWN_MAX: Duration = Duration::from_secs(15);
+
+/// Updates the nodes if a load balancer or cache that answers does not know all applications yet. Fails if applications
+/// in `kept`, which are not in the spec, would lose their routes.
+pub(crate) async fn update(
+    session: &Session,
+    cluster: &Cluster,
+    audit: &AuditRun<'_>,
+    kept: &[String],
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let inventory = session.observe().await?;
+    let whole = session.plan(&inventory, &[]);
+    if !lacks_any(&inventory, &whole) {
+        return Ok(());
+    }
+    session.require_newest().await?;
+    refuse_to_cut_off(&known_to_nodes(cluster, kept).await?)?;
+    say_with_time("updating the load balancers and the cache");
+    let plan = only_for_apps(session.spec(), &inventory, whole.clone());
+    audit.go_on(&plan).await?;
+    let walked = session.walk(&plan, cancel).await;
+    if !walked.report.is_done() {
+        // Unrelated components may be unhealthy.
+        let inventory = session.observe().await?;
+        if lacks_any(&inventory, &session.plan(&inventory, &[])) {
+            return Err(failed(&walked.report));
+        }
+    }
+    let left = whole.steps.len() - plan.steps.len();
+    if left > 0 || !whole.blocked.is_empty() {
+        ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");
+    }
+    Ok(())
+}
+
+/// Fails if a plan would remove the routes of running applications, because they are not in the spec.
+pub(crate) async fn require_all_apps(
+    session: &Session,
+    inventory: &Inventory,
+    plan: &Plan,
+) -> Result<(), CommandError> {
+    if !lacks_any(inventory, plan) {
+        return Ok(());
+    }
+    let unknown = async {
+        let cluster = Cluster::open(session).await?;
+        let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
+        known_to_nodes(&cluster, &unknown(session.spec(), &running)).await
+    };
+    match timeout(UNKNOWN_MAX, unknown).await {
+        Ok(Ok(unknown)) => refuse_to_cut_off(&unknown),
+        // If Kubernetes does not answer, continue, because the plan may repair it.
+        _ => Ok(()),
+    }
+}
+
+/// Returns which of these applications have a route, or a user in the cache.
+async fn known_to_nodes(cluster: &Cluster, apps: &[String]) -> Result<Vec<String>, CommandError> {
+    if apps.is_empty() {
+        return Ok(Vec::new());
+    }
+    let seen = cluster.get(&[Kind::Service, Kind::Secret], "app").await?;
+    let routed = seen
+        .services
+        .iter()
+        .filter(|it| it.spec.r#type == "LoadBalancer")
+        .map(|it| it.metadata.app());
+    let cached = seen
+        .secrets
+        .iter()
+        .filter(|it| it.data.contains_key("REDIS_URL"))
+        .map(|it| it.metadata.app());
+    let names: BTreeSet<&str> = routed.chain(cached).collect();
+    Ok(apps.iter().filter(|app| names.contains(app.as_str())).cloned().collect())
+}
+
+fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
+    if unknown.is_empty() {
+        return Ok(());
+    }
+    let names = unknown.join(", ");
+    let message = format!(
+        "running applications that are not in this spec would lose their routes or cache access: {names}"
+    );
+    Err(CommandError::new(Exit::Blocked, message)
+        .hint("use the newest spec, or remove applications that nobody needs with `ennead deploy --prune`")
+        .hint("`ennead up --allow-older` removes their routes and cache access"))
+}
+
+/// Waits until the load balancers send requests to an application. They notice its first replica slightly later than
+/// Kubernetes.
+pub(crate) async fn wait_for_requests(session: &Session, app: &App) -> Result<(), CommandError> {
+    let Some(route) = &app.route else { return Ok(()) };
+    let fleet = &session.spec().fleet;
+    let balancers = session.running("haproxy").await?.into_iter();
+    let balancers = balancers.filter(|node| haproxy::entries(fleet, node).next().is_some());
+    let serves = async |node: &Node| {
+        match statistics(session, &node.name).await {
+            Some(seen) if !haproxy::serves(&seen, route.name.as_str()) => Err(String::new()),
+            // A load balancer that does not answer receives no requests either.
+            _ => Ok(()),
+        }
+    };
+    let waits = balancers.map(async |node| {
+        if clock::wait_until(NOTICED_MAX, PAUSE, || serves(node)).await.is_err() {
+            ui::say(format!(
+                "{}: the load balancer {} does not send requests to it yet; see `ennead status`",
+                app.name, node.name
+            ));
+        }
+    });
+    join_all(waits).await;
+    Ok(())
+}
+
+/// Returns the statistics of a node's load balancer as CSV.
+async fn statistics(session: &Session, node: &NodeName) -> Option<String> {
+    let host = timeout(NOTICED_MAX / 4, session.pool().host(node)).await.ok()?.ok()?;
+    let forward = host.forward_to_socket(haproxy::SOCKET).await.ok()?;
+    let read = async {
+        let mut stream = TcpStream::connect(("127.0.0.1", forward.port())).await?;
+        stream.write_all(b"show stat\n").await?;
+        let mut text = String::new();
+        stream.read_to_string(&mut text).await.map(|_| text)
+    };
+    let text = timeout(NOTICED_MAX / 4, read).await;
+    forward.close().await;
+    text.ok()?.ok().filter(|text| !text.is_empty())
+}
+
+fn lacks_any(inventory: &Inventory, plan: &Plan) -> bool {
+    let answers =
+        |node: &NodeName| inventory.nodes.get(node).is_some_and(|it| it.known().is_some());
+    plan.steps.iter().any(|step| match &step.action {
+        StepAction::Converge { order } => {
+            KNOW_APPS.contains(&order.component.as_str()) && answers(&order.node)
+        }
+        _ => false,
+    })
+}
+
+/// Keeps only the orders that depend on applications, and the steps that connect to their nodes.
+fn only_for_apps(spec: &Spec, inventory: &Inventory, mut plan: Plan) -> Plan {
+    let without = Fleet { apps: BTreeMap::new(), ..spec.fleet.clone() };
+    let is_for_apps = |step: &Step| {
+        let StepAction::Converge { order } = &step.action else { return false };
+        let order_in = |fleet: &Fleet| {
+            let context = Context { fleet, options: &spec.options, inventory };
+            let component = find(order.component.as_str())?;
+            Some(order_for(component, &context, fleet.node(order.node.as_str())?))
+        };
+        order_in(&spec.fleet) != order_in(&without)
+    };
+    let nodes: BTreeSet<NodeName> = plan
+        .steps
+        .iter()
+        .filter(|it| is_for_apps(it))
+        .filter_map(|it| it.node().cloned())
+        .collect();
+    plan.steps.retain(|step| match &step.action {
+        StepAction::Reach { node } => nodes.contains(node),
+        _ => is_for_apps(step),
+    });
+    let left: BTreeSet<StepId> = plan.steps.iter().map(|step| step.id.clone()).collect();
+    for step in &mut plan.steps {
+        step.after.retain(|id| left.contains(id));
+    }
+    plan.blocked.clear();
+    plan
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::{Catalogue, Fingerprints};
+    use ennead_planner::plan::{PlanInput, plan};
+    use ennead_spec::parse_spec;
+
+    use super::*;
+
+    #[test]
+    fn a_deploy_changes_only_what_nodes_know_of_applications() {
+        let page = "[apps.page]\nimage = \"page\"\nport = 80\npath = \"/page\"\n";
+        let text = [include_str!("../../../../examples/compact.toml"), page].concat();
+        let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
+        let inventory = Inventory::empty();
+        let whole = plan(&PlanInput {
+            fleet: &spec.fleet,
+            options: &spec.options,
+            image: &spec.cloud.image,
+            inventory: &inventory,
+            fingerprints: &Fingerprints::new(),
+            allow_destroy: &BTreeSet::new(),
+        });
+        let part = only_for_apps(&spec, &inventory, whole);
+        let sent: BTreeSet<&str> =
+            part.steps.iter().filter_map(|step| Some(step.component()?.as_str())).collect();
+        assert_eq!(sent, BTreeSet::from(["firewall", "haproxy"]));
+        let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
+        assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));
+    }
+}

@@ -1,0 +1,175 @@
+//! Deploys against a fake control plane, which answers with the objects of each case.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ennead_components::kubernetes::apps::Release;
+use ennead_host::FakeHost;
+use ennead_host::fake::output;
+use ennead_model::{Catalogue, Node};
+use ennead_spec::{Spec, parse_spec};
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, Timing};
+use super::registries::push_to_all;
+use super::release::roll_out;
+use crate::error::CommandError;
+
+fn spec(settings: &str) -> Spec {
+    let app = format!("[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}");
+    let text = [include_str!("../../../../examples/compact.toml"), &app].concat();
+    parse_spec(&text, Catalogue::embedded()).spec.unwrap()
+}
+
+fn metadata(name: &str, revision: &str, served: Option<&str>) -> Value {
+    let mut annotations = json!({ "deployment.kubernetes.io/revision": revision });
+    if let Some(time) = served {
+        annotations["ennead/served"] = time.into();
+    }
+    json!({ "name": name, "labels": { "app": "shop", "pod-template-hash": name }, "annotations": annotations })
+}
+
+fn replica_set(name: &str, revision: &str, served: Option<&str>) -> Value {
+    let template =
+        json!({ "metadata": { "labels": { "pod-template-hash": name } }, "spec": { "of": name } });
+    json!({ "metadata": metadata(name, revision, served), "spec": { "template": template } })
+}
+
+fn pod(set: &str, container: &Value) -> Value {
+    json!({
+        "metadata": metadata(set, "", None),
+        "spec": { "containers": [{ "livenessProbe": { "exec": { "command": ["probe"] } } }] },
+        "status": { "containerStatuses": [container], "conditions": [{ "type": "Ready", "status": "False" }] },
+    })
+}
+
+fn crashed(set: &str) -> Value {
+    let waiting = json!({ "waiting": { "reason": "CrashLoopBackOff" } });
+    pod(set, &json!({ "state": waiting, "lastState": { "terminated": { "exitCode": 3 } } }))
+}
+
+/// A control plane whose deployment has the version `new` with this pod, after versions that `served` or not. Without a
+/// pod, the version is ready. Each try of a migration ends with the next of these logs; an empty one is a success.
+fn control_plane(
+    pod: Option<Value>,
+    served: bool,
+    migrations: &'static [&str],
+    probe: &'static str,
+) -> Arc<FakeHost> {
+    let time = |time| served.then_some(time);
+    let sets = json!([
+        replica_set("first", "1", time("2026-12-20T10:00:00Z")),
+        replica_set("second", "2", time("2026-12-20T11:00:00Z")),
+        replica_set("crashed", "3", None),
+        replica_set("new", "4", None),
+    ]);
+    let status = json!({ "replicas": 1, "availableReplicas": 1, "updatedReplicas": u8::from(pod.is_none()) });
+    let deployment = json!({ "metadata": metadata("shop", "4", None), "spec": { "replicas": 1 }, "status": status });
+    let pods: Vec<Value> = [crashed("crashed")].into_iter().chain(pod).collect();
+    let tries = std::cell::Cell::new(0_usize);
+    Arc::new(FakeHost::new("control").respond(move |ran| {
+        let line = ran.line.as_str();
+        tries.set(tries.get() + usize::from(line.ends_with("--ignore-not-found --wait")));
+        let log = migrations.get(tries.get().wrapping_sub(1)).copied().unwrap_or_default();
+        let list = |url: &str| match url.split('?').next()?.rsplit('/').next()? {
+            "deployments" => Some(json!([deployment])),
+            "replicasets" => Some(sets.clone()),
+            "jobs" => Some(json!([{ "status": { "succeeded": u8::from(log.is_empty()) } }])),
+            "pods" => Some(json!(pods)),
+            _ => None,
+        };
+        let lists: Vec<String> =
+            line.split(' ').filter_map(list).map(|it| json!({ "items": it }).to_string()).collect();
+        let text = match line.split(' ').nth(3) {
+            Some("logs") => log,
+            Some("exec") => probe,
+            _ => &lists.concat(),
+        };
+        Some(output(0, text, ""))
+    }))
+}
+
+async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError> {
+    let spec = spec(settings);
+    let server = spec.fleet.nodes.values().next().unwrap().clone();
+    let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
+    let (app, secrets) = (&spec.fleet.apps["shop"], BTreeMap::new());
+    let release =
+        Release { app, image: "shop", version: "now".to_owned(), host: String::new(), secrets };
+    roll_out(&Cluster { host: host.clone(), server, timing }, &release).await
+}
+
+fn count(host: &FakeHost, words: &str) -> usize {
+    host.lines().iter().filter(|line| line.contains(words)).count()
+}
+
+#[tokio::test]
+async fn a_crash_rolls_back_to_the_version_that_served_last() {
+    let host = control_plane(Some(crashed("new")), true, &[], "");
+    let error = deploy(&host, "").await.unwrap_err();
+    assert_eq!(error.message, "shop: the new version does not run: it ended with status 3");
+    let patch: Value =
+        serde_json::from_str(host.ran().last().unwrap().stdin.as_ref().unwrap()).unwrap();
+    assert_eq!(
+        patch[0]["value"],
+        json!({ "metadata": { "labels": {}, "annotations": {} }, "spec": { "of": "second" } })
+    );
+}
+
+#[tokio::test]
+async fn a_first_version_that_cannot_serve_is_removed_with_the_reason() {
+    let runs = json!({ "state": { "running": {} } });
+    let missing = json!({
+        "state": { "waiting": { "reason": "RunContainerError" } },
+        "lastState": { "terminated": { "reason": "StartError", "message": "runc: exec: \"/sever\": no such file" } },
+    });
+    let mut homeless = pod("new", &json!({}));
+    homeless["status"]["conditions"] =
+        json!([{ "type": "PodScheduled", "status": "False", "message": "no memory" }]);
+    for (pod, probe, why) in [
+        (pod("new", &runs), "GET / answered 404\n", "GET / answered 404"),
+        (pod("new", &runs), "it listens on 127.0.0.1 only: make it listen\n", "make it listen"),
+        (pod("new", &missing), "", "it cannot be started: exec: \"/sever\": no such file"),
+        (homeless, "", "no worker takes it: no memory"),
+    ] {
+        let host = control_plane(Some(pod), false, &[], probe);
+        let error = deploy(&host, "").await.unwrap_err();
+        assert!(error.message.ends_with(why), "{error:?}");
+        assert_eq!(count(&host, "delete deployment,service,pdb"), 1, "{why}");
+    }
+}
+
+#[tokio::test]
+async fn a_migration_is_retried_only_while_a_table_is_locked() {
+    const LOCKED: &str = "ERROR: canceling statement due to lock timeout";
+    let settings = "database = \"shop\"\nmigrate = \"migrate\"";
+    let host = control_plane(None, true, &[LOCKED, LOCKED, ""], "");
+    deploy(&host, settings).await.unwrap();
+    assert_eq!((count(&host, "--ignore-not-found --wait"), count(&host, " replace -f")), (3, 1));
+
+    let host = control_plane(None, true, &[LOCKED, "ERROR: syntax error", ""], "");
+    assert!(
+        deploy(&host, settings)
+            .await
+            .unwrap_err()
+            .message
+            .starts_with("shop: the migration failed")
+    );
+    assert_eq!(count(&host, " replace -f"), 0, "the old version keeps running");
+}
+
+#[tokio::test]
+async fn a_silent_registry_does_not_hold_up_a_deploy() {
+    let spec = spec("");
+    let nodes: Vec<&Node> = spec.fleet.running("registry").collect();
+    let silent = &nodes[0].name;
+    let push = async |node: &Node| {
+        if node.name == *silent {
+            std::future::pending::<()>().await;
+        }
+        Ok("sha256:1".to_owned())
+    };
+    let digest = push_to_all(&spec.fleet.apps["shop"], nodes.clone(), Duration::ZERO, push).await;
+    assert_eq!(digest.unwrap(), "sha256:1");
+}

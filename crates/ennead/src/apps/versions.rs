@@ -1,0 +1,183 @@
+//! The versions of an application: finds out which of them served requests, and rolls back to them.
+
+use ennead_host::clock;
+use ennead_model::AppName;
+use serde::Serialize;
+use serde_json::json;
+
+use super::cluster::{Cluster, Failure};
+use super::find;
+use super::objects::{Kind, Objects, Workload};
+use super::rollout::TEMPLATE_HASH;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::Session;
+
+/// Annotation with the time when a version was last known to serve requests.
+const SERVED: &str = "ennead/served";
+
+/// The versions of an application that Kubernetes has.
+pub(crate) struct Versions<'a> {
+    cluster: &'a Cluster,
+    app: &'a AppName,
+}
+
+impl<'a> Versions<'a> {
+    pub(crate) fn of(cluster: &'a Cluster, app: &'a AppName) -> Self {
+        Self { cluster, app }
+    }
+
+    async fn look(&self) -> Result<Objects, CommandError> {
+        self.cluster.get(&[Kind::Deployment, Kind::ReplicaSet], &format!("app={}", self.app)).await
+    }
+
+    /// Records which versions serve requests now. Returns whether there is any version.
+    pub(super) async fn note(&self) -> Result<bool, CommandError> {
+        let seen = self.look().await?;
+        let serving = seen.replica_sets.iter().filter(|set| set.status.available_replicas > 0);
+        let names: Vec<&str> = serving.map(|set| set.metadata.name.as_str()).collect();
+        if !names.is_empty() {
+            let note = format!("{SERVED}={}", clock::now());
+            let annotate = ["annotate", "--overwrite", "replicaset"];
+            self.cluster.kubectl(&[&annotate, names.as_slice(), &[&note]].concat()).await?;
+        }
+        Ok(!seen.deployments.is_empty())
+    }
+
+    /// Returns the versions that Kubernetes keeps, newest first.
+    pub(crate) async fn list(&self) -> Result<Vec<KeptVersion>, CommandError> {
+        Ok(kept(&self.look().await?, self.app.as_str()))
+    }
+
+    /// Replaces the current version with the one whose time of deployment starts with this text.
+    async fn choose(&self, wanted: &str) -> Result<(), CommandError> {
+        let seen = self.look().await?;
+        let fits = |set: &&Workload| set.version().is_some_and(|it| it.starts_with(wanted));
+        let problem = match seen.replica_sets.iter().filter(fits).collect::<Vec<_>>()[..] {
+            [set] if !seen.is_current(set) => return self.switch_to(set).await,
+            [_] => format!("{} already runs version {wanted}", self.app),
+            [] => format!("{} has no version {wanted:?}", self.app),
+            _ => format!("{} has several versions that begin with {wanted:?}", self.app),
+        };
+        Err(CommandError::new(Exit::Usage, problem)
+            .hint(format!("`ennead apps {}` lists its versions", self.app)))
+    }
+
+    /// Replaces the newest version, which is faulty, with the last other one that served requests. A later rollback
+    /// skips the faulty one. Returns false if no other version has served requests.
+    pub(super) async fn roll_back(&self) -> Result<bool, CommandError> {
+        let seen = self.look().await?;
+        let (bad, others): (Vec<_>, Vec<_>) =
+            seen.replica_sets.iter().partition(|set| seen.is_current(set));
+        let Some(good) =
+            others.into_iter().filter(|set| served(set).is_some()).max_by_key(|set| served(set))
+        else {
+            return Ok(false);
+        };
+        for set in bad {
+            self.cluster
+                .kubectl(&["annotate", "replicaset", &set.metadata.name, &format!("{SERVED}-")])
+                .await?;
+        }
+        self.switch_to(good).await.map(|()| true)
+    }
+
+    async fn switch_to(&self, set: &Workload) -> Result<(), CommandError> {
+        let mut template = set.spec.template.clone();
+        template.metadata.labels.remove(TEMPLATE_HASH);
+        let patch = json!([{ "op": "replace", "path": "/spec/template", "value": template }]);
+        self.cluster.patch(&format!("deployment/{}", self.app), &patch).await
+    }
+
+    /// Waits until the newest version serves requests, and records that.
+    pub(super) async fn wait_until_serving(&self) -> Result<(), Failure> {
+        self.cluster.rolled_out(self.app).await?;
+        let noted = self.note().await.map(drop);
+        noted.map_err(|error| Failure { pod: String::new(), why: error.message })
+    }
+}
+
+/// Rolls an application back to a version, or else to the last one that served requests.
+pub(crate) async fn roll_back(
+    session: &Session,
+    app: &AppName,
+    version: Option<&str>,
+) -> Result<(), CommandError> {
+    change(session, app, "rollback", async |versions| {
+        versions.note().await?;
+        if let Some(version) = version {
+            return versions.choose(version).await;
+        }
+        if versions.roll_back().await? {
+            return Ok(());
+        }
+        Err(CommandError::new(
+            Exit::Usage,
+            format!("{app} has no earlier version that served requests"),
+        ))
+    })
+    .await
+}
+
+/// Changes the number of replicas until the next deploy.
+pub(crate) async fn scale(
+    session: &Session,
+    app: &AppName,
+    replicas: u32,
+) -> Result<(), CommandError> {
+    let (replicas, deployment) = (format!("--replicas={replicas}"), format!("deployment/{app}"));
+    change(session, app, "scale", async |it| {
+        it.cluster.kubectl(&["scale", &replicas, &deployment]).await.map(drop)
+    })
+    .await
+}
+
+/// Changes a deployment, and waits until Kubernetes has applied the change.
+async fn change(
+    session: &Session,
+    app: &AppName,
+    what: &str,
+    work: impl AsyncFnOnce(&Versions<'_>) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    if find(session.spec(), app)?.schedule.is_some() {
+        let message = format!("{app} runs on a schedule and has no replicas to change");
+        return Err(CommandError::new(Exit::Usage, message)
+            .hint("change it in the spec, then run `ennead deploy`"));
+    }
+    let _lock = session.lock(what, false).await?;
+    let change = async {
+        let cluster = Cluster::open(session).await?;
+        let versions = Versions::of(&cluster, app);
+        work(&versions).await?;
+        versions.wait_until_serving().await.map_err(|failure| {
+            CommandError::new(Exit::ApplyFailed, format!("{app} does not run: {}", failure.why))
+                .hint(format!("see `ennead logs {app}`"))
+        })
+    };
+    session.audited(&format!("{what} {app}"), 1, change).await
+}
+
+/// A version to which an application can return.
+#[derive(Debug, Serialize)]
+pub(crate) struct KeptVersion {
+    /// When it was deployed, for example `2026-12-21 14:05:00 UTC`.
+    pub(crate) version: String,
+    pub(crate) is_current: bool,
+    /// When it was last known to serve requests; null if it never did.
+    pub(crate) served: Option<String>,
+}
+
+/// Returns the versions of an application among deployments and replica sets, newest first.
+pub(crate) fn kept(seen: &Objects, app: &str) -> Vec<KeptVersion> {
+    let version = |set: &Workload| {
+        let (version, served) = (set.version()?.clone(), served(set).cloned());
+        Some(KeptVersion { version, is_current: seen.is_current(set), served })
+    };
+    let mut kept: Vec<KeptVersion> = seen.replica_sets(app).filter_map(version).collect();
+    kept.sort_by(|one, other| other.version.cmp(&one.version));
+    kept
+}
+
+fn served(set: &Workload) -> Option<&String> {
+    set.metadata.annotations.get(SERVED)
+}

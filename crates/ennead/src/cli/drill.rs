@@ -1,0 +1,237 @@
+//! The command line of `drill`. Doc comments are its help texts.
+
+use std::str::FromStr;
+
+use camino::Utf8PathBuf;
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use clap::{Args, Subcommand};
+use ennead_drill::{Fault, Process, Target};
+use ennead_model::{AppName, NodeName, SiteName};
+
+/// What to rehearse.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DrillCommand {
+    /// List all drills and what each proves
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Cut power to a database server
+    PowerLoss(PowerLossArgs),
+    /// Cut power to a whole site, by default the primary's
+    SiteLoss(SiteLossArgs),
+    /// Kill PostgreSQL or Patroni on the primary's node
+    ProcessKill(ProcessKillArgs),
+    /// Freeze the primary's server until a replica takes over; lab only
+    Freeze(RunOptions),
+    /// Move the primary to a replica, as for maintenance
+    Switchover(RunOptions),
+    /// Cut the network between two sites; lab only
+    Partition(PartitionArgs),
+    /// Cut power to the cache's primary
+    CacheNodeLoss {
+        /// Node to switch off; default: the primary
+        #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+        target: Option<NodeName>,
+    },
+    /// Cut power to the load balancer that holds the entry's address
+    LbLoss {
+        /// Site whose address is taken over; default: the first with two load balancers
+        #[arg(long, value_parser = SiteName::from_str)]
+        site: Option<SiteName>,
+    },
+    /// Cut power to all load balancers of a site
+    SiteEntryLoss {
+        /// Site to cut off from users; default: the first of the entry
+        #[arg(long, value_parser = SiteName::from_str)]
+        site: Option<SiteName>,
+    },
+    /// Cut power to a worker that runs an application
+    AppNodeLoss {
+        /// Application that receives the requests; default: the first with a route
+        #[arg(long, value_parser = AppName::from_str)]
+        app: Option<AppName>,
+    },
+    /// Cut power to a Kubernetes control plane node
+    ControlNodeLoss {
+        /// Node to switch off; default: the leader of Kubernetes' etcd
+        #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+        target: Option<NodeName>,
+    },
+    /// Deploy, roll back and drain every worker while users send requests
+    DeployUnderLoad {
+        /// Application that receives the requests; default: the first with a route
+        #[arg(long, value_parser = AppName::from_str)]
+        app: Option<AppName>,
+    },
+    /// Update and reboot every node while users send requests
+    UpdateUnderLoad {
+        /// Application that receives the requests; default: the first with a route
+        #[arg(long, value_parser = AppName::from_str)]
+        app: Option<AppName>,
+    },
+}
+
+/// Options of every drill.
+#[derive(Debug, Args)]
+pub(crate) struct RunOptions {
+    /// Number of runs
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) runs: u32,
+    /// Longest acceptable interruption of writes, in seconds
+    #[arg(long, value_name = "SECONDS")]
+    pub(crate) rto_limit: Option<f64>,
+    /// Directory for the reports
+    #[arg(long, default_value = "evidence")]
+    pub(crate) evidence: Utf8PathBuf,
+    /// Print the report as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Arguments of `drill power-loss`.
+#[derive(Debug, Args)]
+pub(crate) struct PowerLossArgs {
+    /// Server to switch off: `primary` or a node's name
+    #[arg(long, default_value = "primary", value_parser = parse_target)]
+    pub(crate) target: Target,
+    /// Block the servers' access to the cloud's API meanwhile; lab only
+    #[arg(long)]
+    pub(crate) without_api: bool,
+    #[command(flatten)]
+    pub(crate) options: RunOptions,
+}
+
+/// Arguments of `drill site-loss`.
+#[derive(Debug, Args)]
+pub(crate) struct SiteLossArgs {
+    /// Site to switch off; default: the primary's
+    #[arg(long, value_parser = SiteName::from_str)]
+    pub(crate) site: Option<SiteName>,
+    /// Block the servers' access to the cloud's API meanwhile; lab only
+    #[arg(long)]
+    pub(crate) without_api: bool,
+    #[command(flatten)]
+    pub(crate) options: RunOptions,
+}
+
+/// Arguments of `drill process-kill`.
+#[derive(Debug, Args)]
+pub(crate) struct ProcessKillArgs {
+    /// Process to kill
+    #[arg(long, value_parser = PossibleValuesParser::new(["postgres", "patroni"]).map(|it| process(&it)))]
+    pub(crate) process: Process,
+    #[command(flatten)]
+    pub(crate) options: RunOptions,
+}
+
+/// Arguments of `drill partition`.
+#[derive(Debug, Args)]
+pub(crate) struct PartitionArgs {
+    /// Site to cut off; default: the primary's, from all others
+    #[arg(long, value_name = "SITE", requires = "to", value_parser = SiteName::from_str)]
+    pub(crate) from: Option<SiteName>,
+    /// Site on the other side
+    #[arg(long, value_name = "SITE", requires = "from", value_parser = SiteName::from_str)]
+    pub(crate) to: Option<SiteName>,
+    #[command(flatten)]
+    pub(crate) options: RunOptions,
+}
+
+fn process(name: &str) -> Process {
+    if name == "patroni" { Process::Patroni } else { Process::Postgres }
+}
+
+fn parse_target(text: &str) -> Result<Target, String> {
+    if text == "primary" {
+        return Ok(Target::Primary);
+    }
+    NodeName::from_str(text).map(Target::Node).map_err(|error| error.to_string())
+}
+
+/// A requested drill.
+pub(crate) struct Asked<'a> {
+    pub(crate) fault: Fault,
+    pub(crate) without_api: bool,
+    pub(crate) options: &'a RunOptions,
+}
+
+impl DrillCommand {
+    /// Returns the requested database drill; `None` for all other drills.
+    pub(crate) fn asked(&self) -> Option<Asked<'_>> {
+        let asked = |fault, options| Asked { fault, without_api: false, options };
+        Some(match self {
+            Self::PowerLoss(PowerLossArgs { target, without_api, options }) => Asked {
+                without_api: *without_api,
+                ..asked(Fault::PowerLoss { target: target.clone() }, options)
+            },
+            Self::SiteLoss(SiteLossArgs { site, without_api, options }) => Asked {
+                without_api: *without_api,
+                ..asked(Fault::SiteLoss { site: site.clone() }, options)
+            },
+            Self::ProcessKill(ProcessKillArgs { process, options }) => {
+                asked(Fault::ProcessKill { process: *process }, options)
+            }
+            Self::Freeze(options) => asked(Fault::Freeze, options),
+            Self::Switchover(options) => asked(Fault::Switchover, options),
+            Self::Partition(PartitionArgs { from, to, options }) => {
+                let sites = from.clone().zip(to.clone());
+                asked(Fault::Partition { sites }, options)
+            }
+            _ => return None,
+        })
+    }
+}
+
+impl Asked<'_> {
+    /// Returns the arguments that repeat this drill.
+    pub(crate) fn repeat(&self) -> String {
+        let own = match &self.fault {
+            Fault::PowerLoss { target: Target::Primary } => " --target primary".to_owned(),
+            Fault::PowerLoss { target: Target::Node(node) } => format!(" --target {node}"),
+            Fault::SiteLoss { site: Some(site) } => format!(" --site {site}"),
+            Fault::ProcessKill { process } => format!(" --process {process}"),
+            Fault::Partition { sites: Some((from, to)) } => format!(" --from {from} --to {to}"),
+            _ => String::new(),
+        };
+        let api = if self.without_api { " --without-api" } else { "" };
+        format!("{}{own}{api} --runs {}", self.fault.name(), self.options.runs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use crate::cli::{Cli, Command};
+
+    /// Parses a command line and returns the one that repeats it.
+    fn repeated(words: &str) -> Result<String, clap::error::ErrorKind> {
+        let cli = Cli::try_parse_from(format!("ennead drill {words}").split(' '));
+        match cli.map_err(|error| error.kind())?.command {
+            Command::Drill(drill) => Ok(drill.asked().map(|it| it.repeat()).unwrap_or_default()),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn the_command_that_repeats_a_drill_is_equivalent() {
+        for words in [
+            "power-loss --target db-1 --without-api --runs 3",
+            "power-loss --target primary --runs 1",
+            "site-loss --site west --without-api --runs 2",
+            "site-loss --runs 1",
+            "process-kill --process patroni --runs 1",
+            "process-kill --process postgres --runs 1",
+            "freeze --runs 1",
+            "switchover --runs 20",
+            "partition --from west --to east --runs 1",
+            "partition --runs 1",
+        ] {
+            assert_eq!(repeated(words).as_deref(), Ok(words));
+        }
+        assert_eq!(repeated("power-loss").as_deref(), Ok("power-loss --target primary --runs 1"));
+        assert_eq!(repeated("list").as_deref(), Ok(""));
+    }
+}

@@ -1,0 +1,447 @@
+//! The command line. Doc comments are its help texts.
+
+pub(crate) mod apps;
+pub(crate) mod audit;
+pub(crate) mod backup;
+pub(crate) mod drill;
+pub(crate) mod logs;
+pub(crate) mod secrets;
+pub(crate) mod vpn;
+
+use std::str::FromStr;
+
+use camino::Utf8PathBuf;
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use clap::{Args, Parser, Subcommand};
+use ennead_lab::commands::LabCommand;
+use ennead_model::NodeName;
+
+use crate::cli::apps::{AppsArgs, DeployArgs, ExecArgs, RollbackArgs, ScaleArgs, SupabaseCommand};
+use crate::cli::audit::AuditCommand;
+pub(crate) use crate::cli::audit::NodeAuditCommand;
+use crate::cli::backup::{BackupArgs, RestoreArgs};
+use crate::cli::drill::DrillCommand;
+use crate::cli::logs::LogsArgs;
+use crate::cli::secrets::{CertsCommand, SecretsCommand};
+use crate::cli::vpn::VpnCommand;
+use crate::exit_code::Exit;
+
+/// Build, run and test a business platform on Hetzner Cloud
+///
+/// Try everything in the lab first: it runs a Hetzner Cloud on this machine.
+#[derive(Debug, Parser)]
+#[command(name = "ennead", version, after_help = Exit::help(), disable_help_subcommand = true)]
+pub(crate) struct Cli {
+    /// Options of every command.
+    #[command(flatten)]
+    pub(crate) global: Global,
+    /// What to do.
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+/// Builds the root command. Only its own help lists the global options.
+pub(crate) fn command_line(mut root: clap::Command) -> clap::Command {
+    root.build();
+    let global: Vec<clap::Id> = root.get_arguments().map(|it| it.get_id().clone()).collect();
+    root.get_subcommands_mut().for_each(|command| hide_options(command, &global));
+    root
+}
+
+fn hide_options(command: &mut clap::Command, global: &[clap::Id]) {
+    let is_global = |arg: &clap::Arg| arg.is_global_set() && global.contains(arg.get_id());
+    let hidden = |arg: clap::Arg| if is_global(&arg) { arg.hide(true) } else { arg };
+    *command = std::mem::take(command)
+        .mut_args(hidden)
+        .after_help("`ennead --help` lists the options that every command has.");
+    command.get_subcommands_mut().for_each(|command| hide_options(command, global));
+}
+
+/// Options of every command.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Global {
+    /// Spec file that describes the platform
+    #[arg(long, short, global = true, env = "ENNEAD_SPEC", default_value = "ennead.toml")]
+    pub(crate) spec: Utf8PathBuf,
+    /// Hetzner Cloud API endpoint; overrides the spec
+    #[arg(long, global = true, env = "HCLOUD_ENDPOINT")]
+    pub(crate) endpoint: Option<String>,
+    /// Lab to use if the spec has `endpoint = "lab"`
+    #[arg(long, global = true, env = "ENNEAD_LAB", default_value = "default")]
+    pub(crate) lab: String,
+    /// Directory for the labs' state
+    #[arg(long, global = true, env = "ENNEAD_LAB_STATE", hide_env_values = true)]
+    pub(crate) lab_state: Option<Utf8PathBuf>,
+    /// Print more to standard error; repeat for even more
+    #[arg(long, short, global = true, action = clap::ArgAction::Count)]
+    pub(crate) verbose: u8,
+}
+
+/// What to do.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Write a commented example spec
+    Init(InitArgs),
+    /// Find mistakes in the spec
+    Check(CheckArgs),
+    /// Show what `up` would do now
+    Plan(PlanArgs),
+    /// Create or update the platform to match the spec
+    Up(UpArgs),
+    /// Show the health of every node and component
+    Status(StatusArgs),
+    /// Show firing alerts and what to do about them
+    Alerts(AlertsArgs),
+    /// Print what a bug report needs, without secrets
+    Diagnose,
+    /// Show the platform on a web page, and cut power to a server there
+    Console,
+    /// Build applications and run them on the platform
+    Deploy(DeployArgs),
+    /// List applications: version, replicas and where they run
+    Apps(AppsArgs),
+    /// Search the logs of all nodes and applications
+    Logs(LogsArgs),
+    /// Open a shell in an application's container, or run a command there
+    Exec(ExecArgs),
+    /// Roll an application back to its previous version
+    Rollback(RollbackArgs),
+    /// Change how many replicas of an application run
+    Scale(ScaleArgs),
+    /// Open a shell on a node, or run a command there
+    Ssh(SshArgs),
+    /// Open a Valkey console, or run a Valkey command
+    RedisCli(RedisCliArgs),
+    /// Run kubectl as the administrator
+    Kubectl(KubectlArgs),
+    /// Print a kubeconfig for other tools; they reach the cluster through the VPN
+    Kubeconfig,
+    /// Open psql on the primary as the superuser
+    Psql(PsqlArgs),
+    /// Manage databases for applications
+    #[command(subcommand)]
+    Database(DatabaseCommand),
+    /// Use Supabase
+    #[command(subcommand)]
+    Supabase(SupabaseCommand),
+    /// Repair etcd after most of its members are lost
+    #[command(subcommand)]
+    Etcd(EtcdCommand),
+    /// Manage secrets and who can read them
+    #[command(subcommand)]
+    Secrets(SecretsCommand),
+    /// Manage certificates
+    #[command(subcommand)]
+    Certs(CertsCommand),
+    /// Test the network between the nodes
+    #[command(subcommand)]
+    Net(NetCommand),
+    /// Rehearse failures and measure what clients notice
+    #[command(subcommand)]
+    Drill(DrillCommand),
+    /// Back up the database, or list and verify backups
+    Backup(BackupArgs),
+    /// Restore the database, or one table, to an earlier time
+    Restore(RestoreArgs),
+    /// Install Debian's updates, one node at a time, and reboot where needed
+    Update(UpdateArgs),
+    /// Take a node out of use, or put it back
+    Maintenance(MaintenanceArgs),
+    /// Delete the platform and all its data
+    Down(DownArgs),
+    /// Manage VPN access to the private networks
+    #[command(subcommand)]
+    Vpn(VpnCommand),
+    /// Show and verify the audit log
+    #[command(subcommand)]
+    Audit(AuditCommand),
+    /// Run a Hetzner Cloud on this machine
+    #[command(subcommand)]
+    Lab(LabCommand),
+    /// Print a shell completion script
+    Completions(CompletionsArgs),
+    /// Write the manual pages
+    #[command(hide = true)]
+    Manual {
+        /// Where to write them
+        folder: Utf8PathBuf,
+    },
+    /// Commands that ennead runs on nodes over SSH
+    #[command(subcommand, hide = true)]
+    Node(NodeCommand),
+}
+
+/// Arguments of `init`.
+#[derive(Debug, Args)]
+pub(crate) struct InitArgs {
+    /// Example to start from
+    #[arg(long, value_parser = preset_parser(), default_value = ennead_spec::PRESETS[0].name)]
+    pub(crate) preset: String,
+    /// Overwrite an existing file
+    #[arg(long)]
+    pub(crate) force: bool,
+}
+
+fn preset_parser() -> PossibleValuesParser {
+    let value = |preset: &ennead_spec::Preset| {
+        PossibleValue::new(preset.name).help(preset.summary).aliases(preset.alias)
+    };
+    PossibleValuesParser::new(ennead_spec::PRESETS.iter().map(value).collect::<Vec<_>>())
+}
+
+/// Arguments of `check`.
+#[derive(Debug, Args)]
+pub(crate) struct CheckArgs {
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Show which failures each service survives
+    #[arg(long, conflicts_with = "cost")]
+    pub(crate) survive: bool,
+    /// Show the monthly cost
+    #[arg(long)]
+    pub(crate) cost: bool,
+    /// Also ask the cloud what would stop `up`, without buying anything. With --cost, ask only for its current prices
+    #[arg(long, conflicts_with = "survive")]
+    pub(crate) live: bool,
+}
+
+/// Arguments of `plan`.
+#[derive(Debug, Args)]
+pub(crate) struct PlanArgs {
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Allow deleting this server, floating IP or volume; repeatable
+    #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+    pub(crate) allow_destroy: Vec<NodeName>,
+}
+
+/// Arguments of `up`.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct UpArgs {
+    /// Show the plan without changing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// After all servers were lost: restore the newest backup into the new, empty database
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(crate) restore: bool,
+    /// Print a summary as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Allow deleting this server, floating IP or volume; repeatable
+    #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+    pub(crate) allow_destroy: Vec<NodeName>,
+    /// Switch servers off without asking, one at a time, to change their types
+    #[arg(long)]
+    pub(crate) yes: bool,
+    /// Allow secrets or a spec that are older than those on the platform
+    #[arg(long)]
+    pub(crate) allow_older: bool,
+    /// Wait for another running `up` or `down` instead of failing
+    #[arg(long)]
+    pub(crate) wait: bool,
+}
+
+/// Arguments of `status`.
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Refresh every two seconds
+    #[arg(long, short)]
+    pub(crate) watch: bool,
+}
+
+/// Arguments of `alerts`.
+#[derive(Debug, Args)]
+pub(crate) struct AlertsArgs {
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Arguments of `ssh`.
+#[derive(Debug, Args)]
+pub(crate) struct SshArgs {
+    /// Node to connect to
+    #[arg(value_parser = NodeName::from_str)]
+    pub(crate) node: NodeName,
+    /// Command to run instead of a shell
+    #[arg(last = true)]
+    pub(crate) command: Vec<String>,
+}
+
+/// Arguments of `redis-cli`.
+#[derive(Debug, Args)]
+pub(crate) struct RedisCliArgs {
+    /// Arguments for valkey-cli, for example `GET key` or `--stat`
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
+    pub(crate) arguments: Vec<String>,
+}
+
+/// Arguments of `kubectl`.
+#[derive(Debug, Args)]
+pub(crate) struct KubectlArgs {
+    /// Arguments for kubectl, for example `get pods` or `apply -f app.yaml`
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
+    pub(crate) arguments: Vec<String>,
+}
+
+/// Arguments of `psql`.
+#[derive(Debug, Args)]
+pub(crate) struct PsqlArgs {
+    /// Connect to the copy from `ennead restore --into-copy`
+    #[arg(long)]
+    pub(crate) copy: bool,
+    /// Database to connect to
+    #[arg(long, short, value_name = "NAME", default_value = "postgres")]
+    pub(crate) database: String,
+    /// Arguments for psql
+    #[arg(last = true)]
+    pub(crate) arguments: Vec<String>,
+}
+
+/// What to do with databases.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DatabaseCommand {
+    /// Create a database and its user, and print the connection string
+    Create {
+        /// Name of the database and its user
+        name: String,
+    },
+    /// Force a replica to become the primary after the others are permanently lost
+    Promote(SurvivorArgs),
+}
+
+/// Arguments of commands that continue with one node's data.
+#[derive(Debug, Args)]
+pub(crate) struct SurvivorArgs {
+    /// The node whose data is kept
+    #[arg(value_parser = NodeName::from_str)]
+    pub(crate) node: NodeName,
+    /// Show the plan without changing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(crate) yes: bool,
+}
+
+/// Arguments of `update`.
+#[derive(Debug, Args)]
+pub(crate) struct UpdateArgs {
+    /// Show the plan without changing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
+/// Arguments of `maintenance`.
+#[derive(Debug, Args)]
+pub(crate) struct MaintenanceArgs {
+    /// The node
+    #[arg(value_parser = NodeName::from_str)]
+    pub(crate) node: NodeName,
+    /// Put it back into use
+    #[arg(long)]
+    pub(crate) end: bool,
+    /// Show the plan without changing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
+/// What to do with etcd.
+#[derive(Debug, Subcommand)]
+pub(crate) enum EtcdCommand {
+    /// Rebuild etcd from one member's data after a majority is permanently lost
+    Recover(SurvivorArgs),
+}
+
+/// What to test of the network.
+#[derive(Debug, Subcommand)]
+pub(crate) enum NetCommand {
+    /// Check from every node which ports of the others are open
+    Check {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+/// Arguments of `down`.
+#[derive(Debug, Args)]
+pub(crate) struct DownArgs {
+    /// Confirm with the platform's name instead of being asked
+    #[arg(long, value_name = "NAME")]
+    pub(crate) yes: Option<String>,
+    /// Wait for another running `up` or `down` instead of failing
+    #[arg(long)]
+    pub(crate) wait: bool,
+}
+
+/// Arguments of `completions`.
+#[derive(Debug, Args)]
+pub(crate) struct CompletionsArgs {
+    /// Shell to complete for
+    #[arg(value_enum)]
+    pub(crate) shell: clap_complete::Shell,
+}
+
+/// What runs on a node.
+#[derive(Debug, Subcommand)]
+pub(crate) enum NodeCommand {
+    /// Apply the order on standard input
+    Apply,
+    /// Confirm an applied order over a new connection
+    Confirm,
+    /// Print this node's state
+    Observe,
+    /// Print which components are healthy, as metrics for Prometheus
+    Health,
+    /// Test the condition on standard input
+    Test,
+    /// Run an action of a component
+    Act {
+        /// Component name
+        component: String,
+        /// Action name
+        verb: String,
+        /// Arguments as JSON
+        #[arg(default_value = "null", value_parser = |text: &str| serde_json::from_str::<serde_json::Value>(text))]
+        arguments: serde_json::Value,
+    },
+    /// Read or extend this node's copy of the audit log
+    #[command(subcommand)]
+    Audit(NodeAuditCommand),
+    /// Try the ports on standard input and print the results
+    Reach,
+    /// Run a userspace WireGuard interface in the foreground
+    Tunnel {
+        /// Interface, for example wg0
+        interface: String,
+    },
+    /// Run the test client of a drill
+    Probe,
+    /// Maintain the entry's floating IP, DNS record and certificate
+    Entry {
+        /// Configuration file
+        #[arg(long, value_name = "FILE", default_value = "/etc/ennead/entry.toml")]
+        config: Utf8PathBuf,
+        /// Print whether the daemon on this node works, and metrics of certificates
+        #[arg(long, conflicts_with = "config")]
+        status: bool,
+    },
+    /// Run the guard, which fences a dead primary
+    Guard {
+        /// Configuration file
+        #[arg(long, value_name = "FILE", default_value = "/etc/ennead/guard.toml")]
+        config: Utf8PathBuf,
+        /// Print the state of this node's guard
+        #[arg(long, conflicts_with = "config")]
+        status: bool,
+        /// Reset the guards' count of fenced nodes; they fence at most two in ten minutes
+        #[arg(long, conflicts_with = "status")]
+        forget_acts: bool,
+    },
+}

@@ -1,0 +1,210 @@
+//! `ennead backup`: creates, lists and verifies backups.
+
+mod copy;
+pub(crate) mod restore;
+mod revert;
+
+use std::time::Duration;
+
+use ennead_components::backup::archive::Gap;
+use ennead_components::backup::prove::{Outcome, Proof, prove_now};
+use ennead_components::backup::repository::{self};
+use ennead_components::backup::{Repository, Store};
+use ennead_host::clock;
+use ennead_host::ssh::SshHost;
+use ennead_model::NodeName;
+use futures::future::join_all;
+use jiff::Timestamp;
+
+use crate::cli::Global;
+use crate::cli::backup::{BackupArgs, BackupCommand};
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::platform::backups::{Listed, host, look, repositories, repository_names};
+use crate::platform::restore_target::parse_time;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui::{self, Cell, Tone};
+use ennead_terminal::units::{ago, size};
+
+/// Timeout for a node to answer.
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(30);
+
+/// Creates a backup, or runs a subcommand.
+pub(crate) async fn run(global: &Global, args: &BackupArgs) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    let all = repositories(session.spec())?;
+    session.observe_cloud().await?;
+    match &args.command {
+        None => session.audited("backup", 1, back_up(&session, &all, args.full)).await,
+        Some(BackupCommand::List { json }) => list(&session, &all, *json).await,
+        Some(BackupCommand::Verify) => verify(&session, &all).await,
+        Some(BackupCommand::Revert { to }) => {
+            let before = to.as_deref().map(|text| parse_time(text, clock::now())).transpose()?;
+            session.audited("backup revert", 1, revert::run(&session, &all, before)).await
+        }
+        Some(BackupCommand::Prove) => prove(&session, &repository_names(session.spec())?).await,
+    }
+}
+
+/// Backs up to one repository after another, because only one backup can run at a time.
+async fn back_up(
+    session: &Session,
+    repositories: &[Repository<'_>],
+    full: bool,
+) -> Result<Exit, CommandError> {
+    let stanza = &session.spec().platform;
+    let mut failed = Vec::new();
+    for Repository { name, node, store, .. } in repositories {
+        say_with_time(&format!("backing up to {name}"));
+        let done = match host(session.pool(), &node.name).await {
+            Ok(host) => back_up_to(&host, stanza, *store, full).await,
+            Err(error) => Err(error),
+        };
+        failed.extend(done.err());
+    }
+    if failed.is_empty() {
+        say_with_time("done; `ennead backup list` shows it");
+        return Ok(Exit::Done);
+    }
+    Err(CommandError::new(Exit::ApplyFailed, failed.join("; ")).hint(format!(
+        "{} of {} repositories have a new backup",
+        repositories.len() - failed.len(),
+        repositories.len()
+    )))
+}
+
+async fn back_up_to(host: &SshHost, stanza: &str, store: Store, full: bool) -> Result<(), String> {
+    let silent = repository::leave_out_silent(host, store).await.map_err(|error| chain(&error))?;
+    if !silent.is_empty() {
+        say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
+    }
+    let made = repository::back_up(host, stanza, store, full);
+    tell_while("making the backup", made).await.map_err(|error| chain(&error))
+}
+
+async fn list(
+    session: &Session,
+    repositories: &[Repository<'_>],
+    json: bool,
+) -> Result<Exit, CommandError> {
+    let listed = look(session, repositories).await;
+    if json {
+        ui::json(&listed);
+    } else {
+        print(&listed);
+    }
+    let any = listed.iter().any(|one| one.error.is_none());
+    Ok(if any { Exit::Done } else { Exit::ApplyFailed })
+}
+
+fn print(listed: &[Listed<'_>]) {
+    let now = clock::now();
+    let age = |then: Timestamp| ago(now.duration_since(then).as_secs());
+    let mut rows = Vec::new();
+    for one in listed {
+        for backup in &one.backups {
+            rows.push(vec![
+                Cell::from(one.repository.to_string()),
+                Cell::from(backup.kind.clone()),
+                Cell::from(backup.finished.to_string()),
+                Cell::from(age(backup.finished)),
+                Cell::from(size(backup.database_bytes)),
+                Cell::from(size(backup.stored_bytes)),
+            ]);
+        }
+    }
+    ui::table(&["REPOSITORY", "KIND", "FINISHED", "AGE", "DATABASE", "STORED"], rows);
+    for one in listed {
+        let name = one.repository;
+        ui::line(match (&one.error, one.restorable_from, one.restorable_until) {
+            (Some(error), ..) => format!("{}: {name}: {error}", ui::paint("unknown", Tone::Bad)),
+            (None, Some(from), Some(until)) => {
+                format!("{name} restores to any time from {from} until {until}.")
+            }
+            _ => format!("{name} has {} yet.", ui::paint("no backup", Tone::Bad)),
+        });
+        for Gap { from, until } in &one.gaps {
+            let until = until.map_or_else(|| "its next backup".to_owned(), |time| time.to_string());
+            let word = ui::paint("gap", Tone::Warn);
+            ui::line(format!("  {word}: WAL is missing from {from} until {until}"));
+        }
+        if one.store == Store::Disk && one.error.is_none() && !one.backups.is_empty() {
+            let proof = one
+                .last_proof
+                .as_ref()
+                .map(|proof| format!("{}, {} ago", proof_text(proof), age(proof.at)));
+            let text = proof.unwrap_or_else(|| "never; run `ennead backup prove`".to_owned());
+            ui::line(format!("  last proof: {text}"));
+        }
+        if let Some(since) = one.kept_since {
+            ui::line(format!("  protected states since {since}"));
+        }
+    }
+}
+
+/// Describes the result of a proof on one line.
+pub(crate) fn proof_text(proof: &Proof) -> String {
+    let backup = &proof.backup;
+    match &proof.outcome {
+        Outcome::Whole { tables, rows, copy_s, replay_s, check_s } => format!(
+            "{backup} is {}: {tables} tables with {rows} rows; restored in {copy_s:.1} s, WAL \
+             replayed in {replay_s:.1} s, checked in {check_s:.1} s",
+            ui::paint("whole", Tone::Good)
+        ),
+        Outcome::Failed { why } => format!("{backup} {}: {why}", ui::paint("FAILED", Tone::Bad)),
+    }
+}
+
+/// Checks all repositories in parallel, because each works on its own node.
+async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandError> {
+    say_with_time("restoring the newest backup of each repository, and checking every table");
+    let all = join_all(names.iter().map(|name| async move {
+        // The test uses the node's own ennead program, so update it if it is older.
+        session.pool().reach(name, ANSWER_MAX).await.map_err(|error| chain(&error))?;
+        let host = host(session.pool(), name).await?;
+        prove_now(&host).await.map_err(|error| chain(&error))
+    }));
+    let mut failed = Vec::new();
+    for (name, proof) in names.iter().zip(all.await) {
+        let is_whole = matches!(&proof, Ok(Proof { outcome: Outcome::Whole { .. }, .. }));
+        ui::line(format!("{name}: {}", proof.as_ref().map_or_else(String::clone, proof_text)));
+        if !is_whole {
+            failed.push(name.as_str());
+        }
+    }
+    if failed.is_empty() {
+        return Ok(Exit::Done);
+    }
+    let message = format!("backups on {} are not proved", failed.join(", "));
+    Err(CommandError::new(Exit::Findings, message)
+        .hint("`ennead backup verify` checks every backup; `ennead backup --full` adds a new one"))
+}
+
+async fn verify(session: &Session, repositories: &[Repository<'_>]) -> Result<Exit, CommandError> {
+    let stanza = &session.spec().platform;
+    let all = join_all(repositories.iter().map(|Repository { node, store, .. }| async move {
+        let host = host(session.pool(), &node.name).await?;
+        repository::verify(&host, stanza, *store).await.map_err(|error| chain(&error))
+    }));
+    let mut damaged = Vec::new();
+    for (Repository { name, .. }, wrong) in repositories.iter().zip(all.await) {
+        let wrong = wrong.unwrap_or_else(|error| vec![error]);
+        let (word, tone) =
+            if wrong.is_empty() { ("whole", Tone::Good) } else { ("DAMAGED", Tone::Bad) };
+        ui::line(format!("{name} is {}", ui::paint(word, tone)));
+        for line in &wrong {
+            ui::line(format!("  {line}"));
+        }
+        if !wrong.is_empty() {
+            damaged.push(*name);
+        }
+    }
+    if damaged.is_empty() {
+        return Ok(Exit::Done);
+    }
+    let message = format!("backups on {} cannot be relied on", damaged.join(", "));
+    Err(CommandError::new(Exit::Findings, message).hint(
+        "`ennead restore` uses another repository automatically; `ennead backup --full` adds a new backup",
+    ))
+}

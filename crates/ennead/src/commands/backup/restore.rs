@@ -1,0 +1,79 @@
+//! `ennead restore`: restores the whole database cluster to an earlier time.
+
+use ennead_components::backup::restore::goal;
+use ennead_host::clock;
+use ennead_planner::plan::restores;
+use jiff::Timestamp;
+
+use super::copy;
+use crate::cli::Global;
+use crate::cli::backup::RestoreArgs;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::platform::operation::{announce, show};
+use crate::platform::restore::{carry_out, decide};
+use crate::platform::restore_target::{parse_time, target};
+use crate::session::{Session, cancelled_by_ctrl_c};
+use crate::ui;
+use ennead_terminal::units::ago;
+
+/// Restores the database after the operator has typed the platform's name.
+pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, CommandError> {
+    let now = clock::now();
+    let time = args.to.as_deref().map(|text| parse_time(text, now)).transpose()?;
+    if args.into_copy || args.remove_copy {
+        return copy::run(global, args, time).await;
+    }
+    let session = Session::open(global).await?;
+    // Keep the lock until the end: otherwise, `up` could start the old database while the restored one replaces it.
+    let lock = if args.dry_run { None } else { Some(session.lock("restore", false).await?) };
+    let target = target(&session, time).await?;
+    let plan = decide(&session, target).await?;
+    if args.dry_run || !plan.blocked.is_empty() {
+        return show(&plan, false);
+    }
+    announce(&plan);
+    for node in session.spec().fleet.running("backup") {
+        if plan.steps.iter().all(|step| step.node() != Some(&node.name)) {
+            ui::say(format!("{} does not answer; run `ennead up` when it does", node.name));
+        }
+    }
+    if restores(&plan) {
+        confirm(&session.spec().platform, args, time, now)?;
+    } else {
+        let goal = goal(target);
+        ui::say(format!(
+            "The database was already restored to {goal}. This finishes the interrupted restore. To restore again, run \
+             the same command afterwards."
+        ));
+    }
+    carry_out(&session, &plan, target, &cancelled_by_ctrl_c()?).await?;
+    drop(lock);
+    Ok(Exit::Done)
+}
+
+fn confirm(
+    platform: &str,
+    args: &RestoreArgs,
+    time: Option<Timestamp>,
+    now: Timestamp,
+) -> Result<(), CommandError> {
+    ui::say(match time {
+        Some(time) => format!(
+            "The database of {platform} goes back to {time}. What was written since then, in the last {}, is lost.",
+            ago(now.duration_since(time).as_secs())
+        ),
+        None => {
+            format!("The database of {platform} is replaced by the newest state in its backups.")
+        }
+    });
+    let answer = match &args.yes {
+        Some(name) => Some(name.clone()),
+        None => ui::prompt("Type the platform's name to continue:"),
+    };
+    if answer.as_deref() == Some(platform) {
+        return Ok(());
+    }
+    Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
+        .hint(format!("type the platform's name, or pass --yes {platform}")))
+}

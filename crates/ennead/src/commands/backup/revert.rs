@@ -1,0 +1,53 @@
+//! `ennead backup revert`: returns repositories to an earlier, protected state, which database nodes cannot change.
+
+use ennead_components::backup::keep::revert;
+use ennead_components::backup::{Repository, Store};
+
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::platform::backups::host;
+use crate::progress::say_with_time;
+use crate::session::Session;
+use crate::ui;
+use jiff::Timestamp;
+
+/// Reverts one repository after another, so that the others remain available for a restore.
+pub(super) async fn run(
+    session: &Session,
+    repositories: &[Repository<'_>],
+    before: Option<Timestamp>,
+) -> Result<Exit, CommandError> {
+    let (mut done, mut failed) = (0, Vec::new());
+    for repository in repositories {
+        let name = repository.name;
+        if repository.store == Store::S3 {
+            ui::say(
+                "S3: the bucket keeps its own versions; see \"Backups were destroyed\" in the guide",
+            );
+            continue;
+        }
+        say_with_time(&format!("looking for an earlier state on {name}"));
+        let reverted = match host(session.pool(), &repository.node.name).await {
+            Ok(host) => revert(&host, &session.spec().platform, repository, before)
+                .await
+                .map_err(|error| chain(&error)),
+            Err(error) => Err(error),
+        };
+        match reverted {
+            Ok(state) => {
+                done += 1;
+                say_with_time(&format!("{name} is back at its state of {state}"));
+            }
+            Err(error) => failed.push(error),
+        }
+    }
+    if failed.is_empty() {
+        ui::say(
+            "`ennead backup list` shows what can be restored; `ennead restore --to TIME` restores it.",
+        );
+        ui::say("If a restore finds damage, go back further: ennead backup revert --to TIME");
+        return Ok(Exit::Done);
+    }
+    Err(CommandError::new(Exit::ApplyFailed, failed.join("; "))
+        .hint(format!("{done} repositories are reverted; `ennead status` shows every node")))
+}

@@ -1,0 +1,81 @@
+//! `ennead check`: shows findings about the spec, the losses that it survives, or its cost. Uses the network only with
+//! `--live`.
+
+mod cost;
+mod prices;
+mod survive;
+
+use ennead_model::Severity;
+use ennead_spec::Spec;
+
+use crate::cli::{CheckArgs, Global};
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::findings;
+use crate::progress::tell_while;
+use crate::session;
+use crate::ui::{self};
+
+/// Prints the findings, or the requested report. Errors among the findings determine the exit code.
+pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, CommandError> {
+    let mut checked = session::check_spec(&global.spec)?;
+    if !args.survive && !args.cost {
+        checked.findings.extend(session::certificate_findings(global));
+        if args.live
+            && let Some(spec) = checked.spec()
+        {
+            let found = tell_while("asking the cloud", session::check_cloud(global, spec)).await?;
+            checked.findings.extend(found);
+        }
+        show_findings(global, args, &checked);
+        return Ok(exit_of(&checked));
+    }
+    // With errors, the spec's layout may not be the intended one.
+    findings::say(&checked.findings, Severity::Error);
+    let Some(spec) = checked.spec() else { return Ok(Exit::Findings) };
+    if args.survive {
+        show_survival(spec, args)?;
+    } else {
+        show_cost(spec, global, args).await?;
+    }
+    Ok(exit_of(&checked))
+}
+
+fn exit_of(checked: &session::Checked) -> Exit {
+    if checked.has_errors() { Exit::Findings } else { Exit::Done }
+}
+
+fn show_findings(global: &Global, args: &CheckArgs, checked: &session::Checked) {
+    if args.json {
+        return ui::json(&checked.findings);
+    }
+    findings::print(&checked.findings, Severity::Note);
+    let count = |severity| checked.findings.iter().filter(|f| f.severity == severity).count();
+    ui::say(format!(
+        "{}: {} errors, {} warnings, {} notes.",
+        global.spec,
+        count(Severity::Error),
+        count(Severity::Warning),
+        count(Severity::Note)
+    ));
+}
+
+fn show_survival(spec: &Spec, args: &CheckArgs) -> Result<(), CommandError> {
+    let survival = survive::compute(spec)?;
+    if args.json {
+        ui::json(&survival);
+    } else {
+        survive::print(&survival);
+    }
+    Ok(())
+}
+
+async fn show_cost(spec: &Spec, global: &Global, args: &CheckArgs) -> Result<(), CommandError> {
+    let report = cost::compute(global, spec, args.live).await?;
+    if args.json {
+        ui::json(&report);
+    } else {
+        cost::print(&report);
+    }
+    Ok(())
+}

@@ -1,0 +1,45 @@
+//! `ennead check --survive`: shows which failures the layout survives.
+
+use ennead_planner::survive::{Matrix, Outcome, Survival, survive};
+use ennead_spec::Spec;
+
+use crate::error::CommandError;
+use crate::platform::survival::layout;
+use crate::ui::{self, Cell, Tone};
+
+/// Computes which failures the platform survives.
+pub(super) fn compute(spec: &Spec) -> Result<Survival, CommandError> {
+    Ok(survive(&layout(spec)?))
+}
+
+/// Prints how each fault affects each service, then each promise that the layout breaks.
+pub(super) fn print(survival: &Survival) {
+    table(&survival.matrix);
+    ui::line("");
+    for broken in survival.promises.iter().filter(|it| !it.kept) {
+        let preset = broken.preset.map(|name| format!("; the preset {name} keeps it"));
+        let name = ui::paint(&broken.promise, Tone::Bad);
+        let preset = preset.unwrap_or_default();
+        // The loss and the affected service; `--json` has the reason too.
+        let example: Vec<&str> = broken.counterexample.splitn(3, ": ").take(2).collect();
+        ui::line(format!("{name} is not kept: {}{preset}", example.join(": ")));
+    }
+}
+
+fn table(matrix: &Matrix) {
+    let columns = matrix.columns.iter().map(|column| column.to_uppercase());
+    let header: Vec<String> = std::iter::once("SERVICE".to_owned()).chain(columns).collect();
+    let rows = matrix.rows.iter().map(|row| {
+        let cells = row.cells.iter().map(|it| Cell(it.outcome.to_string(), tone(it.outcome)));
+        std::iter::once(row.service.as_str().into()).chain(cells).collect()
+    });
+    ui::table(&header.iter().map(String::as_str).collect::<Vec<_>>(), rows.collect());
+}
+
+fn tone(outcome: Outcome) -> Tone {
+    match outcome {
+        Outcome::Up => Tone::Good,
+        Outcome::UpAfter { .. } => Tone::Warn,
+        Outcome::ReadOnly | Outcome::ByHand | Outcome::DataLost { .. } | Outcome::Down => Tone::Bad,
+    }
+}

@@ -1,0 +1,199 @@
+//! `ennead logs`: prints log lines of all nodes and applications, from all log stores that answer.
+
+mod page;
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use ennead_components::logs::{self, Line, Search};
+use ennead_host::clock::{Stopwatch, pause_for};
+use ennead_model::{AppName, NodeName};
+use futures::future::join_all;
+use jiff::Timestamp;
+
+use crate::apps::cluster::kubectl_on_terminal;
+use crate::cli::Global;
+use crate::cli::logs::LogsArgs;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::platform::logs::{newest, query, warn};
+use crate::session::Session;
+use crate::ui::{self};
+
+/// Default number of lines.
+const USUAL: u32 = 50;
+/// Default number of lines with `--since`, and the maximum per request while following.
+const MANY: u32 = 10_000;
+const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
+/// How late a line may arrive and still be printed while following.
+const LATE: Duration = Duration::from_secs(15);
+/// Number of printed lines to remember, so that none is printed twice.
+const REMEMBERED: usize = 100_000;
+
+/// Prints lines, or opens the search page.
+pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, CommandError> {
+    let session = Session::open(global).await?;
+    let stores: Vec<&NodeName> =
+        session.spec().fleet.running(logs::NAME).map(|node| &node.name).collect();
+    let search = search(&session, args);
+    if let Some(node) =
+        args.node.as_ref().filter(|it| !session.spec().fleet.nodes.contains_key(*it))
+    {
+        return Err(CommandError::new(Exit::Usage, format!("the spec has no node {node}"))
+            .hint("see `ennead status`"));
+    }
+    if stores.is_empty() {
+        return from_kubernetes(&session, args, &search).await;
+    }
+    session.find_nodes().await?;
+    if args.web {
+        return page::open(&session, &stores, search).await.map(ExitCode::from);
+    }
+    let count = args.lines.unwrap_or(if args.since.is_some() { MANY } else { USUAL });
+    let begun = Stopwatch::start();
+    let found = newest(&session, &stores, &search, count).await?;
+    if found.is_empty() && !args.follow {
+        ui::say("No matching lines.");
+        let apps: Vec<&str> = session.spec().fleet.apps.keys().map(AppName::as_str).collect();
+        let word = search.words.first().filter(|word| word.parse::<AppName>().is_ok());
+        if let (None, Some(word), [_, ..]) = (&search.app, word, &apps[..]) {
+            ui::say(format!("`{word}` is not an application. The spec has: {}.", apps.join(", ")));
+        }
+    }
+    if args.since.is_some() && found.len() >= count as usize {
+        ui::say(format!("Only the newest {count} lines; `-n COUNT` prints more."));
+    }
+    // While following, ignore lines that are older than the printed ones: they were left out because of the limit, not
+    // because they arrived late.
+    let seen = Seen { after: found.last().map(|line| line.time), lines: Mutex::default() };
+    seen.print(found, None);
+    if args.follow {
+        join_all(stores.iter().map(|store| follow(&session, store, &search, &seen, begun))).await;
+    }
+    Ok(Exit::Done.into())
+}
+
+/// Converts the arguments to a search. The first word may be the name of an application.
+fn search(session: &Session, args: &LogsArgs) -> Search {
+    let name = args.words.first().and_then(|word| word.parse::<AppName>().ok());
+    let app = name.filter(|name| session.spec().fleet.apps.contains_key(name));
+    Search {
+        node: args.node.clone(),
+        levels: args.level.map(crate::cli::logs::Level::names),
+        since: args.since.clone(),
+        words: args.words.iter().skip(usize::from(app.is_some())).cloned().collect(),
+        app,
+    }
+}
+
+/// Prints the logs of an application's running replicas, for platforms without a log store.
+async fn from_kubernetes(
+    session: &Session,
+    args: &LogsArgs,
+    search: &Search,
+) -> Result<ExitCode, CommandError> {
+    let plain = Search { app: search.app.clone(), ..Search::default() };
+    let Some(app) = search.app.as_ref().filter(|_| *search == plain && !args.web) else {
+        return Err(CommandError::new(Exit::Usage, "no node stores the platform's logs")
+            .hint("add `logs` to the components of two nodes, then run `ennead up`")
+            .hint("`ennead logs APP` prints an application's lines without it"));
+    };
+    let lines = args.lines.unwrap_or(USUAL);
+    let mut arguments = vec!["logs".to_owned(), format!("--selector=app={app}")];
+    arguments.extend([format!("--tail={lines}"), "--prefix".to_owned()]);
+    arguments.push("--max-log-requests=1000".to_owned());
+    arguments.extend(args.follow.then(|| "--follow".to_owned()));
+    kubectl_on_terminal(session, arguments).await
+}
+
+/// Prints new lines of a store until Ctrl-C, even if it is temporarily unavailable.
+async fn follow(
+    session: &Session,
+    store: &NodeName,
+    search: &Search,
+    seen: &Seen,
+    begun: Stopwatch,
+) {
+    let (mut answered, mut answers) = (begun, true);
+    loop {
+        pause_for(FOLLOW_PAUSE).await;
+        let asked = Stopwatch::start();
+        let since = format!("{}s", (answered.elapsed() + LATE).as_secs());
+        let search = Search { since: Some(since), ..search.clone() };
+        match query(session, store, &search, MANY).await {
+            Ok(lines) => {
+                if !answers {
+                    ui::say(format!("The log store on {store} responds again."));
+                }
+                (answered, answers) = (asked, true);
+                seen.print(lines.into_iter().collect(), seen.after);
+            }
+            Err(why) => {
+                if answers {
+                    warn(&format!("the log store on {store} does not respond: {why}"));
+                }
+                answers = false;
+            }
+        }
+    }
+}
+
+/// The lines that were already printed. Each line is in several stores, and may be in one of them twice.
+struct Seen {
+    /// The time of the newest line in the first output.
+    after: Option<Timestamp>,
+    lines: Mutex<BTreeSet<Line>>,
+}
+
+impl Seen {
+    /// Prints lines that were not printed yet, except for those before `after`.
+    fn print(&self, lines: BTreeSet<Line>, after: Option<Timestamp>) {
+        let Ok(mut seen) = self.lines.lock() else { return };
+        for line in lines {
+            if Some(line.time) >= after && !seen.contains(&line) {
+                ui::line(shown(&line));
+                seen.insert(line);
+            }
+        }
+        while seen.len() > REMEMBERED {
+            seen.pop_first();
+        }
+    }
+}
+
+/// Formats a line. Logged text may come from attackers, so it must not control the terminal or look like another line.
+fn shown(line: &Line) -> String {
+    let time = line.time.strftime("%Y-%m-%d %H:%M:%SZ");
+    let raw = format!("{time} {} {}: {}", line.node, line.program, line.text.trim_end());
+    let mut text = String::new();
+    for char in raw.chars() {
+        match char {
+            '\n' => text.push_str("\n    "),
+            '\t' => text.push(char),
+            char if char.is_control() => text.extend(char.escape_default()),
+            char => text.push(char),
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_components::logs::Line;
+
+    use super::shown;
+
+    #[test]
+    fn a_line_cannot_control_the_terminal_or_look_like_two() {
+        let line = Line {
+            time: "2026-12-20T13:59:19.5Z".parse().unwrap(),
+            node: "shop-1".to_owned(),
+            program: "web".to_owned(),
+            process: String::new(),
+            text: "a\u{1b}[2J\nb".to_owned(),
+        };
+        assert_eq!(shown(&line), "2026-12-20 13:59:19Z shop-1 web: a\\u{1b}[2J\n    b");
+    }
+}

@@ -1,0 +1,119 @@
+//! Drills of the database: a client writes while something fails, and its history of writes is checked.
+
+use crate::cli::Global;
+use crate::cli::drill::Asked;
+use crate::error::{CommandError, OrExit};
+use crate::exit_code::Exit;
+use crate::session::{Session, nothing_yet};
+use camino::Utf8PathBuf;
+use ennead_audit::{Tally, Verdict};
+use ennead_components::haproxy::{READ_PORT, WRITE_PORT};
+use ennead_drill::{
+    DrillError, DrillOptions, DrillReport, PlatformInfo, Tell, evidence, may_begin, rehearse,
+};
+use ennead_model::{Ref, RefKind, RefResolver};
+use ennead_node::probe::{Login, Password};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// Runs a drill of the database and records it in the audit log. Returns the report, and the folder with the
+/// evidence. `written` counts acknowledged writes meanwhile.
+pub(crate) async fn carry_out(
+    session: &Session,
+    global: &Global,
+    asked: &Asked<'_>,
+    written: Arc<AtomicU64>,
+    tell: Tell<'_>,
+    cancel: &CancellationToken,
+) -> Result<(DrillReport, Utf8PathBuf), CommandError> {
+    let ground = ground(session, global, asked)?;
+    let given = asked.options;
+    let mut options = DrillOptions {
+        without_api: asked.without_api,
+        runs: given.runs,
+        written,
+        ..DrillOptions::of(asked.fault.clone())
+    };
+    if let Some(limit) = given.rto_limit {
+        options.rto_limit = Duration::try_from_secs_f64(limit).or_exit(Exit::Usage)?;
+    }
+    may_begin(session, &ground, &options).map_err(|error| drill_error(&error, global))?;
+    // Nodes keep copies of the audit log. Their addresses come from the cloud.
+    session.observe_cloud().await?;
+    let audit = session.begin_audit(&format!("drill {}", asked.repeat()), None).await?;
+    let report = rehearse(session, &ground, &options, tell, cancel).await;
+    let ended = audit.end(tally(report.as_ref().ok(), cancel.is_cancelled()), true).await;
+    let report = report.map_err(|error| drill_error(&error, global))?;
+    let folder = evidence::write(&given.evidence, &report).or_exit(Exit::Internal)?;
+    ended?;
+    Ok((report, folder))
+}
+
+/// Counts a drill's runs as steps. Each of them disrupts the platform, so it counts as a change.
+fn tally(report: Option<&DrillReport>, cancelled: bool) -> Tally {
+    let runs = report.map_or(0, |report| u64::try_from(report.runs.len()).unwrap_or(u64::MAX));
+    let passed = report.is_some_and(|report| report.verdict.passed);
+    let verdict = match (passed, cancelled) {
+        (true, _) => Verdict::Done,
+        (false, true) => Verdict::Cancelled,
+        (false, false) => Verdict::Failed,
+    };
+    Tally { verdict, steps: runs, changed: runs, failed: u64::from(!passed), ..nothing_yet() }
+}
+
+fn ground(
+    session: &Session,
+    global: &Global,
+    asked: &Asked<'_>,
+) -> Result<PlatformInfo, CommandError> {
+    let spec = session.spec();
+    let password = session.vault().resolve(&Ref::new(RefKind::Secret, "postgres-app"));
+    let postgres = &spec.options.postgres;
+    Ok(PlatformInfo {
+        fleet: spec.fleet.clone(),
+        drills: spec.drills,
+        spec_sha256: session.spec_sha256().to_owned(),
+        versions: BTreeMap::from([
+            ("ennead".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+            ("postgresql".to_owned(), postgres.version.to_string()),
+        ]),
+        login: Login {
+            server_name: format!("db.{}.internal", spec.platform),
+            ca: "/etc/ennead/ca.pem".into(),
+            user: "app".to_owned(),
+            password: Password::new(password.or_exit(Exit::Usage)?),
+            database: "app".to_owned(),
+        },
+        write_port: WRITE_PORT,
+        read_port: READ_PORT,
+        repeat: format!("ennead --spec {} drill {}", global.spec, asked.repeat()),
+    })
+}
+
+fn drill_error(error: &DrillError, global: &Global) -> CommandError {
+    let (exit, hint) = match error {
+        DrillError::NotAllowed { .. } => (
+            Exit::DrillFailed,
+            format!(
+                "if drills may disrupt it, set `drills = true` under [platform] in {}",
+                global.spec
+            ),
+        ),
+        DrillError::NoNode { .. } => (Exit::Usage, "see `ennead status` for its nodes".to_owned()),
+        DrillError::NoSite { .. } => (Exit::Usage, format!("{} names its sites", global.spec)),
+        DrillError::OnlyInLab { .. } => {
+            (Exit::Usage, "set `endpoint = \"lab\"` in a copy of the spec".to_owned())
+        }
+        DrillError::NoMajority { .. } | DrillError::OneSide => {
+            (Exit::DrillFailed, "`ennead check --survive` shows what may be lost".to_owned())
+        }
+        DrillError::NoReplica { .. } => {
+            (Exit::DrillFailed, "run postgres on more than one node".to_owned())
+        }
+        _ => (Exit::DrillFailed, "add a node that runs no part of the database".to_owned()),
+    };
+    CommandError::from_error(exit, error).hint(hint)
+}

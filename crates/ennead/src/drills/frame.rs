@@ -1,0 +1,69 @@
+//! What comes before and after a drill.
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::platform::leaders::roles;
+use crate::platform::status::status_of;
+use crate::progress::tell_while;
+use crate::session::{Session, nothing_yet};
+use ennead_audit::{Tally, Verdict};
+use ennead_components::{postgres, valkey};
+use ennead_drill::Drill;
+use ennead_host::clock::wait_until;
+use std::time::Duration;
+
+/// How long the platform may take to become healthy.
+const HEALTHY_MAX: Duration = Duration::from_mins(5);
+
+/// Pause between observations, which take processor time from the lab's servers.
+const HEALTHY_EVERY: Duration = Duration::from_secs(5);
+
+/// Runs a drill and records it in the audit log. `rehearsal` returns whether it passed.
+pub(crate) async fn audited(
+    session: &Session,
+    drill: &Drill,
+    rehearsal: impl Future<Output = Result<bool, CommandError>>,
+) -> Result<Exit, CommandError> {
+    let audit = session.begin_audit(&format!("drill {}", drill.name), None).await?;
+    let done = rehearsal.await;
+    let passed = matches!(done, Ok(true));
+    let verdict = if passed { Verdict::Done } else { Verdict::Failed };
+    let failed = u64::from(!passed);
+    audit.end(Tally { verdict, steps: 1, changed: 1, failed, ..nothing_yet() }, true).await?;
+    done.map(|passed| if passed { Exit::Done } else { Exit::DrillFailed })
+}
+
+/// Fails if the platform does not allow drills.
+pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> {
+    if session.spec().drills {
+        return Ok(());
+    }
+    Err(CommandError::new(Exit::DrillFailed, "the spec does not allow drills")
+        .hint("if drills may disrupt the platform, set `drills = true` under [platform]"))
+}
+
+/// Waits until the whole platform is healthy.
+pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
+    let look = || async {
+        let inventory = session.observe().await.map_err(|error| error.message)?;
+        let status = status_of(session.spec(), session.endpoint(), &inventory);
+        if !status.healthy {
+            return Err("not everything is healthy".to_owned());
+        }
+        // An old primary that has just come back says that it is healthy too.
+        for component in [postgres::COMPONENT.name, valkey::NAME] {
+            let roles = roles(session, &inventory, component);
+            let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
+            if !roles.is_empty() && primaries != 1 {
+                return Err(format!("{component} has {primaries} primaries"));
+            }
+        }
+        Ok(())
+    };
+    let waiting = Box::pin(wait_until(HEALTHY_MAX, HEALTHY_EVERY, look));
+    let late = tell_while("waiting until the platform is healthy", waiting).await;
+    late.map_err(|late| {
+        CommandError::new(Exit::DrillFailed, format!("the platform is not healthy: {late}"))
+            .hint("`ennead status` shows each node")
+    })
+}

@@ -1,0 +1,32 @@
+//! Prints findings.
+
+use crate::ui::{self, Tone};
+use ennead_model::{Finding, Severity};
+
+/// Prints findings of at least this severity to standard output, each with its hint.
+pub(crate) fn print(findings: &[Finding], least: Severity) {
+    lines(findings, least).iter().for_each(ui::line);
+}
+
+/// Like [`print`], but to standard error.
+pub(crate) fn say(findings: &[Finding], least: Severity) {
+    lines(findings, least).iter().for_each(ui::say);
+}
+
+fn lines(findings: &[Finding], least: Severity) -> Vec<String> {
+    let mut lines = Vec::new();
+    for finding in findings.iter().filter(|finding| finding.severity >= least) {
+        let tone = match finding.severity {
+            Severity::Error => Tone::Bad,
+            Severity::Warning => Tone::Warn,
+            Severity::Note => Tone::Quiet,
+        };
+        let severity = ui::paint(&format!("{}", finding.severity), tone);
+        let code = ui::paint(&format!("[{}]", finding.code), Tone::Quiet);
+        lines.push(format!("{severity}: {}: {} {code}", finding.place, finding.message));
+        if !finding.hint.is_empty() {
+            lines.push(format!("  {}: {}", ui::paint("hint", Tone::Good), finding.hint));
+        }
+    }
+    lines
+}

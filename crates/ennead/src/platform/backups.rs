@@ -1,0 +1,107 @@
+//! The backup repositories, and what they hold.
+
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::session::Session;
+use ennead_components::backup::archive::Gap;
+use ennead_components::backup::keep::kept_states;
+use ennead_components::backup::prove::{Proof, last_proof};
+use ennead_components::backup::repository::{self, Backup, Contents};
+use ennead_components::backup::{self, Repository, Store};
+use ennead_executor::nodes::NodePool;
+use ennead_host::ssh::SshHost;
+use ennead_model::NodeName;
+use ennead_spec::Spec;
+use futures::future::join_all;
+use jiff::Timestamp;
+use serde::Serialize;
+
+/// Returns the nodes that keep a backup repository on their disk.
+pub(crate) fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {
+    let on_disk = repositories(spec)?.into_iter().filter(|it| it.store == Store::Disk);
+    Ok(on_disk.map(|repository| repository.node.name.clone()).collect())
+}
+
+/// Returns all repositories: on nodes, and in the bucket.
+pub(crate) fn repositories(spec: &Spec) -> Result<Vec<Repository<'_>>, CommandError> {
+    let all = backup::repositories(&spec.fleet, &spec.options.backup);
+    if all.is_empty() {
+        return Err(CommandError::new(Exit::Usage, "no node keeps backups")
+            .hint("set `add = [\"backup\"]` for a node without postgres, then `ennead up`"));
+    }
+    Ok(all)
+}
+
+pub(crate) async fn host(pool: &NodePool, node: &NodeName) -> Result<SshHost, String> {
+    pool.host(node).await.map_err(|error| chain(&error))
+}
+
+/// A repository in the output of `--json`.
+#[derive(Debug, Serialize)]
+pub(crate) struct Listed<'a> {
+    pub(crate) repository: &'a str,
+    #[serde(skip)]
+    pub(crate) store: Store,
+    /// Why it could not be read.
+    pub(crate) error: Option<String>,
+    /// The database can be restored to any time from this one until `restorable_until`, except for the gaps.
+    pub(crate) restorable_from: Option<Timestamp>,
+    pub(crate) restorable_until: Option<Timestamp>,
+    /// Periods to which the database cannot be restored, because WAL is missing.
+    pub(crate) gaps: Vec<Gap>,
+    pub(crate) backups: Vec<Backup>,
+    /// The time of the oldest protected state, which no other node can change.
+    pub(crate) kept_since: Option<Timestamp>,
+    /// The report of the last `prove`.
+    pub(crate) last_proof: Option<Proof>,
+}
+
+/// Reads the state of every repository.
+pub(crate) async fn look<'a>(
+    session: &Session,
+    repositories: &[Repository<'a>],
+) -> Vec<Listed<'a>> {
+    let stanza = &session.spec().platform;
+    let all = join_all(repositories.iter().map(|Repository { node, store, .. }| async move {
+        let host = host(session.pool(), &node.name).await?;
+        let contents = repository::contents(&host, stanza, *store).await;
+        let contents = contents.map_err(|error| chain(&error))?;
+        if *store == Store::S3 {
+            return Ok((contents, None, None));
+        }
+        let proof = last_proof(&host).await.map_err(|error| chain(&error))?;
+        let kept = kept_states(&host).await.map_err(|error| chain(&error))?;
+        Ok((contents, kept.first().copied(), proof))
+    }));
+    repositories.iter().zip(all.await).map(|(it, contents)| listed(it, contents)).collect()
+}
+
+fn listed<'a>(
+    &Repository { name: repository, store, .. }: &Repository<'a>,
+    asked: Result<(Contents, Option<Timestamp>, Option<Proof>), String>,
+) -> Listed<'a> {
+    match asked {
+        Ok((Contents { backups, changes_until, gaps }, kept_since, last_proof)) => Listed {
+            repository,
+            store,
+            error: None,
+            restorable_from: backups.first().map(|backup| backup.finished),
+            restorable_until: changes_until.filter(|_| !backups.is_empty()),
+            gaps,
+            backups,
+            kept_since,
+            last_proof,
+        },
+        Err(error) => Listed {
+            repository,
+            store,
+            error: Some(error),
+            restorable_from: None,
+            restorable_until: None,
+            gaps: Vec::new(),
+            backups: Vec::new(),
+            kept_since: None,
+            last_proof: None,
+        },
+    }
+}

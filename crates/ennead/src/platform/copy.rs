@@ -1,0 +1,24 @@
+//! The separate copy of the database that `ennead restore --into-copy` makes.
+
+use super::backups::repository_names;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::Session;
+use ennead_components::backup::copy::Copy;
+use ennead_model::NodeName;
+
+pub(crate) fn copy_of(session: &Session) -> Copy {
+    Copy::of(&session.spec().platform, &session.spec().options.postgres)
+}
+
+/// Returns the node with the copy.
+pub(crate) async fn find(session: &Session) -> Result<NodeName, CommandError> {
+    let runs = copy_of(session).runs();
+    for name in repository_names(session.spec())? {
+        if session.pool().run(&name, &runs).await.is_ok_and(|output| output.success()) {
+            return Ok(name);
+        }
+    }
+    Err(CommandError::new(Exit::Usage, "there is no copy of the database")
+        .hint("`ennead restore --into-copy` makes one"))
+}

@@ -1,0 +1,98 @@
+//! Finds the primary, and runs SQL there.
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::progress::say_with_time;
+use crate::session::Session;
+use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
+use ennead_components::postgres::psql;
+use ennead_model::NodeName;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long to wait before naming the instances that have not answered.
+const SILENT: Duration = Duration::from_secs(5);
+
+/// PostgreSQL's `lock_timeout` for migrations. While a migration waits for a table, later queries wait behind it.
+const LOCK_MAX: &str = "3s";
+
+/// Finds the primary by querying every instance.
+pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError> {
+    session.find_nodes().await?;
+    let nodes: Vec<&NodeName> =
+        session.spec().fleet.running("postgres").map(|node| &node.name).collect();
+    if nodes.is_empty() {
+        return Err(CommandError::new(Exit::Usage, "the spec has no postgres")
+            .hint("add it to the components of a tier"));
+    }
+    let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'leads' END";
+    let asked = nodes
+        .iter()
+        .map(|node| async move { (*node, query(session, node, "postgres", sql).await) });
+    let (mut asked, mut silent) = (asked.collect::<FuturesUnordered<_>>(), nodes.clone());
+    loop {
+        match timeout(SILENT, asked.next()).await {
+            // Do not wait for the others, which may take long to time out.
+            Ok(Some((node, Ok(role)))) if role.trim() == "leads" => return Ok(node.clone()),
+            Ok(Some((node, _))) => silent.retain(|it| *it != node),
+            Ok(None) => break,
+            Err(_) => {
+                let names: Vec<&str> = silent.iter().map(|node| node.as_str()).collect();
+                say_with_time(&format!("waiting for the database on {}", names.join(", ")));
+            }
+        }
+    }
+    Err(CommandError::new(Exit::ApplyFailed, "the database has no primary that answers")
+        .hint("see `ennead status`"))
+}
+
+/// Runs a query in a database of a node's instance.
+pub(crate) async fn query(
+    session: &Session,
+    node: &NodeName,
+    database: &str,
+    sql: &str,
+) -> Result<String, CommandError> {
+    let query = psql(database).args(["--tuples-only", "--no-align", "--command", sql]);
+    session.run_on(node, query.user("postgres")).await
+}
+
+/// Creates the database of an application and the role that logs in with this password, unless they exist. The role of
+/// the previous password can still log in, because old replicas use it until new ones are ready.
+pub(crate) async fn ensure(
+    session: &Session,
+    name: &str,
+    password: &str,
+) -> Result<(), CommandError> {
+    let variables = [
+        ("name", name),
+        ("login", &login_role(name, password)),
+        ("migrates", &migration_role(name)),
+        ("password", password),
+        ("lock_timeout", LOCK_MAX),
+        ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
+    ];
+    run_script(session, &primary(session).await?, &variables, include_str!("application.sql")).await
+}
+
+/// Runs a script with `psql`, which stops at the first error. Its variables may be secret: they are passed through
+/// standard input, and PostgreSQL does not log the statements.
+pub(crate) async fn run_script(
+    session: &Session,
+    primary: &NodeName,
+    variables: &[(&str, &str)],
+    script: &str,
+) -> Result<(), CommandError> {
+    let set = |(name, value): &(&str, &str)| {
+        format!("\\set {name} '{}'\n", value.replace('\\', "\\\\").replace('\'', "''"))
+    };
+    let input = variables.iter().map(set).chain([NO_LOGS.to_owned(), script.to_owned()]);
+    let run = psql("postgres").args(["--quiet", "--set", "ON_ERROR_STOP=1"]).user("postgres");
+    session.run_on(primary, run.stdin(input.collect::<String>())).await.map(drop)
+}
+
+/// Keeps passwords out of PostgreSQL's log, also if their statement fails.
+const NO_LOGS: &str = "SET log_statement = 'none'; SET log_min_duration_statement = -1; \
+                       SET log_min_error_statement = 'panic';\n";

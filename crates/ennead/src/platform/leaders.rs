@@ -1,0 +1,98 @@
+//! Finds clusters that cannot elect a leader again.
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::Session;
+use ennead_components::etcd::DATABASE;
+use ennead_host::clock::wait_until;
+use ennead_model::{Inventory, Node, NodeName};
+use std::time::Duration;
+
+/// Timeout for Patroni to elect another primary: its lease and a few loops.
+const ELECTION_MAX: Duration = Duration::from_mins(1);
+
+const ELECTION_PAUSE: Duration = Duration::from_secs(1);
+
+/// Waits for an election if `leaderless` returns a node. Returns that node if there is no leader afterwards either.
+async fn stays_without_leader(
+    session: &Session,
+    seen: &Inventory,
+    leaderless: impl Fn(&Session, &Inventory) -> Option<NodeName>,
+) -> Option<NodeName> {
+    let first = leaderless(session, seen)?;
+    let elected = wait_until(ELECTION_MAX, ELECTION_PAUSE, || async {
+        match session.observe().await {
+            Ok(seen) => leaderless(session, &seen).map_or(Ok(()), |node| Err(node.to_string())),
+            Err(error) => Err(error.message),
+        }
+    });
+    elected.await.is_err().then_some(first)
+}
+
+/// Returns the role that each answering instance of a component reports.
+pub(crate) fn roles(
+    session: &Session,
+    seen: &Inventory,
+    component: &str,
+) -> Vec<(NodeName, String)> {
+    let instances = session.spec().fleet.running(component).filter_map(|node| {
+        let role = seen.observation(node.name.as_str(), component)?.role.clone()?;
+        Some((node.name.clone(), role))
+    });
+    instances.collect()
+}
+
+/// Fails if the database cannot recover automatically: the primary's server was deleted, and Patroni promotes none of
+/// the remaining replicas, because they may lack the last writes.
+pub(crate) async fn require_a_primary(
+    session: &Session,
+    seen: &Inventory,
+) -> Result<(), CommandError> {
+    let Some(first) = stays_without_leader(session, seen, orphaned).await else { return Ok(()) };
+    let message = "the database has no primary and cannot choose one: too many of its servers are \
+                   deleted, and those that are left may lack the last writes";
+    Err(CommandError::new(Exit::Blocked, message)
+        .hint(format!("`ennead database promote {first}` continues with the data on {first}"))
+        .hint("or see `ennead backup list` and docs/guide/recover.md"))
+}
+
+/// Returns a replica without a primary, if a database node has no server.
+fn orphaned(session: &Session, seen: &Inventory) -> Option<NodeName> {
+    let fleet = &session.spec().fleet;
+    let is_gone = |node: &&Node| !seen.cloud.servers.contains_key(node.name.as_str());
+    fleet.running("postgres").find(is_gone)?;
+    let roles = roles(session, seen, "postgres");
+    if roles.iter().any(|(_, role)| role == "primary") {
+        return None;
+    }
+    roles.into_iter().next().map(|(node, _)| node)
+}
+
+/// Fails if etcd has permanently lost its majority, because new members could not join.
+pub(crate) async fn require_a_majority(
+    session: &Session,
+    seen: &Inventory,
+) -> Result<(), CommandError> {
+    let Some(survivor) = stays_without_leader(session, seen, left_over).await else {
+        return Ok(());
+    };
+    let message = "etcd has no leader, and most of its members' servers are deleted";
+    Err(CommandError::new(Exit::Blocked, message)
+        .hint(format!("`ennead etcd recover {survivor}` continues with the data on {survivor}")))
+}
+
+/// Returns a member that is left, if there is no leader and the members that still have a server are not a majority.
+fn left_over(session: &Session, seen: &Inventory) -> Option<NodeName> {
+    let members: Vec<_> = session.spec().fleet.running(DATABASE.name).collect();
+    let has_server = |name: &NodeName| seen.cloud.servers.contains_key(name.as_str());
+    let left = members.iter().filter(|node| has_server(&node.name)).count();
+    let roles = roles(session, seen, DATABASE.name);
+    if left > members.len() / 2 || roles.iter().any(|(_, role)| is_led(role)) {
+        return None;
+    }
+    roles.into_iter().next().map(|(node, _)| node)
+}
+
+fn is_led(role: &str) -> bool {
+    matches!(role, "leader" | "follower")
+}

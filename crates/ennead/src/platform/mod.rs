@@ -1,0 +1,14 @@
+//! What commands and the console read from a platform, or do to it. Nothing here knows the commands.
+
+pub(crate) mod alerts;
+pub(crate) mod backups;
+pub(crate) mod copy;
+pub(crate) mod database;
+pub(crate) mod leaders;
+pub(crate) mod logs;
+pub(crate) mod operation;
+pub(crate) mod restore;
+pub(crate) mod restore_target;
+pub(crate) mod status;
+pub(crate) mod supabase;
+pub(crate) mod survival;

@@ -1,0 +1,178 @@
+//! Shows, executes and records the plans of operations.
+
+use crate::cli::{Global, SurvivorArgs};
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
+use crate::ui;
+use ennead_audit::{Tally, Verdict};
+use ennead_executor::walk::{StepResult, WalkReport};
+use ennead_model::{CloudAction, NodeName, Plan, StepAction};
+use ennead_planner::plan::{PlanInput, node_by_node, render_plan, update_plan};
+use tokio_util::sync::CancellationToken;
+
+/// Prints a plan. Returns an error if it is blocked.
+pub(crate) fn show(plan: &Plan, json: bool) -> Result<Exit, CommandError> {
+    if json {
+        ui::json(plan);
+    } else {
+        ui::line(render_plan(plan).trim_end());
+    }
+    refuse_blocked(plan)?;
+    Ok(Exit::Done)
+}
+
+/// Fails if the plan has blocked steps, and reports the first reason.
+fn refuse_blocked(plan: &Plan) -> Result<(), CommandError> {
+    let Some(first) = plan.blocked.first() else { return Ok(()) };
+    let others = plan.blocked.len() - 1;
+    let more = if others == 0 { String::new() } else { format!(" (and {others} more)") };
+    let message = format!("nothing was changed; {}: {}{more}", first.what, first.why);
+    Err(CommandError::new(Exit::Blocked, message).hint(first.hint.clone()))
+}
+
+pub(crate) fn announce(plan: &Plan) {
+    if !plan.is_empty() {
+        ui::say(render_plan(plan).trim_end());
+    }
+}
+
+/// Executes a plan, one node after another.
+pub(crate) async fn carry_out(
+    session: &Session,
+    command: &str,
+    lock: ChangeLock,
+    plan: &Plan,
+) -> Result<(), CommandError> {
+    if plan.steps.is_empty() {
+        return Ok(());
+    }
+    let cancel = cancelled_by_ctrl_c()?;
+    let mut run = Run::begin(session, command, plan, &cancel).await?;
+    let mut lock = Some(lock);
+    let all = async {
+        for part in node_by_node(plan) {
+            let held = match lock.take() {
+                Some(lock) => lock,
+                // Lock again for each node, because a reboot may have released the lock.
+                None => session.lock(command, false).await?,
+            };
+            run.walk(&part).await?;
+            drop(held);
+        }
+        Ok(())
+    };
+    let done = all.await;
+    run.end(done).await
+}
+
+/// Installs the updates that nodes have found, and reboots the nodes that need it, one after another.
+pub(crate) async fn update_nodes(
+    session: &Session,
+    lock: ChangeLock,
+) -> Result<Exit, CommandError> {
+    let plan = session.decide(&session.observe().await?, &[], update_plan);
+    if !plan.blocked.is_empty() {
+        return show(&plan, false);
+    }
+    announce(&plan);
+    carry_out(session, "update", lock, &plan).await?;
+    Ok(Exit::Done)
+}
+
+/// Shows a plan that abandons the data of lost servers, and executes it if the operator confirms.
+pub(crate) async fn continue_with(
+    global: &Global,
+    command: &str,
+    SurvivorArgs { node, yes, dry_run }: &SurvivorArgs,
+    decide: fn(&PlanInput<'_>, &NodeName) -> Plan,
+    done: &str,
+) -> Result<Exit, CommandError> {
+    let session = Session::open_to_change(global).await?;
+    let lock = if *dry_run { None } else { Some(session.lock(command, false).await?) };
+    let plan = session.decide(&session.observe().await?, &[], |input| decide(input, node));
+    if *dry_run || plan.steps.is_empty() || !plan.blocked.is_empty() {
+        return show(&plan, false);
+    }
+    announce(&plan);
+    ui::say("Writes that only the lost servers had are permanently lost.");
+    if !yes && ui::prompt(&format!("Type {node} to continue:")).as_deref() != Some(node.as_str()) {
+        return Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
+            .hint("type the node's name, or pass --yes"));
+    }
+    let cancel = cancelled_by_ctrl_c()?;
+    let mut run = Run::begin(&session, &format!("{command} {node}"), &plan, &cancel).await?;
+    let walked = run.walk(&plan).await;
+    run.end(walked).await?;
+    drop(lock);
+    for step in &plan.steps {
+        if let StepAction::Cloud { action: CloudAction::PowerOff { server } } = &step.action {
+            ui::say(format!(
+                "Delete the server {server} before you run `ennead up`: switched on again, it could continue with the \
+                 old data."
+            ));
+        }
+    }
+    ui::say(done);
+    Ok(Exit::Done)
+}
+
+/// A plan that is executed in parts, but recorded as one run.
+pub(crate) struct Run<'a> {
+    session: &'a Session,
+    cancel: &'a CancellationToken,
+    audit: AuditRun<'a>,
+    tally: Tally,
+}
+
+impl<'a> Run<'a> {
+    /// Records the beginning of the plan.
+    pub(crate) async fn begin(
+        session: &'a Session,
+        command: &str,
+        plan: &Plan,
+        cancel: &'a CancellationToken,
+    ) -> Result<Self, CommandError> {
+        let audit = session.begin_audit(command, Some(plan)).await?;
+        Ok(Self { session, cancel, audit, tally: nothing_yet() })
+    }
+
+    /// Executes a part of the plan.
+    pub(crate) async fn walk(&mut self, part: &Plan) -> Result<(), CommandError> {
+        let walked = self.session.walk(part, self.cancel).await;
+        add_walk(&mut self.tally, &walked.report);
+        if walked.report.is_done() { Ok(()) } else { Err(failed(&walked.report)) }
+    }
+
+    /// Records the result.
+    pub(crate) async fn end(mut self, done: Result<(), CommandError>) -> Result<(), CommandError> {
+        if done.is_err() && self.tally.verdict == Verdict::Done {
+            self.tally.verdict = Verdict::Failed;
+        }
+        self.audit.end(self.tally, true).await?;
+        done
+    }
+}
+
+/// Combines the errors of an incomplete walk.
+pub(crate) fn failed(report: &WalkReport) -> CommandError {
+    let not_started = report.not_started().count();
+    let mut failures = report.failed();
+    let again = "run the same command again: it continues from here";
+    let Some(first) = failures.next() else {
+        return CommandError::new(
+            Exit::ApplyFailed,
+            format!("stopped: {not_started} steps were not started"),
+        )
+        .hint(again);
+    };
+    let (error, hint) = match &first.result {
+        StepResult::Failed { error, hint } => (error.clone(), hint.clone()),
+        _ => (String::new(), String::new()),
+    };
+    let others = failures.count();
+    let more = if others == 0 { String::new() } else { format!(" (and {others} more failed)") };
+    CommandError::new(Exit::ApplyFailed, format!("{}: {error}{more}", first.id))
+        .hint(hint)
+        .hint(again)
+}

@@ -1,0 +1,108 @@
+//! Restores the whole database.
+
+use super::operation::{self, Run};
+use super::{database, supabase};
+use crate::cli::Global;
+use crate::error::{CommandError, OrExit};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui;
+use ennead_components::Context;
+use ennead_components::backup::repository::Target;
+use ennead_components::backup::restore::{Restore, goal, in_use, report};
+use ennead_components::kubernetes::apps::database_secret;
+use ennead_model::{Inventory, Plan, Step};
+use ennead_model::{Ref, RefKind, RefResolver as _};
+use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
+use std::collections::BTreeSet;
+use tokio_util::sync::CancellationToken;
+
+/// Restores the newest backup into a new database, after all servers were lost.
+pub(crate) async fn onto_empty(
+    global: &Global,
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let session = Session::open(global).await?;
+    let plan = decide(&session, None).await?;
+    if !plan.blocked.is_empty() {
+        return operation::show(&plan, false).map(drop);
+    }
+    if restores(&plan) {
+        require_empty(&session, &plan).await?;
+    }
+    carry_out(&session, &plan, None, cancel).await
+}
+
+pub(crate) async fn decide(
+    session: &Session,
+    target: Option<Target>,
+) -> Result<Plan, CommandError> {
+    let decide = |input: &PlanInput<'_>| restore_plan(input, target);
+    Ok(session.decide(&session.observe().await?, &[], decide))
+}
+
+/// Fails if the new database is already in use, or if there is nothing to restore.
+async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandError> {
+    let Some(leader) = plan.steps.first().and_then(Step::node) else { return Ok(()) };
+    let host = session.pool().host(leader).await.or_exit(Exit::ApplyFailed)?;
+    if let Some(used) = in_use(&host).await.or_exit(Exit::ApplyFailed)? {
+        let message = format!("database {used} has tables, so no backup was restored");
+        return Err(CommandError::new(Exit::Blocked, message)
+            .hint("`ennead restore` restores the database to an earlier time"));
+    }
+    let (spec, inventory) = (session.spec(), Inventory::empty());
+    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let survivors = Restore::of(&context, None).survivors(&host).await;
+    if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
+        let message = "no backup survived; the platform runs with an empty database";
+        return Err(CommandError::new(Exit::ApplyFailed, message)
+            .hint("backups survive their servers only on volumes and at S3: see [volumes] and [components.backup.s3]"));
+    }
+    Ok(())
+}
+
+pub(crate) async fn carry_out(
+    session: &Session,
+    plan: &Plan,
+    target: Option<Target>,
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let Some(leader) = plan.steps.last().and_then(Step::node) else { return Ok(()) };
+    let goal = goal(target);
+    let (first, rest) = until_it_leads(plan);
+    let mut run = Run::begin(session, &format!("restore --to {goal}"), plan, cancel).await?;
+    let mut old = None;
+    let all = async {
+        run.walk(&first).await?;
+        // The applications' passwords may be newer than the backup.
+        tell_while("setting passwords", set_passwords(session)).await?;
+        let host = session.pool().host(leader).await.or_exit(Exit::ApplyFailed)?;
+        if let Some(report) = report(&host).await.or_exit(Exit::ApplyFailed)? {
+            let newest = report.newest.and_then(Result::ok).unwrap_or_default();
+            say_with_time(&format!("the newest change in the restored database is from {newest}"));
+            old = report.old;
+        }
+        run.walk(&rest).await
+    };
+    let done = all.await;
+    run.end(done).await?;
+    say_with_time(&format!("{} is back at {goal}", session.spec().platform));
+    if let Some(old) = old {
+        ui::say(format!("The old data is kept. To remove it: ennead ssh {leader} -- rm -r {old}"));
+    }
+    Ok(())
+}
+
+/// Sets the applications' current passwords after a restore, because the restored database may have older ones.
+async fn set_passwords(session: &Session) -> Result<(), CommandError> {
+    let apps = session.spec().fleet.apps.values();
+    for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
+        let password = Ref::new(RefKind::Secret, database_secret(name));
+        // An application that was never deployed has no password.
+        if let Ok(password) = session.vault().resolve(&password) {
+            database::ensure(session, name, &password).await?;
+        }
+    }
+    supabase::ensure(session).await.map(drop)
+}

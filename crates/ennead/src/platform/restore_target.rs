@@ -1,0 +1,71 @@
+//! Finds the point in the backups to which a restore returns.
+
+use super::backups::{host, repository_names};
+use super::database;
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui;
+use ennead_components::backup::archive::Timelines;
+use ennead_components::backup::repository::Target;
+use ennead_components::backup::restore::archive_last_changes;
+use futures::future::join_all;
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+
+/// Finds the timeline for a time, after the primary has archived its newest WAL. Queries all repositories, because one
+/// that was unavailable may lack WAL.
+pub(crate) async fn target(
+    session: &Session,
+    time: Option<Timestamp>,
+) -> Result<Option<Target>, CommandError> {
+    let names = repository_names(session.spec())?;
+    let Some(time) = time else { return Ok(None) };
+    let (platform, pool) = (&session.spec().platform, session.pool());
+    // Without a primary, there is no further WAL to archive.
+    if let Ok(primary) = database::primary(session).await {
+        let doing = format!("sending the newest WAL of {primary} to the repositories");
+        let archived = async {
+            let host = host(pool, &primary).await?;
+            archive_last_changes(&host, platform).await.map_err(|error| chain(&error))
+        };
+        say_with_time(&doing);
+        // This fails for a new platform's database, because repositories accept only the WAL of the original one.
+        if let Err(error) = tell_while(&doing, archived).await {
+            ui::say(format!("continuing without this WAL: {error}"));
+        }
+    }
+    let asked = join_all(names.iter().map(|name| async move {
+        let host = host(pool, name).await?;
+        Timelines::of(&host, platform, time).await.map_err(|error| chain(&error))
+    }));
+    let (mut all, mut silent) = (Timelines::default(), Vec::new());
+    for answer in asked.await {
+        match answer {
+            Ok(timelines) => all.add(timelines),
+            Err(why) => silent.push(why),
+        }
+    }
+    if silent.len() < names.len() {
+        return Ok(Some(all.target(time)));
+    }
+    let message = format!("no node with backups answers: {}", silent.join("; "));
+    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
+}
+
+/// Parses a time. It is in UTC unless it has an offset.
+pub(crate) fn parse_time(text: &str, now: Timestamp) -> Result<Timestamp, CommandError> {
+    let in_utc = |time: DateTime| time.to_zoned(TimeZone::UTC).map(|zoned| zoned.timestamp());
+    let time = text.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc));
+    let hint =
+        "write it as \"2026-12-17 14:05\" in UTC, or with an offset: 2026-12-17T14:05:00+01:00";
+    match time {
+        Ok(time) if time < now => Ok(time),
+        Ok(time) => {
+            Err(CommandError::new(Exit::Usage, format!("{time} is not in the past")).hint(hint))
+        }
+        Err(_) => Err(CommandError::new(Exit::Usage, format!("{text:?} is not a time")).hint(hint)),
+    }
+}

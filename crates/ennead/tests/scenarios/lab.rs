@@ -1,0 +1,208 @@
+//! Support for tests with a lab that boots its servers. The lab must leave nothing behind.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+
+use camino::Utf8Path;
+use ennead_lab::lifecycle::{Census, census};
+use ennead_lab::world::names::LabNames;
+use serde_json::Value;
+
+use crate::support::{Answer, Place, command_output, require_a_machine_for_servers};
+
+/// Timeout for a condition.
+const PATIENCE: Duration = Duration::from_mins(5);
+
+/// Pause between checks of a condition. Without it, the checks take the processors from what they wait for.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// A place with a lab that boots its servers.
+pub(super) struct TestLab {
+    pub(super) place: Place,
+    names: LabNames,
+    /// The public addresses, as the first `up` printed them.
+    entrances: OnceLock<Value>,
+}
+
+impl TestLab {
+    /// Starts a lab.
+    pub(super) fn new(lab: &str, spec: &str) -> Self {
+        Self::with_options(lab, spec, &[])
+    }
+
+    /// Starts a lab with options of `lab up`.
+    pub(super) fn with_options(lab: &str, spec: &str, options: &[&str]) -> Self {
+        require_a_machine_for_servers();
+        let place = Place::with_lab(lab, spec, options);
+        let names = LabNames::new(place.lab());
+        Self { place, names, entrances: OnceLock::new() }
+    }
+
+    /// Runs `up` once, which must succeed, and returns its summary.
+    #[track_caller]
+    pub(super) fn up(&self) -> Value {
+        let summary = self.place.ennead(&["up", "--json", "--allow-older"]).expect_code(0).json();
+        self.entrances.get_or_init(|| summary["entrances"].clone());
+        summary
+    }
+
+    /// Runs `up` once, which must end with a healthy platform.
+    #[track_caller]
+    pub(super) fn expect_up(&self) {
+        let summary = self.up();
+        assert_eq!(summary["healthy"], true, "{summary}");
+    }
+
+    /// Returns the IP addresses of `app.example.com`, one for each site.
+    #[track_caller]
+    pub(super) fn addresses(&self) -> Vec<&str> {
+        let entrance = self.entrances.get().unwrap()[0].as_str().unwrap();
+        let addresses = entrance.strip_prefix("https://app.example.com (").unwrap();
+        addresses.trim_end_matches(')').split(", ").collect()
+    }
+
+    /// Waits until `up` has nothing to do and everything is healthy. Fails if a run changes something.
+    #[track_caller]
+    pub(super) fn expect_settled(&self) {
+        // On a busy machine, nodes may answer late. Then `up` has steps, but they change nothing.
+        wait_until("`up` has nothing to do", || {
+            let summary = self.up();
+            assert_eq!(summary["changed"], 0, "{summary}");
+            summary["steps"] == 0 && summary["healthy"] == true
+        });
+    }
+
+    /// Runs a shell command on a node.
+    pub(super) fn on(&self, node: &str, script: &str) -> Answer {
+        self.place.ennead(&["ssh", node, "--", "sh", "-c", script])
+    }
+
+    /// Runs a shell command on a node, which must succeed, and returns its output.
+    #[track_caller]
+    pub(super) fn on_ok(&self, node: &str, script: &str) -> String {
+        self.on(node, script).expect_code(0).out
+    }
+
+    /// Runs SQL in the database `app` of a node, and returns the rows.
+    #[track_caller]
+    pub(super) fn sql_on(&self, node: &str, text: &str) -> String {
+        self.on_ok(node, &format!("cd /; runuser -u postgres -- psql -qAt -d app -c \"{text}\""))
+    }
+
+    /// Breaks a node with a command, and closes its SSH connections. The node itself runs `remedy` as soon as the
+    /// returned file exists, because nobody can log in then.
+    #[track_caller]
+    pub(super) fn break_until_asked(&self, node: &str, harm: &str, remedy: &str) -> PathBuf {
+        let end = "pkill -f '^sshd-session' || pkill -f '^sshd: root'";
+        let life = format!(
+            "{harm}; {end}; until [ -e /root/mended ]; do sleep 0.1; done; rm /root/mended; {remedy}"
+        );
+        let life = life.replace('\'', "'\\''");
+        // Ignore the result, because the connection may break.
+        self.on(node, &format!("systemd-run --quiet --collect sh -c '{life}'"));
+        let (id, ..) = self.place.servers().into_iter().find(|one| one.1 == node).unwrap();
+        self.place.lab_folder().join(format!("servers/{id}/root/root/mended"))
+    }
+
+    /// Returns the node and the reported role of every instance of a component.
+    #[track_caller]
+    pub(super) fn roles(&self, component: &str) -> Vec<(String, String)> {
+        let status = self.status();
+        let mut roles = Vec::new();
+        for node in status["nodes"].as_array().unwrap() {
+            for one in node["components"].as_array().unwrap() {
+                if one["name"] == component {
+                    let role = one["role"].as_str().unwrap_or("none").to_owned();
+                    roles.push((node["name"].as_str().unwrap().to_owned(), role));
+                }
+            }
+        }
+        roles
+    }
+
+    /// Returns the primary's node. On a busy machine, several `status` commands may be necessary.
+    #[track_caller]
+    pub(super) fn primary(&self) -> String {
+        let mut found = None;
+        wait_until("there is a primary", || {
+            found = self.roles("postgres").into_iter().find(|(_, role)| role == "primary");
+            found.is_some()
+        });
+        found.unwrap().0
+    }
+
+    #[track_caller]
+    pub(super) fn status(&self) -> Value {
+        let answer = self.place.ennead(&["status", "--json"]);
+        let (code, status) = (answer.code, answer.json());
+        assert_eq!(code, if status["healthy"] == true { 0 } else { 3 }, "{status}");
+        status
+    }
+
+    /// Removes the lab, and fails if it leaves anything on this machine.
+    #[track_caller]
+    pub(super) fn remove(&self) {
+        assert!(!self.traces().is_empty(), "a lab that runs is seen");
+        self.place.ennead(&["lab", "down"]).expect_code(0);
+        let left = self.census();
+        assert!(left.is_empty(), "left behind: {left:?}");
+        // Connections close a little later than their servers.
+        let until = Instant::now() + PATIENCE;
+        let mut left = self.traces();
+        while !left.is_empty() {
+            assert!(Instant::now() < until, "left behind: {left:#?}");
+            std::thread::sleep(PAUSE);
+            left = self.traces();
+        }
+    }
+
+    fn census(&self) -> Census {
+        let folder = self.place.lab_folder();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let count = census(self.place.lab(), Utf8Path::from_path(&folder).unwrap());
+        runtime.block_on(count).unwrap()
+    }
+
+    /// Searches, independently of the census, for everything on this machine with the lab's name or in its folder.
+    /// Other labs may start and stop in the meantime.
+    fn traces(&self) -> Vec<String> {
+        let folder = self.place.path().to_str().unwrap().to_owned();
+        let marks = [folder, self.names.host_link(), self.names.cgroup()];
+        let mut traces = Vec::new();
+        let mut look = |kind: &str, text: &str| {
+            let ours = text.lines().filter(|line| marks.iter().any(|mark| line.contains(mark)));
+            traces.extend(ours.map(|line| format!("{kind}: {line}")));
+        };
+        look("namespace", &command_output("ip", &["netns", "list"]));
+        look("link", &command_output("ip", &["-o", "link"]));
+        look("route", &command_output("ip", &["route"]));
+        look("tables", &command_output("nft", &["list", "tables"]));
+        look("mount", &std::fs::read_to_string("/proc/self/mountinfo").unwrap());
+        look("process", &command_output("ps", &["-eww", "-o", "pid=,args="]));
+        traces
+    }
+}
+
+/// Waits until a condition holds.
+#[track_caller]
+pub(super) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+    let until = Instant::now() + PATIENCE;
+    while !holds() {
+        assert!(Instant::now() < until, "not within {PATIENCE:?}: {what}");
+        std::thread::sleep(PAUSE);
+    }
+}
+
+/// Returns the path of a file in the repository.
+pub(super) fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+}
+
+/// Installs Debian packages on this machine. Skips the check if they cannot be had.
+#[track_caller]
+pub(super) fn require_packages(names: &[&str]) {
+    let installed = Command::new(in_repository("scripts/install-packages")).args(names).status();
+    assert!(installed.unwrap().success(), "NOT RUN: cannot install {}", names.join(", "));
+}
