@@ -199,7 +199,7 @@ pub const SET_BY_YOU: &str = "to be set by you";
 /// A secret. If it does not exist yet, ennead creates it with a random value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretRequest {
-    /// Its name, unique in the platform, for example `postgres-superuser`.
+    /// Its name, unique in the platform, for example `postgres-rewind`.
     pub name: String,
     /// What the secret is for, as `ennead secrets list` shows it.
     pub purpose: String,

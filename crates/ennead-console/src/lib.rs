@@ -14,4 +14,4 @@ mod server;
 pub mod view;
 
 pub use access::Access;
-pub use server::{Console, Order, OrderHandler, router};
+pub use server::{Console, Order, OrderHandler, guarded, router};

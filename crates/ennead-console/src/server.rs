@@ -74,6 +74,35 @@ pub fn router(console: Console) -> Router {
         .with_state(console)
 }
 
+/// Puts other pages behind the console's access control. After signing in, a browser opens `start`.
+pub fn guarded(pages: Router, access: Access, start: String) -> Router {
+    async fn admit(
+        State(door): State<Arc<(Access, String)>>,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        let (access, start) = door.as_ref();
+        if !access.is_meant(request.method(), request.headers()) {
+            return (StatusCode::FORBIDDEN, "This request comes from another page.\n")
+                .into_response();
+        }
+        if let Some(response) = sign_in(access, &request, start) {
+            return response;
+        }
+        if access.is_signed_in(request.headers()) {
+            return next.run(request).await;
+        }
+        (StatusCode::UNAUTHORIZED, "Open the address that ennead printed.\n").into_response()
+    }
+    pages.layer(from_fn_with_state(Arc::new((access, start)), admit))
+}
+
+/// Answers a request that has the key.
+fn sign_in(access: &Access, request: &Request, start: &str) -> Option<Response> {
+    let cookie = access.sign_in(request.uri().query()?.strip_prefix("key=")?)?;
+    Some(([(header::SET_COOKIE, cookie)], Redirect::to(start)).into_response())
+}
+
 impl Console {
     fn now(&self) -> Arc<Model> {
         Arc::clone(&self.model.borrow())
@@ -127,9 +156,8 @@ async fn protect(State(console): Shared, request: Request, next: Next) -> Respon
 
 /// Admits only signed-in browsers. A request with the key signs its browser in.
 async fn require_sign_in(State(console): Shared, request: Request, next: Next) -> Response {
-    let key = request.uri().query().and_then(|query| query.strip_prefix("key="));
-    if let Some(cookie) = key.and_then(|key| console.access.sign_in(key)) {
-        return ([(header::SET_COOKIE, cookie)], Redirect::to("/")).into_response();
+    if let Some(response) = sign_in(&console.access, &request, "/") {
+        return response;
     }
     if console.access.is_signed_in(request.headers()) {
         return next.run(request).await;

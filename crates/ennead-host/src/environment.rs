@@ -1,6 +1,8 @@
 //! The only access to the process's environment.
 
-use camino::Utf8PathBuf;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+
+use camino::{Utf8Path, Utf8PathBuf};
 
 /// Returns an environment variable; `None` if it is unset, empty or not UTF-8.
 #[expect(clippy::disallowed_methods, reason = "only this module reads the environment")]
@@ -57,6 +59,31 @@ pub fn runtime_directory() -> Utf8PathBuf {
     match read("XDG_RUNTIME_DIR") {
         Some(directory) => Utf8PathBuf::from(directory).join("ennead"),
         None if uid.is_root() => Utf8PathBuf::from("/run/ennead"),
-        None => Utf8PathBuf::from(format!("/tmp/ennead-{uid}")),
+        None => {
+            let shared = Utf8PathBuf::from(format!("/tmp/ennead-{uid}"));
+            // Anybody may have taken that name.
+            if claim(&shared, uid.as_raw()) { shared } else { state_directory().join("run") }
+        }
+    }
+}
+
+/// Creates a directory unless its name is taken. Returns whether it is a directory that only this user can change.
+fn claim(path: &Utf8Path, uid: u32) -> bool {
+    drop(std::fs::DirBuilder::new().mode(0o700).create(path));
+    let facts = std::fs::symlink_metadata(path);
+    facts.is_ok_and(|it| it.is_dir() && it.uid() == uid && it.mode() & 0o022 == 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_of_somebody_else_or_a_link_is_not_claimed() {
+        let (folder, uid) = (tempfile::tempdir().unwrap(), nix::unistd::getuid().as_raw());
+        let path = |name| Utf8Path::from_path(folder.path()).unwrap().join(name);
+        assert!(claim(&path("own"), uid) && !claim(&path("own"), uid + 1));
+        std::os::unix::fs::symlink(path("own"), path("link")).unwrap();
+        assert!(!claim(&path("link"), uid));
     }
 }

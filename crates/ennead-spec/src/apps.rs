@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::kubernetes::apps::{DATABASE_URL, DIRECT_URL, migration_role};
-use ennead_components::postgres::RESERVED_ROLES;
+use ennead_components::postgres::is_reserved;
 use ennead_components::supabase::KEY_ROLES;
 use ennead_components::vpn::gateways;
 use ennead_model::reference::references;
@@ -211,8 +211,8 @@ fn read_cache(table: &Section<'_, '_>, own: &AppName) -> Option<AppName> {
 /// Reads a name that needs no quoting anywhere, not even in a URL.
 fn read_database(table: &Section<'_, '_>, name: &str) -> Option<String> {
     let good = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
-    let begins = name.starts_with(|c: char| c.is_ascii_lowercase()) && !name.starts_with("pg_");
-    let is_reserved = RESERVED_ROLES.contains(&name);
+    let begins = name.starts_with(|c: char| c.is_ascii_lowercase());
+    let is_reserved = is_reserved(name);
     if begins
         && name.chars().all(good)
         && migration_role(name).len() <= NAME_BYTES_MAX
@@ -222,7 +222,11 @@ fn read_database(table: &Section<'_, '_>, name: &str) -> Option<String> {
     }
     let shown: String = name.chars().take(80).collect();
     let message = format!("{shown:?} cannot be a database's name");
-    let hint = "use a letter, then letters, digits and _ in lower case, such as shop";
+    let hint = if is_reserved {
+        "it is reserved for PostgreSQL or for roles of the platform: choose another name"
+    } else {
+        "use a letter, then letters, digits and _ in lower case, such as shop"
+    };
     table.note(Finding::error("bad-name", table.place("database"), message).hint(hint));
     None
 }

@@ -43,7 +43,26 @@ impl From<String> for Cell {
 
 /// Prints a line of data.
 pub fn line(text: impl AsRef<str>) {
-    write_out(&mut anstream::stdout(), text.as_ref());
+    write_out(&mut anstream::stdout(), &harmless(text.as_ref()));
+}
+
+/// Escapes the characters that control a terminal, except for colours, tabs and line breaks. Messages quote logs and
+/// errors of applications, which could otherwise rewrite the screen or the clipboard.
+fn harmless(text: &str) -> String {
+    let is_colour = |rest: &str| {
+        let is_parameter = |char: char| char.is_ascii_digit() || char == ';';
+        rest.strip_prefix("\x1b[")
+            .is_some_and(|it| it.trim_start_matches(is_parameter).starts_with('m'))
+    };
+    let mut shown = String::with_capacity(text.len());
+    for (at, char) in text.char_indices() {
+        if !char.is_control() || "\n\t".contains(char) || text.get(at..).is_some_and(is_colour) {
+            shown.push(char);
+        } else if char != '\r' {
+            shown.extend(char.escape_default());
+        }
+    }
+    shown
 }
 
 /// The progress bars at the bottom of the terminal, if any.
@@ -58,7 +77,7 @@ pub fn set_bars(bars: Option<MultiProgress>) {
 
 /// Prints a message.
 pub fn say(text: impl AsRef<str>) {
-    let write = || write_out(&mut anstream::stderr(), text.as_ref());
+    let write = || write_out(&mut anstream::stderr(), &harmless(text.as_ref()));
     let bars = BARS.lock().ok().and_then(|bars| bars.clone());
     bars.map_or_else(write, |bars| bars.suspend(write));
 }

@@ -1,13 +1,13 @@
 //! Files and units to restore backups on the repository's own node: for restore tests, and for copies to inspect.
 
 use askama::Template;
-use ennead_model::OnChange;
+use ennead_model::{NodeAction, OnChange};
 
 use super::copy;
 use super::prove::{self, Prove};
 use super::schedule::Timer;
-use crate::action::{file, unit, unit_off};
-use crate::postgres::USER;
+use super::scratch::{ACCOUNT, HOME};
+use crate::action::{directory, file, unit, unit_off};
 use crate::render::render;
 use crate::{Context, Declaration};
 
@@ -48,10 +48,13 @@ pub(super) fn add_copies(context: &Context<'_>, hour: usize, declaration: &mut D
     let hour = (hour + 12) % 24;
     let (description, unit_name) = ("Weekly proof of backups", prove::SERVICE);
     let timer = Timer { description, unit: unit_name, days: "Sun", hour };
-    let copy_end = CopyEnd { user: USER, version, folder: copy::FOLDER };
+    let copy_end = CopyEnd { user: ACCOUNT, version, folder: copy::FOLDER };
     let clean = format!("# Written by ennead.\nR! {}\nR! {}\n", copy::FOLDER, prove::FOLDER);
     declaration.memory_mib += MEMORY_MIB;
     declaration.packages.push(format!("postgresql-{version}"));
+    let (name, home) = (ACCOUNT.to_owned(), "/nonexistent".into());
+    declaration.users.push(NodeAction::User { name, home, groups: Vec::new() });
+    declaration.directories.push(directory(HOME, "root", "root", 0o755));
     declaration.files.extend([
         file(PROVE_PATH, render(&ProveService { order, folder: prove::FOLDER })),
         file(PROVE_TIMER_PATH, render(&timer)),

@@ -4,13 +4,13 @@ use ennead_host::{Command, Host};
 
 use super::prove::DATABASES;
 use super::repository::{Source, Target};
-use super::scratch::Scratch;
+use super::scratch::{READER, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::{self, SOCKET_DIRECTORY};
 
 /// The copy's folder. It is not on the repository's volume, because that outlives the server, and the copy is not
 /// encrypted.
-pub(super) const FOLDER: &str = "/var/lib/postgresql/copy";
+pub(super) const FOLDER: &str = "/var/lib/ennead-scratch/copy";
 
 /// The unit that removes the copy, and the timer that starts it after a day.
 const END: &str = "ennead-copy-end.service";
@@ -43,7 +43,7 @@ impl Copy {
     /// Describes the copy of the platform's database.
     pub fn of(platform: &str, options: &postgres::Options) -> Self {
         let (stanza, version) = (platform.to_owned(), options.version);
-        Self(Scratch { stanza, version, folder: FOLDER.to_owned() })
+        Self(Scratch { stanza, version, folder: FOLDER.to_owned(), is_confined: true })
     }
 
     /// Restores the copy from the node's repository, to a point in time or to the end of the WAL. Skips the
@@ -89,9 +89,22 @@ impl Copy {
         self.0.program("pg_ctl").args(["-D", FOLDER, "status"])
     }
 
-    /// Returns `psql` for a database of the copy, to run as `postgres` on its node.
-    pub fn psql(database: &str) -> Command {
-        Command::new("psql").args(["--host", FOLDER, "--dbname", database])
+    /// Returns `psql` for a database of the copy, as a role or else as the superuser.
+    pub fn psql(&self, database: &str, role: Option<&str>) -> Command {
+        let role = role.unwrap_or(postgres::USER);
+        self.0.program("psql").args(["--host", FOLDER, "--dbname", database, "--username", role])
+    }
+
+    /// Like [`postgres::stand_in`], for the owner of a database in the copy.
+    pub fn stand_in(&self, database: &str) -> Command {
+        postgres::with_stand_in(self.0.query("postgres", ""), database, "")
+    }
+
+    /// Returns the command that prints the owner of a table.
+    pub fn owner(&self, database: &str, table: &Table) -> Command {
+        let table = format!("to_regclass('{}')", table.quoted());
+        let owner = format!("SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = {table}");
+        self.0.query(database, &owner)
     }
 
     /// Returns the databases of the copy that have a table.
@@ -117,12 +130,20 @@ impl Copy {
     /// Returns the command that dumps a table with its partitions, for [`Copy::load`].
     pub fn dump(&self, database: &str, table: &Table) -> Command {
         let dump = self.0.program("pg_dump").args(["--host", FOLDER, "--dbname", database]);
-        dump.args(["--format=custom", "--table-and-children", &table.quoted()])
+        dump.args([
+            "--username",
+            READER,
+            "--format=custom",
+            "--table-and-children",
+            &table.quoted(),
+        ])
     }
 
-    /// Returns the command that loads the output of [`Copy::dump`] on the primary's node, in one transaction.
-    pub fn load(&self, database: &str) -> Command {
-        let load = self.0.program("pg_restore").args(["--host", SOCKET_DIRECTORY]);
-        load.args(["--single-transaction", "--dbname", database])
+    /// Returns the command that loads the output of [`Copy::dump`] on the primary's node, in one transaction. `role`
+    /// is from [`postgres::stand_in`].
+    pub fn load(&self, database: &str, role: Option<&str>) -> Command {
+        let load = Command::new(self.0.program("pg_restore").program);
+        let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database]);
+        postgres::log_in(load.args(["--single-transaction", "--no-owner"]), role)
     }
 }

@@ -50,14 +50,26 @@ pub(super) struct Keep {
     pub(super) days: u32,
 }
 
-fn live(repository: &str) -> String {
-    format!("{REPOSITORY_DIRECTORY}/{repository}")
+/// Returns the command that runs a script with the folders of a repository and of its states. The kernel follows no
+/// symbolic link below them, because `postgres` could replace any folder of the repository with one, at any time.
+fn without_links(script: &str, repository: &str) -> Command {
+    let enter = r#"mount --bind -o nosymfollow "$0" "$0" && exec "$@""#;
+    let command =
+        Command::new("unshare").args(["--mount", "sh", "-c", enter, REPOSITORY_DIRECTORY]);
+    command.args([
+        "sh",
+        "-c",
+        script,
+        "sh",
+        &format!("{REPOSITORY_DIRECTORY}/{repository}"),
+        FOLDER,
+    ])
 }
 
 /// Keeps the new files of the node's repository (see [`KEEP`]). For each store in which WAL has been missing since the
 /// newest backup, starts a new backup.
 pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentError> {
-    let keep = Command::new("sh").args(["-c", KEEP, "sh", &live(&order.repository), FOLDER]);
+    let keep = without_links(KEEP, &order.repository);
     let keep = keep.args([&order.stanza, &order.days.to_string()]);
     host.run_ok(&keep.deadline(LONG)).await?;
     for store in &order.stores {
@@ -108,8 +120,7 @@ pub async fn revert(
         if !has_backup(host, stanza, repository.number, &path).await? {
             continue;
         }
-        let revert = ["-c", REVERT, "sh", &live(repository.name), FOLDER, &name];
-        host.run_ok(&Command::new("sh").args(revert).deadline(LONG)).await?;
+        host.run_ok(&without_links(REVERT, repository.name).arg(name).deadline(LONG)).await?;
         return Ok(*state);
     }
     let oldest = states.first().map_or_else(

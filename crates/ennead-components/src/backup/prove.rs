@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::failure;
 use super::repository::{Backup, Source, all_backups};
-use super::scratch::{LONG, Scratch};
+use super::scratch::{LONG, READER, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 
 /// Where a backup is restored for its test. This is not on the repository's volume, because that outlives the server,
 /// and the restored files are not encrypted.
-pub(super) const FOLDER: &str = "/var/lib/postgresql/proof";
+pub(super) const FOLDER: &str = "/var/lib/ennead-scratch/proof";
 /// The report. It is in the repositories' folder, so that it outlives the server if they are on a volume.
 pub(super) const REPORT_PATH: &str = "/var/lib/pgbackrest/proof.json";
 /// The unit that tests the repository each week.
@@ -94,11 +94,12 @@ pub(super) async fn prove(host: &dyn Host, order: Prove) -> Result<(), Component
 
 async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, ComponentError> {
     let Prove { stanza, version } = order;
-    let copy = Scratch { stanza, version, folder: FOLDER.to_owned() };
+    let copy = Scratch { stanza, version, folder: FOLDER.to_owned(), is_confined: true };
     let newest = Source { repository: None, passed_over: 0 };
     let took = copy.restore(host, newest, None).await?;
     let took = took.ok_or_else(|| failure("the backup was deleted meanwhile".to_owned()))?;
     let watch = Stopwatch::start();
+    // It needs the superuser, but PostgreSQL checks each table with the rights of its owner.
     let check = copy.program("pg_amcheck").args(["--host", FOLDER, "--all", "--install-missing"]);
     let checked = host.run(&check.deadline(LONG)).await?;
     if !checked.success() {
@@ -108,7 +109,9 @@ async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, Comp
     }
     let (mut tables, mut rows) = (0, 0);
     for database in host.run_ok(&copy.query("postgres", DATABASES)).await?.stdout_text().lines() {
-        let count = host.run_ok(&copy.query(database, COUNT).deadline(LONG)).await?.stdout_text();
+        // Planning a query runs functions in the predicates of indexes.
+        let count = copy.query(database, COUNT).args(["--username", READER]);
+        let count = host.run_ok(&count.deadline(LONG)).await?.stdout_text();
         let counted = count.trim().split_once('|');
         let counted = counted.and_then(|(a, b)| Some((a.parse::<u64>().ok()?, b.parse().ok()?)));
         let counted: (u64, u64) = counted.ok_or_else(|| {

@@ -164,7 +164,7 @@ impl Restore {
         let data = data_directory(version);
         let folder = format!("{data}.restored");
         Self {
-            restored: Scratch { stanza: stanza.clone(), version, folder },
+            restored: Scratch { stanza: stanza.clone(), version, folder, is_confined: false },
             stanza,
             repositories: super::repositories(context.fleet, &context.options.backup).len(),
             data,

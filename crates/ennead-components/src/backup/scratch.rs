@@ -1,7 +1,8 @@
 //! A database restored into a separate folder, beside whatever runs on the node.
 //!
 //! It is isolated: no network, no replicas, no subscriptions, and none of its WAL reaches a repository. Connections use
-//! a socket in its folder.
+//! a socket in its folder. A database that is going to be read runs under an account of its own, because reading may
+//! run functions of applications.
 
 use std::time::Duration;
 
@@ -25,6 +26,13 @@ const WAL_BYTES: u64 = 1 << 30;
 
 const START: &str = include_str!("scripts/start-scratch.sh");
 
+/// The account of databases that are read. It has no access to the repositories or their keys.
+pub(super) const ACCOUNT: &str = "ennead-scratch";
+/// Their folders are below this one, which belongs to root.
+pub(super) const HOME: &str = "/var/lib/ennead-scratch";
+/// The role that reads them. It may read everything, and nothing else.
+pub(super) const READER: &str = "ennead-reader";
+
 /// PostgreSQL's message if no transaction was committed after the requested time.
 const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target was reached";
 
@@ -38,6 +46,9 @@ pub(super) struct Scratch {
     /// PostgreSQL's major version.
     pub(super) version: u32,
     pub(super) folder: String,
+    /// Whether it runs as [`ACCOUNT`] once it is restored.
+    #[serde(skip)]
+    pub(super) is_confined: bool,
 }
 
 /// How long a restore took.
@@ -69,7 +80,21 @@ async fn require_space(host: &dyn Host, database_bytes: u64) -> Result<(), Compo
 impl Scratch {
     /// Returns the command for a PostgreSQL program of this database's version.
     pub(super) fn program(&self, name: &str) -> Command {
-        Command::new(format!("/usr/lib/postgresql/{}/bin/{name}", self.version)).user(USER)
+        let program = Command::new(format!("{}/{name}", self.programs()));
+        program.user(self.account()).env("PGUSER", USER)
+    }
+
+    fn programs(&self) -> String {
+        format!("/usr/lib/postgresql/{}/bin", self.version)
+    }
+
+    fn account(&self) -> &'static str {
+        if self.is_confined { ACCOUNT } else { USER }
+    }
+
+    /// Returns the same database while it is restored: pgBackRest needs the keys that only `postgres` can read.
+    fn unconfined(&self) -> Self {
+        Self { is_confined: false, ..self.clone() }
     }
 
     fn pg_ctl(&self, arguments: &[&str]) -> Command {
@@ -78,9 +103,9 @@ impl Scratch {
 
     /// Returns the command that runs SQL in one of its databases.
     pub(super) fn query(&self, database: &str, sql: &str) -> Command {
-        let command = Command::new("psql").args(["--no-psqlrc", "--quiet", "--tuples-only"]);
+        let command = self.program("psql").args(["--no-psqlrc", "--quiet", "--tuples-only"]);
         let command = command.args(["--no-align", "--set", "ON_ERROR_STOP=1", "--host"]);
-        let command = command.args([&self.folder, "--dbname", database]).stdin(sql).user(USER);
+        let command = command.args([&self.folder, "--dbname", database]).stdin(sql);
         command.env("PGOPTIONS", OWN_FUNCTIONS_ONLY)
     }
 
@@ -93,6 +118,32 @@ impl Scratch {
         target: Option<Target>,
     ) -> Result<Option<RestoreTime>, ComponentError> {
         self.clear(host).await?;
+        let took = self.unconfined().copy_and_replay(host, source, target).await?;
+        if took.is_some() && self.is_confined {
+            self.confine(host).await?;
+        }
+        Ok(took)
+    }
+
+    /// Starts the restored database again, as [`ACCOUNT`] and without a network, and creates [`READER`].
+    async fn confine(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        self.unconfined().stop(host).await?;
+        let confine = Command::new("sh").args(["-c", include_str!("scripts/confine.sh"), "sh"]);
+        let confine = confine.args([ACCOUNT, &self.folder, START, &self.programs()]);
+        if !host.run(&confine.deadline(LONG)).await?.success() {
+            return Err(self.why_it_ended(host).await?);
+        }
+        let reader = self.query("postgres", include_str!("scripts/reader.sql"));
+        host.run_ok(&reader.arg(format!("--set=reader={READER}"))).await?;
+        Ok(())
+    }
+
+    async fn copy_and_replay(
+        &self,
+        host: &dyn Host,
+        source: Source,
+        target: Option<Target>,
+    ) -> Result<Option<RestoreTime>, ComponentError> {
         let found = find(host, &self.stanza, source, target).await?;
         let Some((backup, bytes)) = found else { return Ok(None) };
         require_space(host, bytes).await?;
@@ -133,7 +184,7 @@ impl Scratch {
 
     /// Starts PostgreSQL with additional options to replay WAL, and waits until it accepts queries.
     async fn recover(&self, host: &dyn Host, options: &str) -> Result<(), ComponentError> {
-        let programs = format!("/usr/lib/postgresql/{}/bin", self.version);
+        let programs = self.programs();
         let start = Command::new("sh").args(["-c", START, "sh", &programs, &self.folder, options]);
         if !host.run(&start.user(USER).deadline(LONG)).await?.success() {
             return Err(self.why_it_ended(host).await?);
@@ -172,8 +223,9 @@ impl Scratch {
     }
 
     async fn why_it_ended(&self, host: &dyn Host) -> Result<ComponentError, ComponentError> {
-        let log = host.read(format!("{}/restore.log", self.folder).as_str().into()).await?;
-        let log = String::from_utf8_lossy(&log.unwrap_or_default()).into_owned();
+        // Not as root: the account could have replaced the file with a link.
+        let read = Command::new("cat").arg(format!("{}/restore.log", self.folder));
+        let log = host.run(&read.user(self.account())).await?.stdout_text();
         // During recovery, PostgreSQL logs rejected connections with the same severity.
         let is_why = |line: &&str| {
             (line.contains("FATAL") || line.contains("PANIC"))
@@ -187,15 +239,17 @@ impl Scratch {
 
     /// Stops the database, but keeps its folder.
     pub(super) async fn stop(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        host.run_ok(&self.pg_ctl(&["-s", "-w", "-m", "fast", "stop"])).await?;
+        let stop = self.pg_ctl(&["-s", "-w", "-t", "86400", "-m", "fast", "stop"]);
+        host.run_ok(&stop.deadline(LONG)).await?;
         Ok(())
     }
 
     /// Removes the database, or what an earlier attempt left of it.
     pub(super) async fn clear(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        let stop = self.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"]);
-        // Fails if nothing runs there, which is fine.
-        host.run(&stop).await?;
+        for owner in [self, &self.unconfined()] {
+            // Fails if nothing runs there, which is fine.
+            host.run(&owner.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"])).await?;
+        }
         // pgBackRest keeps running if the operator's connection breaks. The brackets keep the pattern from matching
         // the command that contains it.
         let writes = format!("[-]-pg1-path={}", self.folder);

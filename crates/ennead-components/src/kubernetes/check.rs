@@ -6,7 +6,7 @@ use super::{NAME, is_k3s};
 use crate::Context;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = super::secrets::check(context);
     let has = |component: &str| context.fleet.running(component).next().is_some();
     if has(NAME) && !has("kubelet") {
         let message = "no node runs kubelet, so no pod can run";

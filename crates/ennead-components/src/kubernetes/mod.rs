@@ -7,6 +7,7 @@ mod check;
 pub(crate) mod k3s;
 mod observe;
 mod plan;
+mod secrets;
 pub mod shell;
 mod spec;
 mod spread;

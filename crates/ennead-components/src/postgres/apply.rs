@@ -60,9 +60,32 @@ pub fn psql(database: &str) -> Command {
     with_options(database, OWN_FUNCTIONS_ONLY)
 }
 
-/// Like [`psql`], for people: with the database's own schemas.
-pub fn interactive_psql(database: &str) -> Command {
-    with_options(database, "")
+/// Returns `psql` for people: with the database's own schemas, as a role from [`stand_in`] or else as the superuser.
+pub fn interactive_psql(database: &str, role: Option<&str>) -> Command {
+    let plain = || Command::new("psql").args(["--host", SOCKET_DIRECTORY, "--dbname", database]);
+    log_in(if role.is_some() { plain() } else { with_options(database, "") }, role)
+}
+
+/// Returns the command that prints the role with which ennead touches the objects of an application: reading or writing
+/// them may run its functions, and `SET ROLE` could be undone. The role acts as `preferred`, or else as the owner of the
+/// database, and is created if necessary. Prints nothing if both are superusers.
+pub fn stand_in(database: &str, preferred: &str) -> Command {
+    with_stand_in(psql("postgres").user(USER), database, preferred)
+}
+
+pub(crate) fn with_stand_in(psql: Command, database: &str, preferred: &str) -> Command {
+    let variables = [format!("--set=database={database}"), format!("--set=preferred={preferred}")];
+    let psql = psql.args(["--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1"]).args(variables);
+    psql.stdin(include_str!("stand-in.sql"))
+}
+
+/// Makes a client on the instance's node log in as a role from [`stand_in`], which only root can, or else as the
+/// superuser.
+pub(crate) fn log_in(client: Command, role: Option<&str>) -> Command {
+    match role {
+        Some(role) => client.args(["--username", role]),
+        None => client.user(USER),
+    }
 }
 
 fn with_options(database: &str, options: &str) -> Command {

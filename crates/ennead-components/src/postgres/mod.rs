@@ -15,9 +15,10 @@ pub(crate) use memory::connections_max;
 pub use spec::Options;
 
 use crate::Component;
+use crate::kubernetes::apps::LOGIN_DIGITS;
 
-pub(crate) use apply::{OWN_FUNCTIONS_ONLY, query};
-pub use apply::{interactive_psql, psql};
+pub(crate) use apply::{OWN_FUNCTIONS_ONLY, log_in, query, with_stand_in};
+pub use apply::{interactive_psql, psql, stand_in};
 pub(crate) use plan::{PATRONI, USER, data_directory};
 
 pub(crate) const NAME: &str = "postgres";
@@ -35,8 +36,23 @@ pub(crate) const APP: &str = "app";
 /// The role with which the pooler looks up the passwords of other roles. It has no other rights.
 pub(crate) const POOLER: &str = "pooler";
 /// Roles that the platform itself uses. No application gets one, and the pooler does not look them up.
-pub const RESERVED_ROLES: [&str; 6] =
+pub(crate) const RESERVED_ROLES: [&str; 6] =
     ["postgres", "replicator", "rewind", POOLER, "pgbouncer", APP];
+
+/// Returns whether a name belongs to PostgreSQL, to the platform or to the roles of another database, so that no database
+/// may have it.
+pub fn is_reserved(name: &str) -> bool {
+    let of_postgres = ["template0", "template1", "public", "none"];
+    let of_supabase = ["anon", "authenticated", "authenticator", "service_role"];
+    let is_login = |(_, end): (&str, &str)| {
+        end == "migrate"
+            || (end.len() == LOGIN_DIGITS && end.chars().all(|digit| digit.is_ascii_hexdigit()))
+    };
+    [&RESERVED_ROLES[..], &of_postgres, &of_supabase].concat().contains(&name)
+        || ["pg_", "supabase_"].iter().any(|prefix| name.starts_with(prefix))
+        || name.rsplit_once('_').is_some_and(is_login)
+}
+
 /// The secret of the application's role.
 pub(crate) const APP_SECRET: &str = "postgres-app";
 
@@ -49,7 +65,6 @@ pub static COMPONENT: Component = Component {
     holds_data: true,
     // See `docs/decisions/0009-password-rotation.md`.
     kept_secrets: &[
-        ("postgres-superuser", BETWEEN_MEMBERS),
         ("postgres-replication", BETWEEN_MEMBERS),
         ("postgres-rewind", BETWEEN_MEMBERS),
     ],

@@ -100,7 +100,6 @@ struct Config<'a> {
     pooler_map: &'a str,
     pooler_user: &'a str,
     rest_password: String,
-    superuser_password: String,
     replication_password: String,
     rewind_password: String,
     /// Whether the operator has taken the node out of use.
@@ -277,7 +276,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         pooler_map: "pooler",
         pooler_user: USER,
         rest_password: secret("patroni-rest"),
-        superuser_password: secret("postgres-superuser"),
         replication_password: secret("postgres-replication"),
         rewind_password: secret("postgres-rewind"),
         maintenance: context.fleet.maintenance.contains(&node.name),
@@ -291,7 +289,6 @@ fn secret(name: &str) -> String {
 fn secrets() -> Vec<SecretRequest> {
     [
         (APP_SECRET, "password of the application's role `app`"),
-        ("postgres-superuser", "password of the superuser `postgres`, used between members only"),
         ("postgres-replication", "password of `replicator`, used by replicas"),
         ("postgres-rewind", "password of `rewind`, used by a former primary to rejoin"),
         ("patroni-rest", "password of `patroni` for changes over Patroni's REST API"),

@@ -9,6 +9,7 @@ mod users;
 
 pub use plan::console;
 pub use spec::Options;
+pub(crate) use users::cache_secret;
 pub(crate) use users::host;
 pub use users::{ADMIN_SECRET, url};
 

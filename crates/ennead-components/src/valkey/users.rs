@@ -1,6 +1,8 @@
 //! The users of the cache: each application has its own user and database.
 //!
 //! In Valkey 8, `+select|N` limits a user to a database. Valkey warns that this may change in a later version.
+//! No user of an application may publish on channels that begin with `__s`: Sentinels obey messages on
+//! `__sentinel__:hello`.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +34,7 @@ pub(super) fn names<'a>(context: &Context<'a>) -> BTreeSet<&'a AppName> {
 pub(super) fn users(context: &Context<'_>) -> Vec<User> {
     let user = |name: &AppName| User {
         name: user_name(name),
-        password: Ref::new(RefKind::Secret, secret_name(name)),
+        password: Ref::new(RefKind::Secret, cache_secret(name)),
         database: database(name),
     };
     names(context).into_iter().map(user).collect()
@@ -44,7 +46,7 @@ pub(super) fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
         request(ADMIN_SECRET.into(), "password of `admin`, with all rights to the cache".into()),
         request(METRICS_SECRET.into(), "password with which the cache's metrics are read".into()),
     ];
-    let of_app = |name| request(secret_name(name), format!("password of {name} for the cache"));
+    let of_app = |name| request(cache_secret(name), format!("password of {name} for the cache"));
     secrets.extend(names(context).into_iter().map(of_app));
     secrets
 }
@@ -52,7 +54,7 @@ pub(super) fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
 /// Returns the value of `REDIS_URL`. It leads to the primary through the worker's own load balancer. `secret` reads a
 /// secret from the vault.
 pub fn url(context: &Context<'_>, name: &AppName, secret: impl Fn(&str) -> String) -> String {
-    let (user, password) = (user_name(name), secret(&secret_name(name)));
+    let (user, password) = (user_name(name), secret(&cache_secret(name)));
     format!("redis://{user}:{password}@{}:{PORT}/{}", host(context), database(name))
 }
 
@@ -61,7 +63,7 @@ pub(crate) fn host(context: &Context<'_>) -> String {
     internal_name(context, "cache")
 }
 
-fn secret_name(name: &AppName) -> String {
+pub(crate) fn cache_secret(name: &AppName) -> String {
     format!("cache-{name}")
 }
 

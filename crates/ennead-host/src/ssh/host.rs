@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -53,9 +54,9 @@ pub struct Conversation {
 /// A port on this machine that is forwarded to a remote port or socket. It must be closed explicitly, because the
 /// connection may outlive this program.
 #[derive(Debug)]
-pub struct Forward {
+pub struct Forward<Local = SocketAddr> {
     session: Arc<Session>,
-    local: SocketAddr,
+    local: Local,
     remote: Socket<'static>,
 }
 
@@ -64,11 +65,25 @@ impl Forward {
     pub fn port(&self) -> u16 {
         self.local.port()
     }
+}
 
+impl Forward<PathBuf> {
+    /// Returns the Unix socket on this machine.
+    pub fn path(&self) -> &Path {
+        &self.local
+    }
+}
+
+impl<Local: Into<Socket<'static>>> Forward<Local> {
     /// Stops forwarding. Ignores errors: if the connection is broken, there is nothing to stop.
     pub async fn close(self) {
-        let closed = self.session.close_port_forward(ForwardType::Local, self.local, self.remote);
+        let local = self.local.into();
+        let closed =
+            self.session.close_port_forward(ForwardType::Local, local.clone(), self.remote);
         drop(closed.await);
+        if let Socket::UnixSocket { path } = local {
+            drop(Utf8Path::from_path(&path).map(crate::disk::remove));
+        }
     }
 }
 
@@ -133,30 +148,28 @@ impl SshHost {
     pub async fn forward(&self, address: Ipv4Addr, port: u16) -> Result<Forward, HostError> {
         // Below the ephemeral port range of Linux.
         let preferred = u16::try_from(20_000 + u32::from(address) % 12_000).unwrap_or_default();
-        self.open_forward(preferred, SocketAddr::from((address, port)).into()).await
-    }
-
-    /// Forwards a free port on this machine to a Unix socket on the remote machine.
-    pub async fn forward_to_socket(&self, path: &str) -> Result<Forward, HostError> {
-        self.open_forward(0, std::path::PathBuf::from(path).into()).await
-    }
-
-    async fn open_forward(
-        &self,
-        preferred: u16,
-        remote: Socket<'static>,
-    ) -> Result<Forward, HostError> {
         let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
         let free = bind(preferred).or_else(|_| bind(0)).and_then(|it| it.local_addr());
-        let forward = Forward {
-            session: Arc::clone(&self.session),
-            local: free.map_err(|error| self.broken(&Error::Connect(error)))?,
-            remote,
-        };
-        let remote = forward.remote.clone();
-        let asked = self.session.request_port_forward(ForwardType::Local, forward.local, remote);
+        let local = free.map_err(|error| self.broken(&Error::Connect(error)))?;
+        self.open_forward(local, SocketAddr::from((address, port)).into()).await
+    }
+
+    /// Forwards a Unix socket that only this account can open to one on the remote machine.
+    pub async fn forward_to_socket(&self, path: &str) -> Result<Forward<PathBuf>, HostError> {
+        let name = format!("{:016x}", rand::random::<u64>());
+        let local = self.session.control_socket().with_file_name(name);
+        self.open_forward(local, PathBuf::from(path).into()).await
+    }
+
+    async fn open_forward<Local: Into<Socket<'static>> + Clone>(
+        &self,
+        local: Local,
+        remote: Socket<'static>,
+    ) -> Result<Forward<Local>, HostError> {
+        let (from, to) = (local.clone(), remote.clone());
+        let asked = self.session.request_port_forward(ForwardType::Local, from, to);
         asked.await.map_err(|error| self.broken(&error))?;
-        Ok(forward)
+        Ok(Forward { session: Arc::clone(&self.session), local, remote })
     }
 
     fn broken(&self, error: &Error) -> HostError {

@@ -23,7 +23,7 @@ use crate::progress::say_with_time;
 use crate::session::{AuditRun, Session};
 use crate::ui;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use tokio::net::UnixStream;
 
 const KNOW_APPS: [&str; 2] = ["haproxy", valkey::NAME];
 /// Timeout for a load balancer to find a new application's replicas.
@@ -151,7 +151,7 @@ async fn statistics(session: &Session, node: &NodeName) -> Option<String> {
     let host = timeout(NOTICED_MAX / 4, session.pool().host(node)).await.ok()?.ok()?;
     let forward = host.forward_to_socket(haproxy::SOCKET).await.ok()?;
     let read = async {
-        let mut stream = TcpStream::connect(("127.0.0.1", forward.port())).await?;
+        let mut stream = UnixStream::connect(forward.path()).await?;
         stream.write_all(b"show stat\n").await?;
         let mut text = String::new();
         stream.read_to_string(&mut text).await.map(|_| text)

@@ -116,7 +116,7 @@ pub(crate) enum Command {
     Kubectl(KubectlArgs),
     /// Print a kubeconfig for other tools; they reach the cluster through the VPN
     Kubeconfig,
-    /// Open psql on the primary as the superuser
+    /// Open psql on the primary, as the owner of a database
     Psql(PsqlArgs),
     /// Manage databases for applications
     #[command(subcommand)]
@@ -298,6 +298,9 @@ pub(crate) struct PsqlArgs {
     /// Database to connect to
     #[arg(long, short, value_name = "NAME", default_value = "postgres")]
     pub(crate) database: String,
+    /// Log in as the superuser, which also runs the functions and triggers of applications with all rights
+    #[arg(long)]
+    pub(crate) superuser: bool,
     /// Arguments for psql
     #[arg(last = true)]
     pub(crate) arguments: Vec<String>,

@@ -2,7 +2,6 @@
 
 use std::process::ExitCode;
 
-use ennead_components::backup::copy::Copy;
 use ennead_components::haproxy::WRITE_PORT;
 use ennead_components::postgres::{self, interactive_psql};
 use ennead_components::{Context, leaf};
@@ -15,7 +14,7 @@ use crate::cli::{DatabaseCommand, Global, PsqlArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::copy;
-use crate::platform::database::{primary, query, run_script};
+use crate::platform::database::{NO_ADOPTION, primary, query, role_of, run_script};
 use crate::platform::operation::continue_with;
 use crate::session::Session;
 use crate::ui;
@@ -23,18 +22,23 @@ use crate::ui;
 /// Maximum length of names in PostgreSQL, in bytes. Longer ones are truncated.
 const NAME_BYTES_MAX: usize = 63;
 
-/// Opens `psql` as the superuser, on the primary or in the copy of the database, and returns its exit status.
+/// Opens `psql` as the owner of a database, on the primary or in the copy of the database, and returns its exit status.
 pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCode, CommandError> {
     let session = Session::open(global).await?;
-    let (node, psql) = if args.copy {
+    let (name, copy) = (&args.database, copy::copy_of(&session));
+    let (node, stand_in) = if args.copy {
         session.find_nodes().await?;
-        (copy::find(&session).await?, Copy::psql(&args.database))
+        (copy::find(&session).await?, copy.stand_in(name))
     } else {
-        (primary(&session).await?, interactive_psql(&args.database))
+        (primary(&session).await?, postgres::stand_in(name, ""))
     };
-    let Command { program, args: own, .. } = psql;
-    let user = ["runuser", "-u", "postgres", "--"].map(str::to_owned).to_vec();
-    let command = [user, vec![program], own, args.arguments.clone()].concat();
+    let is_needless = args.superuser || name == "postgres";
+    let role = if is_needless { None } else { role_of(&session, &node, stand_in).await? };
+    let role = role.as_deref();
+    let psql = if args.copy { copy.psql(name, role) } else { interactive_psql(name, role) };
+    let Command { program, args: own, user, .. } = psql;
+    let user = ["runuser", "-u", user.as_deref().unwrap_or("root"), "--"].map(str::to_owned);
+    let command = [user.to_vec(), vec![program], own, args.arguments.clone()].concat();
     session.shell(&node, &command).await.map(ExitCode::from)
 }
 
@@ -74,7 +78,8 @@ async fn may_create(session: &Session, name: &str) -> Result<NodeName, CommandEr
 async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(), CommandError> {
     let password = random_password();
     let variables = [("name", name), ("password", &password)];
-    run_script(session, primary, &variables, include_str!("database.sql")).await?;
+    let script = [NO_ADOPTION, include_str!("database.sql")].concat();
+    run_script(session, primary, &variables, &script).await?;
     let spec = session.spec();
     let inventory = Inventory::empty();
     let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
@@ -94,12 +99,12 @@ async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(),
 fn check_name(name: &str) -> Result<(), CommandError> {
     let good = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
     let begins = name.starts_with(|c: char| c.is_ascii_lowercase());
-    let is_reserved = name.starts_with("pg_") || postgres::RESERVED_ROLES.contains(&name);
+    let is_reserved = postgres::is_reserved(name);
     if begins && name.chars().all(good) && name.len() <= NAME_BYTES_MAX && !is_reserved {
         return Ok(());
     }
     if is_reserved {
-        let message = format!("{name} is a role of PostgreSQL or of the platform itself");
+        let message = format!("{name} is reserved for PostgreSQL or for roles of the platform");
         return Err(CommandError::new(Exit::Usage, message).hint("choose another name"));
     }
     Err(CommandError::new(Exit::Usage, format!("{name:?} cannot be a database's name"))

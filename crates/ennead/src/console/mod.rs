@@ -65,7 +65,7 @@ pub(crate) async fn run(global: &Global) -> Result<Exit, CommandError> {
 
 /// Opens the browser. The key is in a file that only this account can read, because other accounts can see the
 /// arguments of programs.
-async fn open(url: &str) {
+pub(crate) async fn open(url: &str) {
     let path = environment::runtime_directory().join("console.html");
     let page = format!(r#"<meta http-equiv="refresh" content="0; url={url}">"#);
     if store::replace(&path, page.as_bytes()).is_ok() {

@@ -18,6 +18,9 @@ const SILENT: Duration = Duration::from_secs(5);
 /// PostgreSQL's `lock_timeout` for migrations. While a migration waits for a table, later queries wait behind it.
 const LOCK_MAX: &str = "3s";
 
+/// A script that fails if the role or the database in the variable `name` was made for another purpose.
+pub(crate) const NO_ADOPTION: &str = include_str!("no-adoption.sql");
+
 /// Finds the primary by querying every instance.
 pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError> {
     session.find_nodes().await?;
@@ -59,6 +62,16 @@ pub(crate) async fn query(
     session.run_on(node, query.user("postgres")).await
 }
 
+/// Runs the command of `postgres::stand_in`, and returns its role. `None` means the superuser.
+pub(crate) async fn role_of(
+    session: &Session,
+    node: &NodeName,
+    stand_in: ennead_host::Command,
+) -> Result<Option<String>, CommandError> {
+    let role = session.run_on(node, stand_in).await?;
+    Ok(Some(role.trim().to_owned()).filter(|role| !role.is_empty()))
+}
+
 /// Creates the database of an application and the role that logs in with this password, unless they exist. The role of
 /// the previous password can still log in, because old replicas use it until new ones are ready.
 pub(crate) async fn ensure(
@@ -74,7 +87,8 @@ pub(crate) async fn ensure(
         ("lock_timeout", LOCK_MAX),
         ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
     ];
-    run_script(session, &primary(session).await?, &variables, include_str!("application.sql")).await
+    let script = [NO_ADOPTION, include_str!("application.sql")].concat();
+    run_script(session, &primary(session).await?, &variables, &script).await
 }
 
 /// Runs a script with `psql`, which stops at the first error. Its variables may be secret: they are passed through
@@ -88,7 +102,7 @@ pub(crate) async fn run_script(
     let set = |(name, value): &(&str, &str)| {
         format!("\\set {name} '{}'\n", value.replace('\\', "\\\\").replace('\'', "''"))
     };
-    let input = variables.iter().map(set).chain([NO_LOGS.to_owned(), script.to_owned()]);
+    let input = variables.iter().map(set).chain([NO_LOGS, script].map(str::to_owned));
     let run = psql("postgres").args(["--quiet", "--set", "ON_ERROR_STOP=1"]).user("postgres");
     session.run_on(primary, run.stdin(input.collect::<String>())).await.map(drop)
 }

@@ -54,3 +54,25 @@ fn unavailable_prices_are_an_error_of_one_line() {
     let answer: Answer = command.env("HCLOUD_TOKEN", "x".repeat(64)).output().unwrap().into();
     answer.expect_code(2).expect_error("http://127.0.0.1:9/v1").expect_hint("without --live");
 }
+
+#[test]
+fn applications_get_no_secret_and_no_role_of_others() {
+    let check =
+        |apps: &str| Place::new("cli", &[preset("compact"), apps].concat()).ennead(&["check"]);
+    let shop = "[apps.shop]\nimage = \"a\"\nsecrets = [\"API_KEY\"]\ndatabase = \"shop\"\n";
+    let own = r#"environment = { A = "@{secret:shop-api-key}", B = "@{secret:broker}" }"#;
+    check(&format!("[supabase]\nhost = \"api.example.com\"\n{shop}{own}")).expect_code(0);
+    for (name, key, words) in [
+        ("a", r#"environment = { A = "@{secret:postgres-rewind}" }"#, "the component postgres"),
+        ("a", r#"environment = { A = "@{secret:database-shop}" }"#, "the database shop"),
+        ("a", r#"environment = { A = "@{secret:shop-api-key}" }"#, "belongs to shop"),
+        ("shop-api", r#"secrets = ["KEY"]"#, "belongs to shop"),
+        ("valkey", r#"secrets = ["ADMIN"]"#, "the component valkey"),
+        ("a", r#"database = "shop_migrate""#, "reserved"),
+        ("a", r#"database = "service_role""#, "reserved"),
+        ("a", r#"database = "template1""#, "reserved"),
+    ] {
+        let answer = check(&format!("{shop}[apps.{name}]\nimage = \"a\"\n{key}\n")).expect_code(3);
+        assert!(answer.out.contains(words), "{answer:?}");
+    }
+}

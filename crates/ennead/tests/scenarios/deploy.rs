@@ -28,7 +28,7 @@ memory_mib = 16
 cache = true
 "#;
 /// Sends a command to the cache, like a client that knows only `REDIS_URL`.
-const REDIS: &str = r#"
+pub(super) const REDIS: &str = r#"
 url=${REDIS_URL#redis://}; user=${url%@*}; place=${url#*@}
 printf "AUTH ${user%:*} ${user#*:}\r\nSELECT ${place#*/}\r\n$0\r\nQUIT\r\n" |
   /ennead/busybox nc -w 3 ${place%:*} 6379

@@ -20,6 +20,7 @@ mod core;
 mod deploy;
 mod examples;
 mod harm;
+mod intruder;
 mod lab;
 mod logs;
 mod recover;
@@ -39,6 +40,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("backups", backups::run),
     ("examples", examples::run),
     ("harm", harm::run),
+    ("intruder", intruder::run),
     ("update", update::run),
     ("stock-debian", stock_debian::run),
 ];

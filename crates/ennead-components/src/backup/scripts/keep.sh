@@ -2,7 +2,9 @@
 set -eu; export LC_ALL=C
 live=$1 kept=$2 stanza=$3 days=$4 info="backup/$3/backup.info"
 [ -e "$live/$info" ] || exit 0
-mkdir -p -m 0700 "$kept"; exec 9< "$kept"; flock 9; cd "$kept"
+mkdir -p -m 0700 "$kept"
+[ "$(stat -c %u "$kept")" = 0 ] || { echo "$kept does not belong to root: find out who made it, then remove it" >&2; exit 1; }
+exec 9< "$kept"; flock 9; cd "$kept"
 own() { find "$1" -type f -user postgres -exec sh -c 'chown root:postgres "$@" && chmod 0640 "$@"' sh {} +; }
 wal() {
   cd "$1"; find "archive/$stanza" -regextype posix-extended -type f -regex \
@@ -18,7 +20,7 @@ else
   rm -rf .new
   # Files may appear and disappear meanwhile.
   cp -al "$live" .new 2> /dev/null || [ -e ".new/$info" ]
-  find .new -name '*.pgbackrest.tmp' -delete
+  find .new ! -type d \( ! -type f -o -name '*.pgbackrest.tmp' \) -delete
   # An unfinished backup is still written to, even if it was interrupted.
   find ".new/backup/$stanza" -mindepth 1 -maxdepth 1 -type d -name '2*' \
     -exec sh -c '[ -e "$1/backup.manifest" ] || rm -rf "$1"' sh {} \;

@@ -63,9 +63,6 @@ postgresql:
   authentication:
     superuser:
       username: postgres
-      password: '{{ superuser_password }}'
-      sslmode: verify-full
-      sslrootcert: '{{ ca }}'
     replication:
       username: replicator
       password: '{{ replication_password }}'
@@ -91,6 +88,8 @@ postgresql:
     effective_cache_size: {{ memory.effective_cache_mib }}MB
     maintenance_work_mem: {{ memory.maintenance_work_mib }}MB
     work_mem: {{ memory.work_mib }}MB
+    # For each session, so that one query cannot fill the disk.
+    temp_file_limit: 10GB
     # A dead client or replica is noticed after 60 + 3 x 10 s.
     tcp_keepalives_idle: 60
     tcp_keepalives_interval: 10
@@ -116,21 +115,28 @@ postgresql:
     # Before Patroni takes the lock, it queries the local instance's timeline over this connection.
     - local replication replicator scram-sha-256
     # The pooler on this node needs no password, so a password rotation does not affect it.
-    - local all {{ app }} peer map={{ pooler_map }}
     - local postgres {{ pooler }} peer map={{ pooler_map }}
-    - local all all scram-sha-256
-    - hostssl all all 127.0.0.1/32 scram-sha-256
+    - local postgres,template1 all reject
+    - local all {{ app }} peer map={{ pooler_map }}
+    # The roles with which ennead acts as the owner of a database.
+    - local all /^as- peer map=operator
+    - host all postgres,/^as- all reject
 {%- for prefix in prefixes %}
     - hostssl replication replicator {{ prefix }} scram-sha-256
 {%- endfor %}
 {%- for peer in peers %}
-    - hostssl all postgres,rewind {{ peer }}/32 scram-sha-256
+    - hostssl all rewind {{ peer }}/32 scram-sha-256
 {%- endfor %}
-    - host all postgres,rewind,replicator,{{ pooler }} all reject
+    - host all rewind,replicator,{{ pooler }} all reject
+    # These databases are the platform's own.
+    - host postgres,template1 all all reject
+    - local all all scram-sha-256
+    - hostssl all all 127.0.0.1/32 scram-sha-256
 {%- for node in nodes %}
     - hostssl all all {{ node }}/32 scram-sha-256
 {%- endfor %}
   pg_ident:
+    - operator root all
     - {{ pooler_map }} {{ pooler_user }} {{ app }}
     - {{ pooler_map }} {{ pooler_user }} {{ pooler }}
 

@@ -58,6 +58,10 @@ scrape_configs:
 {%- if !api_servers.is_empty() %}
   # Pods with the usual annotations, through their nodes.
   - job_name: applications
+    # A redirect would lead Prometheus, with its certificate, to places that the pod cannot reach.
+    follow_redirects: false
+    sample_limit: 50000
+    body_size_limit: 20MB
     scheme: https
     tls_config: &tls
       ca_file: {{ ca }}
@@ -76,4 +80,10 @@ scrape_configs:
       - { source_labels: [__meta_kubernetes_pod_host_ip], replacement: '$1:{{ pods_port }}', target_label: __address__ }
       - { source_labels: [__meta_kubernetes_pod_label_app], target_label: app }
       - { source_labels: [__meta_kubernetes_pod_name], target_label: instance }
+    # Alerts, dashboards and `ennead console` trust the platform's metrics, so a pod must not add to them.
+    metric_relabel_configs:
+      - source_labels: [__name__]
+        regex: '((ALERTS|alertmanager_|apiserver_|container_|ennead|etcd_|haproxy_|kubelet_|node_|patroni_|pg_|pgbouncer_|probe_|redis_|vl_).*)'
+        replacement: 'application_$1'
+        target_label: __name__
 {%- endif %}

@@ -3,6 +3,7 @@
 
 use ennead_components::backup::copy::Table;
 use ennead_components::backup::repository::TRIES;
+use ennead_components::postgres::stand_in;
 use ennead_host::{Command, Host as _, SshHost, clock};
 use ennead_model::NodeName;
 use jiff::Timestamp;
@@ -14,7 +15,7 @@ use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::platform::backups::repository_names;
 use crate::platform::copy::{copy_of, find};
-use crate::platform::database::{primary, query};
+use crate::platform::database::{primary, query, role_of};
 use crate::platform::restore_target::target;
 use crate::progress::say_with_time;
 use crate::session::Session;
@@ -159,7 +160,10 @@ async fn restore_table(
     say_with_time(&format!("copying {name} into {database} on {primary}"));
     let watch = clock::Stopwatch::start();
     let to = host(session, &primary).await?;
-    let bytes = pipe((&from, copy.dump(&database, table)), (&to, copy.load(&database))).await?;
+    let owner = session.run_on(node, copy.owner(&database, table)).await?;
+    let role = role_of(session, &primary, stand_in(&database, owner.trim())).await?;
+    let load = copy.load(&database, role.as_deref());
+    let bytes = pipe((&from, copy.dump(&database, table)), (&to, load)).await?;
     say_with_time(&format!(
         "{name} is back in {database}: {} KiB in {:.1} s",
         bytes.div_ceil(1024),

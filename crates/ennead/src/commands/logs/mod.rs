@@ -7,13 +7,15 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use ennead_components::kubernetes::kubectl;
 use ennead_components::logs::{self, Line, Search};
+use ennead_host::Command;
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::{AppName, NodeName};
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use crate::apps::cluster::kubectl_on_terminal;
+use crate::apps::cluster::server;
 use crate::cli::Global;
 use crate::cli::logs::LogsArgs;
 use crate::error::CommandError;
@@ -105,7 +107,12 @@ async fn from_kubernetes(
     arguments.extend([format!("--tail={lines}"), "--prefix".to_owned()]);
     arguments.push("--max-log-requests=1000".to_owned());
     arguments.extend(args.follow.then(|| "--follow".to_owned()));
-    kubectl_on_terminal(session, arguments).await
+    // Pods must not control the terminal.
+    let filter =
+        r#"set -o pipefail; "$@" | LC_ALL=C.UTF-8 sed -u 's/\t/    /g; s/[[:cntrl:]]/?/g'"#;
+    let Command { program, args, .. } = kubectl().args(arguments);
+    let shell = ["bash", "-c", filter, "bash", &program].map(str::to_owned).to_vec();
+    session.shell(&server(session).await?.name, &[shell, args].concat()).await.map(ExitCode::from)
 }
 
 /// Prints new lines of a store until Ctrl-C, even if it is temporarily unavailable.

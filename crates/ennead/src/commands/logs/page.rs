@@ -1,22 +1,31 @@
-//! `ennead logs --web`: opens a store's search page through SSH.
+//! `ennead logs --web`: opens a store's search page through SSH, for reading and only for the operator's browser.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use axum::Router;
+use axum::body::{Body, Bytes};
+use axum::extract::State;
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use axum::response::{IntoResponse as _, Response};
 use ennead_components::logs::{SOCKET, Search};
+use ennead_console::{Access, guarded};
+use ennead_host::Command;
 use ennead_host::clock::{self, pause_for};
 use ennead_host::ssh::SshHost;
-use ennead_host::{Command, Host as _, LocalHost};
 use ennead_model::NodeName;
+use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::session::Session;
-use crate::ui;
+use crate::{console, ui};
 
 const LOOK: Duration = Duration::from_secs(2);
 
-/// Forwards a port on this machine to the first store that answers, until Ctrl-C.
+/// Serves the page of the first store that answers, until Ctrl-C.
 pub(super) async fn open(
     session: &Session,
     stores: &[&NodeName],
@@ -24,12 +33,18 @@ pub(super) async fn open(
 ) -> Result<Exit, CommandError> {
     let (store, host) = first(session, stores).await?;
     let forward = host.forward_to_socket(SOCKET).await.or_exit(Exit::ApplyFailed)?;
-    let url = format!("http://127.0.0.1:{}/select/vmui/#/?{}", forward.port(), parameters(search));
+    let client = reqwest::Client::builder().unix_socket(forward.path());
+    let client =
+        client.redirect(reqwest::redirect::Policy::none()).build().or_exit(Exit::Internal)?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.or_exit(Exit::Internal)?;
+    let address = listener.local_addr().or_exit(Exit::Internal)?.to_string();
+    let (access, key) = Access::new(address.clone());
+    let start = format!("/select/vmui/#/?{}", parameters(search));
+    let pages = guarded(Router::new().fallback(pass_on).with_state(client), access, start);
+    let url = format!("http://{address}/?key={key}");
     ui::line(&url);
     ui::say(format!("Showing the logs on {store}. Ctrl-C closes the connection."));
-    // Ignore errors: without a desktop, the operator can copy the address.
-    let browser = Command::new("xdg-open").args([&url]);
-    drop(LocalHost::new("this machine").run(&browser).await);
+    console::open(&url).await;
     let broken = async {
         while host.is_open().await {
             pause_for(LOOK).await;
@@ -37,6 +52,7 @@ pub(super) async fn open(
     };
     let ended = tokio::select! {
         _ = ctrl_c() => Ok(Exit::Done),
+        served = axum::serve(listener, pages) => served.or_exit(Exit::Internal).map(|()| Exit::Done),
         () = broken => {
             let message = format!("the connection to {store} broke");
             Err(CommandError::new(Exit::ApplyFailed, message).hint("run the same command again"))
@@ -44,6 +60,32 @@ pub(super) async fn open(
     };
     forward.close().await;
     ended
+}
+
+/// Passes a request on to the store, if it only reads.
+async fn pass_on(
+    State(client): State<reqwest::Client>,
+    method: Method,
+    uri: Uri,
+    mut headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, StatusCode> {
+    let path = uri.path();
+    if !path.starts_with("/select/") || path.contains("..") || path.contains('%') {
+        return Err(StatusCode::NOT_FOUND);
+    }
+    let url = format!("http://127.0.0.1{path}?{}", uri.query().unwrap_or_default());
+    let kind = |headers: &mut HeaderMap| {
+        HeaderMap::from_iter(headers.remove(CONTENT_TYPE).map(|kind| (CONTENT_TYPE, kind)))
+    };
+    let request = client.request(method, url).headers(kind(&mut headers)).body(body);
+    let mut answer = request.send().await.map_err(|_| StatusCode::BAD_GATEWAY)?;
+    let (status, headers) = (answer.status(), kind(answer.headers_mut()));
+    // In pieces, because the page can follow new lines.
+    let pieces = futures::stream::try_unfold(answer, async |mut answer| {
+        Ok::<_, reqwest::Error>(answer.chunk().await?.map(|piece| (piece, answer)))
+    });
+    Ok((status, headers, Body::from_stream(pieces)).into_response())
 }
 
 async fn first<'s>(

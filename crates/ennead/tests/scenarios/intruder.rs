@@ -1,0 +1,182 @@
+//! Plays an intruder in an application, and as `postgres` on a backup node.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{ExitCode, Stdio};
+
+use super::checks::Checks;
+use super::deploy::REDIS;
+use super::lab::{TestLab, wait_until};
+use super::recover::wait_for_a_backup;
+use crate::support::{Answer, command_output};
+
+const DOCKERFILE: &str = r#"FROM scratch
+COPY busybox /bin/busybox
+COPY metrics /www/evil/metrics
+COPY metrics /www/moved/index.html
+USER 1000
+CMD ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
+"#;
+
+pub(super) fn run() -> ExitCode {
+    let mut checks = Checks::new(TestLab::new("intruder", include_str!("intruder.toml")));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("two applications are deployed, and one lays a trap", deploy);
+    checks.run("the restore test does not run it as superuser", |lab| {
+        expect_no_strike(lab, &["backup", "prove"]);
+    });
+    checks.run("nor does `psql`", |lab| {
+        expect_no_strike(lab, &["psql", "-d", "evil", "--", "-c", "SELECT count(*) FROM bait"]);
+    });
+    checks.run("nor does the restore of a table", restore_the_table);
+    checks.run("the copy has neither a network nor the repositories' keys", expect_confined_copy);
+    checks.run("root follows no link in a repository", plant_links);
+    checks.run("the superuser cannot log in over the network", expect_no_superuser);
+    checks.run("an application opens only its own database", expect_closed_databases);
+    checks.run("no role of somebody else is adopted", |lab| {
+        sql(lab, "CREATE ROLE auditor IN ROLE pg_read_all_data");
+        let answer = lab.place.ennead(&["database", "create", "auditor"]);
+        assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
+        lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+    });
+    checks.run("a pod cannot talk to the Sentinels", |lab| {
+        assert!(in_pod(lab, REDIS, "PUBLISH news 1").contains(":0"));
+        assert!(in_pod(lab, REDIS, "PUBLISH __sentinel__:hello 1").contains("NOPERM"));
+    });
+    checks.run("a pod cannot mislead Prometheus", expect_honest_metrics);
+    checks.run("users cannot read metrics", |lab| {
+        let url = format!("https://{}/evil/%zz/../metrics", lab.addresses()[0]);
+        let page = command_output("curl", &["-sk", "--path-as-is", &url]);
+        assert!(page.contains("invalid request"), "the load balancer has passed it on: {page}");
+    });
+    checks.run("the page of logs needs its key, and only reads", expect_guarded_logs);
+    checks.finish()
+}
+
+fn deploy(lab: &TestLab) {
+    std::fs::create_dir(lab.place.path().join("pages")).unwrap();
+    lab.place.put("pages/Dockerfile", DOCKERFILE);
+    lab.place.put("pages/metrics", "patroni_primary 1\n");
+    std::fs::copy("/bin/busybox", lab.place.path().join("pages/busybox")).unwrap();
+    lab.place.ennead(&["deploy"]).expect_code(0);
+    as_application(lab, "DATABASE_URL", "evil", include_str!("intruder.sql")).expect_code(0);
+    wait_for_a_backup(lab);
+    lab.place.ennead(&["backup"]).expect_code(0);
+}
+
+#[track_caller]
+fn sql(lab: &TestLab, text: &str) -> String {
+    lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out
+}
+
+#[track_caller]
+fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
+    let run = ["exec", "evil", "--", "/ennead/busybox", "sh", "-c", script, argument];
+    lab.place.ennead(&run).expect_code(0).out
+}
+
+/// Runs SQL with the address and the password in one of the application's variables.
+fn as_application(lab: &TestLab, variable: &str, database: &str, text: &str) -> Answer {
+    let url = in_pod(lab, &format!("echo ${variable}"), "sh");
+    let url = format!("{}/{database}?sslmode=require", url.trim().rsplit_once('/').unwrap().0);
+    lab.place.ennead(&["ssh", "rest", "--", "psql", &url, "-qAtc", text])
+}
+
+#[track_caller]
+fn expect_no_strike(lab: &TestLab, command: &[&str]) {
+    lab.place.ennead(command).expect_code(0);
+    let struck = ["data", "rest"].map(|node| lab.on(node, "rm /var/tmp/struck").code == 0);
+    assert_eq!(struck, [false; 2]);
+}
+
+fn restore_the_table(lab: &TestLab) {
+    let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+    as_application(lab, "DATABASE_URL", "evil", "DROP TABLE bait").expect_code(0);
+    expect_no_strike(
+        lab,
+        &["restore", "--into-copy", "--table", "public.bait", "--to", time.trim()],
+    );
+    let count = "SELECT count(*) FROM bait";
+    assert_eq!(as_application(lab, "DATABASE_URL", "evil", count).expect_code(0).out, "1\n");
+    expect_no_strike(lab, &["psql", "--copy", "-d", "evil", "--", "-c", count]);
+}
+
+fn expect_confined_copy(lab: &TestLab) {
+    let succeeds = |program: &str| {
+        let text = format!("COPY (SELECT WHERE false) TO PROGRAM '{program}'");
+        lab.place.ennead(&["psql", "--copy", "--", "-c", &text]).code == 0
+    };
+    let programs = ["true", "cat /etc/pgbackrest/copy.conf", "ip route get 10.1.0.11"];
+    assert_eq!(programs.map(succeeds), [true, false, false]);
+    lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+    assert_ne!(lab.on("rest", "pgrep -x postgres").code, 0);
+}
+
+/// Root removes folders of unfinished backups from a new state. Here, the way to them leads to a folder of root's.
+fn plant_links(lab: &TestLab) {
+    lab.on_ok(
+        "rest",
+        "mkdir -p /var/tmp/roots/siege/2-precious; touch /var/tmp/roots/siege/backup.info",
+    );
+    let as_postgres = |script: &str| {
+        lab.on_ok(
+            "rest",
+            &format!("cd /var/lib/pgbackrest/rest; runuser -u postgres -- sh -ec '{script}'"),
+        );
+    };
+    as_postgres("mv backup real; ln -s /var/tmp/roots backup");
+    lab.on("rest", "systemctl start ennead-backup-keep");
+    as_postgres("rm backup; mv real backup");
+    lab.on_ok("rest", "test -d /var/tmp/roots/siege/2-precious");
+}
+
+fn expect_no_superuser(lab: &TestLab) {
+    sql(lab, "ALTER ROLE postgres PASSWORD 'stolen'");
+    let log_in =
+        "psql 'postgresql://postgres:stolen@db.siege.internal:5002/evil?sslmode=require' -c SELECT";
+    let answer = lab.on("rest", log_in);
+    assert!(answer.err.contains("pg_hba.conf rejects"), "{answer:?}");
+}
+
+fn expect_closed_databases(lab: &TestLab) {
+    for variable in ["DATABASE_URL", "DIRECT_DATABASE_URL"] {
+        let opens = |database| as_application(lab, variable, database, "SELECT").code == 0;
+        assert_eq!(
+            ["evil", "moved", "postgres", "template1"].map(opens),
+            [true, false, false, false]
+        );
+    }
+    let unlimited = as_application(lab, "DIRECT_DATABASE_URL", "evil", "SHOW temp_file_limit");
+    assert_ne!(unlimited.expect_code(0).out, "-1\n");
+}
+
+fn expect_honest_metrics(lab: &TestLab) {
+    let has = |query: &str| {
+        let tls = "--cacert /etc/ennead/ca.pem --cert prometheus.pem --key prometheus.key";
+        let url = "https://10.1.0.21:9090/api/v1/query";
+        let ask = format!(
+            "cd /etc/prometheus/tls; curl -sf {tls} {url} --data-urlencode 'query={query}'"
+        );
+        lab.on_ok("rest", &ask).contains("\"value\"")
+    };
+    wait_until("both pods are scraped", || has(r#"count(up{job="applications"}) == 2"#));
+    assert!(!has(r#"patroni_primary{job="applications"}"#), "a pod counts as a primary");
+    assert!(has(r#"up{app="moved"} == 0"#), "Prometheus follows a redirect");
+    assert!(has(r#"application_patroni_primary{app="evil"}"#));
+}
+
+fn expect_guarded_logs(lab: &TestLab) {
+    let mut page = lab.place.command(&["logs", "--web"]).stdout(Stdio::piped()).spawn().unwrap();
+    let url = BufReader::new(page.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let origin = url.split('/').take(3).collect::<Vec<_>>().join("/");
+    let jar = lab.place.path().join("cookies").display().to_string();
+    let status = |url: &str| {
+        let options = ["-s", "--path-as-is", "-b", &jar, "-c", &jar, "-o", "/dev/null"];
+        command_output("curl", &[&options[..], &["-w", "%{http_code}", url]].concat())
+    };
+    let search = format!("{origin}/select/logsql/query?query=*&limit=1");
+    let (flags, around) = (format!("{origin}/flags"), format!("{origin}/select/../flags"));
+    let seen = [&search, &url, &search, &flags, &around].map(|url| status(url));
+    command_output("kill", &["-INT", &page.id().to_string()]);
+    page.wait().unwrap();
+    assert_eq!(seen, ["401", "303", "200", "404", "404"]);
+}
