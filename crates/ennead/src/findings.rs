@@ -1,7 +1,8 @@
 //! Prints findings.
 
-use crate::ui::{self, Tone};
 use ennead_model::{Finding, Severity};
+
+use crate::ui::{self, Tone};
 
 /// Prints findings of at least this severity to standard output, each with its hint.
 pub(crate) fn print(findings: &[Finding], least: Severity) {

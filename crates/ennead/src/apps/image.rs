@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, environment, files};
+use ennead_model::AppSource;
 use ennead_model::{App, Build};
+use ennead_spec::Spec;
 use serde_json::Value;
 
 use super::dockerfile::{FILES, rewrite};
@@ -13,8 +15,6 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
 use crate::ui;
-use ennead_model::AppSource;
-use ennead_spec::Spec;
 
 const BUILD_MAX: Duration = Duration::from_hours(1);
 const PULL_MAX: Duration = Duration::from_mins(30);

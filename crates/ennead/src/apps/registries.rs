@@ -1,10 +1,7 @@
 //! Pushes images to the platform's registries, and deletes old ones there.
 
-use super::cluster::Cluster;
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
+use std::time::Duration;
+
 use camino::Utf8Path;
 use ennead_components::kubernetes::ADMIN;
 use ennead_components::{kubernetes, registry};
@@ -12,8 +9,13 @@ use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, clock, files};
 use ennead_model::{App, Node, Ref, RefKind, RefResolver as _};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use std::time::Duration;
 use tokio::time::timeout;
+
+use super::cluster::Cluster;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
 
 const PUSH_MAX: Duration = Duration::from_mins(30);
 /// Timeout for the other registries once one has the image.

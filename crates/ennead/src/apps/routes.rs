@@ -10,6 +10,8 @@ use ennead_host::clock;
 use ennead_model::{App, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId};
 use ennead_spec::Spec;
 use futures::future::join_all;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -22,8 +24,6 @@ use crate::platform::operation::failed;
 use crate::progress::say_with_time;
 use crate::session::{AuditRun, Session};
 use crate::ui;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::UnixStream;
 
 const KNOW_APPS: [&str; 2] = ["haproxy", valkey::NAME];
 /// Timeout for a load balancer to find a new application's replicas.

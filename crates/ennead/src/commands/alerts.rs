@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ennead_components::logs;
 use ennead_host::clock;
+use ennead_terminal::units::ago;
 
 use crate::cli::{AlertsArgs, Global};
 use crate::error::CommandError;
@@ -11,7 +12,6 @@ use crate::exit_code::Exit;
 use crate::platform::alerts::{Alert, firing};
 use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
-use ennead_terminal::units::ago;
 
 /// How long before an alert its cause may have been logged, in minutes.
 const BEFORE_MIN: i64 = 10;

@@ -2,6 +2,7 @@
 
 use ennead_audit::Verdict;
 use ennead_executor::walk::StepResult;
+use ennead_model::{CloudAction, StepAction};
 use ennead_planner::plan::down_plan;
 
 use crate::cli::{DownArgs, Global};
@@ -10,7 +11,6 @@ use crate::exit_code::Exit;
 use crate::platform::operation::failed;
 use crate::session::{Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui;
-use ennead_model::{CloudAction, StepAction};
 
 /// Deletes the platform after the operator has typed its name, or passed it with `--yes`.
 pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, CommandError> {

@@ -16,7 +16,7 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::tell_while;
 use crate::session::Session;
-use crate::ui::{self};
+use crate::ui;
 
 /// The tests of `ennead supabase test`.
 const SUITE: [(&str, &str); 3] = [

@@ -7,6 +7,7 @@ use ennead_model::{Node, PersonName, SiteName};
 use ennead_spec::Spec;
 use ennead_spec::people::{People, PeopleError, parse_expires};
 use ennead_spec::vault::new_wireguard_key;
+use ennead_terminal::units::ago;
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -17,7 +18,6 @@ use crate::exit_code::Exit;
 use crate::profile::{Gateway, Profile};
 use crate::session::{Session, check_spec};
 use crate::ui::{self, Cell, Tone};
-use ennead_terminal::units::ago;
 
 /// Adds, lists or removes people.
 pub(crate) async fn run(global: &Global, command: &VpnCommand) -> Result<Exit, CommandError> {

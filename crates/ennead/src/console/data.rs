@@ -8,6 +8,8 @@ use ennead_components::prometheus;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::NodeName;
+use ennead_terminal::units::ago;
+use ennead_terminal::units::size;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -20,8 +22,6 @@ use crate::platform::backups::{Listed, look, repositories};
 use crate::platform::logs::newest;
 use crate::platform::status::Status;
 use crate::session::Session;
-use ennead_terminal::units::ago;
-use ennead_terminal::units::size;
 
 /// Pause between two updates. It is long, because listing a repository's backups keeps its node busy for a second or
 /// two.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ennead_components::prometheus;
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_host::clock::{self, pause_for};
+use ennead_terminal::units::ago;
 use serde_json::Value;
 
 use super::servers::wait_for_visitors;
@@ -14,7 +15,6 @@ use super::{Shown, change};
 use crate::apps::traffic::{ask_prometheus, slowest};
 use crate::platform::alerts::{Alert as Firing, firing};
 use crate::session::Session;
-use ennead_terminal::units::ago;
 
 /// Pause between two updates. Prometheus scrapes its targets every 15 seconds.
 const PAUSE: Duration = Duration::from_secs(15);

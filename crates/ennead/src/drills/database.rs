@@ -1,10 +1,10 @@
 //! Drills of the database: a client writes while something fails, and its history of writes is checked.
 
-use crate::cli::Global;
-use crate::cli::drill::Asked;
-use crate::error::{CommandError, OrExit};
-use crate::exit_code::Exit;
-use crate::session::{Session, nothing_yet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
 use camino::Utf8PathBuf;
 use ennead_audit::{Tally, Verdict};
 use ennead_components::haproxy::{READ_PORT, WRITE_PORT};
@@ -13,11 +13,13 @@ use ennead_drill::{
 };
 use ennead_model::{Ref, RefKind, RefResolver};
 use ennead_node::probe::{Login, Password};
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::time::Duration;
 use tokio_util::sync::CancellationToken;
+
+use crate::cli::Global;
+use crate::cli::drill::Asked;
+use crate::error::{CommandError, OrExit};
+use crate::exit_code::Exit;
+use crate::session::{Session, nothing_yet};
 
 /// Runs a drill of the database and records it in the audit log. Returns the report, and the folder with the
 /// evidence. `written` counts acknowledged writes meanwhile.

@@ -1,16 +1,18 @@
 //! What comes before and after a drill.
 
+use std::time::Duration;
+
+use ennead_audit::{Tally, Verdict};
+use ennead_components::{postgres, valkey};
+use ennead_drill::Drill;
+use ennead_host::clock::wait_until;
+
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::leaders::roles;
 use crate::platform::status::status_of;
 use crate::progress::tell_while;
 use crate::session::{Session, nothing_yet};
-use ennead_audit::{Tally, Verdict};
-use ennead_components::{postgres, valkey};
-use ennead_drill::Drill;
-use ennead_host::clock::wait_until;
-use std::time::Duration;
 
 /// How long the platform may take to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_mins(5);

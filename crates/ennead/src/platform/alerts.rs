@@ -1,12 +1,14 @@
 //! The alerts that are firing.
 
-use crate::error::CommandError;
-use crate::exit_code::Exit;
-use crate::session::Session;
+use std::collections::{BTreeMap, BTreeSet};
+
 use ennead_components::prometheus;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::Session;
 
 /// An alert in Alertmanager's format.
 #[derive(Debug, Deserialize)]

@@ -1,8 +1,5 @@
 //! The backup repositories, and what they hold.
 
-use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
-use crate::session::Session;
 use ennead_components::backup::archive::Gap;
 use ennead_components::backup::keep::kept_states;
 use ennead_components::backup::prove::{Proof, last_proof};
@@ -15,6 +12,10 @@ use ennead_spec::Spec;
 use futures::future::join_all;
 use jiff::Timestamp;
 use serde::Serialize;
+
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::session::Session;
 
 /// Returns the nodes that keep a backup repository on their disk.
 pub(crate) fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {

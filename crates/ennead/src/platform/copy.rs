@@ -1,11 +1,12 @@
 //! The separate copy of the database that `ennead restore --into-copy` makes.
 
+use ennead_components::backup::copy::Copy;
+use ennead_model::NodeName;
+
 use super::backups::repository_names;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::session::Session;
-use ennead_components::backup::copy::Copy;
-use ennead_model::NodeName;
 
 pub(crate) fn copy_of(session: &Session) -> Copy {
     Copy::of(&session.spec().platform, &session.spec().options.postgres)

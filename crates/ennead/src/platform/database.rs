@@ -1,16 +1,18 @@
 //! Finds the primary, and runs SQL there.
 
-use crate::error::CommandError;
-use crate::exit_code::Exit;
-use crate::progress::say_with_time;
-use crate::session::Session;
+use std::time::Duration;
+
 use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
 use ennead_components::postgres::psql;
 use ennead_model::NodeName;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use std::time::Duration;
 use tokio::time::timeout;
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::progress::say_with_time;
+use crate::session::Session;
 
 /// How long to wait before naming the instances that have not answered.
 const SILENT: Duration = Duration::from_secs(5);

@@ -1,12 +1,14 @@
 //! Finds clusters that cannot elect a leader again.
 
-use crate::error::CommandError;
-use crate::exit_code::Exit;
-use crate::session::Session;
+use std::time::Duration;
+
 use ennead_components::etcd::DATABASE;
 use ennead_host::clock::wait_until;
 use ennead_model::{Inventory, Node, NodeName};
-use std::time::Duration;
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::Session;
 
 /// Timeout for Patroni to elect another primary: its lease and a few loops.
 const ELECTION_MAX: Duration = Duration::from_mins(1);

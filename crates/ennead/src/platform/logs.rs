@@ -1,15 +1,17 @@
 //! Searches the log stores.
 
-use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
-use crate::session::Session;
-use crate::ui::{self, Tone};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use ennead_components::logs::{Line, Search};
 use ennead_model::NodeName;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use std::collections::BTreeSet;
-use std::time::Duration;
+
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::session::Session;
+use crate::ui::{self, Tone};
 
 /// Timeout for the other stores once one has answered. It is short, because each store has all lines.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -1,15 +1,16 @@
 //! Shows, executes and records the plans of operations.
 
-use crate::cli::{Global, SurvivorArgs};
-use crate::error::CommandError;
-use crate::exit_code::Exit;
-use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
-use crate::ui;
 use ennead_audit::{Tally, Verdict};
 use ennead_executor::walk::{StepResult, WalkReport};
 use ennead_model::{CloudAction, NodeName, Plan, StepAction};
 use ennead_planner::plan::{PlanInput, node_by_node, render_plan, update_plan};
 use tokio_util::sync::CancellationToken;
+
+use crate::cli::{Global, SurvivorArgs};
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
+use crate::ui;
 
 /// Prints a plan. Returns an error if it is blocked.
 pub(crate) fn show(plan: &Plan, json: bool) -> Result<Exit, CommandError> {

@@ -1,5 +1,16 @@
 //! Restores the whole database.
 
+use std::collections::BTreeSet;
+
+use ennead_components::Context;
+use ennead_components::backup::repository::Target;
+use ennead_components::backup::restore::{Restore, goal, in_use, report};
+use ennead_components::kubernetes::apps::database_secret;
+use ennead_model::{Inventory, Plan, Step};
+use ennead_model::{Ref, RefKind, RefResolver as _};
+use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
+use tokio_util::sync::CancellationToken;
+
 use super::operation::{self, Run};
 use super::{database, supabase};
 use crate::cli::Global;
@@ -8,15 +19,6 @@ use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
-use ennead_components::Context;
-use ennead_components::backup::repository::Target;
-use ennead_components::backup::restore::{Restore, goal, in_use, report};
-use ennead_components::kubernetes::apps::database_secret;
-use ennead_model::{Inventory, Plan, Step};
-use ennead_model::{Ref, RefKind, RefResolver as _};
-use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
-use std::collections::BTreeSet;
-use tokio_util::sync::CancellationToken;
 
 /// Restores the newest backup into a new database, after all servers were lost.
 pub(crate) async fn onto_empty(

@@ -1,12 +1,5 @@
 //! Finds the point in the backups to which a restore returns.
 
-use super::backups::{host, repository_names};
-use super::database;
-use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
-use crate::ui;
 use ennead_components::backup::archive::Timelines;
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::archive_last_changes;
@@ -14,6 +7,14 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+
+use super::backups::{host, repository_names};
+use super::database;
+use crate::error::{CommandError, chain};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui;
 
 /// Finds the timeline for a time, after the primary has archived its newest WAL. Queries all repositories, because one
 /// that was unavailable may lack WAL.

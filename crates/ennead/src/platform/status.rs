@@ -1,10 +1,11 @@
 //! The health of every node and component.
 
+use std::collections::BTreeMap;
+
 use ennead_components::base::Updates;
 use ennead_model::{Finding, Health, Inventory, Known, NodeFacts, Observation, ServerFacts};
 use ennead_spec::Spec;
 use serde::Serialize;
-use std::collections::BTreeMap;
 
 /// Disk usage in percent from which a node counts as unhealthy, because programs fail.
 pub(crate) const DISK_FULL: u64 = 99;

@@ -1,11 +1,12 @@
 //! Prepares Supabase's database, and finds its unprotected tables.
 
+use ennead_components::supabase::{DATABASE, REST, login_secret};
+use ennead_model::{NodeName, Ref, RefKind, RefResolver as _};
+
 use super::database::{primary, query, run_script};
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::{self, Tone};
-use ennead_components::supabase::{DATABASE, REST, login_secret};
-use ennead_model::{NodeName, Ref, RefKind, RefResolver as _};
 
 const BOOTSTRAP: &str = include_str!("supabase.sql");
 

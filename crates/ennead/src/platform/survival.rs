@@ -1,9 +1,10 @@
 //! What a layout survives.
 
-use crate::error::CommandError;
-use crate::exit_code::Exit;
 use ennead_planner::survive::{Event, Layout, SERVERS_MAX, Servers, follow};
 use ennead_spec::Spec;
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
 
 /// Returns the properties of a spec that determine which failures it survives.
 pub(crate) fn layout(spec: &Spec) -> Result<Layout, CommandError> {

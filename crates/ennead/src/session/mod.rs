@@ -14,6 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::{Arc, OnceLock};
 
+pub(crate) use audit::{AuditRun, add_walk, nothing_yet};
+use effects::Artifacts;
+pub(crate) use effects::RealEffects;
 use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud, preflight};
 use ennead_executor::nodes::{NodeAccess, NodePool, PoolHost};
 use ennead_executor::walk::{Limits, WalkReport, walk_within};
@@ -32,22 +35,19 @@ use ennead_spec::Spec;
 use ennead_spec::people::People;
 use ennead_spec::vault::{Resolver, Vault};
 use futures::StreamExt as _;
+pub(crate) use lock::ChangeLock;
+use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
+pub(crate) use spec::{Checked, check_spec, cloud_access};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
+pub(crate) use vault::{OperatorVault, certificate_findings, vault_error};
 
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::progress::WalkView;
 use crate::{paths, ui};
-pub(crate) use audit::{AuditRun, add_walk, nothing_yet};
-use effects::Artifacts;
-pub(crate) use effects::RealEffects;
-pub(crate) use lock::ChangeLock;
-use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
-pub(crate) use spec::{Checked, check_spec, cloud_access};
-pub(crate) use vault::{OperatorVault, certificate_findings, vault_error};
 
 /// The port of SSH on every node.
 const SSH_PORT: u16 = 22;

@@ -13,6 +13,7 @@ use ennead_components::backup::{Repository, Store};
 use ennead_host::clock;
 use ennead_host::ssh::SshHost;
 use ennead_model::NodeName;
+use ennead_terminal::units::{ago, size};
 use futures::future::join_all;
 use jiff::Timestamp;
 
@@ -25,7 +26,6 @@ use crate::platform::restore_target::parse_time;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
-use ennead_terminal::units::{ago, size};
 
 /// Timeout for a node to answer.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(30);

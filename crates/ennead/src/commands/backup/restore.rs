@@ -3,6 +3,7 @@
 use ennead_components::backup::restore::goal;
 use ennead_host::clock;
 use ennead_planner::plan::restores;
+use ennead_terminal::units::ago;
 use jiff::Timestamp;
 
 use super::copy;
@@ -15,7 +16,6 @@ use crate::platform::restore::{carry_out, decide};
 use crate::platform::restore_target::{parse_time, target};
 use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
-use ennead_terminal::units::ago;
 
 /// Restores the database after the operator has typed the platform's name.
 pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, CommandError> {

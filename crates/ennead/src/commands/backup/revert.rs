@@ -2,6 +2,7 @@
 
 use ennead_components::backup::keep::revert;
 use ennead_components::backup::{Repository, Store};
+use jiff::Timestamp;
 
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
@@ -9,7 +10,6 @@ use crate::platform::backups::host;
 use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui;
-use jiff::Timestamp;
 
 /// Reverts one repository after another, so that the others remain available for a restore.
 pub(super) async fn run(

@@ -14,7 +14,7 @@ use crate::exit_code::Exit;
 use crate::findings;
 use crate::progress::tell_while;
 use crate::session;
-use crate::ui::{self};
+use crate::ui;
 
 /// Prints the findings, or the requested report. Errors among the findings determine the exit code.
 pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, CommandError> {

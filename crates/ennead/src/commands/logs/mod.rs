@@ -22,7 +22,7 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::logs::{newest, query, warn};
 use crate::session::Session;
-use crate::ui::{self};
+use crate::ui;
 
 /// Default number of lines.
 const USUAL: u32 = 50;

@@ -1,6 +1,7 @@
 //! `ennead secrets rotate --all`: after a leak, renews all secrets that can change without downtime, and lists the
 //! rest.
 
+use ennead_components::ALL;
 use ennead_components::kubernetes::apps::UNTIL_SET;
 use ennead_components::{SET_BY_YOU, supabase};
 use ennead_host::clock;
@@ -9,7 +10,6 @@ use ennead_spec::vault::{SecretFacts, TrustPhase, Vault};
 use crate::error::CommandError;
 use crate::session::OperatorVault;
 use crate::ui;
-use ennead_components::ALL;
 
 /// Renews the secrets, and prints what is left to do.
 pub(super) fn run(vault: &mut OperatorVault) -> Result<(), CommandError> {
