@@ -101,10 +101,15 @@ pub(crate) fn make_directory(path: &Utf8Path, mode: u32, owner: Owner) -> io::Re
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         other => other?,
     }
+    // Whoever owns the parent could replace the directory with a link, and would be given the link's target.
+    let parent = path.parent().and_then(|parent| fs::metadata(parent).ok());
+    let is_foreign = parent.is_some_and(|it| ![0, Uid::effective().as_raw()].contains(&it.uid()));
+    let flags = if is_foreign { nix::libc::O_NOFOLLOW } else { 0 } | nix::libc::O_DIRECTORY;
+    let directory = fs::OpenOptions::new().read(true).custom_flags(flags).open(path)?;
     if let Some((uid, gid)) = owner {
-        std::os::unix::fs::chown(path, Some(uid.as_raw()), Some(gid.as_raw()))?;
+        std::os::unix::fs::fchown(&directory, Some(uid.as_raw()), Some(gid.as_raw()))?;
     }
-    fs::set_permissions(path, fs::Permissions::from_mode(mode))
+    directory.set_permissions(fs::Permissions::from_mode(mode))
 }
 
 /// Returns the metadata of a path; links are followed.

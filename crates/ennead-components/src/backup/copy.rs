@@ -144,6 +144,7 @@ impl Copy {
     pub fn load(&self, database: &str, role: Option<&str>) -> Command {
         let load = Command::new(self.0.program("pg_restore").program);
         let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database]);
-        postgres::log_in(load.args(["--single-transaction", "--no-owner"]), role)
+        let load = load.arg("--single-transaction").args(role.map(|_| "--no-owner"));
+        postgres::log_in(load, role)
     }
 }

@@ -226,14 +226,18 @@ async fn settled_role(host: &dyn Host) -> Result<Role, String> {
     }
 }
 
-/// Returns whether the role exists with the right password and reaches its database. Connects over TCP, because the
-/// socket lets this user in without a password.
+/// Returns whether the role exists with the right password and only it reaches its database. Connects over TCP,
+/// because the socket lets this user in without a password.
 async fn can_log_in(host: &dyn Host, database: &Database) -> Result<bool, ComponentError> {
     let login = Command::new("psql")
         .args(["--no-psqlrc", "--quiet", "--host", "127.0.0.1"])
         .env("PGSSLMODE", "require")
         .args(["--username", &database.role, "--dbname", &database.role, "--no-password"])
-        .args(["--command", "SELECT"])
+        // Fails while everybody may connect.
+        .args([
+            "--command",
+            "SELECT 1 / (NOT has_database_privilege('public', current_database(), 'CONNECT'))::int",
+        ])
         .env("PGPASSFILE", &*database.passfile)
         .user(USER);
     Ok(host.run(&login).await?.success())

@@ -58,6 +58,9 @@ pub(crate) struct RestoreArgs {
     /// Restore this table from the copy; without --to, from the existing copy
     #[arg(long, value_name = "[DATABASE.]SCHEMA.TABLE", requires = "into_copy")]
     pub(crate) table: Option<String>,
+    /// Load the table as the superuser, which also runs its functions with all rights
+    #[arg(long, requires = "table")]
+    pub(crate) superuser: bool,
     /// Remove the copy
     #[arg(long, conflicts_with_all = ["to", "yes", "into_copy"])]
     pub(crate) remove_copy: bool,

@@ -37,6 +37,10 @@ pub(super) fn run() -> ExitCode {
         let answer = lab.place.ennead(&["database", "create", "auditor"]);
         assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
         lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+        lab.place.edit_spec("database = \"moved\"", "database = \"reports\"");
+        lab.expect_up();
+        let answer = lab.place.ennead(&["deploy", "moved"]);
+        assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
     });
     checks.run("a pod cannot talk to the Sentinels", |lab| {
         assert!(in_pod(lab, REDIS, "PUBLISH news 1").contains(":0"));
@@ -141,8 +145,8 @@ fn expect_closed_databases(lab: &TestLab) {
     for variable in ["DATABASE_URL", "DIRECT_DATABASE_URL"] {
         let opens = |database| as_application(lab, variable, database, "SELECT").code == 0;
         assert_eq!(
-            ["evil", "moved", "postgres", "template1"].map(opens),
-            [true, false, false, false]
+            ["evil", "moved", "app", "postgres", "template1"].map(opens),
+            [true, false, false, false, false]
         );
     }
     let unlimited = as_application(lab, "DIRECT_DATABASE_URL", "evil", "SHOW temp_file_limit");

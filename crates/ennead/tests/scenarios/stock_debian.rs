@@ -100,7 +100,10 @@ fn expect_no_drift(lab: &TestLab) {
 
 fn expect_kernel_settings(lab: &TestLab) {
     lab.on_ok(DATABASE, "grep -F '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled");
-    lab.on_ok(DATABASE, "ls -l /proc/$(systemctl show -P MainPID patroni)/fd | grep watchdog");
+    lab.on_ok(
+        DATABASE,
+        "runuser -u postgres -- test -c /dev/patroni-watchdog -a -w /dev/patroni-watchdog",
+    );
 }
 
 fn cut_the_power(lab: &TestLab) {

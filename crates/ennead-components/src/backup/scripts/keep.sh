@@ -1,6 +1,9 @@
 # shellcheck shell=dash disable=SC2012,SC2174
 set -eu; export LC_ALL=C
 live=$1 kept=$2 stanza=$3 days=$4 info="backup/$3/backup.info"
+for path in "$live" "$live/archive" "$live/archive/$stanza" "$live/backup" "$live/backup/$stanza" "$live/$info"; do
+  [ ! -L "$path" ] || { echo "$path is a link, so new backups are not protected: find out who made it" >&2; exit 1; }
+done
 [ -e "$live/$info" ] || exit 0
 mkdir -p -m 0700 "$kept"
 [ "$(stat -c %u "$kept")" = 0 ] || { echo "$kept does not belong to root: find out who made it, then remove it" >&2; exit 1; }

@@ -142,7 +142,8 @@ postgresql:
 
 # Used if the device exists: see /etc/ennead/watchdog.
 watchdog:
-  mode: automatic
+  # Without a replica that could take over, a reboot would only do harm.
+  mode: '{% if peers.len() > 1 %}automatic{% else %}off{% endif %}'
   device: /dev/patroni-watchdog
   # Seconds before the lease ends. With more, a loop that waits twice for etcd and then for a replica reboots the node.
   safety_margin: 1

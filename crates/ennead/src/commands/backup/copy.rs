@@ -74,7 +74,7 @@ pub(super) async fn run(
             None => make(&session, &names, time).await?,
         };
         match &wanted {
-            Some(wanted) => restore_table(&session, &node, wanted).await,
+            Some(wanted) => restore_table(&session, &node, wanted, args.superuser).await,
             None => Ok(()),
         }
     };
@@ -129,6 +129,7 @@ async fn restore_table(
     session: &Session,
     node: &NodeName,
     wanted: &Wanted,
+    superuser: bool,
 ) -> Result<(), CommandError> {
     let (copy, table) = (copy_of(session), &wanted.table);
     let from = host(session, node).await?;
@@ -161,7 +162,8 @@ async fn restore_table(
     let watch = clock::Stopwatch::start();
     let to = host(session, &primary).await?;
     let owner = session.run_on(node, copy.owner(&database, table)).await?;
-    let role = role_of(session, &primary, stand_in(&database, owner.trim())).await?;
+    let stand_in = stand_in(&database, owner.trim());
+    let role = if superuser { None } else { role_of(session, &primary, stand_in).await? };
     let load = copy.load(&database, role.as_deref());
     let bytes = pipe((&from, copy.dump(&database, table)), (&to, load)).await?;
     say_with_time(&format!(
@@ -205,7 +207,8 @@ async fn pipe(
             let message =
                 format!("{program} on {} ended with status {status}: {stderr}", host.name());
             return Err(CommandError::new(Exit::ApplyFailed, message)
-                .hint("the running database was not changed"));
+                .hint("the running database was not changed")
+                .hint("if the table's owner lacks a privilege and you trust its functions, add --superuser"));
         }
     }
     Ok(bytes)
