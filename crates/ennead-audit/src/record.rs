@@ -69,7 +69,7 @@ pub enum Event {
         command: String,
         /// Digest of the spec's text.
         spec_sha256: Digest,
-        /// Revision of the secrets file; absent in records of older programs.
+        /// Revision of the secrets file; absent if the command sends no secrets.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         secrets_revision: Option<u64>,
         /// Digest of the plan; absent when the command has none.

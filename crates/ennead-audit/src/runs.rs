@@ -33,7 +33,7 @@ pub struct Run {
     pub command: String,
     /// Digest of the spec's text.
     pub spec_sha256: Digest,
-    /// Revision of the secrets file; `None` in records of older programs.
+    /// Revision of the secrets file; `None` if the command sends no secrets.
     pub secrets_revision: Option<u64>,
     pub plans: Vec<Digest>,
     /// How it ended.
@@ -84,16 +84,17 @@ pub enum Outdated<'a> {
     Spec(&'a Run),
 }
 
-/// Compares a spec and secrets with what `up` rolled out since the platform was last deleted.
+/// Compares a spec and secrets with what was rolled out since the platform was last deleted. `has_revision` tells whether
+/// the secrets include a revision.
 pub fn outdated<'a>(
     runs: &'a [Run],
     spec_sha256: &Digest,
-    secrets_revision: u64,
+    has_revision: impl Fn(u64) -> bool,
 ) -> Option<Outdated<'a>> {
     let founded = runs.iter().rposition(|run| run.command == "down").map_or(0, |down| down + 1);
     let rollouts = || runs.iter().skip(founded).filter(|run| run.command == "up");
-    let is_newer = |run: &&Run| run.secrets_revision.is_some_and(|it| it > secrets_revision);
-    if let Some(newer) = rollouts().rfind(is_newer) {
+    let sent = runs.iter().skip(founded).rfind(|run| run.secrets_revision.is_some());
+    if let Some(newer) = sent.filter(|run| !run.secrets_revision.is_some_and(has_revision)) {
         return Some(Outdated::Secrets(newer));
     }
     let last = rollouts().next_back()?;
@@ -122,14 +123,16 @@ mod tests {
 
     #[test]
     fn older_secrets_and_replaced_specs_are_reported_until_the_platform_is_deleted() {
-        let mut runs = vec![run("up", "a", 1), run("up", "b", 3), run("backup", "a", 9)];
-        let of =
-            |runs: &[Run], spec: &str, secrets| match outdated(runs, &Digest(spec.into()), secrets)
-            {
-                Some(Outdated::Secrets(run)) => format!("secrets {}", run.spec_sha256.0),
-                Some(Outdated::Spec(run)) => format!("spec {}", run.spec_sha256.0),
-                None => String::new(),
-            };
+        let mut runs = vec![run("up", "a", 1), run("up", "b", 2), run("deploy", "b", 3)];
+        let of = |runs: &[Run], spec: &str, secrets: u64| match outdated(
+            runs,
+            &Digest(spec.into()),
+            |it| it <= secrets,
+        ) {
+            Some(Outdated::Secrets(run)) => format!("secrets {}", run.spec_sha256.0),
+            Some(Outdated::Spec(run)) => format!("spec {}", run.spec_sha256.0),
+            None => String::new(),
+        };
         assert_eq!(of(&runs, "b", 3), "");
         assert_eq!(of(&runs, "new", 4), "");
         assert_eq!(of(&runs, "b", 2), "secrets b");

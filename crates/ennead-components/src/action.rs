@@ -110,7 +110,14 @@ pub(crate) fn udp(number: u16, peers: Peers, purpose: &str) -> Port {
 
 /// A port with any protocol, for nodes but not for containers.
 pub(crate) fn port(number: u16, protocol: Protocol, peers: Peers, purpose: &str) -> Port {
-    Port { number, protocol, peers, for_containers: false, purpose: purpose.to_owned() }
+    Port {
+        number,
+        protocol,
+        peers,
+        for_containers: false,
+        clients: &[],
+        purpose: purpose.to_owned(),
+    }
 }
 
 /// Holds if a GET request for the URL returns status 200, and the server has a certificate of the platform.
@@ -137,9 +144,14 @@ pub(crate) fn https_ok_as(client: &Purpose<'_>, url: String) -> Condition {
     }
 }
 
-/// An endpoint with metrics that requires a client certificate of the platform, but no login.
+/// The port of an exporter, for Prometheus and the node's health check.
+pub(crate) fn metrics_port(number: u16) -> Port {
+    tcp(number, peers(&["prometheus"]), "metrics").accepts(crate::metrics::CLIENTS)
+}
+
+/// An endpoint with metrics that requires a client certificate, but no login.
 pub(crate) fn metrics(job: &str, port: u16) -> Endpoint {
-    Endpoint { job: job.to_owned(), port, login: None, labels: Vec::new() }
+    Endpoint { job: job.to_owned(), port, login: None, is_local: false, labels: Vec::new() }
 }
 
 /// Holds if the command, run as root, exits with status 0.

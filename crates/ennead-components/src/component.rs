@@ -131,6 +131,8 @@ pub struct Component {
     pub check: fn(&Context<'_>) -> Vec<Finding>,
     /// Whether the node's disk may have data that no other instance has.
     pub holds_data: bool,
+    /// What users notice while no instance runs, and what is lost with the last one's disk.
+    pub without: &'static str,
     /// Whether it can be removed from a running node, by stopping its units and deleting its files.
     pub can_leave: bool,
     /// Its secrets that cannot change while it runs, each with the reason and what to do after a leak. Commands that
@@ -155,6 +157,7 @@ impl Component {
             offers: declare,
             check: |_| Vec::new(),
             holds_data: false,
+            without: "",
             can_leave: true,
             kept_secrets: &[],
             observe: |_| Box::pin(async { Ok(Observed::default()) }),

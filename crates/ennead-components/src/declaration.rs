@@ -40,6 +40,8 @@ pub struct Declaration {
     /// Actions that make the instance leave its cluster. They run when the spec no longer has the component on the
     /// node, before its units are stopped for good. They are not part of the component's normal order.
     pub leave: Vec<NodeAction>,
+    /// Actions that make this instance ready before another one leaves, for example by copying what that one has.
+    pub take_over: Vec<NodeAction>,
     /// Ports on which the instance listens, and who may connect.
     pub ports: Vec<Port>,
     /// Network interfaces that it creates.
@@ -67,8 +69,8 @@ pub struct Declaration {
     pub dashboard: String,
 }
 
-/// Metrics of an instance: `/metrics` over TLS on the node's private address. Prometheus presents a certificate of the
-/// platform. The port must also be in `ports`.
+/// Metrics of an instance: `/metrics` over TLS on the node's private address. Prometheus presents its certificate.
+/// The port must also be in `ports`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     /// Its job in Prometheus: usually the name of its unit without `.service`, for example `etcd`.
@@ -76,6 +78,9 @@ pub struct Endpoint {
     pub port: u16,
     /// A user, and the name of the secret with the password, if a certificate is not enough.
     pub login: Option<(String, String)>,
+    /// Whether the program serves plain HTTP on loopback instead, because it could not tell Prometheus from its other
+    /// clients. The component `metrics` then answers on the private address.
+    pub is_local: bool,
     /// Labels of its metrics. Labels that begin with `__` control how Prometheus sends its requests.
     pub labels: Vec<(String, String)>,
 }
@@ -89,7 +94,7 @@ pub struct Exporter {
     pub port: u16,
     /// Its arguments, without the address to listen on.
     pub arguments: Vec<String>,
-    /// An environment variable with its login: `NAME=VALUE`.
+    /// Environment variables with its login: lines of `NAME=VALUE`.
     pub login: String,
     /// The system user that it runs as.
     pub user: String,
@@ -131,6 +136,8 @@ pub struct Port {
     /// Whether containers may connect too: those on the nodes in `peers`, and on the node itself. Otherwise, containers
     /// can connect only if `peers` is [`Peers::World`].
     pub for_containers: bool,
+    /// The names of the certificates that its program accepts from clients. Empty if no certificate opens it.
+    pub clients: &'static [&'static str],
     /// What the port is for, in a few words.
     pub purpose: String,
 }
@@ -139,6 +146,11 @@ impl Port {
     /// Opens the port to containers too, for applications.
     pub(crate) fn for_containers(self) -> Self {
         Self { for_containers: true, ..self }
+    }
+
+    /// Declares the certificates that open the port. The program's settings must enforce it.
+    pub(crate) fn accepts(self, clients: &'static [&'static str]) -> Self {
+        Self { clients, ..self }
     }
 }
 
@@ -199,7 +211,7 @@ pub const SET_BY_YOU: &str = "to be set by you";
 /// A secret. If it does not exist yet, ennead creates it with a random value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretRequest {
-    /// Its name, unique in the platform, for example `postgres-rewind`.
+    /// Its name, unique in the platform, for example `patroni-rest`.
     pub name: String,
     /// What the secret is for, as `ennead secrets list` shows it.
     pub purpose: String,

@@ -1,14 +1,18 @@
 //! The platform's names, and the certificates for them.
 //!
-//! A certificate contains its node's names and private address, and those of the loopback interface. So clients can
-//! verify it whichever of them they use.
+//! A certificate contains its node's names and private address, and the loopback address. So clients can verify it
+//! whichever of them they use. A client's certificate also contains its identity, by which servers tell clients apart.
 
 use std::net::Ipv4Addr;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_model::Node;
 
-use crate::{Certificate, Context, Usage};
+use crate::{Certificate, Context, Usage, etcd};
+
+/// The domain of all identities that the database's etcd must refuse. With a list of accepted names, etcd 3.5 could not
+/// serve Patroni (etcd issue 15755). So it trusts `@{ca:etcd}`, a form of the authority that excludes this domain.
+pub const NOT_OF_ETCD: &str = "client.invalid";
 
 /// Path of the platform's certificate authority on every node. The component `base` writes it.
 pub const CA_PATH: &str = "/etc/ennead/ca.pem";
@@ -21,6 +25,19 @@ pub fn internal_name(context: &Context<'_>, name: &str) -> String {
 /// Returns the name under which clients reach the database through any load balancer.
 pub fn database_name(context: &Context<'_>) -> String {
     internal_name(context, "db")
+}
+
+/// Returns the DNS name that only certificates of this name have.
+fn identity(name: &str) -> String {
+    let is_of_etcd = etcd::DATABASE.identities.contains(&name);
+    format!("{name}.{}", if is_of_etcd { "etcd.invalid" } else { NOT_OF_ETCD })
+}
+
+/// Returns the DNS names that a server accepts if it cannot check common names. Certificates from before identities
+/// have `localhost` instead, and keep working while `up` replaces them.
+pub(crate) fn identities(clients: &[&str]) -> String {
+    let names = clients.iter().map(|name| identity(name)).chain(["localhost".to_owned()]);
+    names.collect::<Vec<_>>().join(",")
 }
 
 /// The owner and purpose of a certificate.
@@ -51,17 +68,15 @@ impl Purpose<'_> {
     }
 }
 
-/// Returns a certificate with the node's names and private address, and those of the loopback interface.
+/// Returns a certificate with the node's names and addresses.
 pub fn leaf(context: &Context<'_>, node: &Node, purpose: &Purpose<'_>) -> Certificate {
+    let mut dns_names = vec![node.name.to_string(), internal_name(context, node.name.as_str())];
+    dns_names.extend((purpose.usage != Usage::Server).then(|| identity(purpose.name)));
     Certificate {
         name: purpose.name.to_owned(),
         common_name: purpose.common_name.to_owned(),
         organization: String::new(),
-        dns_names: vec![
-            node.name.to_string(),
-            internal_name(context, node.name.as_str()),
-            "localhost".to_owned(),
-        ],
+        dns_names,
         addresses: vec![node.address, Ipv4Addr::LOCALHOST],
         usage: purpose.usage,
         cert_path: purpose.cert_path(),

@@ -14,6 +14,7 @@ pub mod component;
 pub mod declaration;
 pub mod etcd;
 pub mod firewall;
+mod gate;
 pub mod guard;
 pub mod haproxy;
 pub mod journal;

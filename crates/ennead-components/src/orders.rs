@@ -222,8 +222,8 @@ mod tests {
 
     #[test]
     fn secrets_are_only_in_secret_files() {
-        use RefKind::{CloudToken, HostKey, Key, Secret, SupabaseKey, WgPrivate};
-        let secrets = [CloudToken, HostKey, Key, Secret, SupabaseKey, WgPrivate];
+        use RefKind::{CloudToken, HostKey, Key, OtherSecret, Secret, SupabaseKey, WgPrivate};
+        let secrets = [CloudToken, HostKey, Key, OtherSecret, Secret, SupabaseKey, WgPrivate];
         let (fleet, mut options, inventory) =
             (everything(), Options::default(), Inventory::empty());
         for distribution in [Distribution::Kube, Distribution::K3s] {

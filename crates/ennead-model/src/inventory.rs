@@ -43,6 +43,9 @@ pub struct CloudInventory {
     pub zones: BTreeMap<String, ZoneFacts>,
     /// Names that the platform needs but that are taken by somebody else, as `kind/name`.
     pub foreign: Vec<String>,
+    /// The other platforms that own names which this one wants, by `kind/name`.
+    #[serde(default)]
+    pub owners: BTreeMap<String, String>,
 }
 
 /// A network as the cloud reports it.

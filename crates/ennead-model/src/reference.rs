@@ -15,8 +15,11 @@ use thiserror::Error;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefKind {
-    /// A password or random token: `@{secret:postgres-superuser}`.
+    /// A password or random token: `@{secret:patroni-rest}`.
     Secret,
+    /// A second value that servers accept for a password which changes with the certificate authority: first the new
+    /// one, then the old one. At other times, the password itself: `@{other-secret:valkey-admin}`.
+    OtherSecret,
     /// The API key of a Supabase role: `@{supabase-key:anon}`.
     SupabaseKey,
     /// The platform's certificate authority as PEM, or both while one replaces the other: `@{ca:platform}`.
@@ -51,8 +54,9 @@ pub enum RefKind {
 
 impl RefKind {
     /// All kinds, with their names in references.
-    pub const ALL: [(Self, &'static str); 16] = [
+    pub const ALL: [(Self, &'static str); 17] = [
         (Self::Secret, "secret"),
+        (Self::OtherSecret, "other-secret"),
         (Self::SupabaseKey, "supabase-key"),
         (Self::Ca, "ca"),
         (Self::Cert, "cert"),

@@ -8,7 +8,7 @@ use ennead_audit::{Event, LogError, Record};
 use ennead_host::files;
 
 /// Directory from which the node exporter reads all `.prom` files.
-const DIRECTORY: &str = "/var/lib/prometheus/node-exporter";
+const DIRECTORY: &str = "/var/lib/ennead-metrics";
 /// Maximum number of commands in the metrics. The most recent ones are kept.
 const COMMANDS_MAX: usize = 20;
 

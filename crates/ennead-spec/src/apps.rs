@@ -22,6 +22,8 @@ const NODE_PORTS: std::ops::Range<u16> = 30_000..32_768;
 const REPLICAS: u32 = 2;
 const REPLICAS_MAX: u32 = 1000;
 const MEMORY_MIB: u32 = 256;
+const DISK_GIB: u32 = 2;
+const DISK_GIB_MAX: u32 = 1000;
 const MEMORY_MIB_MAX: u32 = 1 << 20;
 /// Maximum length of a role's name; PostgreSQL truncates longer ones.
 const NAME_BYTES_MAX: usize = 63;
@@ -97,6 +99,7 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
         metrics: table.text("metrics").and_then(|_| read_path(table, "metrics")),
         replicas: read_number(table, "replicas", 0, REPLICAS_MAX).unwrap_or(REPLICAS),
         memory_mib: read_number(table, "memory_mib", 16, MEMORY_MIB_MAX).unwrap_or(MEMORY_MIB),
+        disk_gib: read_number(table, "disk_gib", 1, DISK_GIB_MAX).unwrap_or(DISK_GIB),
         environment: environment.into_iter().flatten().map(texts).collect(),
         secrets: table.texts("secrets").into_iter().map(|(_, name)| name.to_owned()).collect(),
         database,

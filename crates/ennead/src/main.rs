@@ -95,6 +95,15 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Psql(args) => return commands::database::run_psql(&global, &args).await,
         Command::Database(command) => commands::database::run(&global, &command).await?,
         Command::Update(args) => commands::operate::update(&global, &args).await?,
+        Command::Replace(args)
+            if commands::operate::delete_for_replacement(&global, &args).await? =>
+        {
+            let up = commands::up::run(&global, &cli::UpArgs::default()).await;
+            up.map_err(|error| {
+                error.hint("the old server is gone: continue with `ennead up`, not `replace`")
+            })?
+        }
+        Command::Replace(_) => Exit::Done,
         Command::Maintenance(args) => commands::operate::maintenance(&global, &args).await?,
         Command::Etcd(command) => commands::etcd::run(&global, &command).await?,
         Command::Supabase(command) => commands::supabase::run(&global, &command).await?,

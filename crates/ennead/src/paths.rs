@@ -1,7 +1,8 @@
 //! Paths on the operator's machine.
 
-use camino::Utf8PathBuf;
+use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::environment::{self, home_directory, state_directory};
+use ennead_model::sha256_hex;
 use ennead_spec::Spec;
 
 use crate::cli::Global;
@@ -13,9 +14,19 @@ pub(crate) fn artifacts() -> Utf8PathBuf {
     if ennead_host::files::make_directory(&shared).is_ok() {
         return shared;
     }
+    cache().join("artifacts")
+}
+
+/// Returns the folder with the image store for a build context. Dockerfiles can change their store, so each context has
+/// its own.
+pub(crate) fn builder(context: &Utf8Path) -> Utf8PathBuf {
+    cache().join(format!("builders/{:.16}", sha256_hex(context.as_str())))
+}
+
+fn cache() -> Utf8PathBuf {
     environment::read("XDG_CACHE_HOME")
         .map_or_else(|| home_directory().join(".cache"), Utf8PathBuf::from)
-        .join("ennead/artifacts")
+        .join("ennead")
 }
 
 /// Returns the path of a platform's audit log. Platforms with the same name in different clouds have separate logs.

@@ -44,5 +44,6 @@ pub static COMPONENT: Component = Component {
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    without: "backups pause, and those that are not on a volume or at S3 are lost",
     ..Component::new(NAME, &plan::declare)
 };

@@ -12,7 +12,7 @@ use super::store::Store;
 use super::{NAME, Options, prove};
 use crate::action::{directory, file, owned_file, peers, secret_file, tcp, unit, verb};
 use crate::leaf::{CA_PATH, Purpose, leaf};
-use crate::postgres::{SOCKET_DIRECTORY, USER, data_directory};
+use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
 use crate::render::render;
 use crate::{Context, Declaration, SET_BY_YOU, SecretRequest, Usage};
 
@@ -27,6 +27,9 @@ const DIRECTORY: &str = "/etc/pgbackrest";
 const CONFIG_PATH: &str = "/etc/pgbackrest/pgbackrest.conf";
 const COPY_CONFIG_PATH: &str = "/etc/pgbackrest/copy.conf";
 const TLS_DIRECTORY: &str = "/etc/pgbackrest/tls";
+/// What the server on a database node sees of pgBackRest's settings.
+const SERVER_DIRECTORY: &str = "/etc/pgbackrest/server";
+const SERVER_CONFIG_PATH: &str = "/etc/pgbackrest/server/pgbackrest.conf";
 const DROP_IN_PATH: &str = "/etc/systemd/system/pgbackrest.service.d/ennead.conf";
 const SERVER: &str = "pgbackrest.service";
 const VOLUME: &str = "ennead-backup-volume.service";
@@ -35,9 +38,11 @@ const PORT: u16 = 8432;
 const SPOOL_DIRECTORY: &str = "/var/spool/pgbackrest";
 /// Timeout for registering the database with a repository, in seconds: all database nodes have to answer first.
 const STANZA_DEADLINE_S: u32 = 180;
+/// Timeout for a new repository's first backup, in seconds.
+const BACKUP_DEADLINE_S: u32 = 6 * 3600;
 const HEALTH_DEADLINE_S: u32 = 30;
 
-/// One certificate for both ends of each connection: a server authorises clients by their common name.
+/// The certificate of every server. Backup nodes also use it as clients of database nodes.
 const CERTIFICATE: Purpose<'static> = Purpose {
     name: NAME,
     common_name: NAME,
@@ -46,6 +51,28 @@ const CERTIFICATE: Purpose<'static> = Purpose {
     owner: USER,
     group: USER,
 };
+
+/// The certificate of database nodes as clients of backup nodes.
+const ARCHIVE: Purpose<'static> =
+    Purpose { name: "archive", common_name: "archive", usage: Usage::Client, ..CERTIFICATE };
+/// The certificate of the server on database nodes. Backup nodes can read its key, so it opens nothing.
+const DATABASE_SERVER: Purpose<'static> = Purpose {
+    usage: Usage::Server,
+    directory: SERVER_DIRECTORY,
+    owner: BACKUP,
+    group: BACKUP,
+    ..CERTIFICATE
+};
+
+#[derive(Template)]
+#[template(path = "backup/templates/server.conf", escape = "none")]
+struct ServerConfig<'a> {
+    address: String,
+    stanza: &'a str,
+    ca: &'a str,
+    certificate: Purpose<'a>,
+    data_directory: String,
+}
 
 #[derive(Template)]
 #[template(path = "backup/templates/pgbackrest.conf", escape = "none")]
@@ -65,6 +92,8 @@ struct Config<'a> {
     s3_secret: String,
     ca: &'a str,
     certificate: Purpose<'a>,
+    archive: Purpose<'a>,
+    is_repository: bool,
     options: &'a Options,
 }
 
@@ -80,6 +109,10 @@ struct ArchivePush<'a> {
 #[template(path = "backup/templates/drop-in.conf", escape = "none")]
 struct DropIn {
     has_volume: bool,
+    /// The server's user, on a database node.
+    confined: Option<&'static str>,
+    /// The folder that contains the data directory, which Patroni may replace.
+    data: String,
 }
 
 #[derive(Template)]
@@ -112,9 +145,15 @@ struct Samples<'a> {
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let repositories = repositories(context.fleet, &context.options.backup);
-    let certificate = CERTIFICATE;
+    let (certificate, config, clients): (_, _, &[&str]) = if is_repository(node) {
+        (CERTIFICATE, CONFIG_PATH, &[ARCHIVE.name])
+    } else {
+        (DATABASE_SERVER, SERVER_CONFIG_PATH, &[CERTIFICATE.name])
+    };
+    let confined = (!is_repository(node)).then_some(BACKUP);
+    let data = format!("/var/lib/postgresql/{}", context.options.postgres.version);
     let watched = [
-        CONFIG_PATH.into(),
+        config.into(),
         DROP_IN_PATH.into(),
         certificate.cert_path(),
         certificate.key_path(),
@@ -130,9 +169,12 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         certificates: vec![leaf(context, node, &certificate)],
         secrets: secrets(&context.options.backup),
-        files: vec![file(DROP_IN_PATH, render(&DropIn { has_volume: volume.is_some() }))],
+        files: vec![file(
+            DROP_IN_PATH,
+            render(&DropIn { has_volume: volume.is_some(), confined, data }),
+        )],
         units: vec![unit(SERVER, OnChange::Restart, &watched)],
-        ports: vec![tcp(PORT, peers(&[NAME]), "backups")],
+        ports: vec![tcp(PORT, peers(&[NAME]), "backups").accepts(clients)],
         alerts: include_str!("alerts.yml").to_owned(),
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()
@@ -193,6 +235,8 @@ fn add_repositories(
     // Sticky: pgBackRest writes here, but cannot replace root's files.
     declaration.directories.push(directory(REPOSITORY_DIRECTORY, "root", USER, 0o1770));
     let path = format!("{REPOSITORY_DIRECTORY}/{}/backup/{stanza}", node.name);
+    let condition = Condition::PathExists { path: format!("{path}/latest").into() };
+    declaration.take_over.push(NodeAction::WaitUntil { condition, deadline_s: BACKUP_DEADLINE_S });
     let gaps = [Store::Disk.gap_path(), Store::S3.gap_path()];
     declaration.samples = render(&Samples { path, proof: prove::REPORT_PATH, gaps, s3 });
 }
@@ -209,8 +253,24 @@ fn add_database(
     let all = render(&config(context, node, repositories.iter().collect(), own()));
     let push = render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY });
     declaration.samples = render(&DroppedSamples { repos: repositories, spool: SPOOL_DIRECTORY });
-    declaration.directories.push(directory(SPOOL_DIRECTORY, USER, USER, 0o750));
+    declaration.directories.extend([
+        directory(SPOOL_DIRECTORY, USER, USER, 0o750),
+        directory(SERVER_DIRECTORY, "root", "root", 0o755),
+    ]);
+    let (name, home) = (BACKUP.to_owned(), "/nonexistent".into());
+    declaration.users.push(NodeAction::User { name, home, groups: Vec::new() });
+    declaration.certificates.push(leaf(context, node, &ARCHIVE));
+    let server = ServerConfig {
+        address: node.address.to_string(),
+        stanza,
+        ca: CA_PATH,
+        certificate: DATABASE_SERVER,
+        data_directory: data_directory(context.options.postgres.version),
+    };
     declaration.files.extend([
+        file(SERVER_CONFIG_PATH, render(&server)),
+        // Where older versions had the key.
+        NodeAction::Absent { path: CERTIFICATE.key_path() },
         secret_file(CONFIG_PATH, all, "root", USER),
         owned_file("/etc/pgbackrest/archive-push", push, "root", "root", 0o755),
     ]);
@@ -245,6 +305,8 @@ fn config<'a>(
         s3_secret: Ref::new(RefKind::Secret, S3_SECRET).to_string(),
         ca: CA_PATH,
         certificate: CERTIFICATE,
+        archive: ARCHIVE,
+        is_repository: is_repository(node),
         options: &context.options.backup,
     }
 }

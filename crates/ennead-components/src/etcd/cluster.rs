@@ -32,6 +32,10 @@ pub struct Cluster {
     pub(super) client_port: u16,
     /// Components whose nodes may read and write.
     pub(crate) clients: &'static [&'static str],
+    /// Names of the certificates with which they may.
+    pub(crate) identities: &'static [&'static str],
+    /// The name of `peer`, as a list.
+    pub(super) peer_identities: &'static [&'static str],
     /// Certificate that the server presents to clients; `etcdctl` on the node uses it too.
     pub(super) client: Purpose<'static>,
     /// Certificate that members present to each other.
@@ -45,6 +49,8 @@ pub static DATABASE: Cluster = Cluster {
     data_directory: "/var/lib/etcd/ennead",
     client_port: 2379,
     clients: &["etcd", "postgres", "guard", "keepalived"],
+    identities: &["etcd", "patroni", "guard", "entry"],
+    peer_identities: &["etcd-peer"],
     client: SERVER,
     peer: Purpose { name: "etcd-peer", common_name: "etcd-peer", ..SERVER },
     alerts: include_str!("alerts.yml"),
@@ -56,6 +62,8 @@ pub static KUBERNETES: Cluster = Cluster {
     data_directory: "/var/lib/etcd/kubernetes",
     client_port: 3379,
     clients: &["kubernetes-etcd", "kubernetes"],
+    identities: &["kubernetes-etcd", "kube-apiserver"],
+    peer_identities: &["kubernetes-etcd-peer"],
     client: Purpose { name: "kubernetes-etcd", common_name: "kubernetes-etcd", ..SERVER },
     peer: Purpose { name: "kubernetes-etcd-peer", common_name: "kubernetes-etcd-peer", ..SERVER },
     alerts: include_str!("../kubernetes_etcd/alerts.yml"),
@@ -74,6 +82,7 @@ pub static KUBERNETES_COMPONENT: Component = Component {
     check: |context| check::check(&KUBERNETES, context),
     observe: |host| Box::pin(observe::observe(&KUBERNETES, host)),
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(&KUBERNETES, host, verb, arguments))),
+    without: "applications stop until `ennead deploy`",
     ..member(KUBERNETES.name, &|context, node| plan::declare(&KUBERNETES, context, node))
 };
 

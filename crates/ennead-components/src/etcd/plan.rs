@@ -3,15 +3,19 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
-use ennead_model::{Condition, Node, OnChange};
+use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
 use serde::{Deserialize, Serialize};
 
 use super::{Cluster, Options};
-use crate::action::{directory, file, https_ok, metrics, peers, tcp, unit, unit_off, verb};
-use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::action::{
+    directory, file, https_ok, metrics, metrics_port, peers, tcp, unit, unit_off, verb,
+};
+use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Disruption};
+use crate::{Context, Declaration, Disruption, Endpoint};
 
+/// The authority, limited to the clients of the database's cluster. It changes together with the whole one.
+const CLIENTS_CA_PATH: &str = "/etc/etcd/tls/clients.pem";
 /// Timeout of `join`, `settle` and `leave` in seconds. During `settle`, a learner must receive all data.
 const VERB_DEADLINE_S: u32 = 120;
 /// Memory of a voter in MiB. An estimate for a store with little more than Patroni's keys.
@@ -40,6 +44,7 @@ struct Environment<'a> {
     quota_bytes: u64,
     options: &'a Options,
     ca: &'a str,
+    clients: String,
     client: Purpose<'a>,
     peer: Purpose<'a>,
 }
@@ -61,6 +66,7 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
         quota_bytes: u64::from(options.quota_mib) << 20,
         options,
         ca: CA_PATH,
+        clients: identities(cluster.identities),
         client: cluster.client,
         peer: cluster.peer,
     });
@@ -78,7 +84,10 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
         OnChange::Restart,
         &[environment_path.as_str().into(), unit_path.as_str().into(), CA_PATH.into()],
     )];
+    let mut files =
+        vec![file(&environment_path, environment), file(&unit_path, render(&Unit { cluster }))];
     if cluster.is_distributions_own() {
+        files.push(file(CLIENTS_CA_PATH, Ref::new(RefKind::Ca, "etcd").to_string()));
         directories.push(directory("/etc/systemd/system/etcd.service.d", "root", "root", 0o755));
     } else if !node.components.contains(super::DATABASE.name) {
         // Otherwise, the package's unit would start another member.
@@ -91,20 +100,18 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
             leaf(context, node, &cluster.client),
             leaf(context, node, &cluster.peer),
         ],
-        files: vec![
-            file(&environment_path, environment),
-            file(&unit_path, render(&Unit { cluster })),
-        ],
+        files,
         prepare: vec![verb("join", &voters, VERB_DEADLINE_S)],
         units,
         finish: vec![verb("settle", &voters, VERB_DEADLINE_S)],
         leave: vec![verb("leave", &voters, VERB_DEADLINE_S)],
         ports: vec![
-            tcp(cluster.client_port, peers(cluster.clients), "clients"),
-            tcp(cluster.peer_port(), peers(&[cluster.name]), "peers"),
-            tcp(cluster.metrics_port(), peers(&["prometheus"]), "metrics"),
+            tcp(cluster.client_port, peers(cluster.clients), "clients").accepts(cluster.identities),
+            tcp(cluster.peer_port(), peers(&[cluster.name]), "peers")
+                .accepts(cluster.peer_identities),
+            metrics_port(cluster.metrics_port()),
         ],
-        metrics: vec![metrics(cluster.name, cluster.metrics_port())],
+        metrics: vec![Endpoint { is_local: true, ..metrics(cluster.name, cluster.metrics_port()) }],
         alerts: cluster.alerts.to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
         health: Some(health(cluster, node)),

@@ -20,5 +20,6 @@ pub const SOCKET: &str = "/run/haproxy/admin.sock";
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "postgres", "pgbouncer"],
     check: check::check,
+    without: "the database and the public address cannot be reached",
     ..Component::new(NAME, &plan::declare)
 };

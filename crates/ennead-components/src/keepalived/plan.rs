@@ -149,7 +149,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     if is_proxy(context, node) {
         let purpose = "requests of load balancers without the cloud's token";
-        declaration.ports.push(tcp(PROXY_PORT, peers(&[NAME]), purpose));
+        declaration.ports.push(tcp(PROXY_PORT, peers(&[NAME]), purpose).accepts(&[CLIENT.name]));
     }
     if !others.is_empty() {
         elect(context, node, &others, &mut declaration);

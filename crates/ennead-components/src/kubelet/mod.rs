@@ -22,6 +22,7 @@ pub static COMPONENT: Component = Component {
     // If the component left a node, the pods' containers and networks would stay behind.
     can_leave: false,
     offers: &|context, node| plan::declare(context, node, 0),
+    without: "all applications pause",
     ..Component::new(NAME, &declare)
 };
 

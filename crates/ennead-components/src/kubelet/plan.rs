@@ -10,7 +10,8 @@ use ennead_model::{Condition, Node, NodeAction, OnChange};
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
 use super::{NAME, k3s};
 use crate::action::{
-    directory, file, metrics, peers, script, succeeds, sysctl, tcp, udp, unit, unit_off,
+    directory, file, https_ok_as, metrics, peers, script, succeeds, sysctl, tcp, udp, unit,
+    unit_off,
 };
 use crate::artifact::KUBE;
 use crate::kubernetes::k3s::JOIN_PORT;
@@ -218,11 +219,15 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         ],
         files: [network_files(context, node), program_files(context, node, pods_mib)].concat(),
         sysctls: vec![sysctl("net.ipv4.ip_forward", "1")],
-        prepare: vec![install_apparmor()],
+        prepare: vec![install_apparmor(), register_again(node)],
         units,
         ports: vec![
-            tcp(KUBELET_PORT, peers(&[kubernetes::NAME, "prometheus"]), "kubelet"),
-            tcp(METRICS_PORT, peers(&["prometheus"]), "metrics of pods"),
+            tcp(KUBELET_PORT, peers(&[kubernetes::NAME, "prometheus"]), "kubelet").accepts(&[
+                "kube-apiserver",
+                "kubernetes-admin",
+                "prometheus",
+            ]),
+            tcp(METRICS_PORT, peers(&["prometheus"]), "metrics of pods").accepts(&["prometheus"]),
             tcp(PROXY_PORT, peers(&[kubernetes::NAME]), "health of the services' proxy"),
             udp(PORT, peers(&[NAME]), "the network of the pods"),
             udp(53, Peers::Own, "names for pods").for_containers(),
@@ -258,11 +263,27 @@ fn install_apparmor() -> NodeAction {
     }
 }
 
+/// kubelet registers only when it starts, and a control plane that was rebuilt does not know the node.
+fn register_again(node: &Node) -> NodeAction {
+    let restart = "! systemctl --quiet is-active kubelet || systemctl restart kubelet";
+    NodeAction::Command {
+        argv: ["sh", "-c", restart].map(str::to_owned).to_vec(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: Some(https_ok_as(&KUBELET, node_url(node))),
+        deadline_s: HEALTH_DEADLINE_S,
+    }
+}
+
+fn node_url(node: &Node) -> String {
+    format!("https://127.0.0.1:{API_PORT}/api/v1/nodes/{}", node.name)
+}
+
 /// Healthy if the API reports the node as ready, and kube-proxy, DNS and the local load balancer run.
 fn health(node: &Node) -> Condition {
     // Not with kubectl: its start takes more processor time than everything else here.
     let is_ready = Condition::Https {
-        url: format!("https://127.0.0.1:{API_PORT}/api/v1/nodes/{}", node.name),
+        url: node_url(node),
         method: "GET".to_owned(),
         ca: CA_PATH.into(),
         identity: Some((KUBELET.cert_path(), KUBELET.key_path())),

@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "a replica of {{ $labels.app }} exceeded its memory limit and was restarted"
           runbook: "raise `memory_mib` of [apps.{{ $labels.app }}], then `ennead deploy {{ $labels.app }}`"
+      - alert: AppEvicted
+        # Its successor is another pod, so no restart is counted.
+        expr: count by (app) (max by (app, pod) (ennead_app_evicted) unless max by (app, pod) (last_over_time(ennead_app_evicted[1h] offset 15m)))
+        labels: { severity: warning }
+        annotations:
+          summary: "a replica of {{ $labels.app }} was stopped, because it or its node ran out of disk or memory"
+          runbook: "`ennead kubectl describe pods -l app={{ $labels.app }}` says which; `disk_gib` of [apps.{{ $labels.app }}] is its own limit"
       - alert: AppRunFailed
         expr: max by (app) (ennead_app_run_failed) == 1
         for: 3m

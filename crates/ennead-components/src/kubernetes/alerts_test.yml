@@ -54,3 +54,12 @@ tests:
       - expr: ALERTS{alertname="AppSlow", alertstate="firing"}
         eval_time: 180m
         exp_samples: [{ labels: 'ALERTS{alertname="AppSlow", alertstate="firing", app="shop", proxy="route_shop", severity="warning"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'ennead_app_evicted{app="shop", pod="shop-1"}', values: "1x30" }
+    alert_rule_test:
+      - { alertname: AppEvicted, eval_time: 20m, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname="AppEvicted"}
+        eval_time: 1m
+        exp_samples: [{ labels: 'ALERTS{alertname="AppEvicted", alertstate="firing", app="shop", severity="warning"}', value: 1 }]

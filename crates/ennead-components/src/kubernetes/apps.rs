@@ -331,7 +331,11 @@ fn container(release: &Release<'_>) -> Value {
     let mut container = json!({
         "name": release.app.name, "image": release.image, "env": variables,
         "envFrom": [{ "secretRef": { "name": secret_object_name(release) } }],
-        "resources": { "requests": { "memory": memory }, "limits": { "memory": memory } },
+        "resources": {
+            // Most replicas write next to nothing, so no disk is set aside for them.
+            "requests": { "memory": memory, "ephemeral-storage": "0" },
+            "limits": { "memory": memory, "ephemeral-storage": format!("{}Gi", release.app.disk_gib) },
+        },
         "volumeMounts": [
             { "name": "platform", "mountPath": "/etc/ennead", "readOnly": true }, shell::mount(),
         ],

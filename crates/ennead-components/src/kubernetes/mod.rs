@@ -52,6 +52,7 @@ pub static COMPONENT: Component = Component {
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    without: "applications are neither moved nor updated",
     ..Component::new(NAME, &declare)
 };
 

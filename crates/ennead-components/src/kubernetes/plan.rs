@@ -42,6 +42,18 @@ const VERB_DEADLINE_S: u32 = 90;
 /// Memory of the API server, controllers and scheduler together, in MiB. Measured with a few workers: 300.
 const MEMORY_MIB: u32 = 512;
 
+/// The certificates that have rights in the API: see `access.yaml`.
+const CLIENTS: &[&str] = &[
+    SERVER.name,
+    ADMIN.name,
+    CONTROLLERS.name,
+    SCHEDULER.name,
+    "kubelet",
+    "kube-proxy",
+    "kube-dns",
+    "prometheus",
+];
+
 const CONTROLLERS: Purpose<'static> = Purpose {
     name: "kube-controller-manager",
     common_name: "system:kube-controller-manager",
@@ -155,7 +167,8 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         ports: vec![
             tcp(API_PORT, peers(&[NAME, "kubelet", "prometheus", "vpn"]), "the API of Kubernetes")
-                .for_containers(),
+                .for_containers()
+                .accepts(CLIENTS),
         ],
         // Each API server has 12,000 series. Three have as many as the rest of a platform with nine servers.
         metrics: vec![Endpoint {
@@ -175,7 +188,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
 /// Returns the shell command that prints the metrics of applications.
 fn apps_metrics() -> String {
     let template = format!("go-template-file={APPS_METRICS_PATH}");
-    let get = ["get", "deployments,cronjobs,pods", "--selector=app", "--output", &template];
+    let get = ["get", "deployments,cronjobs,jobs,pods", "--selector=app", "--output", &template];
     let Command { program, args, .. } = kubectl().args(get);
     // If the API does not answer, there are no metrics, and another alert reports the component.
     format!("    {program} {} || true", args.join(" "))

@@ -18,5 +18,6 @@ pub static COMPONENT: Component = Component {
     check: |context| {
         context.warn_if_single(NAME, "a single node keeps the logs: they are lost with it")
     },
+    without: "past logs are lost",
     ..Component::new(NAME, &plan::declare)
 };

@@ -37,6 +37,9 @@ const MEMORY_MIB: u32 = 300;
 const HEAP_MIB: u32 = 200;
 const CACHES_MIB: u32 = 128;
 
+/// The certificates that write logs, read metrics, and check health.
+const CLIENTS: &[&str] = &["journal", "prometheus", NAME];
+
 const SERVER: Purpose<'static> = Purpose {
     name: NAME,
     common_name: NAME,
@@ -73,6 +76,7 @@ struct Config<'a> {
     shippers_port: u16,
     certificate: Purpose<'a>,
     ca: &'a str,
+    clients: &'a [&'a str],
     socket: &'a str,
     user: &'a str,
     password: Ref,
@@ -117,7 +121,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: files(context, node),
         units,
         ports: vec![
-            tcp(PORT, Peers::Fleet, "logs of all nodes"),
+            tcp(PORT, Peers::Fleet, "logs of all nodes").accepts(CLIENTS),
             tcp(SHIPPERS_PORT, peers(&[kubelet::NAME]), "logs that containers ship")
                 .for_containers(),
         ],
@@ -150,6 +154,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         shippers_port: SHIPPERS_PORT,
         certificate: SERVER,
         ca: CA_PATH,
+        clients: CLIENTS,
         socket: SOCKET,
         user: USER,
         password: password.clone(),

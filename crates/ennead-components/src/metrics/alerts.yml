@@ -32,6 +32,13 @@ groups:
         annotations:
           summary: "{{ $labels.component }} on {{ $labels.instance }} is not healthy"
           runbook: "`ennead status` says why; `ennead up` repairs it"
+      - alert: ComponentFlaps
+        # Each recovery resets the wait of the rule above.
+        expr: resets(ennead_component_healthy[30m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.component }} on {{ $labels.instance }} keeps failing and recovering"
+          runbook: "`ennead logs --node {{ $labels.instance }} --since 30m` says why"
       - alert: HealthUnknown
         expr: time() - node_textfile_mtime_seconds{file=~".*/(ennead|database)[.]prom"} > 600
         labels: { severity: warning }

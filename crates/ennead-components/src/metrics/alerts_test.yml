@@ -78,3 +78,11 @@ tests:
       - expr: ALERTS{alertname="ServiceRestarts", alertstate="firing"}
         eval_time: 15m
         exp_samples: [{ labels: 'ALERTS{alertname="ServiceRestarts", alertstate="firing", name="x.service", instance="a1", severity="warning"}', value: 1 }]
+  - interval: 2m
+    input_series:
+      - { series: 'ennead_component_healthy{instance="n1", component="etcd"}', values: "1 0 1 0 1 0 1" }
+      - { series: 'ennead_component_healthy{instance="n2", component="etcd"}', values: "1 0 1x5" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="ComponentFlaps"}
+        eval_time: 12m
+        exp_samples: [{ labels: 'ALERTS{alertname="ComponentFlaps", alertstate="firing", component="etcd", instance="n1", severity="warning"}', value: 1 }]

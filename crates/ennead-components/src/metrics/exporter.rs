@@ -48,5 +48,10 @@ pub(super) fn add(declaration: &mut Declaration, node: &Node, exporter: &Exporte
     ]);
     declaration.units.push(unit(&name, OnChange::Restart, &watches));
     declaration.memory_mib += MEMORY_MIB;
-    https_ok_as(&SERVER, format!("https://{}:{port}/", node.address))
+    let mut answers = https_ok_as(&SERVER, format!("https://{}:{port}/", node.address));
+    if let Condition::Https { status, .. } = &mut answers {
+        // It may ask for a password.
+        status.push(401);
+    }
+    answers
 }

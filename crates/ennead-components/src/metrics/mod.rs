@@ -5,7 +5,7 @@ mod plan;
 
 pub use crate::NoOptions as Options;
 pub(crate) use exporter::web_argument;
-pub(crate) use plan::{SERVER, drop_in, restart_always};
+pub(crate) use plan::{CLIENTS, SERVER, drop_in, restart_always};
 
 use crate::{Component, prometheus};
 
@@ -13,7 +13,7 @@ const NAME: &str = "metrics";
 
 pub static COMPONENT: Component = Component {
     // After all components with exporters: the pooler's exporter starts the pooler, which must already be configured.
-    after: &["base", "postgres", "pgbouncer", "valkey"],
+    after: &["base", "postgres", "pgbouncer", "valkey", "kubernetes-etcd"],
     // Only if there is a Prometheus that reads them.
     everywhere: |context| context.fleet.running(prometheus::NAME).next().is_some(),
     offers: &|_, _| plan::offers(),

@@ -6,9 +6,9 @@ use ennead_model::{Condition, Node, NodeAction, OnChange};
 
 use super::{NAME, exporter};
 use crate::action::{directory, file, https_ok_as, metrics, owned_file, peers, tcp, unit};
-use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Usage, components_of, prometheus};
+use crate::{Context, Declaration, Usage, components_of, gate, prometheus};
 
 const FOLDER: &str = "/etc/ennead/metrics";
 pub(super) const WEB_PATH: &str = "/etc/ennead/metrics/web.yml";
@@ -33,6 +33,18 @@ pub(crate) const SERVER: Purpose<'static> = Purpose {
     group: prometheus::USER,
 };
 
+/// The certificates that may read metrics.
+pub(crate) const CLIENTS: &[&str] = &[prometheus::NAME, NAME];
+
+#[derive(Template)]
+#[template(path = "metrics/templates/gate.cfg", escape = "none")]
+struct Gate<'a> {
+    address: String,
+    ports: &'a [u16],
+    ca: &'a str,
+    clients: &'a [&'a str],
+}
+
 #[derive(Template)]
 #[template(path = "metrics/templates/arguments", escape = "none")]
 struct Arguments {
@@ -47,6 +59,7 @@ struct Arguments {
 struct Web<'a> {
     ca: &'a str,
     certificate: Purpose<'a>,
+    clients: String,
 }
 
 #[derive(Template)]
@@ -66,7 +79,7 @@ struct CollectService<'a> {
 /// The part of the declaration that does not depend on other components.
 pub(super) fn offers() -> Declaration {
     Declaration {
-        ports: vec![tcp(PORT, peers(&[prometheus::NAME]), "metrics of the node")],
+        ports: vec![tcp(PORT, peers(&[prometheus::NAME]), "metrics of the node").accepts(CLIENTS)],
         metrics: vec![metrics("node", PORT)],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
@@ -102,10 +115,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     let mut declaration = Declaration {
         packages: vec!["prometheus-node-exporter".to_owned(), "openssl".to_owned()],
-        directories: vec![directory(FOLDER, "root", prometheus::USER, 0o750)],
+        directories: vec![
+            directory(FOLDER, "root", prometheus::USER, 0o750),
+            // Root writes metrics here. Debian's folder for them belongs to the exporter.
+            directory("/var/lib/ennead-metrics", "root", "root", 0o755),
+        ],
         certificates: vec![leaf(context, node, &SERVER)],
         files: vec![
-            file(WEB_PATH, render(&Web { ca: CA_PATH, certificate: SERVER })),
+            file(
+                WEB_PATH,
+                render(&Web { ca: CA_PATH, certificate: SERVER, clients: identities(CLIENTS) }),
+            ),
             file(ARGUMENTS_PATH, render(&arguments)),
             owned_file(COLLECT_PATH, collect, "root", "root", 0o755),
             file(COLLECT_SERVICE_PATH, render(&CollectService { collect: COLLECT_PATH })),
@@ -136,8 +156,20 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     for exporter in others.iter().flat_map(|it| &it.exporters) {
         healthy.push(exporter::add(&mut declaration, node, exporter));
     }
+    healthy.extend(add_gate(&mut declaration, node, &others));
     declaration.health = Some(Condition::All { of: healthy });
     declaration
+}
+
+/// Offers the metrics that are on loopback to Prometheus. Returns a condition that holds while it does.
+fn add_gate(to: &mut Declaration, node: &Node, others: &[Declaration]) -> Option<Condition> {
+    let local = others.iter().flat_map(|it| &it.metrics).filter(|it| it.is_local);
+    let ports: Vec<u16> = local.map(|endpoint| endpoint.port).collect();
+    let address = format!("{}:{}", node.address, ports.first()?);
+    let listeners =
+        Gate { address: node.address.to_string(), ports: &ports, ca: CA_PATH, clients: CLIENTS };
+    gate::add(to, node, SERVER, &render(&listeners));
+    Some(Condition::Tcp { address })
 }
 
 /// Returns a pattern for the units that must run. It has no backslashes, because systemd would interpret them.

@@ -15,5 +15,6 @@ pub(crate) const PORT: u16 = 6432;
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "postgres"],
     check: check::check,
+    without: "the database cannot be reached",
     ..Component::new(NAME, &plan::declare)
 };

@@ -6,7 +6,7 @@ use askama::Template;
 use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
 
 use super::{NAME, Options, PORT};
-use crate::action::{directory, file, metrics, owned_file, peers, secret_file, tcp, unit};
+use crate::action::{directory, file, metrics, metrics_port, owned_file, secret_file, tcp, unit};
 use crate::leaf::{Purpose, database_leaf};
 use crate::metrics::web_argument;
 use crate::postgres;
@@ -67,13 +67,13 @@ struct DropIn {
     files_max: u32,
 }
 
-/// Returns how many connections a pooler may open to the PostgreSQL beside it, for each database: together four fifths
-/// of PostgreSQL's limit. The rest is for migrations, replication and operators.
+/// Returns how many connections a pooler may open to the PostgreSQL beside it, for each database: three quarters of
+/// its share. The rest is for its connections without the pooler.
 fn backends_max(context: &Context<'_>) -> u32 {
     let apps = context.fleet.apps.values();
     let databases: BTreeSet<_> = apps.filter_map(|app| app.database.as_ref()).collect();
     let databases = u32::try_from(databases.len()).unwrap_or(u32::MAX).max(1);
-    (postgres::connections_max(context) / 5 * 4 / databases).max(1)
+    (postgres::connections_for_databases(context) / databases * 3 / 4).max(1)
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
@@ -124,7 +124,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         )],
         ports: vec![
             tcp(PORT, Peers::Fleet, "PostgreSQL through the pooler"),
-            tcp(EXPORTER_PORT, peers(&["prometheus"]), "metrics"),
+            metrics_port(EXPORTER_PORT),
         ],
         metrics: vec![metrics(EXPORTER, EXPORTER_PORT)],
         exporters: vec![exporter()],

@@ -150,6 +150,8 @@ struct Database {
     pooler: String,
     /// Statements that create this role and schema.
     pooler_sql: String,
+    /// Statements for other roles, which print something only if they change something.
+    roles_sql: String,
     /// Patroni's name of the cluster.
     scope: String,
     /// Patroni's name of this member.
@@ -195,7 +197,8 @@ async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, Co
     for (_, sql) in missing.iter().filter(|(is_missing, _)| *is_missing) {
         host.run_ok(&local().user(USER).stdin(&***sql)).await?;
     }
-    Ok(missing.iter().any(|(is_missing, _)| *is_missing))
+    let roles = host.run_ok(&psql("postgres").user(USER).stdin(&*database.roles_sql)).await?;
+    Ok(missing.iter().any(|(is_missing, _)| *is_missing) || !roles.stdout.is_empty())
 }
 
 /// Returns whether the replica requests WAL that the primary no longer has: it would retry forever.
@@ -258,18 +261,22 @@ mod tests {
         let socket = "psql --no-psqlrc --quiet --host /var/run/postgresql";
         let arguments = json!({
             "role": "app", "passfile": "/pass", "sql": "ALTER ROLE app",
-            "pooler": "pooler", "pooler_sql": "", "scope": "shop", "member": "n1",
+            "pooler": "pooler", "pooler_sql": "", "roles_sql": "", "scope": "shop", "member": "n1",
         });
         for (status, changes) in [(2, true), (0, false)] {
             let lookup = format!("{socket} --tuples-only --no-align --command SELECT to_regproc");
             let host = FakeHost::new("n1")
                 .answer(socket, 0, "f|f")
                 .answer(&lookup, 0, "t")
+                .answer("env", 0, "")
                 .answer(login, status, "");
             let changed = bootstrap_database(&host, &arguments).await.unwrap();
             assert_eq!(changed, changes);
             assert_eq!(host.lines().iter().filter(|line| line.starts_with(login)).count(), 1);
-            assert_eq!(host.ran().iter().any(|ran| ran.stdin.is_some()), changes);
+            assert_eq!(
+                host.ran().iter().any(|ran| ran.stdin.as_deref() == Some("ALTER ROLE app")),
+                changes
+            );
         }
     }
 

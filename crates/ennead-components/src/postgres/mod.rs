@@ -11,7 +11,8 @@ mod restart;
 mod settings;
 mod spec;
 
-pub(crate) use memory::connections_max;
+pub(crate) use memory::{connections_for_databases, connections_max};
+pub use plan::{bootstrap, roles_sql};
 pub use spec::Options;
 
 use crate::Component;
@@ -35,6 +36,8 @@ pub(crate) const RECEIVES: &str = "EXISTS (SELECT FROM pg_stat_wal_receiver JOIN
 pub(crate) const APP: &str = "app";
 /// The role with which the pooler looks up the passwords of other roles. It has no other rights.
 pub(crate) const POOLER: &str = "pooler";
+/// The role, and the system's user, of pgBackRest's server on database nodes. No database can have this name.
+pub(crate) const BACKUP: &str = "ennead-backup";
 /// Roles that the platform itself uses. No application gets one, and the pooler does not look them up.
 pub(crate) const RESERVED_ROLES: [&str; 6] =
     ["postgres", "replicator", "rewind", POOLER, "pgbouncer", APP];
@@ -53,21 +56,18 @@ pub fn is_reserved(name: &str) -> bool {
         || name.rsplit_once('_').is_some_and(is_login)
 }
 
+/// Returns whether the platform or Supabase manages a role's password.
+pub fn is_platforms_role(role: &str) -> bool {
+    RESERVED_ROLES.contains(&role) || role == "authenticator" || role.starts_with("supabase_")
+}
+
 /// The secret of the application's role.
 pub(crate) const APP_SECRET: &str = "postgres-app";
-
-/// Why the passwords between members are not rotated.
-const BETWEEN_MEMBERS: &str = "replicas could not log in while nodes change one at a time; works only inside the private network";
 
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "etcd"],
     check: check::check,
     holds_data: true,
-    // See `docs/decisions/0009-password-rotation.md`.
-    kept_secrets: &[
-        ("postgres-replication", BETWEEN_MEMBERS),
-        ("postgres-rewind", BETWEEN_MEMBERS),
-    ],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),

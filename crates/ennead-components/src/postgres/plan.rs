@@ -5,18 +5,19 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::memory::{Memory, memory};
+use super::memory::{Memory, connections_for_databases, memory};
 use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::restart::Restart;
 use super::settings::{KEPT_WAL_GIB, cluster_settings};
 use super::{
-    APP, APP_SECRET, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT, SOCKET_DIRECTORY,
-    connections_max,
+    APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT,
+    SOCKET_DIRECTORY, connections_max,
 };
 use crate::action::{
-    boot_script, directory, file, https_ok, metrics, owned_file, peers, secret_file, tcp, unit,
-    unit_off, verb,
+    boot_script, directory, file, https_ok, metrics, metrics_port, owned_file, peers, secret_file,
+    succeeds, tcp, unit, unit_off, verb,
 };
+use crate::kubernetes::apps::LOGIN_DIGITS;
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::render::render;
 use crate::{
@@ -47,7 +48,7 @@ const HEALTH_DEADLINE_S: u32 = 90;
 /// Timeout for handing over the primary's role, in seconds: a replica may have to catch up first.
 const HAND_OVER_DEADLINE_S: u32 = 120;
 
-/// Patroni's certificate: for its REST API, its calls to other members, and its connection to etcd.
+/// Patroni's certificate: for its REST API, its calls to other members, its connection to etcd, and replication.
 pub(crate) const PATRONI: Purpose<'static> = Purpose {
     name: "patroni",
     common_name: "patroni",
@@ -100,8 +101,7 @@ struct Config<'a> {
     pooler_map: &'a str,
     pooler_user: &'a str,
     rest_password: String,
-    replication_password: String,
-    rewind_password: String,
+    backup: &'a str,
     /// Whether the operator has taken the node out of use.
     maintenance: bool,
 }
@@ -118,6 +118,22 @@ struct RoleChanged<'a> {
 struct PoolerSql<'a> {
     pooler: &'a str,
     reserved: [&'a str; 6],
+}
+
+#[derive(Template)]
+#[template(path = "postgres/templates/roles.sql", escape = "none")]
+struct RolesSql<'a> {
+    backup: &'a str,
+    app: &'a str,
+    connections: u32,
+    digits: usize,
+}
+
+/// Returns a script that creates the role for backups and divides the connections among the databases. It prints
+/// something only if it changes something.
+pub fn roles_sql(context: &Context<'_>) -> String {
+    let connections = connections_for_databases(context);
+    render(&RolesSql { backup: BACKUP, app: APP, connections, digits: LOGIN_DIGITS })
 }
 
 #[derive(Template)]
@@ -167,6 +183,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
             psql(context),
         ],
+        prepare: vec![keep_old_password()],
         units: units(),
         finish: vec![
             verb("configure", &configure(context), CONFIGURE_DEADLINE_S),
@@ -177,7 +194,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ports: vec![
             tcp(PORT, Peers::Fleet, "PostgreSQL"),
             tcp(REST_PORT, peers(&[NAME, "haproxy", "guard", "prometheus"]), "Patroni's REST API"),
-            tcp(EXPORTER_PORT, peers(&["prometheus"]), "metrics"),
+            metrics_port(EXPORTER_PORT),
         ],
         metrics: vec![metrics("patroni", REST_PORT), metrics(EXPORTER, EXPORTER_PORT)],
         exporters: vec![exporter()],
@@ -193,6 +210,20 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let watchdog = include_str!("templates/watchdog");
     boot_script(&mut declaration, "watchdog", watchdog, Some("patroni.service"));
     declaration
+}
+
+/// Lets a replica follow a primary that still asks for a password, because `up` has not reached it yet.
+fn keep_old_password() -> NodeAction {
+    let (old, new) = ("/var/lib/postgresql/ennead.pgpass", "/var/lib/postgresql/.pgpass");
+    NodeAction::Command {
+        argv: ["sh", "-c", r#"umask 077; sed 's/^[^:]*/*/' "$1" > "$2""#, "sh", old, new]
+            .map(str::to_owned)
+            .to_vec(),
+        stdin: None,
+        user: USER.to_owned(),
+        unless: Some(succeeds(&["test", "!", "-s", old, "-o", "-e", new])),
+        deadline_s: HEALTH_DEADLINE_S,
+    }
 }
 
 fn units() -> Vec<NodeAction> {
@@ -215,14 +246,14 @@ fn psql(context: &Context<'_>) -> NodeAction {
 }
 
 /// Returns the action that creates what the application and the pooler need in the database.
-fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
+pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
     let app_sql = render(&AppSql { role: APP, passfile: APP_PASSFILE });
     let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
     verb(
         "bootstrap-database",
         &json!({
             "role": APP, "passfile": APP_PASSFILE, "sql": app_sql,
-            "pooler": POOLER, "pooler_sql": pooler_sql,
+            "pooler": POOLER, "pooler_sql": pooler_sql, "roles_sql": roles_sql(context),
             "scope": &context.fleet.platform, "member": node.name.as_str(),
         }),
         DATABASE_DEADLINE_S,
@@ -276,8 +307,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         pooler_map: "pooler",
         pooler_user: USER,
         rest_password: secret("patroni-rest"),
-        replication_password: secret("postgres-replication"),
-        rewind_password: secret("postgres-rewind"),
+        backup: BACKUP,
         maintenance: context.fleet.maintenance.contains(&node.name),
     }
 }
@@ -289,8 +319,6 @@ fn secret(name: &str) -> String {
 fn secrets() -> Vec<SecretRequest> {
     [
         (APP_SECRET, "password of the application's role `app`"),
-        ("postgres-replication", "password of `replicator`, used by replicas"),
-        ("postgres-rewind", "password of `rewind`, used by a former primary to rejoin"),
         ("patroni-rest", "password of `patroni` for changes over Patroni's REST API"),
     ]
     .map(|(name, purpose)| SecretRequest { name: name.to_owned(), purpose: purpose.to_owned() })

@@ -47,11 +47,12 @@ pub(super) async fn apply(
     match verb {
         "silence-alerts" => {
             let begin = now();
+            let minutes = arguments["minutes"].as_i64().unwrap_or(HOURS_MAX * 60);
             // Extends an existing silence.
             let silence = json!({
                 "id": ours.first().map(|it| &it.id),
                 "matchers": [{ "name": "instance", "value": node, "isRegex": false, "isEqual": true }],
-                "startsAt": begin, "endsAt": begin + jiff::SignedDuration::from_hours(HOURS_MAX),
+                "startsAt": begin, "endsAt": begin + jiff::SignedDuration::from_mins(minutes),
                 "createdBy": CREATED_BY, "comment": "out of use",
             });
             let post = ["--header", "Content-Type: application/json", "--data", "@-"];

@@ -54,7 +54,8 @@ struct Environment<'a> {
 
 #[derive(Template)]
 #[template(path = "prometheus/templates/grafana-source.yml", escape = "none")]
-struct DataSource {
+struct DataSource<'a> {
+    certificate: Purpose<'a>,
     address: String,
     port: u16,
 }
@@ -104,7 +105,10 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
         file(SOURCE_PATH, render(&Source { key: KEY_PATH })),
         file(DROP_IN_PATH, render(&DropIn { group: USER, environment: ENVIRONMENT_PATH })),
         secret_file(ENVIRONMENT_PATH, render(&environment), "root", "root"),
-        file(DATA_SOURCE_PATH, render(&DataSource { address, port: PROMETHEUS_PORT })),
+        file(
+            DATA_SOURCE_PATH,
+            render(&DataSource { certificate: CERTIFICATE, address, port: PROMETHEUS_PORT }),
+        ),
         file(PROVIDER_PATH, render(&Provider { dashboards: DASHBOARDS })),
     ]);
     let dashboards = dashboards(context).into_iter();

@@ -26,5 +26,6 @@ pub static COMPONENT: Component = Component {
         "Grafana reads it only at its first start; change the password in Grafana, in your profile",
     )],
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    without: "alerts pause, and past metrics are lost",
     ..Component::new(NAME, &plan::declare)
 };

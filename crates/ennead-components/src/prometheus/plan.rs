@@ -10,15 +10,12 @@ use ennead_model::{Condition, Entry, Node, NodeAction, OnChange, Ref, RefKind, S
 use jiff::Timestamp;
 
 use super::{NAME, Options, USER, database, grafana};
-use crate::action::{
-    directory, file, https_ok, https_ok_as, metrics, peers, secret_file, tcp, unit,
-};
-use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::action::{directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit};
+use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::metrics::{drop_in, restart_always};
 use crate::render::render;
 use crate::{
-    Context, Declaration, Peers, SET_BY_YOU, SecretRequest, Usage, components_of, kubelet,
-    kubernetes,
+    Context, Declaration, SET_BY_YOU, SecretRequest, Usage, components_of, kubelet, kubernetes,
 };
 
 const FOLDER: &str = "/etc/prometheus";
@@ -105,7 +102,7 @@ struct AlertsConfig<'a> {
 struct Tls<'a> {
     ca: &'a str,
     certificate: Purpose<'a>,
-    asks_clients: bool,
+    clients: String,
     is_client: bool,
 }
 
@@ -140,9 +137,9 @@ struct ProbeArguments<'a> {
 /// The part of the declaration that does not depend on other components.
 pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
     let mut ports = vec![
-        tcp(PORT, Peers::Fleet, "Prometheus"),
-        tcp(ALERTS_PORT, peers(&[NAME]), "Alertmanager"),
-        tcp(CLUSTER_PORT, peers(&[NAME]), "other Alertmanagers"),
+        tcp(PORT, peers(&[NAME]), "Prometheus").accepts(&[NAME]),
+        tcp(ALERTS_PORT, peers(&[NAME]), "Alertmanager").accepts(&[NAME]),
+        tcp(CLUSTER_PORT, peers(&[NAME]), "other Alertmanagers").accepts(&[NAME]),
     ];
     ports.extend(context.options.prometheus.grafana.then(grafana::port));
     Declaration {
@@ -159,8 +156,9 @@ pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let options = &context.options.prometheus;
     let address = node.address.to_string();
-    let tls = |asks_clients, is_client| {
-        render(&Tls { ca: CA_PATH, certificate: CERTIFICATE, asks_clients, is_client })
+    let tls = |is_client| {
+        let clients = identities(&[NAME]);
+        render(&Tls { ca: CA_PATH, certificate: CERTIFICATE, clients, is_client })
     };
     let arguments = Arguments {
         address: address.clone(),
@@ -181,13 +179,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let (scraped, watched) = scraped(context);
     let alerts_config = render(&alerts_config(options));
     let mut files = vec![
-        file(WEB_PATH, tls(false, false)),
+        file(WEB_PATH, tls(false)),
         file(ARGUMENTS_PATH, render(&arguments)),
         file(PROBE_CONFIG_PATH, include_str!("templates/blackbox.yml")),
         file(PROBE_ARGUMENTS_PATH, render(&probes)),
         secret_file(ALERTS_CONFIG_PATH, alerts_config, "root", USER),
-        file(ALERTS_WEB_PATH, tls(true, false)),
-        file(ALERTS_CLUSTER_PATH, tls(true, true)),
+        file(ALERTS_WEB_PATH, tls(false)),
+        file(ALERTS_CLUSTER_PATH, tls(true)),
         file(ALERTS_ARGUMENTS_PATH, render(&alerts_arguments)),
     ];
     files.extend(scraped);
@@ -209,7 +207,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         units: units(&watched),
         health: Some(Condition::All {
             of: vec![
-                https_ok(format!("https://{}:{PORT}/-/ready", node.address)),
+                https_ok_as(&CERTIFICATE, format!("https://{}:{PORT}/-/ready", node.address)),
                 https_ok_as(&CERTIFICATE, alerts_url(node, "/-/ready")),
             ],
         }),
@@ -250,7 +248,7 @@ const SERVICES: [&str; 3] = [
 fn units(watched: &[String]) -> Vec<NodeAction> {
     let probes = vec![PROBE_CONFIG_PATH, PROBE_ARGUMENTS_PATH];
     let alerts = vec![ALERTS_CONFIG_PATH, ALERTS_ARGUMENTS_PATH, ALERTS_CLUSTER_PATH, CA_PATH];
-    let metrics = [CONFIG_PATH, ARGUMENTS_PATH, CA_PATH].into_iter();
+    let metrics = [CONFIG_PATH, ARGUMENTS_PATH, WEB_PATH, CA_PATH].into_iter();
     let metrics = metrics.chain(watched.iter().map(String::as_str)).collect();
     let all = SERVICES.into_iter().zip([probes, alerts, metrics]);
     all.map(|(name, files)| {
@@ -354,7 +352,9 @@ fn alerts_url(node: &Node, path: &str) -> String {
 
 fn curl() -> Command {
     let limits = ["--silent", "--show-error", "--fail", "--max-time", "5"];
-    Command::new("curl").args(limits).args(["--cacert", CA_PATH])
+    let (certificate, key) = (CERTIFICATE.cert_path(), CERTIFICATE.key_path());
+    let login = ["--cacert", CA_PATH, "--cert", certificate.as_str(), "--key", key.as_str()];
+    Command::new("curl").args(limits).args(login)
 }
 
 /// Returns the command that evaluates an expression on a node with Prometheus. It prints the response of
@@ -384,7 +384,5 @@ pub fn alerts_request(node: &Node) -> Command {
 
 /// Returns the command that sends a request to Alertmanager's API, on its node.
 pub(super) fn alerts_api(address: &str, path: &str) -> Command {
-    let (certificate, key) = (CERTIFICATE.cert_path(), CERTIFICATE.key_path());
-    let url = format!("https://{address}:{ALERTS_PORT}/api/v2/{path}");
-    curl().args(["--cert", certificate.as_str(), "--key", key.as_str(), &url])
+    curl().arg(format!("https://{address}:{ALERTS_PORT}/api/v2/{path}"))
 }

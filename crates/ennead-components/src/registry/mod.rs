@@ -4,7 +4,7 @@ mod fill;
 
 use askama::Template;
 use ennead_host::{Command, Host};
-use ennead_model::{Condition, Node, OnChange};
+use ennead_model::{Condition, Node, NodeAction, OnChange};
 use serde::Deserialize as _;
 
 use self::fill::{LOGIN, Registries};
@@ -12,8 +12,9 @@ pub use crate::NoOptions as Options;
 use crate::action::{directory, file, https_ok_as, owned_file, peers, succeeds, tcp, unit};
 use crate::component::ComponentError;
 use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::metrics::drop_in;
 use crate::render::render;
-use crate::{Component, Context, Declaration, Usage};
+use crate::{Component, Context, Declaration, Usage, gate};
 
 pub const NAME: &str = "registry";
 /// The port of registries; workers reach them through the same port on loopback.
@@ -24,6 +25,9 @@ pub const HOST: &str = "registry.internal";
 const USER: &str = "docker-registry";
 const UNIT: &str = "docker-registry.service";
 const CONFIG_PATH: &str = "/etc/docker/registry/config.yml";
+const SOCKET: &str = "/run/docker-registry/socket";
+/// The certificates that push images, and those of workers, which only pull.
+const CLIENTS: &[&str] = &[NAME, "kubernetes-admin", "kubelet", "pods"];
 const TLS_DIRECTORY: &str = "/etc/docker/registry/tls";
 const FILL_SERVICE_PATH: &str = "/etc/systemd/system/ennead-registry.service";
 const FILL_TIMER_PATH: &str = "/etc/systemd/system/ennead-registry.timer";
@@ -34,6 +38,8 @@ const FILLS: &str = "! systemctl --quiet is-failed ennead-registry.service";
 /// How long a registry may take to become healthy, in seconds. Longer than the interval of the timer, which repeats a
 /// failed copy.
 const HEALTH_DEADLINE_S: u32 = 90;
+/// The timeout of the unit that copies images, in seconds.
+const FILL_DEADLINE_S: u32 = 3600;
 const MEMORY_MIB: u32 = 128;
 /// Disk space for several versions of a few applications, in GiB. An estimate.
 const DISK_GIB: u32 = 10;
@@ -50,10 +56,16 @@ const SERVER: Purpose<'static> = Purpose {
 #[derive(Template)]
 #[template(path = "registry/templates/config.yml", escape = "none")]
 struct Config<'a> {
+    socket: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "registry/templates/gate.cfg", escape = "none")]
+struct Gate<'a> {
     address: String,
     port: u16,
-    certificate: Purpose<'a>,
     ca: &'a str,
+    socket: &'a str,
 }
 
 #[derive(Template)]
@@ -84,14 +96,16 @@ pub static COMPONENT: Component = Component {
         )
     },
     apply: Some(|host, verb, arguments| Box::pin(apply(host, verb, arguments))),
+    without: "no worker can fetch an image until `ennead deploy`",
     ..Component::new(NAME, &declare)
 };
 
 fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let address = node.address.to_string();
     let url = format!("https://{address}:{PORT}/");
-    let config = Config { address, port: PORT, certificate: SERVER, ca: CA_PATH };
-    let watches = [CONFIG_PATH.into(), SERVER.cert_path(), CA_PATH.into()];
+    let config = Config { socket: SOCKET };
+    let listener = Gate { address, port: PORT, ca: CA_PATH, socket: SOCKET };
+    let watches = [CONFIG_PATH.into(), drop_in(UNIT).into()];
     let others = context.fleet.running(NAME).filter(|other| other.name != node.name);
     let registries =
         Registries { own: node.address, others: others.map(|other| other.address).collect() };
@@ -103,12 +117,16 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         registries: serde_json::to_string(&registries).expect("plain data"),
     };
     let timer_watches = [FILL_SERVICE_PATH.into(), FILL_TIMER_PATH.into()];
-    Declaration {
+    let mut declaration = Declaration {
         packages: [USER, "skopeo", "curl"].map(str::to_owned).to_vec(),
-        directories: vec![directory(TLS_DIRECTORY, "root", USER, 0o750)],
+        directories: vec![
+            directory(TLS_DIRECTORY, "root", USER, 0o750),
+            directory(&format!("/etc/systemd/system/{UNIT}.d"), "root", "root", 0o755),
+        ],
         certificates: vec![leaf(context, node, &SERVER)],
         files: vec![
             owned_file(CONFIG_PATH, render(&config), "root", USER, 0o640),
+            file(&drop_in(UNIT), include_str!("templates/drop-in.conf")),
             file(FILL_SERVICE_PATH, render(&fill)),
             file(FILL_TIMER_PATH, include_str!("templates/ennead-registry.timer")),
         ],
@@ -116,7 +134,16 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             unit(UNIT, OnChange::Restart, &watches),
             unit("ennead-registry.timer", OnChange::Restart, &timer_watches),
         ],
-        ports: vec![tcp(PORT, peers(&[NAME, "kubelet"]), "images of applications")],
+        take_over: vec![NodeAction::Command {
+            argv: ["systemctl", "start", "ennead-registry.service"].map(str::to_owned).to_vec(),
+            stdin: None,
+            user: "root".to_owned(),
+            unless: None,
+            deadline_s: FILL_DEADLINE_S,
+        }],
+        ports: vec![
+            tcp(PORT, peers(&[NAME, "kubelet"]), "images of applications").accepts(CLIENTS),
+        ],
         health: Some(Condition::All {
             of: vec![https_ok_as(&SERVER, url), succeeds(&["sh", "-c", FILLS])],
         }),
@@ -124,7 +151,9 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         memory_mib: MEMORY_MIB,
         disk_gib: DISK_GIB,
         ..Declaration::default()
-    }
+    };
+    gate::add(&mut declaration, node, SERVER, &render(&listener));
+    declaration
 }
 
 async fn apply(

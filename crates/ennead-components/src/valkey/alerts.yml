@@ -12,9 +12,11 @@ groups:
           summary: "no replica follows the cache's primary: with three nodes or more, writes fail"
           runbook: "`ennead status` shows which nodes are down; `ennead up` replaces lost ones"
       - alert: CacheFull
-        expr: redis_memory_used_bytes / redis_memory_max_bytes > 0.90
-        for: 5m
+        expr: max(redis_memory_used_bytes / redis_memory_max_bytes) > 0.90
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "the cache on {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
-          runbook: "raise `memory_mib` of `[components.valkey]` in the spec, then `ennead up`"
+          summary: >-
+            the cache is {{ $value | humanizePercentage }} full
+            {{- with query "topk(1, ennead_cache_bytes)" }}, mostly with keys of {{ . | first | label "app" }}{{ end }}
+          runbook: "keys of all applications are evicted; raise `memory_mib` of `[components.valkey]` in the spec, then `ennead up`"

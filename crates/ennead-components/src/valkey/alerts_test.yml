@@ -13,16 +13,22 @@ tests:
       - { series: 'redis_memory_max_bytes{instance="c1"}', values: "100x80" }
       - { series: 'redis_memory_used_bytes{instance="c2"}', values: "85x80" }
       - { series: 'redis_memory_max_bytes{instance="c2"}', values: "100x80" }
+      - { series: 'ennead_cache_bytes{app="shop"}', values: "10x80" }
+      - { series: 'ennead_cache_bytes{app="crawler"}', values: "80x80" }
     alert_rule_test:
+      - alertname: CacheFull
+        eval_time: 15s
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: the cache is 95% full, mostly with keys of crawler
+              runbook: "keys of all applications are evicted; raise `memory_mib` of `[components.valkey]` in the spec, then `ennead up`"
       - { alertname: CacheWithoutReplica, eval_time: 30s, exp_alerts: [] }
       - { alertname: CacheWithoutReplica, eval_time: 5m, exp_alerts: [] }
     promql_expr_test:
       - expr: ALERTS{alertname="CacheWithoutReplica", alertstate="firing"}
         eval_time: 12m
         exp_samples: [{ labels: 'ALERTS{alertname="CacheWithoutReplica", alertstate="firing", severity="critical"}', value: 1 }]
-      - expr: ALERTS{alertname="CacheFull", alertstate="firing"}
-        eval_time: 6m
-        exp_samples: [{ labels: 'ALERTS{alertname="CacheFull", alertstate="firing", instance="c1", severity="warning"}', value: 1 }]
   # One node alone.
   - interval: 15s
     input_series:

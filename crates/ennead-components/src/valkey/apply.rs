@@ -23,8 +23,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const CLEAN: &str = include_str!("remove-old-cluster.sh");
 
 pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
-    if verb == "test" && host.read(NODES_PATH.into()).await?.is_none() {
-        // This node still runs the old cluster. Nodes are upgraded one at a time, and each waits for healthy others.
+    if ["test", "hand-over"].contains(&verb) && host.read(NODES_PATH.into()).await?.is_none() {
+        // The instance has left, or this node still runs the old cluster, whose nodes are upgraded one at a time.
         return Ok(false);
     }
     let local = Local::new(host).await?;
@@ -51,6 +51,8 @@ pub(super) struct Seen {
     follows: bool,
     /// Number of replicas that follow.
     pub(super) replicas: usize,
+    /// Whether it has used nine tenths of its memory.
+    pub(super) is_full: bool,
     /// Replication offset in bytes.
     offset: u64,
     /// Highest offset among the replicas, as the primary knows it.
@@ -58,7 +60,7 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    /// Reads the output of `INFO replication cluster`. Ignores instances of the old cluster.
+    /// Reads the output of `INFO replication cluster memory`. Ignores instances of the old cluster.
     fn read(address: Ipv4Addr, text: &str) -> Option<Self> {
         let value = |name: &str| {
             text.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(':'))
@@ -68,7 +70,10 @@ impl Seen {
         }
         let online = text.lines().filter(|line| line.contains(",state=online,"));
         let offset = |line: &str| line.split_once(",offset=")?.1.split(',').next()?.parse().ok();
+        let bytes = |name| value(name)?.parse::<u64>().ok();
+        let memory = bytes("used_memory").zip(bytes("maxmemory"));
         Some(Self {
+            is_full: memory.is_some_and(|(used, limit)| used > limit / 10 * 9),
             address,
             is_primary: value("role")? == "master",
             follows: value("master_link_status") == Some("up"),
@@ -99,7 +104,8 @@ impl<'a> Local<'a> {
     }
 
     async fn inspect(&self, address: Ipv4Addr) -> Result<Seen, ComponentError> {
-        let output = self.run(client(address).args(["INFO", "replication", "cluster"])).await?;
+        let output =
+            self.run(client(address).args(["INFO", "replication", "cluster", "memory"])).await?;
         Seen::read(address, &output)
             .ok_or_else(|| failure(format!("{address} answered {}", output.trim())))
     }
@@ -172,8 +178,8 @@ impl<'a> Local<'a> {
 
     /// Promotes a replica that has all data, if this node's instance is a primary with replicas.
     async fn hand_over(&self) -> Result<bool, ComponentError> {
-        let own = self.inspect_own().await?;
-        if !own.is_primary || own.replicas == 0 {
+        let own = self.inspect_own().await;
+        if !own.is_ok_and(|own| own.is_primary && own.replicas > 0) {
             return Ok(false);
         }
         let pause = HAND_OVER_DEADLINE.as_millis().to_string();

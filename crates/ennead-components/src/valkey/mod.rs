@@ -25,7 +25,7 @@ const QUORUM_NODES: usize = 3;
 /// from the majority therefore soon stops accepting them.
 pub(crate) fn replicas_least(context: &Context<'_>) -> usize {
     let nodes = context.fleet.running(NAME).count();
-    if nodes < QUORUM_NODES { 0 } else { nodes / 2 }
+    if nodes < QUORUM_NODES { 0 } else { (nodes - 1) / 2 }
 }
 
 pub static COMPONENT: Component = Component {
@@ -33,9 +33,11 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     kept_secrets: &[(
         ADMIN_SECRET,
-        "replicas could not log in while nodes change one at a time; works only inside the private network",
+        "nodes must first accept the new one; it changes with the certificate authority: `ennead certs rotate --ca`",
     )],
     observe: |host| Box::pin(observe::observe(host)),
+    warnings: observe::warnings,
     apply: Some(|host, verb, _| Box::pin(apply::apply(host, verb))),
+    without: "the cache pauses and starts empty",
     ..Component::new(NAME, &plan::declare)
 };

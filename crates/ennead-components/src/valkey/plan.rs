@@ -10,12 +10,13 @@ use serde::{Deserialize, Serialize};
 use super::users::{self, ADMIN_SECRET, DATABASES, METRICS_SECRET, User};
 use super::{NAME, Options, PORT, replicas_least};
 use crate::action::{
-    directory, file, metrics, owned_file, peers, secret_file, succeeds, tcp, unit, unit_off, verb,
+    directory, file, metrics, owned_file, peers, script, secret_file, succeeds, tcp, unit,
+    unit_off, verb,
 };
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::metrics::SERVER as METRICS_SERVER;
 use crate::render::render;
-use crate::{Context, Declaration, Disruption, Exporter, Usage};
+use crate::{Context, Declaration, Disruption, Endpoint, Exporter, Usage};
 
 /// The addresses of all instances, for the commands that run on the node.
 pub(super) const NODES_PATH: &str = "/etc/valkey/nodes.json";
@@ -33,6 +34,10 @@ pub(super) const ROLE_PATH: &str = "/var/lib/valkey/role.conf";
 const DATA_DIRECTORY: &str = "/var/lib/valkey/data";
 const DROP_IN_PATH: &str = "/etc/systemd/system/valkey-server.service.d/ennead.conf";
 const SENTINEL_UNIT_PATH: &str = "/etc/systemd/system/ennead-sentinel.service";
+
+/// Script that prints how much memory the keys of each application take.
+pub(super) const USAGE_PATH: &str = "/etc/valkey/usage";
+const USAGE_UNITS: &str = "/etc/systemd/system/ennead-cache-usage";
 
 const SENTINEL_PORT: u16 = 26379;
 const METRICS_PORT: u16 = 9121;
@@ -91,6 +96,7 @@ struct Config<'a> {
 #[template(path = "valkey/templates/users.acl", escape = "none")]
 struct Users {
     admin: Ref,
+    other_admin: Ref,
     metrics: Ref,
     apps: Vec<User>,
 }
@@ -106,6 +112,7 @@ struct Sentinel<'a> {
     nodes: &'a [Ipv4Addr],
     quorum: usize,
     admin: Ref,
+    other_admin: Ref,
     silent_ms: u32,
     failover_ms: u32,
 }
@@ -137,6 +144,11 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             &watching(&[SENTINEL_PATH, SENTINEL_UNIT_PATH]),
         ),
         unit("valkey-server.service", OnChange::Restart, &watching(&[CONFIG_PATH, DROP_IN_PATH])),
+        unit(
+            "ennead-cache-usage.timer",
+            OnChange::Restart,
+            &[format!("{USAGE_UNITS}.timer").into()],
+        ),
     ]);
     Declaration {
         packages: vec!["valkey-server".to_owned(), "valkey-tools".to_owned()],
@@ -152,12 +164,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: files(context, node),
         units,
         finish: vec![verb("settle", &(), SETTLE_DEADLINE_S)],
+        // The unit would hand over too, but its Sentinel stops first.
+        leave: vec![verb("hand-over", &(), SETTLE_DEADLINE_S)],
         ports: vec![
             tcp(PORT, peers(&[NAME, "kubelet"]), "replicas, and applications"),
             tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels"),
             tcp(METRICS_PORT, peers(&["prometheus"]), "metrics"),
         ],
-        metrics: vec![metrics(EXPORTER, METRICS_PORT)],
+        metrics: vec![Endpoint {
+            login: Some(("metrics".to_owned(), METRICS_SECRET.to_owned())),
+            ..metrics(EXPORTER, METRICS_PORT)
+        }],
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
@@ -173,6 +190,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
     let all: Vec<_> = context.fleet.running(NAME).map(|it| it.address).collect();
     let secret = |name: &str| Ref::new(RefKind::Secret, name);
     let admin = secret(ADMIN_SECRET);
+    let other_admin = Ref::new(RefKind::OtherSecret, ADMIN_SECRET);
     let config = Config {
         address: node.address,
         port: PORT,
@@ -196,11 +214,13 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         nodes: &all,
         quorum: all.len() / 2 + 1,
         admin: admin.clone(),
+        other_admin: other_admin.clone(),
         silent_ms: SILENT_MS,
         failover_ms: FAILOVER_MS,
     };
     let users = Users {
         admin: admin.clone(),
+        other_admin,
         metrics: secret(METRICS_SECRET),
         apps: users::users(context),
     };
@@ -215,6 +235,12 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         secret_file(SENTINEL_PATH, render(&sentinel), "root", "root"),
         file(DROP_IN_PATH, render(&DropIn { restart_s: RESTART_S })),
         file(SENTINEL_UNIT_PATH, render(&SentinelUnit { state: STATE_PATH })),
+        script(USAGE_PATH, include_str!("templates/usage")),
+        file(
+            &format!("{USAGE_UNITS}.service"),
+            include_str!("templates/ennead-cache-usage.service"),
+        ),
+        file(&format!("{USAGE_UNITS}.timer"), include_str!("templates/ennead-cache-usage.timer")),
     ]
 }
 
@@ -227,7 +253,8 @@ fn exporter() -> Exporter {
         "--redis-only-metrics".to_owned(),
         "--exclude-latency-histogram-metrics".to_owned(),
         format!("--tls-ca-cert-file={CA_PATH}"),
-        format!("--tls-server-ca-cert-file={CA_PATH}"),
+        // It cannot tell certificates apart.
+        "--basic-auth-username=metrics".to_owned(),
         format!("--tls-server-cert-file={}", METRICS_SERVER.cert_path()),
         format!("--tls-server-key-file={}", METRICS_SERVER.key_path()),
     ];
@@ -235,7 +262,10 @@ fn exporter() -> Exporter {
         package: EXPORTER.to_owned(),
         port: METRICS_PORT,
         arguments: arguments.to_vec(),
-        login: format!("REDIS_PASSWORD='{}'", Ref::new(RefKind::Secret, METRICS_SECRET)),
+        login: format!(
+            "REDIS_PASSWORD='{0}'\nREDIS_EXPORTER_BASIC_AUTH_PASSWORD='{0}'",
+            Ref::new(RefKind::Secret, METRICS_SECRET)
+        ),
         user: "prometheus".to_owned(),
     }
 }
@@ -254,16 +284,12 @@ pub(super) fn client(address: Ipv4Addr) -> Command {
     with_client(r#"exec $client -t 1 -h "$@""#).arg(address.to_string())
 }
 
-/// Returns the command `valkey-cli` for the node's Sentinel, which checks the client's certificate.
+/// Returns the command `valkey-cli` for the node's Sentinel. Until `up` has reached it, a Sentinel of an older version
+/// asks for the certificate.
 pub(super) fn sentinel() -> Command {
     let (certificate, key) = (SERVER.cert_path(), SERVER.key_path());
-    let port = SENTINEL_PORT.to_string();
-    Command::new("valkey-cli").args(["--tls", "--cacert", CA_PATH, "-t", "1", "-p", &port]).args([
-        "--cert",
-        certificate.as_str(),
-        "--key",
-        key.as_str(),
-    ])
+    let login = ["--cert", certificate.as_str(), "--key", key.as_str()];
+    client(Ipv4Addr::LOCALHOST).args(["-p", &SENTINEL_PORT.to_string()]).args(login)
 }
 
 /// Returns the command that opens a console on the primary. It works on any node with an instance.

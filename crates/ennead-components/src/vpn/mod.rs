@@ -20,5 +20,6 @@ pub static COMPONENT: Component = Component {
             place_on(NAME, gateways, nodes);
         }
     },
+    without: "the VPN pauses, and gets another address",
     ..Component::new(NAME, &plan::declare)
 };

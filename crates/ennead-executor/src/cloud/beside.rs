@@ -1,5 +1,6 @@
 //! Carries out the remaining cloud actions: labels, server types, backups, floating IPs, volumes and DNS.
 
+use ennead_hcloud::client::Change;
 use ennead_hcloud::types::{
     CreateFloatingIp, CreateRrSet, CreateVolume, CreateZone, FloatingIp, ResourceRecord,
 };
@@ -70,11 +71,34 @@ impl Scope<'_> {
                 client.ensure_volume_at(id, self.server_id(server).await?).await?.changed
             }
             CloudAction::DeleteFloatingIp { name } => {
+                self.withdraw(name).await?;
                 client.ensure_no_floating_ip(name, owner).await?
             }
             CloudAction::DeleteVolume { name } => client.ensure_no_volume(name, owner).await?,
             other => self.apply_name(other).await?,
         })
+    }
+
+    /// Removes a floating IP from the platform's DNS names, because somebody else may get the address.
+    async fn withdraw(&self, floating_ip: &str) -> Result<(), Cause> {
+        let Self { client, owner, .. } = self;
+        let all = client.floating_ips(&owner.selector()).await?;
+        let Some(found) = all.into_iter().find(|it| it.name == floating_ip) else { return Ok(()) };
+        for zone in client.zones("").await? {
+            for set in client.rrsets(zone.id, ADDRESS).await? {
+                let record = set.records.iter().find(|it| it.value == found.ip);
+                if let Some(record) = record.filter(|_| owner.owns(&set.labels)) {
+                    let (name, records) =
+                        ((set.name.as_str(), ADDRESS), std::slice::from_ref(record));
+                    match client.change_records(zone.id, name, Change::Remove, records).await {
+                        // `down` deletes the name at the same time.
+                        Err(error) if error.is_not_found() => {}
+                        removed => removed?,
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn apply_name(&self, action: &CloudAction) -> Result<bool, Cause> {

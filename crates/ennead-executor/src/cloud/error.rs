@@ -60,7 +60,7 @@ pub fn cloud_hint(error: &CloudError) -> &'static str {
             "choose another server type or location in the spec, or try again later"
         }
         CloudError::Foreign { .. } => {
-            "rename the platform or the node in the spec, or delete the object in the cloud"
+            "choose another name in the spec, or use another project of the cloud"
         }
         CloudError::Protected { .. } => "disable the protection in the cloud's console",
         CloudError::Unreachable { .. } => {

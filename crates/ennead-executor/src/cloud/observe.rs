@@ -12,6 +12,8 @@ use ennead_model::{
     CloudInventory, FirewallFacts, FloatingIpFacts, NetworkFacts, ServerFacts, VolumeFacts,
 };
 
+use ennead_planner::plan::objects::LABEL_PLATFORM;
+
 use super::observe_zones::observe_zones;
 use super::wanted::WantedNames;
 use super::{owner, shared_key_mark};
@@ -38,7 +40,7 @@ async fn read_cloud(
 ) -> Result<CloudInventory, CloudError> {
     let owner = owner(platform);
     let ours = owner.selector();
-    let (keys, networks, groups, firewalls, servers, addresses, volumes, zones) = tokio::try_join!(
+    let (keys, networks, groups, firewalls, servers, addresses, volumes, (zones, records)) = tokio::try_join!(
         client.ssh_keys(""),
         client.networks(&ours),
         client.placement_groups(&ours),
@@ -48,7 +50,7 @@ async fn read_cloud(
         client.volumes(&ours),
         observe_zones(client, &owner, wanted),
     )?;
-    let (ssh_keys, mut foreign) = ssh_keys(keys, platform, &owner, wanted);
+    let (ssh_keys, foreign) = ssh_keys(keys, platform, &owner, wanted);
     let mut inventory = CloudInventory {
         ssh_keys,
         networks: networks.into_iter().map(network_facts).collect(),
@@ -58,7 +60,7 @@ async fn read_cloud(
         floating_ips: addresses.into_iter().filter_map(floating_ip_facts).collect(),
         volumes: volumes.into_iter().map(volume_facts).collect(),
         zones,
-        foreign: Vec::new(),
+        ..CloudInventory::default()
     };
     let (networks, groups, firewalls, servers, addresses, volumes) = tokio::try_join!(
         foreign_names(&wanted.networks, &inventory.networks, &owner, client.networks("")),
@@ -78,17 +80,23 @@ async fn read_cloud(
         ),
         foreign_names(&wanted.volumes, &inventory.volumes, &owner, client.volumes("")),
     )?;
-    let prefixed = |kind: &str, names: Vec<String>| -> Vec<String> {
-        names.into_iter().map(|name| format!("{kind}/{name}")).collect()
-    };
-    foreign.extend(prefixed("network", networks));
-    foreign.extend(prefixed("placement-group", groups));
-    foreign.extend(prefixed("firewall", firewalls));
-    foreign.extend(prefixed("server", servers));
-    foreign.extend(prefixed("floating-ip", addresses));
-    foreign.extend(prefixed("volume", volumes));
-    foreign.sort();
-    inventory.foreign = foreign;
+    let kinds = [
+        ("network", networks),
+        ("placement-group", groups),
+        ("firewall", firewalls),
+        ("server", servers),
+        ("floating-ip", addresses),
+        ("volume", volumes),
+    ];
+    let prefixed = kinds.into_iter().flat_map(|(kind, objects)| {
+        objects.into_iter().map(move |(name, labels)| (format!("{kind}/{name}"), labels))
+    });
+    let taken: BTreeMap<String, Labels> = prefixed.collect();
+    inventory.foreign = taken.keys().cloned().chain(foreign).collect();
+    inventory.foreign.sort();
+    let platform_of =
+        |(name, mut labels): (String, Labels)| Some((name, labels.remove(LABEL_PLATFORM)?));
+    inventory.owners = taken.into_iter().chain(records).filter_map(platform_of).collect();
     Ok(inventory)
 }
 
@@ -139,7 +147,7 @@ async fn foreign_names<T: Named, F>(
     found: &BTreeMap<String, F>,
     owner: &Owner,
     whole_list: impl Future<Output = Result<Vec<T>, CloudError>>,
-) -> Result<Vec<String>, CloudError> {
+) -> Result<Vec<(String, Labels)>, CloudError> {
     if wanted.iter().all(|name| found.contains_key(name)) {
         return Ok(Vec::new());
     }
@@ -147,7 +155,7 @@ async fn foreign_names<T: Named, F>(
     // An object of ours that was created since the first list is not foreign. The next observation finds it.
     let is_foreign =
         |(name, labels): &(String, Labels)| wanted.contains(name) && !owner.owns(labels);
-    Ok(everything.filter(is_foreign).map(|(name, _)| name).collect())
+    Ok(everything.filter(is_foreign).collect())
 }
 
 fn network_facts(network: Network) -> (String, NetworkFacts) {

@@ -48,11 +48,8 @@ pub(super) fn plan_cloud(input: &PlanInput<'_>) -> CloudPart {
     for foreign in &input.inventory.cloud.foreign {
         part.blocked.push(Blocked {
             what: foreign.clone(),
-            why: "an object of this name exists in the cloud and belongs to somebody else: its \
-                  labels are not this platform's"
-                .to_owned(),
-            hint: "rename the platform or the node in the spec, or delete the object in the cloud"
-                .to_owned(),
+            why: format!("this name is taken in the cloud, by {}", owner(input, foreign)),
+            hint: "choose another name in the spec, or use another project of the cloud".to_owned(),
             destroys: None,
         });
     }
@@ -71,6 +68,15 @@ pub(super) fn plan_cloud(input: &PlanInput<'_>) -> CloudPart {
     }
     plan_beside_servers(input, &mut part);
     part
+}
+
+/// Names who owns an object that is not the platform's. `object` is `kind/name`.
+pub(super) fn owner(input: &PlanInput<'_>, object: &str) -> String {
+    let platform = input.inventory.cloud.owners.get(object);
+    platform.map_or_else(
+        || "something that ennead did not create".to_owned(),
+        |it| format!("the platform {it}"),
+    )
 }
 
 fn plan_ssh_key(input: &PlanInput<'_>, part: &mut CloudPart) {
@@ -242,7 +248,7 @@ fn refuse_server(platform: &str, node: &Node, site: &Site, facts: &ServerFacts) 
         let why = "a server of this name belongs to somebody else: its labels are not this \
                    platform's"
             .to_owned();
-        let hint = "rename the node in the spec, or delete the server in the cloud".to_owned();
+        let hint = "rename the node in the spec".to_owned();
         return Some(Blocked { what, why, hint, destroys: None });
     }
     if facts.status == "deleting" {

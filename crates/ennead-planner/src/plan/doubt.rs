@@ -5,18 +5,25 @@
 
 use ennead_model::{Health, Inventory, Known, Plan, Step, StepAction};
 
+use super::retire::{dropped, is_silent};
 use super::{PlanInput, plan};
 
 /// Returns whether the plan sends orders only to instances that look unhealthy, although their last order was completed
 /// and nothing has drifted since. Nodes that do not answer are ignored, because the plan already waits for them.
+/// Also true if such a node is to be deleted, which blocks the plan.
 pub fn is_only_doubt(input: &PlanInput<'_>, made: &Plan) -> bool {
+    let mut dropped = dropped(input.fleet, input.inventory);
+    if dropped.any(|(name, server)| is_silent(input.inventory, name, server)) {
+        return true;
+    }
     let sends = |plan: &Plan| {
         let is_sent =
             |step: &Step| matches!(&step.action, StepAction::Converge { order } if !order.once);
         plan.steps.iter().any(is_sent)
     };
-    let only_reaches =
-        |plan: &Plan| plan.steps.iter().all(|s| matches!(s.action, StepAction::Reach { .. }));
+    let only_reaches = |plan: &Plan| {
+        plan.steps.iter().all(|s| matches!(s.action, StepAction::Reach { .. }) || s.task.is_some())
+    };
     if !made.blocked.is_empty() || !sends(made) {
         return false;
     }

@@ -1,8 +1,8 @@
 //! Plans the deletion of servers that are no longer in the spec, because their nodes were removed or renamed.
 //!
-//! A typo in a spec must not delete a server, so each deletion is blocked until the operator names the server. Clusters
-//! may lose members through permitted deletions, so servers are deleted one after another, and only while the remaining
-//! members are healthy.
+//! A typo in a spec must not delete a server, so each deletion is blocked until the operator names the server. A server
+//! that works hands over first (`retire.rs`). Those that are empty or dead are deleted one after another, and only while
+//! the remaining members of clusters are healthy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -15,18 +15,18 @@ use ennead_model::{
 use super::PlanInput;
 use super::cloud::CloudPart;
 use super::nodes::NodesPart;
-use super::objects::is_ours;
 use super::price::order_lost;
-use super::step::{cloud_step, server_id};
+use super::retire::{dropped, heir, is_silent, refuse_silent};
+use super::step::{cloud_step, object_id, server_id};
 
 /// The deletions of a plan.
 #[derive(Debug, Default)]
 pub(super) struct DroppedPart {
-    /// Deletions that come first, because a new server needs the address.
+    /// Deletions that come first, because a new server needs the address or the volume.
     pub(super) early: Vec<Step>,
     /// Deletions that run when everything else has converged.
     pub(super) late: Vec<Step>,
-    /// For each attachment that waits for an address, the deletion that releases it.
+    /// For each attachment that waits for an address or a volume, the deletion that releases it.
     pub(super) frees: BTreeMap<StepId, StepId>,
     /// What is blocked.
     pub(super) blocked: Vec<Blocked>,
@@ -39,7 +39,7 @@ enum Loss {
     Unknown(String),
 }
 
-/// Plans the deletion of each server of the platform that is not a node of the spec.
+/// Plans the deletion of each server that is not a node of the spec, unless it is still in the fleet of `context`.
 pub(super) fn plan_dropped(
     input: &PlanInput<'_>,
     context: &Context<'_>,
@@ -54,32 +54,31 @@ pub(super) fn plan_dropped(
         .filter_map(|name| input.fleet.nodes.get(name))
         .map(|node| (node.address, server_id(node.name.as_str(), "attach")))
         .collect();
-    for (name, server) in &input.inventory.cloud.servers {
-        let is_dropped = input.fleet.node(name).is_none()
-            && is_ours(&server.labels, &input.fleet.platform)
-            && server.status != "deleting";
-        if !is_dropped {
-            continue;
-        }
+    for (name, server) in dropped(input.fleet, input.inventory) {
         let facts = input.inventory.nodes.get(name.as_str());
         let loss = loss(components, facts);
         let allowed = input.allow_destroy.contains(name.as_str());
-        let waiting: Vec<StepId> = attachments(server, &wanted);
-        // The node that gets its address replaces it.
-        let heir = input.fleet.nodes.values().find(|node| {
-            cloud.attached.contains(&node.name)
-                && server.private_ips.values().any(|address| *address == node.address)
-        });
-        let order = heir.map(|node| order_lost(server, &node.server_type));
+        let mut waiting: Vec<StepId> = attachments(server, &wanted);
+        let volumes =
+            input.inventory.cloud.volumes.iter().filter(|(_, it)| it.server == Some(server.id));
+        waiting.extend(
+            volumes.map(|(name, _)| StepId(format!("{}/attach", object_id("volume", name)))),
+        );
+        let order = heir(input, server).map(|node| order_lost(server, &node.server_type));
         if !allowed {
             part.blocked.push(refuse(name, &loss, order.as_deref()));
         }
+        part.blocked.extend(is_silent(input.inventory, name, server).then(|| refuse_silent(name)));
+        if context.fleet.node(name).is_some() {
+            continue;
+        }
         let id = server_id(name, "delete");
-        let chain = if waiting.is_empty() { &mut part.late } else { &mut part.early };
+        let can_wait = order.is_none();
+        let chain = if can_wait { &mut part.late } else { &mut part.early };
         let after = chain.last().map(|step| step.id.clone()).into_iter().collect();
         let action = CloudAction::DeleteServer { name: name.clone() };
         let mut step = cloud_step(id.clone(), action, after, why(&loss, order.as_deref()));
-        step.gates = gates(context, components, nodes, name, facts, waiting.is_empty());
+        step.gates = gates(context, components, nodes, name, facts, can_wait);
         if !step.gates.is_empty() {
             step.deadline_s = step.deadline_s.saturating_mul(2);
         }
@@ -121,10 +120,11 @@ fn loss(components: &[&'static Component], facts: Option<&Known<NodeFacts>>) -> 
 fn why(loss: &Loss, order: Option<&str>) -> String {
     let lost = match loss {
         Loss::Nothing => "it holds no data".to_owned(),
-        Loss::Data(data) => format!("the data of {} is lost", data.join(", ")),
+        Loss::Data(data) => format!("its data of {} is lost", data.join(", ")),
         Loss::Unknown(why) => format!("it may hold data, which is lost ({why})"),
     };
-    let address = order.map(|order| format!("; a new server needs its address, and {order}"));
+    let address =
+        order.map(|order| format!("; a new server needs its address or volume, and {order}"));
     let address = address.unwrap_or_default();
     format!("it is no longer in the spec; {lost}{address}")
 }
@@ -165,6 +165,7 @@ fn gates(
         for node in context.fleet.running(component.name) {
             if let Some(condition) = component.declare(context, node).health
                 && staying.contains(&node.name)
+                && !nodes.ignored.contains(&(component.name, node.name.clone()))
             {
                 let name = component.name;
                 let why =

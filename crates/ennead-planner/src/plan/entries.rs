@@ -10,7 +10,7 @@ use ennead_model::{
 };
 
 use super::PlanInput;
-use super::cloud::CloudPart;
+use super::cloud::{CloudPart, owner};
 use super::objects::{floating_ip_labels, floating_ip_name, platform_labels, volume_name};
 use super::step::{cloud_step, object_id, server_id};
 
@@ -88,7 +88,7 @@ fn plan_name(input: &PlanInput<'_>, entry: &Entry, dns: &EntryDns, part: &mut Cl
     if let Some(facts) = zones.get(&zone) {
         if let Some(records) = facts.records.get(&name) {
             if !records.ours {
-                part.blocked.push(taken(entry, dns, &zone));
+                part.blocked.push(taken(input, entry, dns, &zone));
             } else if records.ttl_s != Some(dns.ttl_s) {
                 let action = CloudAction::SetRecordsTtl { zone, name, ttl_s: dns.ttl_s };
                 let id = StepId(format!("{}/ttl", object_id("records", &dns.name)));
@@ -130,14 +130,14 @@ fn no_zone(entry: &Entry, dns: &EntryDns) -> Blocked {
     }
 }
 
-fn taken(entry: &Entry, dns: &EntryDns, zone: &str) -> Blocked {
+fn taken(input: &PlanInput<'_>, entry: &Entry, dns: &EntryDns, zone: &str) -> Blocked {
     Blocked {
         what: format!("records/{}", dns.name),
         why: format!(
-            "zone {zone} has address records of this name that belong to somebody else: their labels \
-             are not this platform's"
+            "this name is taken in the zone {zone}, by {}",
+            owner(input, &format!("records/{}", dns.name))
         ),
-        hint: format!("delete them, or give entries.{}.dns another name", entry.name),
+        hint: format!("give entries.{}.dns another name", entry.name),
         destroys: None,
     }
 }
@@ -150,6 +150,14 @@ fn plan_volume(input: &PlanInput<'_>, volume: &Volume, part: &mut CloudPart) {
     let mut after = Vec::new();
     if let Some(facts) = input.inventory.cloud.volumes.get(&name) {
         let server = input.inventory.cloud.servers.get(node.name.as_str());
+        // A server that is about to be deleted lets go of the volume.
+        let is_deleted = |(name, it): (&String, &ServerFacts)| {
+            Some(it.id) == facts.server
+                && *name != node.name.as_str()
+                && input.allow_destroy.contains(name.as_str())
+        };
+        let is_released = input.inventory.cloud.servers.iter().any(is_deleted);
+        let facts = &VolumeFacts { server: facts.server.filter(|_| !is_released), ..facts.clone() };
         if let Some(blocked) = refuse_volume(&name, volume, &site.location, facts, server) {
             part.blocked.push(blocked);
             return;

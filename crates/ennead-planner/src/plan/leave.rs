@@ -36,7 +36,8 @@ pub(super) fn refuse(input: &PlanInput<'_>, components: &[&'static Component]) -
     let context = Context { fleet, options, inventory };
     let refuse = |(name, node): (&str, NodeName)| {
         let component = components.iter().find(|it| it.name == name)?;
-        let has_cluster = !component.declare(&context, fleet.nodes.get(&node)?).leave.is_empty();
+        let has_cluster = component.holds_data
+            && !component.declare(&context, fleet.nodes.get(&node)?).leave.is_empty();
         let back = format!("add {name} to {node} in the spec again");
         let (why, hint, destroys) = if !component.can_leave {
             let hint = format!("{back}, or replace the node with one of another name");
@@ -61,6 +62,12 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
     let fleet = as_it_is(input, ALL);
     let mut steps = Steps::new(input, &fleet);
     "the spec no longer lists every component that runs there".clone_into(&mut steps.why);
+    // Load balancers find the primary through its pooler, which goes before it.
+    for node in fleet.nodes.values().filter(|it| leaving.contains(&("postgres", it.name.clone()))) {
+        if steps.leads("postgres", node) {
+            steps.hand_over_primary(node);
+        }
+    }
     // Dependent components go first.
     for component in ALL.iter().rev() {
         let name = component.name;
@@ -72,20 +79,41 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
         });
         let mut gone = BTreeSet::new();
         for node in nodes {
-            let others = component.gates(&steps.context, node).into_iter();
-            let why =
-                format!("{name} is removed from {} only while the other members work", node.name);
-            let gate = |(node, condition)| Gate { node, condition, why: why.clone() };
-            let gates = others.filter(|(other, _)| !gone.contains(other)).map(gate).collect();
-            steps.gates = (gates, HEALTHY_S);
-            let mut order =
-                NodeOrder::new(&fleet.platform, node.name.clone(), component_name(component));
-            order.actions = component.declare(&steps.context, node).leave;
-            order.actions.push(NodeAction::Removed);
-            (order.once, order.generation) = (true, steps.generation);
-            steps.push(node, &format!("remove-{name}"), StepAction::Converge { order }, 0);
+            steps.remove(component, node, &gone);
             gone.insert(node.name.clone());
         }
     }
     steps.plan()
+}
+
+impl Steps<'_> {
+    /// Removes a component from a node, once the instances on other nodes are ready. `gone` are nodes that earlier steps
+    /// remove it from.
+    pub(super) fn remove(&mut self, component: &Component, node: &Node, gone: &BTreeSet<NodeName>) {
+        let (name, context) = (component.name, self.context);
+        let stays = |other: &&Node| {
+            other.name != node.name && !gone.contains(&other.name) && self.counts(name, &other.name)
+        };
+        let others: Vec<&Node> = context.fleet.running(name).filter(stays).collect();
+        let leaving = component.declare(&context, node);
+        for other in others.iter().filter(|_| !leaving.take_over.is_empty()) {
+            for action in component.declare(&context, other).take_over {
+                let what = format!("hand-over-{name}/{}", other.name);
+                self.order(node, &what, (name, &other.name), action);
+            }
+        }
+        let why = format!("{name} is removed from {} only while the other members work", node.name);
+        let gates = component.gates(&context, node).into_iter();
+        let gates = gates.filter(|(other, _)| !gone.contains(other) && self.counts(name, other));
+        let gate = |(node, condition)| Gate { node, condition, why: why.clone() };
+        self.gates = (gates.map(gate).collect(), HEALTHY_S);
+        let mut order =
+            NodeOrder::new(&context.fleet.platform, node.name.clone(), component_name(component));
+        if !others.is_empty() {
+            order.actions = leaving.leave;
+        }
+        order.actions.push(NodeAction::Removed);
+        (order.once, order.generation) = (true, self.generation);
+        self.push(node, &format!("remove-{name}"), StepAction::Converge { order }, 0);
+    }
 }

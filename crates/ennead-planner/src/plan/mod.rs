@@ -7,6 +7,7 @@
 //!                     hold.rs  ──► what must wait while a node does not answer
 //!                     order.rs ──► what waits for what, gates, risks, deadlines
 //!                     dropped.rs ► servers that the spec no longer has
+//!                     retire.rs ─► how they hand over first
 //!                     leave.rs ──► components that the spec no longer has on a node
 //!                     entries.rs ► floating IPs, names, volumes and backups
 //!                     price.rs ──► what replacing a server costs
@@ -36,6 +37,7 @@ mod placement;
 mod price;
 mod recover;
 mod render;
+mod retire;
 mod step;
 mod user_data;
 
@@ -45,6 +47,8 @@ use ennead_components::{Component, Context, Options};
 use ennead_model::plan::PLAN_FORMAT_VERSION;
 use ennead_model::{Fingerprints, Fleet, Inventory, NodeName, Plan};
 
+use nodes::Standing;
+
 pub use doubt::is_only_doubt;
 pub use down::down_plan;
 pub use firewalls::{WantedFirewall, wanted_firewalls};
@@ -52,6 +56,7 @@ pub use operate::{MAINTENANCE, UPDATE, maintenance_plan, node_by_node, resize_pl
 pub use placement::GROUP_SERVERS_MAX;
 pub use recover::{promote_plan, recover_etcd_plan, restore_plan, restores, until_it_leads};
 pub use render::render_plan;
+pub use retire::{RETIREMENT, replace_plan, with_departing};
 pub use user_data::user_data;
 
 #[derive(Debug, Clone, Copy)]
@@ -80,6 +85,12 @@ pub fn plan(input: &PlanInput<'_>) -> Plan {
 /// Returns a plan for all differences from the spec, for display. [`next_plan`] returns its parts one after another.
 pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
     let mut whole = plan(input);
+    let fleet = with_departing(input.fleet, input.inventory);
+    for name in fleet.nodes.keys().filter(|name| !input.fleet.nodes.contains_key(*name)) {
+        if !whole.steps.iter().any(|step| step.task.as_ref().is_some_and(|it| it.node == *name)) {
+            whole.steps.extend(replace_plan(input, name).steps);
+        }
+    }
     whole.steps.extend(leave::leave_plan(input).steps);
     whole.steps.extend(resize_plan(input).steps);
     whole
@@ -101,20 +112,59 @@ pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
 
 /// Like [`plan`], but with another list of components. Each must come after those that it depends on.
 pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Plan {
-    let leaving = leave::leaving(input, components);
-    let mut blocked = leave::refuse(input, components);
-    let fleet = operate::as_it_is(input, components);
-    let input = &PlanInput { fleet: &fleet, ..*input };
+    let mut plan = converge_plan(input, components);
+    let fleet = with_departing(input.fleet, input.inventory);
+    let departing = retire::dropped(input.fleet, input.inventory);
+    let departing = departing
+        .filter_map(|(name, server)| Some((retire::heir(input, server), &fleet.node(name)?.name)));
+    let departing: Vec<_> = departing.collect();
+    // Heirs wait until the old servers are gone.
+    if departing.iter().any(|(heir, _)| heir.is_some()) {
+        let mut before = input.fleet.clone();
+        before.nodes.retain(|_, node| departing.iter().all(|(heir, _)| *heir != Some(node)));
+        plan.steps = converge_plan(&PlanInput { fleet: &before, ..*input }, components).steps;
+    }
+    // One at a time, so that clusters learn their new size in between.
+    if let Some((_, name)) = departing.iter().min_by_key(|(heir, _)| heir.is_none())
+        && plan.steps.is_empty()
+    {
+        let retire = retire::retire_plan(input, components, name);
+        plan.steps = retire.steps;
+        plan.blocked.extend(retire.blocked);
+    }
+    plan
+}
+
+/// Returns how many plans it may take until the platform matches the spec. The first creates servers and their
+/// components. The second handles nodes that did not answer before. Changing server types takes one more, and the
+/// settings that depend on them another. Each server that goes takes two. The rest allows for concurrent changes.
+pub fn rounds_max(fleet: &Fleet, inventory: &Inventory) -> u32 {
+    retire::dropped(fleet, inventory).fold(7, |rounds, _| rounds + 2)
+}
+
+fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Plan {
+    let leaving = leave::leaving(spec, components);
+    let mut blocked = leave::refuse(spec, components);
+    let fleet = operate::as_it_is(spec, components);
+    let input = &PlanInput { fleet: &fleet, ..*spec };
     let context = Context { fleet: &fleet, options: input.options, inventory: input.inventory };
     let cloud = cloud::plan_cloud(input);
     let mut nodes = nodes::plan_nodes(input, &context, components, &leaving);
+    nodes.needs.retain(|need| need.is_worth_sending(spec));
+    let is_ignored = |((_, node), standing): &(&(_, NodeName), &Standing)| {
+        !spec.fleet.nodes.contains_key(node) && **standing != Standing::Working
+    };
+    nodes.ignored = nodes.standings.iter().filter(is_ignored).map(|(key, _)| key.clone()).collect();
     hold::hold_back(&mut nodes, components);
-    let mut dropped = dropped::plan_dropped(input, &context, components, &nodes, &cloud);
+    let mut dropped = dropped::plan_dropped(spec, &context, components, &nodes, &cloud);
     blocked.extend(cloud.blocked.iter().cloned());
     blocked.append(&mut nodes.blocked);
     blocked.extend(dropped.blocked.iter().cloned());
-    let (steps, refused) = entries::plan_dropped_beside(input);
-    dropped.late.extend(steps);
+    let (steps, refused) = entries::plan_dropped_beside(spec);
+    // A node that has yet to hand over still uses its address and its volume.
+    if fleet.nodes.len() == spec.fleet.nodes.len() {
+        dropped.late.extend(steps);
+    }
     blocked.extend(refused);
     let generation = input.inventory.generation().saturating_add(1);
     Plan {

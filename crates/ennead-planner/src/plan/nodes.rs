@@ -9,10 +9,12 @@ use ennead_components::declaration::Disruption;
 use ennead_components::orders::{order_for, runs_on};
 use ennead_components::{Component, Context};
 use ennead_model::{
-    Blocked, Health, Known, Node, NodeFacts, NodeName, NodeOrder, Observation, ResolveError, Risk,
+    Blocked, Health, Known, Node, NodeFacts, NodeName, NodeOrder, Observation, Ref, RefKind,
+    ResolveError, Risk, ServerFacts,
 };
 
 use super::PlanInput;
+use super::retire::{RETIREMENT, has_a_role};
 
 /// The leading roles. Their instances are changed last, so that a cluster fails over only once.
 pub(super) const LEADING_ROLES: [&str; 2] = ["leader", "primary"];
@@ -47,6 +49,29 @@ pub(super) struct Need {
     pub(super) why: String,
 }
 
+impl Need {
+    /// Returns false for an instance that the spec does not have, unless it works and its certificates still exist.
+    pub(super) fn is_worth_sending(&self, spec: &PlanInput<'_>) -> bool {
+        let context =
+            Context { fleet: spec.fleet, options: spec.options, inventory: spec.inventory };
+        let node = spec.fleet.nodes.get(&self.order.node);
+        if node.is_some_and(|node| runs_on(self.component, &context, node)) {
+            return true;
+        }
+        let is_lost = |it: &Ref| it.kind == RefKind::Cert && !spec.fingerprints.contains_key(it);
+        let label = spec
+            .inventory
+            .cloud
+            .servers
+            .get(self.order.node.as_str())
+            .and_then(ServerFacts::maintenance);
+        // Its remaining components would be set up as if the removed ones had never been there.
+        let is_half_gone = label == Some(RETIREMENT) && has_a_role(self.component.name);
+        (node.is_some() || !is_half_gone && (self.leads || self.standing == Standing::Working))
+            && !self.order.references().unwrap_or_default().iter().any(is_lost)
+    }
+}
+
 /// The nodes' part of a plan.
 #[derive(Default)]
 pub(super) struct NodesPart {
@@ -61,6 +86,8 @@ pub(super) struct NodesPart {
     /// Components with an instance that is observed healthy, wanted or not. So there is a quorum, and the cause of an
     /// unhealthy instance is the instance itself.
     pub(super) deciding: BTreeSet<&'static str>,
+    /// Instances that do not work, on nodes that are about to go. Nothing waits for them.
+    pub(super) ignored: BTreeSet<(&'static str, NodeName)>,
     /// Nodes with a server that do not answer, and why.
     pub(super) unanswered: BTreeMap<NodeName, String>,
     /// The components that these nodes run.

@@ -22,6 +22,7 @@ use super::PlanInput;
 use super::leave::leaving;
 use super::nodes::LEADING_ROLES;
 use super::price::other_price;
+use super::retire::with_departing;
 
 /// Value of the maintenance label of a node that the operator took out of use.
 pub const MAINTENANCE: &str = "maintenance";
@@ -32,7 +33,7 @@ pub const UPDATE: &str = "update";
 const RESIZE: &str = "resize";
 
 /// Timeout in seconds for a short task: an API call on the node, including the connection.
-const SHORT_S: u32 = 60;
+pub(super) const SHORT_S: u32 = 60;
 /// Timeout in seconds for a switchover. A replica may have to catch up first.
 const HAND_OVER_S: u32 = 120;
 /// Timeout in seconds for draining a worker. Disruption budgets may delay the eviction of pods.
@@ -49,11 +50,11 @@ pub(super) const HEALTHY_S: u32 = 300;
 /// A command that fails between the request to reboot and the reboot itself.
 const REBOOTS: &str = "test ! -e /run/ennead-reboots";
 
-/// Returns the fleet as it is now: nodes in maintenance are marked as such, healthy components that are still to be
-/// removed are included, and a server whose type is to change has the smaller of both memory sizes, so that its
+/// Returns the fleet as it is now: nodes in maintenance are marked as such, nodes and healthy components that are still
+/// to be removed are included, and a server whose type is to change has the smaller of both memory sizes, so that its
 /// settings are valid before and after the change.
 pub(super) fn as_it_is(input: &PlanInput<'_>, components: &[&'static Component]) -> Fleet {
-    let (mut fleet, inventory) = (input.fleet.clone(), input.inventory);
+    let (mut fleet, inventory) = (with_departing(input.fleet, input.inventory), input.inventory);
     for (component, name) in leaving(input, components) {
         let seen = inventory.observation(name.as_str(), component);
         let component = ComponentName::new(component).ok();
@@ -108,7 +109,7 @@ pub fn maintenance_plan(input: &PlanInput<'_>, node: &NodeName, end: bool) -> Pl
         steps.keep_from_leading(node);
         steps.put_back(node);
     } else {
-        steps.take_out(node, MAINTENANCE);
+        steps.take_out(node, MAINTENANCE, None);
         steps.keep_from_leading(node);
         steps.hand_over(node);
         steps.drain(node);
@@ -166,7 +167,7 @@ fn one_by_one(
             steps.refuse_drift(node);
         }
         steps.gates = (steps.others_are_healthy(node), HEALTHY_S);
-        steps.take_out(node, name);
+        steps.take_out(node, name, None);
         steps.hand_over(node);
         steps.drain(node);
         work(&mut steps, node);
@@ -252,10 +253,13 @@ impl<'a> Steps<'a> {
         }
     }
 
-    fn take_out(&mut self, node: &Node, operation: &str) {
+    /// Labels the node, and silences its alerts: for some minutes, or else until it is put back.
+    pub(super) fn take_out(&mut self, node: &Node, operation: &str, minutes: Option<u32>) {
         self.label(node, "take-out-of-use", Some(operation));
         if let Some(at) = self.host_of("prometheus", node) {
-            self.task(node, "silence-alerts", ("prometheus", &at), SHORT_S);
+            let address = self.context.fleet.nodes.get(&at).map(|at| at.address);
+            let arguments = json!({ "node": node.name, "address": address, "minutes": minutes });
+            self.task_with(node, "silence-alerts", ("prometheus", &at), arguments, SHORT_S);
         }
     }
 
@@ -272,33 +276,46 @@ impl<'a> Steps<'a> {
         self.label(node, "put-back-into-use", None);
     }
 
-    fn hand_over(&mut self, node: &Node) {
+    pub(super) fn hand_over_primary(&mut self, node: &Node) {
         let members = self.context.fleet.running("postgres").count();
-        if node.components.contains("postgres") && members > 1 && self.answers(&node.name) {
+        if self.has("postgres", node) && members > 1 {
             self.task(node, "hand-over-primary", ("postgres", &node.name), HAND_OVER_S);
         }
+    }
+
+    pub(super) fn hand_over(&mut self, node: &Node) {
+        self.hand_over_primary(node);
         if self.shares_address(node) {
             self.task(node, "hand-over-address", ("keepalived", &node.name), SHORT_S);
         }
+    }
+
+    /// Returns whether a node answers, and has a component that an interrupted run may have removed.
+    pub(super) fn has(&self, component: &str, node: &Node) -> bool {
+        self.input.inventory.observation(node.name.as_str(), component).is_some()
+    }
+
+    /// Returns false for an instance that does not work, on a node that is about to go.
+    pub(super) fn counts(&self, component: &str, node: &NodeName) -> bool {
+        let seen = self.input.inventory.observation(node.as_str(), component);
+        self.input.fleet.nodes.contains_key(node) || seen.is_some_and(Observation::is_healthy)
     }
 
     /// Returns whether another load balancer in the site can take over the site's floating IP.
     fn shares_address(&self, node: &Node) -> bool {
         let mut others = self.context.fleet.running("keepalived");
         let is_other = |it: &Node| it.site == node.site && it.name != node.name;
-        node.components.contains("keepalived")
-            && self.answers(&node.name)
-            && others.any(|it| is_other(it) && self.answers(&it.name))
+        self.has("keepalived", node) && others.any(|it| is_other(it) && self.answers(&it.name))
     }
 
-    fn drain(&mut self, node: &Node) {
+    pub(super) fn drain(&mut self, node: &Node) {
         if let Some(at) = self.drained_from(node) {
             self.task(node, "drain", ("kubernetes", &at), DRAIN_S);
         }
     }
 
     /// Returns the control plane node that drains a worker; `None` if its pods have nowhere to go.
-    fn drained_from(&self, node: &Node) -> Option<NodeName> {
+    pub(super) fn drained_from(&self, node: &Node) -> Option<NodeName> {
         let workers = self.context.fleet.running("kubelet").count();
         let is_worker = node.components.contains("kubelet") && workers > 1;
         is_worker.then(|| self.host_of("kubernetes", node)).flatten()
@@ -349,27 +366,41 @@ impl<'a> Steps<'a> {
     }
 
     /// Adds a one-time order with a single action.
-    fn order(&mut self, node: &Node, what: &str, by: (&str, &NodeName), action: NodeAction) {
+    pub(super) fn order(
+        &mut self,
+        node: &Node,
+        what: &str,
+        by: (&str, &NodeName),
+        action: NodeAction,
+    ) {
         let Ok(component) = ComponentName::new(by.0) else { return };
         let mut order = NodeOrder::new(&self.context.fleet.platform, by.1.clone(), component);
         (order.once, order.generation, order.actions) = (true, self.generation, vec![action]);
         self.push(node, what, StepAction::Converge { order }, 0);
     }
 
-    /// Adds a step. `deadline_s` is the timeout of a cloud action; the actions of an order have their own.
+    /// Adds a step. Several for the same task differ in `what` after a slash. `deadline_s` is the timeout of a cloud action; the actions of an order have their own.
     pub(super) fn push(&mut self, node: &Node, what: &str, action: StepAction, deadline_s: u32) {
         let (gates, waits_s) = std::mem::take(&mut self.gates);
         let restarts = matches!(
             what,
             "hand-over-primary" | "drain" | "reboot-if-needed" | "change-type" | "replace-database"
         );
+        let risk = match &action {
+            StepAction::Cloud { action } if action.destroys() => Risk::Destroys,
+            _ if restarts => Risk::Restart,
+            _ => Risk::None,
+        };
         self.list.push(Step {
             id: StepId(format!("{}/{what}", node.name)),
             action,
-            task: Some(Task { node: node.name.clone(), name: what.to_owned() }),
+            task: Some(Task {
+                node: node.name.clone(),
+                name: what.split('/').next().unwrap_or(what).to_owned(),
+            }),
             after: self.list.last().map(|step| step.id.clone()).into_iter().collect(),
             gates,
-            risk: if restarts { Risk::Restart } else { Risk::None },
+            risk,
             deadline_s: deadline_s + waits_s,
             why: self.why.clone(),
         });
@@ -414,7 +445,7 @@ impl<'a> Steps<'a> {
     }
 
     /// Blocks operations on other nodes while this one is missing.
-    fn refuse_without(&mut self, node: &Node) {
+    pub(super) fn refuse_without(&mut self, node: &Node) {
         let (why, hint) = if operation(self.input.inventory, &node.name) == Some(MAINTENANCE) {
             let hint = format!("`ennead maintenance {} --end` puts it back into use", node.name);
             ("it is in maintenance, so the other nodes must stay in use", hint)
@@ -443,7 +474,7 @@ impl<'a> Steps<'a> {
             .context
             .fleet
             .running(component)
-            .filter(|host| self.answers(&host.name))
+            .filter(|host| self.has(component, host))
             .map(|host| (host.name == node.name, &host.name))
             .collect();
         hosts.first().map(|(_, name)| (*name).clone())
@@ -458,6 +489,22 @@ impl<'a> Steps<'a> {
             why: why.clone(),
         };
         others.map(gate).collect()
+    }
+
+    /// Waits until the other instances of the node's components are healthy.
+    pub(super) fn partners_are_healthy(&self, node: &Node, components: &[&Component]) -> Vec<Gate> {
+        let why = format!("the others work before {} goes", node.name);
+        let gate = |other: &Node| {
+            let is_shared =
+                |it: &&&Component| [node, other].iter().all(|on| on.components.contains(it.name));
+            let shared = components
+                .iter()
+                .filter(is_shared)
+                .filter(|it| !it.everywhere(&self.context) && self.counts(it.name, &other.name));
+            let of = shared.filter_map(|it| it.declare(&self.context, other).health).collect();
+            Gate { node: other.name.clone(), condition: Condition::All { of }, why: why.clone() }
+        };
+        self.context.fleet.nodes.values().filter(|it| it.name != node.name).map(gate).collect()
     }
 
     /// Waits until the node has rebooted, if it had to, and is healthy.

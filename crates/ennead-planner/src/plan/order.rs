@@ -146,6 +146,7 @@ impl Arrangement<'_> {
             .gates(self.context, node)
             .into_iter()
             .filter(|(gate, _)| !not_yet.contains(gate))
+            .filter(|(gate, _)| !self.nodes.ignored.contains(&(name, gate.clone())))
             .map(|(node, condition)| Gate { node, condition, why: why.clone() })
             .collect()
     }
@@ -154,6 +155,12 @@ impl Arrangement<'_> {
         let node = &need.order.node;
         let mut after = vec![reach_id(node)];
         after.extend(self.addresses(need));
+        // Clients would wait for a new load balancer that the host names already have.
+        if need.component.name == "base" && need.standing != Standing::Absent {
+            let is_reached =
+                |new: &&NodeName| self.nodes.needs.iter().any(|it| it.order.node == **new);
+            after.extend(self.created.keys().filter(is_reached).map(reach_id));
+        }
         after.extend(self.barrier(need.component));
         after.extend(before);
         let mut order = need.order.clone();

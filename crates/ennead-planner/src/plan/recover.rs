@@ -6,7 +6,7 @@
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO, Restore, UNIT, goal};
 use ennead_components::backup::{Store, repositories, repository_nodes};
-use ennead_components::{ALL, Context, find};
+use ennead_components::{ALL, Context, find, postgres};
 use ennead_model::{
     Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, ServerFacts, StepAction,
 };
@@ -71,6 +71,9 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
         others().for_each(|node| step(&mut steps, node, "stop-database"));
         step(&mut steps, leader, REPLACE);
     }
+    "the restored database may have older passwords".clone_into(&mut steps.why);
+    let roles = postgres::bootstrap(&steps.context, leader);
+    steps.order(leader, "set-passwords", ("postgres", &leader.name), roles);
     "it follows the restored database".clone_into(&mut steps.why);
     others().for_each(|node| step(&mut steps, node, "start-database"));
     steps.gates = (others().filter_map(|node| follows(&steps, node)).collect(), FOLLOW_S);

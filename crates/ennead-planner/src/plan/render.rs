@@ -64,8 +64,9 @@ fn render_operation(steps: &[Step], text: &mut String) {
     let tasks: Vec<_> =
         steps.iter().filter_map(|step| Some((step.task.as_ref()?, &step.why))).collect();
     for tasks in tasks.chunk_by(|one, next| one.0.node == next.0.node) {
-        let names: Vec<String> =
+        let mut names: Vec<String> =
             tasks.iter().map(|(task, _)| task.name.replace('-', " ")).collect();
+        names.dedup();
         line(text, &format!("  {}: {}: {}", tasks[0].0.node, tasks[0].1, names.join(", ")));
     }
 }

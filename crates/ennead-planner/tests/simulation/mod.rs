@@ -8,7 +8,7 @@ use ennead_components::{Component, Context, Options};
 use ennead_executor::walk::simulated::SimulatedWorld;
 use ennead_executor::walk::{Limits, NoProgress, WalkReport, walk_within};
 use ennead_model::{Fingerprints, Fleet, Inventory, NodeName, Plan};
-use ennead_planner::plan::PlanInput;
+use ennead_planner::plan::{PlanInput, with_departing};
 use tokio_util::sync::CancellationToken;
 
 /// Timeout of each step in seconds. Gates get only one, because nothing recovers by itself in this world.
@@ -32,9 +32,10 @@ impl Operator {
 
     /// Returns the fingerprints of everything that orders for this inventory refer to.
     pub(crate) fn fingerprints(&self, inventory: &Inventory) -> Fingerprints {
-        let context = Context { fleet: &self.fleet, options: &self.options, inventory };
+        let fleet = with_departing(&self.fleet, inventory);
+        let context = Context { fleet: &fleet, options: &self.options, inventory };
         let mut references = Vec::new();
-        for node in self.fleet.nodes.values() {
+        for node in fleet.nodes.values() {
             for component in &self.components {
                 references.extend(
                     order_for(component, &context, node).references().expect("orders can be read"),
@@ -67,7 +68,11 @@ impl Operator {
     /// Walks a plan to its end, or until the operator's program is killed.
     pub(crate) async fn walk(&self, plan: &Plan) -> Option<WalkReport> {
         let inventory = self.world.inventory();
-        let context = Context { fleet: &self.fleet, options: &self.options, inventory: &inventory };
+        let mut fleet = with_departing(&self.fleet, &inventory);
+        if plan.steps.iter().any(|step| step.task.is_some()) {
+            fleet.nodes.retain(|name, _| inventory.cloud.servers.contains_key(name.as_str()));
+        }
+        let context = Context { fleet: &fleet, options: &self.options, inventory: &inventory };
         self.world.set_members(&context, &self.components);
         let mut plan = plan.clone();
         for step in &mut plan.steps {

@@ -8,15 +8,12 @@ use ennead_executor::walk::{StepResult, WalkReport};
 use ennead_model::{Catalogue, Fleet, NodeName, Plan};
 use ennead_planner::plan::{
     PlanInput, maintenance_plan, next_plan, node_by_node, promote_plan, recover_etcd_plan,
-    render_plan, restore_plan, update_plan, whole_plan,
+    render_plan, replace_plan, restore_plan, rounds_max, update_plan, whole_plan,
 };
 use ennead_spec::parse_spec;
 use toml::{Table, Value};
 
 use crate::simulation::{Operator, run};
-
-/// Maximum number of plans until nothing is left to do, as in the real program.
-const ROUNDS_MAX: usize = 7;
 
 type CommandOutput = Result<String, Box<dyn std::error::Error>>;
 
@@ -76,6 +73,13 @@ impl Storyteller {
                     maintenance_plan(input, &node, options.contains(&"--end"))
                 };
                 return self.operate(decide, node_by_node);
+            }
+            ["replace", node] => {
+                let node = NodeName::new(*node)?;
+                let output = self.operate(|input| replace_plan(input, &node), node_by_node)?;
+                let has_stopped =
+                    ["killed", "failed", "blocked"].iter().any(|it| output.contains(it));
+                return Ok(if has_stopped { output } else { output + &self.up(false)? });
             }
             ["update"] => return self.operate(update_plan, node_by_node),
             [.., "killed", "after", "each", "effect"] => {
@@ -142,7 +146,7 @@ impl Storyteller {
 
     fn up(&self, may_switch_off: bool) -> CommandOutput {
         let mut output = String::new();
-        for _ in 0..ROUNDS_MAX {
+        for _ in 0..=rounds_max(&self.operator.fleet, &self.operator.world.inventory()) {
             let plan = self.decide(|input| next_plan(input, may_switch_off));
             if plan.steps.is_empty() || !plan.blocked.is_empty() {
                 output.push_str(&render_plan(&plan));
@@ -206,9 +210,11 @@ impl Storyteller {
             if !output.contains("killed") {
                 return Ok(format!("killed after each of {effects} effects, and finished\n"));
             }
-            let rest = self.obey(command)?;
-            // `restore` would start another restore, so only check that there is nothing left to do.
-            let again = if command.starts_with("restore") { "plan" } else { command };
+            // Once the old server is gone, `replace` advises `up`.
+            let is_gone = command.starts_with("replace") && output.contains("steps done");
+            let rest = self.obey(if is_gone { "up" } else { command })?;
+            // `restore` and `replace` would start again, so only check that there is nothing left to do.
+            let again = if command.starts_with("re") { "plan" } else { command };
             let left = self.obey(again)? + &self.obey("plan")?;
             if left != "nothing to do\nnothing to do\n" || rest.contains("FORBIDDEN") {
                 return Ok(format!("killed after {effects} effects\n{output}{rest}{left}"));

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, Issuer, KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P256_SHA256,
+    SanType,
 };
 
 use super::VaultError;
@@ -16,23 +17,53 @@ use super::contents::{Authority, Leaf, Secret};
 use super::life::{AUTHORITY_LIFE, CLOCK_TOLERANCE, LEAF_LIFE};
 use super::wanted::LeafRequest;
 use ennead_components::Usage;
+use ennead_components::leaf::NOT_OF_ETCD;
 
 impl Authority {
     /// Creates the platform's authority with this number. Each has its own name, because some programs look up an
     /// issuer by name.
     pub(super) fn make(platform: &str, number: u32, now: Timestamp) -> Result<Self, VaultError> {
-        let name = match number {
+        let fail = |error| failed("authority", &error);
+        let key = rcgen::KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(fail)?;
+        let mut authority = Self {
+            certificate: String::new(),
+            for_etcd: String::new(),
+            key: Secret::new(key.serialize_pem()),
+            not_after: now + AUTHORITY_LIFE,
+            number,
+        };
+        authority.certificate = authority.sign_itself(platform, None)?;
+        authority.complete(platform)?;
+        Ok(authority)
+    }
+
+    /// Adds the certificate for etcd. Returns whether it was missing.
+    pub(super) fn complete(&mut self, platform: &str) -> Result<bool, VaultError> {
+        if !self.for_etcd.is_empty() {
+            return Ok(false);
+        }
+        let excluded_subtrees = vec![GeneralSubtree::DnsName(NOT_OF_ETCD.to_owned())];
+        let constraints = NameConstraints { permitted_subtrees: Vec::new(), excluded_subtrees };
+        self.for_etcd = self.sign_itself(platform, Some(constraints))?;
+        Ok(true)
+    }
+
+    fn sign_itself(
+        &self,
+        platform: &str,
+        constraints: Option<NameConstraints>,
+    ) -> Result<String, VaultError> {
+        let name = match self.number {
             0 | 1 => format!("{platform} platform authority"),
-            _ => format!("{platform} platform authority {number}"),
+            number => format!("{platform} platform authority {number}"),
         };
         let fail = |error| failed(&name, &error);
-        let key = rcgen::KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(fail)?;
-        let mut params = params(&name, now, now + AUTHORITY_LIFE);
+        let key = rcgen::KeyPair::from_pem(self.key.expose()).map_err(fail)?;
+        let mut params = params(&name, self.not_after - AUTHORITY_LIFE, self.not_after);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let certificate = params.self_signed(&key).map_err(fail)?.pem();
-        let key = Secret::new(key.serialize_pem());
-        Ok(Self { certificate, key, not_after: now + AUTHORITY_LIFE, number })
+        params.name_constraints = constraints;
+        Ok(params.self_signed(&key).map_err(fail)?.pem())
     }
 
     /// Issues a leaf certificate with a new key.

@@ -13,8 +13,8 @@ use super::trust::Overlap;
 use super::wanted::LeafRequest;
 
 /// Version of the JSON inside the encrypted file. Version 1 had neither recipients nor a second authority, version 2 no
-/// revision, version 3 no former keys. Older versions are read, and written as the newest.
-pub(super) const FORMAT_VERSION: u32 = 4;
+/// revision, version 3 no former keys, version 4 no history. Older versions are read, and written as the newest.
+pub(super) const FORMAT_VERSION: u32 = 5;
 
 /// A text that `Debug` does not show and that is wiped from memory when it is dropped. It is serialized only to be
 /// encrypted.
@@ -51,6 +51,9 @@ pub(super) struct Password {
     /// When the value was created or set; absent if it comes from version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Timestamp>,
+    /// The value that servers accept too, while the authority is being replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) other: Option<Secret>,
 }
 
 /// A certificate authority of the platform.
@@ -59,6 +62,9 @@ pub(super) struct Password {
 pub(super) struct Authority {
     /// PEM.
     pub(super) certificate: String,
+    /// The same with a name constraint, for etcd; empty in vaults of format 4.
+    #[serde(default)]
+    pub(super) for_etcd: String,
     /// PKCS 8 PEM.
     pub(super) key: Secret,
     pub(super) not_after: Timestamp,
@@ -102,9 +108,12 @@ pub(super) struct KeyPair {
 #[serde(deny_unknown_fields)]
 pub struct Vault {
     pub(super) format_version: u32,
-    /// Number of changes to the file, by which an older copy is recognized.
+    /// Grows by a random number whenever a value or a recipient changes, so that two copies never agree by chance.
     #[serde(default)]
     pub(super) revision: u64,
+    /// The earlier revisions. Those before the first counted up by one.
+    #[serde(default)]
+    pub(super) history: Vec<u64>,
     /// Part of every fingerprint, so that nobody can guess a value from its fingerprint.
     pub(super) salt: Secret,
     pub(super) secrets: BTreeMap<String, Password>,
@@ -131,6 +140,7 @@ impl Vault {
         Self {
             format_version: FORMAT_VERSION,
             revision: 0,
+            history: Vec::new(),
             salt: Secret::new(super::keys::random_text()),
             secrets: BTreeMap::new(),
             authority: None,
@@ -143,9 +153,29 @@ impl Vault {
         }
     }
 
-    /// Returns how many times the file has changed.
+    /// Returns the number of this state of the secrets.
     pub fn revision(&self) -> u64 {
         self.revision
+    }
+
+    /// Returns whether this vault has that revision, or was made from it.
+    pub fn descends_from(&self, revision: u64) -> bool {
+        revision <= *self.history.first().unwrap_or(&self.revision)
+            || revision == self.revision
+            || self.history.contains(&revision)
+    }
+
+    pub(super) fn revise(&mut self) {
+        let random = super::keys::random_text()
+            .bytes()
+            .fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+        self.history.push(self.revision);
+        self.revision += 1 + u64::from(random);
+    }
+
+    /// Returns the platform for which the vault was made; `None` before the first [`Vault::ensure`].
+    pub fn platform(&self) -> Option<&str> {
+        self.operator_public_key()?.split_whitespace().last()?.strip_suffix("-operator")
     }
 
     /// Returns the operator's SSH private key in OpenSSH format; `None` before the first

@@ -9,7 +9,7 @@ use super::wanted::{LeafRequest, Wanted};
 
 impl Vault {
     /// Creates what is missing, reissues leaf certificates that are due or differ from what is wanted, and deletes
-    /// those that are no longer wanted. Never deletes passwords and keys, so a node that is added again keeps its
+    /// those that a node no longer needs. Never deletes passwords and keys, so a node that is added again keeps its
     /// identity. Returns true if something changed and has to be saved.
     ///
     /// # Errors
@@ -23,6 +23,12 @@ impl Vault {
     /// Creates what is missing, but does not change what exists: for read-only commands, which then see the
     /// certificates that the nodes have.
     pub fn ensure_present(&mut self, wanted: &Wanted, now: Timestamp) -> Result<bool, VaultError> {
+        if let Some(platform) = self.platform().filter(|own| *own != wanted.platform) {
+            return Err(VaultError::OtherPlatform {
+                own: platform.to_owned(),
+                wanted: wanted.platform.clone(),
+            });
+        }
         let mut changed = false;
         for (name, purpose) in &wanted.secrets {
             match self.secrets.get_mut(name) {
@@ -31,7 +37,7 @@ impl Vault {
                 None => {
                     let value = Secret::new(random_text());
                     let (purpose, since) = (purpose.clone(), Some(now));
-                    let password = Password { purpose, value, since };
+                    let password = Password { purpose, value, since, other: None };
                     self.secrets.insert(name.clone(), password);
                 }
             }
@@ -57,6 +63,11 @@ impl Vault {
             self.authority = Some(Authority::make(&wanted.platform, first(), now)?);
             changed = true;
         }
+        for authority in
+            self.authority.iter_mut().chain(self.overlap.iter_mut().map(|it| &mut it.other))
+        {
+            changed |= authority.complete(&wanted.platform)?;
+        }
         for (name, request) in &wanted.leaves {
             if !self.leaves.contains_key(name) {
                 self.issue_leaf(name, request, now)?;
@@ -68,7 +79,8 @@ impl Vault {
 
     fn renew(&mut self, wanted: &Wanted, now: Timestamp) -> Result<bool, VaultError> {
         let before = self.leaves.len();
-        self.leaves.retain(|name, _| wanted.leaves.contains_key(name));
+        self.leaves
+            .retain(|name, _| wanted.leaves.contains_key(name) || is_of_dropped(name, wanted));
         let mut changed = self.leaves.len() < before;
         let issuer = self.authority.as_ref().map_or_else(first, |authority| authority.number);
         for (name, request) in &wanted.leaves {
@@ -78,6 +90,13 @@ impl Vault {
             }
         }
         Ok(changed)
+    }
+
+    /// Deletes the certificates of nodes that are not wanted, once their servers are gone. Returns true if there were any.
+    pub fn forget_dropped_nodes(&mut self, wanted: &Wanted) -> bool {
+        let before = self.leaves.len();
+        self.leaves.retain(|name, _| !is_of_dropped(name, wanted));
+        self.leaves.len() < before
     }
 
     /// Issues a leaf certificate, and records the validity of the one that its node may have until then.
@@ -94,6 +113,11 @@ impl Vault {
         self.leaves.insert(name.to_owned(), leaf);
         Ok(())
     }
+}
+
+/// Returns whether a certificate belongs to a node that is not wanted. Its server needs it until it has handed over.
+fn is_of_dropped(leaf: &str, wanted: &Wanted) -> bool {
+    leaf.split_once('/').is_some_and(|(_, node)| !wanted.nodes.contains(node))
 }
 
 #[cfg(test)]
@@ -171,6 +195,8 @@ mod tests {
         let before = vault.clone();
         let less = Wanted::nothing("demo", ["a".parse().unwrap()]);
         assert!(vault.ensure(&less, now()).unwrap());
+        assert_eq!(changed_refs(&before, &vault), ["@{cert:etcd/a}", "@{key:etcd/a}"]);
+        assert!(vault.forget_dropped_nodes(&less));
         let gone = ["@{cert:etcd/a}", "@{cert:etcd/b}", "@{key:etcd/a}", "@{key:etcd/b}"];
         assert_eq!(changed_refs(&before, &vault), gone);
         assert!(vault.host_public_key("b").is_some());

@@ -93,9 +93,12 @@ impl VaultFiles {
     ) -> Result<T, VaultError> {
         let _lock = store::lock_folder(&self.vault)?;
         let mut vault = self.load()?;
-        vault.revision += 1;
         let before = json(&vault).map_err(|why| self.unsealed(why))?;
+        let values = vault.fingerprints();
         let answer = change(&mut vault)?;
+        if vault.fingerprints() != values {
+            vault.revise();
+        }
         let after = json(&vault).map_err(|why| self.unsealed(why))?;
         if self.seen.is_none() || before.expose_secret() != after.expose_secret() {
             self.check_recipients(&vault)?;
@@ -119,10 +122,8 @@ impl VaultFiles {
         if !ensure(&mut vault)? {
             return Ok(vault);
         }
-        self.change(|vault| {
-            ensure(vault)?;
-            Ok(vault.clone())
-        })
+        self.change(ensure)?;
+        self.load()
     }
 
     /// Gives an operator access: from then on, the vault is encrypted for them too.
@@ -157,7 +158,7 @@ impl VaultFiles {
     ) -> Result<(), VaultError> {
         let _lock = store::lock_folder(&self.vault)?;
         let mut vault = self.load()?;
-        vault.revision += 1;
+        vault.revise();
         change(&mut vault)?;
         // Writes the vault first: if this program dies between the two writes, the next one reports the difference, and
         // repeating this command writes the list.

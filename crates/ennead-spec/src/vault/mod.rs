@@ -103,6 +103,9 @@ pub enum VaultError {
         /// What to do.
         hint: String,
     },
+    /// The vault was made for another platform.
+    #[error("the secrets beside the spec belong to the platform {own}, not to {wanted}")]
+    OtherPlatform { own: String, wanted: String },
     /// The request was refused.
     #[error("{what}")]
     Refused {
@@ -144,6 +147,10 @@ impl VaultError {
                     `ennead secrets recipients add`"
                 )
             }
+            Self::OtherPlatform { own, .. } => format!(
+                "if this folder is a copy, remove its *.secrets.age and *.recipients.txt, and ennead makes new \
+                 secrets; otherwise, set the name back to {own}"
+            ),
             Self::Damaged { vault, .. } => format!("restore {vault} from your backup"),
             Self::Newer { .. } => "use the ennead that wrote it, or a later one".to_owned(),
             Self::ChangedMeanwhile { .. } => "run the same command again".to_owned(),

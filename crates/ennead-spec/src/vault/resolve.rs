@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::contents::Vault;
 use super::keys::web_token;
+use super::trust::SHARED_SECRET;
 
 /// Characters of a fingerprint: 64 bits, enough to detect a change.
 const FINGERPRINT_CHARS: usize = 16;
@@ -22,7 +23,11 @@ impl Vault {
     pub(super) fn value(&self, kind: RefKind, name: &str) -> Option<Cow<'_, str>> {
         let value = match kind {
             RefKind::Secret => self.secrets.get(name).map(|secret| secret.value.expose()),
+            RefKind::OtherSecret => {
+                self.secrets.get(name).map(|it| it.other.as_ref().unwrap_or(&it.value).expose())
+            }
             RefKind::SupabaseKey => return self.supabase_key(name).map(Cow::Owned),
+            RefKind::Ca if name == "etcd" => return self.bundle(|it| &it.for_etcd).map(Cow::Owned),
             RefKind::Ca => return self.trusted_authorities().map(Cow::Owned),
             RefKind::Cert => self.leaves.get(name).map(|leaf| leaf.certificate.as_str()),
             RefKind::Key => self.leaves.get(name).map(|leaf| leaf.key.expose()),
@@ -53,8 +58,9 @@ impl Vault {
     pub(super) fn names(&self, kind: RefKind) -> Vec<&str> {
         match kind {
             RefKind::Secret => self.secrets.keys().map(String::as_str).collect(),
+            RefKind::OtherSecret => vec![SHARED_SECRET],
             RefKind::SupabaseKey => KEY_ROLES.to_vec(),
-            RefKind::Ca => self.authority.iter().map(|_| "platform").collect(),
+            RefKind::Ca => self.authority.iter().flat_map(|_| ["platform", "etcd"]).collect(),
             RefKind::Cert | RefKind::Key => self.leaves.keys().map(String::as_str).collect(),
             RefKind::WgPrivate | RefKind::WgPublic => {
                 self.wireguard.keys().map(NodeName::as_str).collect()
@@ -98,7 +104,8 @@ impl Vault {
 
 impl RefResolver for Vault {
     fn resolve(&self, reference: &Ref) -> Result<String, ResolveError> {
-        let wrong_ca = reference.kind == RefKind::Ca && reference.name != "platform";
+        let wrong_ca = reference.kind == RefKind::Ca
+            && !self.names(RefKind::Ca).contains(&reference.name.as_str());
         let value = self.value(reference.kind, &reference.name).filter(|_| !wrong_ca);
         value.map(Cow::into_owned).ok_or_else(|| ResolveError::Unknown {
             reference: reference.to_string(),
@@ -278,7 +285,7 @@ mod tests {
     fn fingerprints_differ_between_vaults_and_cover_every_value() {
         let (one, two) = (vault(), vault());
         assert_eq!(one.fingerprints(), one.clone().fingerprints());
-        assert_eq!(one.fingerprints().len(), 7);
+        assert_eq!(one.fingerprints().len(), 8);
         for (reference, fingerprint) in one.fingerprints() {
             assert_eq!(fingerprint.len(), 16);
             assert_ne!(two.fingerprints()[&reference], fingerprint, "{reference}");

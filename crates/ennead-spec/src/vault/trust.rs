@@ -23,7 +23,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::VaultError;
-use super::contents::{Authority, Vault};
+use super::contents::{Authority, Password, Secret, Vault};
+use super::keys::random_text;
 use super::life::AUTHORITY_NOTICE;
 use super::wanted::Wanted;
 
@@ -92,6 +93,22 @@ pub(super) struct Overlap {
     pub(super) other: Authority,
 }
 
+/// The password with which the members of a cluster log in to each other. It goes through the same phases.
+pub(super) const SHARED_SECRET: &str = ennead_components::valkey::ADMIN_SECRET;
+
+impl Password {
+    fn advance(&mut self, phase: TrustPhase, now: Timestamp) {
+        self.other = match (phase, self.other.take()) {
+            (TrustPhase::Introduced, _) => Some(Secret::new(random_text())),
+            (TrustPhase::Switched, Some(new)) => {
+                self.since = Some(now);
+                Some(std::mem::replace(&mut self.value, new))
+            }
+            _ => None,
+        };
+    }
+}
+
 impl Vault {
     /// Returns the phase of replacing the authority. It follows from which of two authorities issues certificates.
     pub fn trust_phase(&self) -> TrustPhase {
@@ -107,10 +124,14 @@ impl Vault {
     /// Returns the certificates of all trusted authorities as PEM, the oldest first: the same text
     /// whichever of them issues. `None` before the first [`Vault::ensure`].
     pub fn trusted_authorities(&self) -> Option<String> {
+        self.bundle(|authority| &authority.certificate)
+    }
+
+    pub(super) fn bundle(&self, form: fn(&Authority) -> &str) -> Option<String> {
         let mut trusted: Vec<&Authority> = self.authority.iter().collect();
         trusted.extend(self.overlap.iter().map(|overlap| &overlap.other));
         trusted.sort_by_key(|authority| authority.number);
-        let texts: Vec<&str> = trusted.iter().map(|one| one.certificate.as_str()).collect();
+        let texts: Vec<&str> = trusted.into_iter().map(form).collect();
         (!texts.is_empty()).then(|| texts.concat())
     }
 
@@ -144,6 +165,9 @@ impl Vault {
                 changed.authority = Some(new);
             }
             (TrustPhase::Single | TrustPhase::Switched, _) => changed.authority = Some(issuer),
+        }
+        if let Some(password) = changed.secrets.get_mut(SHARED_SECRET) {
+            password.advance(next, now);
         }
         changed.reissue(wanted, now, |_, _| true)?;
         *self = changed;

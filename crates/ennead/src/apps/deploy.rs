@@ -14,10 +14,9 @@ use tokio_util::sync::CancellationToken;
 use super::cluster::Cluster;
 use super::registries::push;
 use super::release::roll_out;
-use super::routes;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database;
+use crate::platform::database::{self, Former};
 use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui;
@@ -75,10 +74,10 @@ pub(crate) async fn one(
     image: &str,
 ) -> Result<(), CommandError> {
     if let Some(name) = &app.database {
-        database::ensure(session, name, &secret(session, &apps::database_secret(name))?).await?;
+        let password = secret(session, &apps::database_secret(name))?;
+        database::ensure(session, name, &password, Former::Last).await?;
     }
-    roll_out(cluster, &release(session, app, image)?).await?;
-    routes::wait_for_requests(session, app).await
+    roll_out(cluster, &release(session, app, image)?).await
 }
 
 fn secret(session: &Session, name: &str) -> Result<String, CommandError> {

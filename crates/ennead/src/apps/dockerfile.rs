@@ -1,6 +1,6 @@
 //! Rewrites newer Dockerfile instructions for the buildah version in Debian 12.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 /// A rewritten Dockerfile, and the files from its here-documents.
@@ -9,6 +9,52 @@ pub(super) struct Dockerfile {
     pub(super) text: String,
     /// The files' paths in the build context [`FILES`], and their content.
     pub(super) files: Vec<(String, String)>,
+}
+
+/// Returns the images that a rewritten Dockerfile builds on or copies from. `arguments` override its `ARG`s.
+pub(super) fn bases(text: &str, arguments: &BTreeMap<String, String>) -> BTreeSet<String> {
+    let mut values = arguments.clone();
+    let mut stages = vec!["scratch".to_owned(), FILES.to_owned()];
+    let mut bases = BTreeSet::new();
+    for line in text.lines() {
+        let mut words = line.split_whitespace();
+        let keyword = words.next().unwrap_or_default().to_ascii_uppercase();
+        let (flags, words): (Vec<&str>, Vec<&str>) = words.partition(|it| it.starts_with("--"));
+        let options = flags.iter().flat_map(|flag| flag.trim_start_matches('-').split(','));
+        let options = options.map(|option| option.trim_start_matches("mount="));
+        let named: Vec<&str> = match keyword.as_str() {
+            "FROM" => words.iter().take(1).copied().collect(),
+            "COPY" | "RUN" => options.filter_map(|it| it.strip_prefix("from=")).collect(),
+            _ => Vec::new(),
+        };
+        let named = named.into_iter().map(|name| expand(name, &values));
+        bases.extend(named.filter(|it| {
+            !stages.contains(it) && it.parse::<u32>().is_err() && !it.starts_with('-')
+        }));
+        if keyword == "FROM" {
+            stages.extend(words.get(2).map(|&stage| stage.to_owned()));
+        } else if keyword == "ARG" {
+            for (name, value) in words.iter().filter_map(|word| word.split_once('=')) {
+                let value = expand(value.trim_matches(['"', '\'']), &values);
+                values.entry(name.to_owned()).or_insert(value);
+            }
+        }
+    }
+    bases
+}
+
+/// Replaces `$NAME`, `${NAME}` and `${NAME:-DEFAULT}`.
+fn expand(text: &str, values: &BTreeMap<String, String>) -> String {
+    let mut parts = text.split('$');
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(part.len());
+        let braced = part.strip_prefix('{').and_then(|it| it.split_once('}'));
+        let (variable, rest) = braced.unwrap_or(part.split_at(end));
+        let (name, default) = variable.split_once(":-").unwrap_or((variable, ""));
+        expanded.extend([values.get(name).map_or(default, String::as_str), rest]);
+    }
+    expanded
 }
 
 /// The name of the build context with the files of here-documents.
@@ -272,6 +318,15 @@ fn copy(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bases_are_images_and_not_stages() {
+        let text = "ARG NODE=20 GO=\"1\"\nFROM --platform=linux/amd64 node:${NODE}-slim AS build\nFROM golang:$GO\n\
+                    FROM build\nCOPY --from=0 a b\nCOPY --from=${TOOLS:-uv:1} a b\n\
+                    RUN --mount=type=bind,from=nginx,target=/a true\nFROM scratch\n";
+        let found = bases(text, &[("NODE".to_owned(), "22".to_owned())].into());
+        assert_eq!(Vec::from_iter(found), ["golang:1", "nginx", "node:22-slim", "uv:1"]);
+    }
 
     fn rewritten(source: &str) -> Dockerfile {
         let paths = |pattern: &str| vec![pattern.replace('*', "a"), pattern.replace('*', "b")];

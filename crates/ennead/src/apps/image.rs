@@ -1,5 +1,6 @@
 //! Builds or pulls applications' images on this machine.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use camino::Utf8Path;
@@ -9,12 +10,12 @@ use ennead_model::{App, Build};
 use ennead_spec::Spec;
 use serde_json::Value;
 
-use super::dockerfile::{FILES, rewrite};
+use super::dockerfile::{FILES, bases, rewrite};
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
-use crate::ui;
+use crate::{paths, ui};
 
 const BUILD_MAX: Duration = Duration::from_hours(1);
 const PULL_MAX: Duration = Duration::from_mins(30);
@@ -22,7 +23,12 @@ const PULL_MAX: Duration = Duration::from_mins(30);
 const BUILD_LINES: usize = 30;
 /// Exit status of a shell if a program does not exist.
 const MISSING: i32 = 127;
-const PACKAGES: &str = "install the packages buildah and runc";
+const PACKAGES: &str = "install the packages buildah, runc and slirp4netns";
+/// Starts `sandbox.sh`. A single stream keeps lines in order: build steps write to standard output, errors to standard
+/// error.
+const START: &str = r#"exec 2>&1
+for program in buildah runc slirp4netns; do command -v $program > /dev/null || { echo "$program is missing"; exit 127; }; done
+if [ "$(id -u)" = 0 ]; then exec bash "$@"; else exec buildah unshare bash "$@"; fi"#;
 /// Where build steps find the certificate authorities that this machine trusts.
 const AUTHORITIES: &str = "/run/ennead-authorities";
 /// Folders whose files may be lost when a replica ends.
@@ -85,6 +91,7 @@ async fn build(
     let preamble = if has_authorities { trust_authorities() } else { String::new() };
     let read = rewrite(&text, &preamble, |pattern| matching(folder, pattern));
     let read = read.map_err(|why| CommandError::new(Exit::Usage, format!("{path}: {why}")))?;
+    let bases = bases(&read.text, &source.args);
     files::write(&dockerfile, read.text).or_exit(Exit::Internal)?;
     files::make_directory(&files).or_exit(Exit::Internal)?;
     for (name, text) in read.files {
@@ -92,30 +99,30 @@ async fn build(
         files::make_directory(path.parent().unwrap_or(&files)).or_exit(Exit::Internal)?;
         files::write(&path, text).or_exit(Exit::Internal)?;
     }
-    // The name keeps the image as a cache for the next build. Return the ID, because a concurrent build may take over
-    // the name.
+    let script = work.path().join("sandbox.sh");
+    files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
+    let context = folder.canonicalize_utf8().or_exit(Exit::Usage)?;
+    // Return the ID, because a concurrent build may take over the name.
     let (image, id) = (format!("localhost/{platform}/{}", app.name), work.path().join("id"));
-    // A single stream keeps lines in order: build steps write to standard output, errors to standard error.
-    let mut build = Command::new("sh")
-        .args(["-c", r#"exec buildah "$@" 2>&1"#, "buildah"])
-        // The OCI format does not support `SHELL`.
-        .args(["build", "--format=docker", "--layers", "--pull=false", "--network=host"])
-        // runc also supports machines with cgroups v1. With OCI isolation, build steps see only their own processes.
-        .args(["--isolation=oci", "--runtime=runc", "--tag", &image, "--file", dockerfile.as_str()])
-        .arg(format!("--build-context={FILES}={files}"))
-        .arg(format!("--iidfile={id}"))
+    let build = Command::new("sh")
+        .args(["-c", START, "sh", script.as_str(), paths::builder(&context).as_str()])
+        .args([work.path().as_str(), context.as_str(), &image])
+        .args(bases)
+        // The OCI format does not support `SHELL`. The "host" is the sandbox.
+        .args(["--", "--format=docker", "--layers", "--pull=false", "--network=host"])
+        // runc also supports machines with cgroups v1.
+        .args(["--isolation=rootless", "--runtime=runc"])
+        .arg(format!("--build-context={FILES}=/files"))
         .args(source.target.iter().map(|target| format!("--target={target}")))
-        .args(source.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
-    if has_authorities {
-        build = build.arg(format!("--volume=/etc/ssl/certs:{AUTHORITIES}:ro"));
-    }
-    let build = short_names(build, work.path())?.arg(folder.as_str()).deadline(BUILD_MAX);
+        .args(source.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")))
+        .args(has_authorities.then(|| format!("--volume=/etc/ssl/certs:{AUTHORITIES}:ro")));
+    let build = short_names(build, work.path())?.deadline(BUILD_MAX);
     let building = format!("building {}", app.name);
     let output = tell_while(&building, LocalHost::new("this machine").run(&build)).await;
     let output = output.or_exit(Exit::ApplyFailed)?;
     if output.success() {
         let id = files::read_text(&id).or_exit(Exit::Internal)?.unwrap_or_default();
-        return Ok(id.trim().trim_start_matches("sha256:").to_owned());
+        return Ok(id.trim().to_owned());
     }
     let log = output.stdout_text();
     let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
@@ -159,7 +166,13 @@ fn trust_authorities() -> String {
 /// Returns the files and folders that match a pattern, relative to a folder.
 fn matching(folder: &Utf8Path, pattern: &str) -> Vec<String> {
     let found = glob::glob(folder.join(pattern.trim_start_matches('/')).as_str());
-    let found = found.into_iter().flatten().flatten();
+    // Links and `..` must not reveal the names of other files.
+    let is_inside = |path: &PathBuf| {
+        let real =
+            path.parent().and_then(|it| it.canonicalize().ok()).zip(folder.canonicalize().ok());
+        real.is_some_and(|(parent, folder)| parent.starts_with(folder))
+    };
+    let found = found.into_iter().flatten().flatten().filter(is_inside);
     found.filter_map(|it| Some(it.strip_prefix(folder).ok()?.to_str()?.to_owned())).collect()
 }
 

@@ -6,6 +6,7 @@ mod dockerfile;
 pub(crate) mod image;
 pub(crate) mod listing;
 pub(crate) mod objects;
+pub(crate) mod prune;
 pub(crate) mod registries;
 mod release;
 mod rollout;

@@ -37,7 +37,7 @@ objects! {
     ContainerState { running: Option<Value>, waiting: Option<Cause>, terminated: Option<Cause> }
     Cause { reason: String, message: String, exit_code: i64 }
     Service { metadata: Metadata, spec: ServiceSpec }
-    ServiceSpec { r#type: String }
+    ServiceSpec { r#type: String, health_check_node_port: u16 }
     Secret { metadata: Metadata, data: Texts }
     Event { last_timestamp: Option<String>, reason: String, message: String }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use ennead_components::{Context, find, haproxy, order_for, valkey};
 use ennead_host::clock;
 use ennead_model::{App, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId};
+use ennead_planner::plan::{PlanInput, plan};
 use ennead_spec::Spec;
 use futures::future::join_all;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -25,45 +26,86 @@ use crate::progress::say_with_time;
 use crate::session::{AuditRun, Session};
 use crate::ui;
 
-const KNOW_APPS: [&str; 2] = ["haproxy", valkey::NAME];
+const BALANCER: &str = "haproxy";
+const KNOW_APPS: [&str; 2] = [BALANCER, valkey::NAME];
 /// Timeout for a load balancer to find a new application's replicas.
 const NOTICED_MAX: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(200);
 /// Timeout for Kubernetes to list its applications.
 const UNKNOWN_MAX: Duration = Duration::from_secs(15);
 
-/// Updates the nodes if a load balancer or cache that answers does not know all applications yet. Fails if applications
-/// in `kept`, which are not in the spec, would lose their routes.
-pub(crate) async fn update(
-    session: &Session,
-    cluster: &Cluster,
-    audit: &AuditRun<'_>,
-    kept: &[String],
-    cancel: &CancellationToken,
-) -> Result<(), CommandError> {
-    let inventory = session.observe().await?;
-    let whole = session.plan(&inventory, &[]);
-    if !lacks_any(&inventory, &whole) {
-        return Ok(());
-    }
-    session.require_newest().await?;
-    refuse_to_cut_off(&known_to_nodes(cluster, kept).await?)?;
-    say_with_time("updating the load balancers and the cache");
-    let plan = only_for_apps(session.spec(), &inventory, whole.clone());
-    audit.go_on(&plan).await?;
-    let walked = session.walk(&plan, cancel).await;
-    if !walked.report.is_done() {
-        // Unrelated components may be unhealthy.
+/// Changes the nodes in stages, so that a route moves only when its new replicas are ready.
+pub(crate) struct Stages<'a> {
+    pub(crate) session: &'a Session,
+    pub(crate) audit: &'a AuditRun<'a>,
+    pub(crate) cancel: &'a CancellationToken,
+}
+
+impl Stages<'_> {
+    /// Opens ports and the cache for new replicas, and keeps them open for the applications in `left`, which are removed
+    /// later. Returns whether load balancers or the cache differ from the spec. Fails if applications in `kept`, which
+    /// are not in the spec, would lose their routes.
+    pub(crate) async fn prepare(
+        &self,
+        cluster: &Cluster,
+        kept: &[String],
+        left: &[App],
+    ) -> Result<bool, CommandError> {
+        let session = self.session;
         let inventory = session.observe().await?;
-        if lacks_any(&inventory, &session.plan(&inventory, &[])) {
-            return Err(failed(&walked.report));
+        let whole = session.plan(&inventory, &[]);
+        if !lacks_any(&inventory, &whole, |_| true) {
+            return Ok(false);
         }
+        session.require_newest().await?;
+        refuse_to_cut_off(&known_to_nodes(cluster, kept).await?)?;
+        let needed = only_for_apps(session.spec(), &inventory, whole.clone(), |_| true);
+        if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
+            ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");
+        }
+        let mut fleet = session.spec().fleet.clone();
+        fleet.apps.extend(left.iter().map(|app| (app.name.clone(), app.clone())));
+        self.update(&fleet, &inventory, |component| component != BALANCER).await?;
+        Ok(true)
     }
-    let left = whole.steps.len() - plan.steps.len();
-    if left > 0 || !whole.blocked.is_empty() {
-        ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");
+
+    /// Moves the routes. With `close`, then takes ports and the cache from applications that are not in the spec.
+    pub(crate) async fn switch(&self, close: bool) -> Result<(), CommandError> {
+        let (fleet, inventory) = (&self.session.spec().fleet, self.session.observe().await?);
+        say_with_time("updating the load balancers");
+        self.update(fleet, &inventory, |component| component == BALANCER).await?;
+        if close {
+            self.update(fleet, &inventory, |component| component != BALANCER).await?;
+        }
+        Ok(())
     }
-    Ok(())
+
+    async fn update(
+        &self,
+        fleet: &Fleet,
+        inventory: &Inventory,
+        pick: fn(&str) -> bool,
+    ) -> Result<(), CommandError> {
+        let session = self.session;
+        let decide = |seen: &Inventory| {
+            session.decide(seen, &[], |input| plan(&PlanInput { fleet, ..*input }))
+        };
+        let spec = Spec { fleet: fleet.clone(), ..session.spec().clone() };
+        let plan = only_for_apps(&spec, inventory, decide(inventory), pick);
+        if plan.steps.is_empty() {
+            return Ok(());
+        }
+        self.audit.go_on(&plan).await?;
+        let walked = session.walk(&plan, self.cancel).await;
+        if !walked.report.is_done() {
+            // Unrelated components may be unhealthy.
+            let inventory = session.observe().await?;
+            if lacks_any(&inventory, &decide(&inventory), pick) {
+                return Err(failed(&walked.report));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Fails if a plan would remove the routes of running applications, because they are not in the spec.
@@ -72,7 +114,7 @@ pub(crate) async fn require_all_apps(
     inventory: &Inventory,
     plan: &Plan,
 ) -> Result<(), CommandError> {
-    if !lacks_any(inventory, plan) {
+    if !lacks_any(inventory, plan, |_| true) {
         return Ok(());
     }
     let unknown = async {
@@ -161,19 +203,25 @@ async fn statistics(session: &Session, node: &NodeName) -> Option<String> {
     text.ok()?.ok().filter(|text| !text.is_empty())
 }
 
-fn lacks_any(inventory: &Inventory, plan: &Plan) -> bool {
+fn lacks_any(inventory: &Inventory, plan: &Plan, pick: fn(&str) -> bool) -> bool {
     let answers =
         |node: &NodeName| inventory.nodes.get(node).is_some_and(|it| it.known().is_some());
     plan.steps.iter().any(|step| match &step.action {
         StepAction::Converge { order } => {
-            KNOW_APPS.contains(&order.component.as_str()) && answers(&order.node)
+            let component = order.component.as_str();
+            KNOW_APPS.contains(&component) && pick(component) && answers(&order.node)
         }
         _ => false,
     })
 }
 
 /// Keeps only the orders that depend on applications, and the steps that connect to their nodes.
-fn only_for_apps(spec: &Spec, inventory: &Inventory, mut plan: Plan) -> Plan {
+fn only_for_apps(
+    spec: &Spec,
+    inventory: &Inventory,
+    mut plan: Plan,
+    pick: fn(&str) -> bool,
+) -> Plan {
     let without = Fleet { apps: BTreeMap::new(), ..spec.fleet.clone() };
     let is_for_apps = |step: &Step| {
         let StepAction::Converge { order } = &step.action else { return false };
@@ -182,7 +230,11 @@ fn only_for_apps(spec: &Spec, inventory: &Inventory, mut plan: Plan) -> Plan {
             let component = find(order.component.as_str())?;
             Some(order_for(component, &context, fleet.node(order.node.as_str())?))
         };
-        order_in(&spec.fleet) != order_in(&without)
+        // Also if they no longer have any, because the last one was removed.
+        let knows_apps = KNOW_APPS.contains(&order.component.as_str());
+        !order.once
+            && pick(order.component.as_str())
+            && (knows_apps || order_in(&spec.fleet) != order_in(&without))
     };
     let nodes: BTreeSet<NodeName> = plan
         .steps
@@ -205,7 +257,6 @@ fn only_for_apps(spec: &Spec, inventory: &Inventory, mut plan: Plan) -> Plan {
 #[cfg(test)]
 mod tests {
     use ennead_model::{Catalogue, Fingerprints};
-    use ennead_planner::plan::{PlanInput, plan};
     use ennead_spec::parse_spec;
 
     use super::*;
@@ -224,10 +275,10 @@ mod tests {
             fingerprints: &Fingerprints::new(),
             allow_destroy: &BTreeSet::new(),
         });
-        let part = only_for_apps(&spec, &inventory, whole);
+        let part = only_for_apps(&spec, &inventory, whole, |_| true);
         let sent: BTreeSet<&str> =
             part.steps.iter().filter_map(|step| Some(step.component()?.as_str())).collect();
-        assert_eq!(sent, BTreeSet::from(["firewall", "haproxy"]));
+        assert_eq!(sent, BTreeSet::from(["firewall", "haproxy", "valkey"]));
         let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
         assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));
     }

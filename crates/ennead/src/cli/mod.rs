@@ -147,6 +147,8 @@ pub(crate) enum Command {
     Update(UpdateArgs),
     /// Take a node out of use, or put it back
     Maintenance(MaintenanceArgs),
+    /// Give a node a fresh server: the old one hands over and is deleted first
+    Replace(ReplaceArgs),
     /// Delete the platform and all its data
     Down(DownArgs),
     /// Manage VPN access to the private networks
@@ -218,7 +220,7 @@ pub(crate) struct PlanArgs {
 }
 
 /// Arguments of `up`.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub(crate) struct UpArgs {
     /// Show the plan without changing anything
     #[arg(long)]
@@ -322,6 +324,20 @@ pub(crate) enum DatabaseCommand {
 #[derive(Debug, Args)]
 pub(crate) struct SurvivorArgs {
     /// The node whose data is kept
+    #[arg(value_parser = NodeName::from_str)]
+    pub(crate) node: NodeName,
+    /// Show the plan without changing anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(crate) yes: bool,
+}
+
+/// Arguments of `replace`.
+#[derive(Debug, Args)]
+pub(crate) struct ReplaceArgs {
+    /// The node
     #[arg(value_parser = NodeName::from_str)]
     pub(crate) node: NodeName,
     /// Show the plan without changing anything

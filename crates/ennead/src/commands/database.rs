@@ -14,7 +14,7 @@ use crate::cli::{DatabaseCommand, Global, PsqlArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::copy;
-use crate::platform::database::{NO_ADOPTION, primary, query, role_of, run_script};
+use crate::platform::database::{NO_ADOPTION, limits, primary, query, role_of, run_script};
 use crate::platform::operation::continue_with;
 use crate::session::Session;
 use crate::ui;
@@ -78,7 +78,7 @@ async fn may_create(session: &Session, name: &str) -> Result<NodeName, CommandEr
 async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(), CommandError> {
     let password = random_password();
     let variables = [("name", name), ("password", &password)];
-    let script = [NO_ADOPTION, include_str!("database.sql")].concat();
+    let script = [NO_ADOPTION, include_str!("database.sql"), &limits(session)].concat();
     run_script(session, primary, &variables, &script).await?;
     let spec = session.spec();
     let inventory = Inventory::empty();

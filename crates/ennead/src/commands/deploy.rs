@@ -8,18 +8,15 @@ use jiff::Timestamp;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
-use crate::apps::{deploy, find, image, listing, registries, routes};
+use crate::apps::routes::{self, Stages};
+use crate::apps::{deploy, find, image, listing, prune, registries};
 use crate::cli::Global;
 use crate::cli::apps::DeployArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::supabase;
-use crate::progress::say_with_time;
 use crate::session::{Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
-
-/// The kinds of objects that an application may consist of.
-const ALL_KINDS: &str = "deployment,cronjob,service,pdb,secret";
 
 /// Builds and runs applications.
 pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, CommandError> {
@@ -51,12 +48,19 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let names: Vec<&str> = apps.iter().map(|app| app.name.as_str()).collect();
     let what = format!("deploy {}", names.join(" "));
     let deployed = session.audited_with(&what, apps.len(), async |audit| {
-        routes::update(&session, &cluster, audit, &kept, &cancel).await?;
+        let stages = Stages { session: &session, audit, cancel: &cancel };
+        let left = prune::describe(&cluster, &left).await?;
+        let routes_differ = stages.prepare(&cluster, &kept, &left).await?;
         let supabase = supabase::ensure(&session).await?;
         deploy::all(&session, &cluster, &apps, &images, &cancel).await?;
-        for name in &left {
-            say_with_time(&format!("{name}: removing it, because it is no longer in the spec"));
-            cluster.remove(ALL_KINDS, name).await?;
+        if routes_differ {
+            stages.switch(!left.is_empty()).await?;
+        }
+        for app in &apps {
+            routes::wait_for_requests(&session, app).await?;
+        }
+        for app in &left {
+            prune::remove(&session, &cluster, app).await?;
         }
         if let Some(primary) = supabase {
             let open = supabase::open_tables(&session, &primary).await;

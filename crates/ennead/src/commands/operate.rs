@@ -5,13 +5,14 @@ use std::time::Duration;
 use ennead_components::base;
 use ennead_host::clock::wait_until;
 use ennead_model::{Inventory, Known, NodeName};
-use ennead_planner::plan::{PlanInput, UPDATE, maintenance_plan, update_plan};
+use ennead_planner::plan::{PlanInput, UPDATE, maintenance_plan, replace_plan, update_plan};
 use futures::StreamExt as _;
 
-use crate::cli::{Global, MaintenanceArgs, UpdateArgs};
+use crate::apps::routes;
+use crate::cli::{Global, MaintenanceArgs, ReplaceArgs, UpdateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::operation::{announce, carry_out, show, update_nodes};
+use crate::platform::operation::{announce, carry_out, confirm, show, update_nodes};
 use crate::progress::tell_while;
 use crate::session::Session;
 use crate::ui;
@@ -25,12 +26,9 @@ pub(crate) async fn maintenance(
     global: &Global,
     args: &MaintenanceArgs,
 ) -> Result<Exit, CommandError> {
-    let session = Session::open_to_change(global).await?;
+    let session = Session::open_to_plan(global, args.dry_run).await?;
     let MaintenanceArgs { node, end, dry_run } = args;
-    if session.spec().fleet.node(node.as_str()).is_none() {
-        let message = format!("the spec has no node {node}");
-        return Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"));
-    }
+    require_node(&session, node)?;
     let decide = |input: &PlanInput<'_>| maintenance_plan(input, node, *end);
     if *dry_run {
         return show(&session.decide(&session.observe().await?, &[], decide), false);
@@ -53,9 +51,45 @@ pub(crate) async fn maintenance(
     Ok(Exit::Done)
 }
 
+fn require_node(session: &Session, node: &NodeName) -> Result<(), CommandError> {
+    if session.spec().fleet.node(node.as_str()).is_some() {
+        return Ok(());
+    }
+    let message = format!("the spec has no node {node}");
+    Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"))
+}
+
+/// Lets a node hand over, and deletes its server. Returns whether `up` is to create the new one.
+pub(crate) async fn delete_for_replacement(
+    global: &Global,
+    args: &ReplaceArgs,
+) -> Result<bool, CommandError> {
+    let ReplaceArgs { node, yes, dry_run } = args;
+    let session = Session::open_to_plan(global, *dry_run).await?;
+    require_node(&session, node)?;
+    let lock = if *dry_run { None } else { Some(session.lock("replace", false).await?) };
+    let seen = session.observe().await?;
+    let mut plan = session.decide(&seen, &[], |input| replace_plan(input, node));
+    // Nothing may stop `up` once the server is gone.
+    let next = session.plan(&seen, &[]);
+    plan.blocked.extend(next.blocked.iter().cloned());
+    let Some(lock) = lock.filter(|_| plan.blocked.is_empty()) else {
+        return show(&plan, false).map(|_| false);
+    };
+    session.require_newest().await?;
+    routes::require_all_apps(&session, &seen, &next).await?;
+    session.make_artifacts().await?;
+    announce(&plan);
+    if !plan.steps.is_empty() && !yes {
+        confirm(node)?;
+    }
+    carry_out(&session, &format!("replace {node}"), lock, &plan).await?;
+    Ok(true)
+}
+
 /// Installs Debian's updates on one node after another.
 pub(crate) async fn update(global: &Global, args: &UpdateArgs) -> Result<Exit, CommandError> {
-    let session = Session::open_to_change(global).await?;
+    let session = Session::open(global).await?;
     if args.dry_run {
         refresh(&session).await?;
         return show(&session.decide(&session.observe().await?, &[], update_plan), false);

@@ -8,9 +8,9 @@ use crate::exit_code::Exit;
 use crate::platform::operation::show;
 use crate::session::Session;
 
-/// Prints the plan. Changes only the vault: creates missing keys, and renews certificates that are due.
+/// Prints the plan. Changes nothing.
 pub(crate) async fn run(global: &Global, args: &PlanArgs) -> Result<Exit, CommandError> {
-    let session = Session::open_to_change(global).await?;
+    let session = Session::open_to_plan(global, true).await?;
     let inventory = session.observe().await?;
     show(&session.decide(&inventory, &args.allow_destroy, whole_plan), args.json)
 }

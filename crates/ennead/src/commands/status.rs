@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ennead_host::clock;
 use ennead_model::{Inventory, NodeFacts, NodeName, Severity};
-use ennead_planner::plan::MAINTENANCE;
+use ennead_planner::plan::{MAINTENANCE, RETIREMENT};
 
 use crate::cli::{Global, StatusArgs};
 use crate::error::CommandError;
@@ -135,6 +135,11 @@ fn print_maintenance(node: &NodeStatus) {
     if let Some(operation) = &node.maintenance {
         let hint = match operation.as_str() {
             MAINTENANCE => format!("until `ennead maintenance {} --end`", node.name),
+            RETIREMENT => format!(
+                "because it hands over; run the interrupted command again, or keep it with `ennead up` and \
+                 `ennead maintenance {} --end`",
+                node.name
+            ),
             other => {
                 format!("for `ennead {other}`; if that was interrupted, run the same command again")
             }

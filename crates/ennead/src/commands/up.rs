@@ -8,7 +8,7 @@ use ennead_model::{Catalogue, Inventory, NodeName, Plan};
 use ennead_planner::cost::{PriceList, bill, cents};
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_planner::plan::{
-    PlanInput, next_plan, node_by_node, render_plan, resize_plan, whole_plan,
+    PlanInput, next_plan, node_by_node, render_plan, resize_plan, rounds_max, whole_plan,
 };
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
@@ -22,11 +22,6 @@ use crate::platform::{leaders, restore, status};
 use crate::progress::say_with_time;
 use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
-
-/// Maximum number of plans until the platform matches the spec. The first creates servers and their components. The
-/// second handles nodes that did not answer before. Changing server types takes one more, and the settings that depend
-/// on them another. The rest allows for concurrent changes by others.
-const ROUNDS_MAX: u32 = 7;
 
 /// How long to keep observing unhealthy instances before sending their orders again: two observations of at most twenty
 /// seconds. Orders may take minutes, so this is worth the wait.
@@ -56,7 +51,7 @@ struct Summary {
 /// Makes the platform match the spec.
 pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandError> {
     let watch = Stopwatch::start();
-    let session = Session::open_to_change(global).await?;
+    let session = Session::open_to_plan(global, args.dry_run).await?;
     let mut summary = Summary { platform: session.spec().platform.clone(), ..Summary::default() };
     let mut args = args.clone();
     if args.dry_run {
@@ -82,7 +77,9 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     if !seen.1.blocked.is_empty() {
         return show(&seen.1, args.json);
     }
-    if !seen.1.steps.is_empty() && !args.allow_older {
+    if args.allow_older {
+        session.allow_older();
+    } else if !seen.1.steps.is_empty() {
         session.require_newest().await?;
         routes::require_all_apps(&session, &seen.0, &seen.1).await?;
     }
@@ -108,7 +105,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     };
     session.confirm_rolled_out(&inventory)?;
     if args.restore {
-        restore::onto_empty(global, &cancel).await?;
+        restore::onto_empty(global, args.allow_older, &cancel).await?;
     }
     drop(lock);
     tell_left(&session, &inventory);
@@ -183,6 +180,7 @@ impl Rounds<'_> {
         tally: &mut Tally,
     ) -> Result<Result<Inventory, Exit>, CommandError> {
         let Self { session, args, .. } = self;
+        let rounds_max = rounds_max(&session.spec().fleet, &seen.0);
         loop {
             let (inventory, next) = seen;
             if !next.blocked.is_empty() {
@@ -192,7 +190,7 @@ impl Rounds<'_> {
             if next.steps.is_empty() {
                 return Ok(Ok(inventory));
             }
-            if summary.rounds == ROUNDS_MAX {
+            if summary.rounds == rounds_max {
                 tally.verdict = Verdict::Failed;
                 return Err(unsettled(&next));
             }
@@ -308,7 +306,7 @@ fn finish(
 fn unsettled(plan: &Plan) -> CommandError {
     let first = plan.steps.first().map(|step| format!("{}: {}", step.id, step.why));
     let message = format!(
-        "after {ROUNDS_MAX} rounds {} steps are left: {}",
+        "the platform does not settle: {} steps are left: {}",
         plan.steps.len(),
         first.unwrap_or_default()
     );

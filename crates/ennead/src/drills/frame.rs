@@ -54,7 +54,7 @@ pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
         }
         // An old primary that has just come back says that it is healthy too.
         for component in [postgres::COMPONENT.name, valkey::NAME] {
-            let roles = roles(session, &inventory, component);
+            let roles = roles(&inventory, component);
             let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
             if !roles.is_empty() && primaries != 1 {
                 return Err(format!("{component} has {primaries} primaries"));

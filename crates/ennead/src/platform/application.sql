@@ -10,7 +10,7 @@ ALTER ROLE :"migrates" SET role = :'name';
 ALTER ROLE :"migrates" SET lock_timeout = :'lock_timeout';
 ALTER ROLE :"migrates" LOGIN PASSWORD :'password';
 SELECT format('ALTER ROLE %I LOGIN PASSWORD %L', rolname, :'password') FROM pg_roles
-WHERE rolname = :'login' AND NOT rolcanlogin \gexec
--- Only the login before this one keeps working.
+WHERE rolname = :'login' AND (NOT rolcanlogin OR :former = 0) \gexec
+-- At most the login before this one keeps working.
 SELECT format('ALTER ROLE %I NOLOGIN', rolname) FROM pg_roles
-WHERE rolcanlogin AND rolname ~ :'logins' AND rolname <> :'login' ORDER BY oid DESC OFFSET 1 \gexec
+WHERE rolcanlogin AND rolname ~ :'logins' AND rolname <> :'login' ORDER BY oid DESC OFFSET :former \gexec

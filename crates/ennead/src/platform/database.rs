@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use ennead_components::Context;
 use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
-use ennead_components::postgres::psql;
-use ennead_model::NodeName;
+use ennead_components::postgres::{psql, roles_sql};
+use ennead_model::{Inventory, NodeName};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::time::timeout;
@@ -26,12 +27,14 @@ pub(crate) const NO_ADOPTION: &str = include_str!("no-adoption.sql");
 /// Finds the primary by querying every instance.
 pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError> {
     session.find_nodes().await?;
-    let nodes: Vec<&NodeName> =
-        session.spec().fleet.running("postgres").map(|node| &node.name).collect();
+    let (fleet, servers) = (&session.spec().fleet, session.pool().names());
+    let mut nodes: Vec<&NodeName> = fleet.running("postgres").map(|node| &node.name).collect();
     if nodes.is_empty() {
         return Err(CommandError::new(Exit::Usage, "the spec has no postgres")
             .hint("add it to the components of a tier"));
     }
+    // A node that has left the spec may not have handed over yet.
+    nodes.extend(servers.iter().filter(|name| !fleet.nodes.contains_key(*name)));
     let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'leads' END";
     let asked = nodes
         .iter()
@@ -74,23 +77,38 @@ pub(crate) async fn role_of(
     Ok(Some(role.trim().to_owned()).filter(|role| !role.is_empty()))
 }
 
-/// Creates the database of an application and the role that logs in with this password, unless they exist. The role of
-/// the previous password can still log in, because old replicas use it until new ones are ready.
+/// Which of an application's earlier passwords keep working.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Former {
+    None,
+    /// Old replicas use it until new ones are ready.
+    Last,
+}
+
+/// Creates the database of an application and the role that logs in with this password, unless they exist.
 pub(crate) async fn ensure(
     session: &Session,
     name: &str,
     password: &str,
+    former: Former,
 ) -> Result<(), CommandError> {
     let variables = [
         ("name", name),
         ("login", &login_role(name, password)),
         ("migrates", &migration_role(name)),
         ("password", password),
+        ("former", if former == Former::Last { "1" } else { "0" }),
         ("lock_timeout", LOCK_MAX),
         ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
     ];
-    let script = [NO_ADOPTION, include_str!("application.sql")].concat();
+    let script = [NO_ADOPTION, include_str!("application.sql"), &limits(session)].concat();
     run_script(session, &primary(session).await?, &variables, &script).await
+}
+
+/// Returns a script that divides the connections among the databases.
+pub(crate) fn limits(session: &Session) -> String {
+    let (spec, inventory) = (session.spec(), Inventory::empty());
+    roles_sql(&Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory })
 }
 
 /// Runs a script with `psql`, which stops at the first error. Its variables may be secret: they are passed through
@@ -104,10 +122,13 @@ pub(crate) async fn run_script(
     let set = |(name, value): &(&str, &str)| {
         format!("\\set {name} '{}'\n", value.replace('\\', "\\\\").replace('\'', "''"))
     };
-    let input = variables.iter().map(set).chain([NO_LOGS, script].map(str::to_owned));
+    let input = variables.iter().map(set).chain([NO_LOGS, ALONE, script].map(str::to_owned));
     let run = psql("postgres").args(["--quiet", "--set", "ON_ERROR_STOP=1"]).user("postgres");
     session.run_on(primary, run.stdin(input.collect::<String>())).await.map(drop)
 }
+
+/// Makes scripts run one after another: PostgreSQL fails if two change the same role.
+const ALONE: &str = "SELECT pg_advisory_lock(1);\n";
 
 /// Keeps passwords out of PostgreSQL's log, also if their statement fails.
 const NO_LOGS: &str = "SET log_statement = 'none'; SET log_min_duration_statement = -1; \

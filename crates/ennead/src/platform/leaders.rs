@@ -32,14 +32,9 @@ async fn stays_without_leader(
 }
 
 /// Returns the role that each answering instance of a component reports.
-pub(crate) fn roles(
-    session: &Session,
-    seen: &Inventory,
-    component: &str,
-) -> Vec<(NodeName, String)> {
-    let instances = session.spec().fleet.running(component).filter_map(|node| {
-        let role = seen.observation(node.name.as_str(), component)?.role.clone()?;
-        Some((node.name.clone(), role))
+pub(crate) fn roles(seen: &Inventory, component: &str) -> Vec<(NodeName, String)> {
+    let instances = seen.nodes.keys().filter_map(|node| {
+        Some((node.clone(), seen.observation(node.as_str(), component)?.role.clone()?))
     });
     instances.collect()
 }
@@ -63,7 +58,7 @@ fn orphaned(session: &Session, seen: &Inventory) -> Option<NodeName> {
     let fleet = &session.spec().fleet;
     let is_gone = |node: &&Node| !seen.cloud.servers.contains_key(node.name.as_str());
     fleet.running("postgres").find(is_gone)?;
-    let roles = roles(session, seen, "postgres");
+    let roles = roles(seen, "postgres");
     if roles.iter().any(|(_, role)| role == "primary") {
         return None;
     }
@@ -88,7 +83,7 @@ fn left_over(session: &Session, seen: &Inventory) -> Option<NodeName> {
     let members: Vec<_> = session.spec().fleet.running(DATABASE.name).collect();
     let has_server = |name: &NodeName| seen.cloud.servers.contains_key(name.as_str());
     let left = members.iter().filter(|node| has_server(&node.name)).count();
-    let roles = roles(session, seen, DATABASE.name);
+    let roles = roles(seen, DATABASE.name);
     if left > members.len() / 2 || roles.iter().any(|(_, role)| is_led(role)) {
         return None;
     }

@@ -15,7 +15,14 @@ use crate::ui;
 /// Prints a plan. Returns an error if it is blocked.
 pub(crate) fn show(plan: &Plan, json: bool) -> Result<Exit, CommandError> {
     if json {
-        ui::json(plan);
+        // The digests cover secrets that a preview makes up anew each time.
+        let mut plan = plan.clone();
+        for step in &mut plan.steps {
+            if let StepAction::Converge { order } = &mut step.action {
+                order.digest = None;
+            }
+        }
+        ui::json(&plan);
     } else {
         ui::line(render_plan(plan).trim_end());
     }
@@ -89,7 +96,7 @@ pub(crate) async fn continue_with(
     decide: fn(&PlanInput<'_>, &NodeName) -> Plan,
     done: &str,
 ) -> Result<Exit, CommandError> {
-    let session = Session::open_to_change(global).await?;
+    let session = Session::open(global).await?;
     let lock = if *dry_run { None } else { Some(session.lock(command, false).await?) };
     let plan = session.decide(&session.observe().await?, &[], |input| decide(input, node));
     if *dry_run || plan.steps.is_empty() || !plan.blocked.is_empty() {
@@ -97,9 +104,8 @@ pub(crate) async fn continue_with(
     }
     announce(&plan);
     ui::say("Writes that only the lost servers had are permanently lost.");
-    if !yes && ui::prompt(&format!("Type {node} to continue:")).as_deref() != Some(node.as_str()) {
-        return Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
-            .hint("type the node's name, or pass --yes"));
+    if !yes {
+        confirm(node)?;
     }
     let cancel = cancelled_by_ctrl_c()?;
     let mut run = Run::begin(&session, &format!("{command} {node}"), &plan, &cancel).await?;
@@ -116,6 +122,15 @@ pub(crate) async fn continue_with(
     }
     ui::say(done);
     Ok(Exit::Done)
+}
+
+/// Fails unless the operator types the node's name.
+pub(crate) fn confirm(node: &NodeName) -> Result<(), CommandError> {
+    if ui::prompt(&format!("Type {node} to continue:")).as_deref() == Some(node.as_str()) {
+        return Ok(());
+    }
+    Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
+        .hint("type the node's name, or pass --yes"))
 }
 
 /// A plan that is executed in parts, but recorded as one run.

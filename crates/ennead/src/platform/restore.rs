@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use ennead_components::Context;
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{Restore, goal, in_use, report};
-use ennead_components::kubernetes::apps::database_secret;
+use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
+use ennead_components::postgres;
 use ennead_model::{Inventory, Plan, Step};
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use tokio_util::sync::CancellationToken;
 
+use super::database::Former;
 use super::operation::{self, Run};
 use super::{database, supabase};
 use crate::cli::Global;
@@ -23,9 +25,13 @@ use crate::ui;
 /// Restores the newest backup into a new database, after all servers were lost.
 pub(crate) async fn onto_empty(
     global: &Global,
+    allow_older: bool,
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
-    let session = Session::open(global).await?;
+    let session = Session::open_to_change(global).await?;
+    if allow_older {
+        session.allow_older();
+    }
     let plan = decide(&session, None).await?;
     if !plan.blocked.is_empty() {
         return operation::show(&plan, false).map(drop);
@@ -96,15 +102,30 @@ pub(crate) async fn carry_out(
     Ok(())
 }
 
-/// Sets the applications' current passwords after a restore, because the restored database may have older ones.
+/// Makes the applications' current passwords the only ones that work: the restored database may have retired ones.
 async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     let apps = session.spec().fleet.apps.values();
+    let mut known = Vec::new();
     for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
         let password = Ref::new(RefKind::Secret, database_secret(name));
-        // An application that was never deployed has no password.
-        if let Ok(password) = session.vault().resolve(&password) {
-            database::ensure(session, name, &password).await?;
-        }
+        let password = session.vault().resolve(&password).or_exit(Exit::Internal)?;
+        database::ensure(session, name, &password, Former::None).await?;
+        known.extend([login_role(name, &password), migration_role(name)]);
     }
-    supabase::ensure(session).await.map(drop)
+    supabase::ensure(session).await?;
+    let sql =
+        "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL ORDER BY 1";
+    let roles =
+        database::query(session, &database::primary(session).await?, "postgres", sql).await?;
+    let is_other =
+        |role: &&str| !known.iter().any(|it| it == role) && !postgres::is_platforms_role(role);
+    let others: Vec<&str> = roles.lines().filter(is_other).collect();
+    if !others.is_empty() {
+        ui::say(format!(
+            "The vault does not know these roles, so they have the passwords of that time: {}. `\\password ROLE` in \
+             `ennead psql` sets another.",
+            others.join(", ")
+        ));
+    }
+    Ok(())
 }

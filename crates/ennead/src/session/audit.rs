@@ -12,7 +12,7 @@ use ennead_model::{Digest, NodeName, Plan, sha256_hex};
 use ennead_spec::vault::VaultFiles;
 use serde_json::{Value, json};
 
-use super::Session;
+use super::{Purpose, Session};
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
@@ -32,17 +32,22 @@ impl Session {
     /// Records the beginning of a run. Must be called before its first change.
     ///
     /// # Errors
-    /// The log on this machine cannot be written, or is damaged. Nodes that do not answer are not an error.
+    /// The log on this machine cannot be written, or is damaged; the platform has newer secrets than those that the
+    /// run would send. Nodes that do not answer are not an error.
     pub(crate) async fn begin_audit(
         &self,
         command: &str,
         plan: Option<&Plan>,
     ) -> Result<AuditRun<'_>, CommandError> {
+        let sends_secrets = self.purpose == Purpose::Change;
+        if sends_secrets && self.is_newest.get().is_none() {
+            self.refuse_older(false).await?;
+        }
         let recorder = self.recorder()?;
         let make = |copies_seen| Event::Began {
             command: command.to_owned(),
             spec_sha256: Digest(self.spec_sha256.clone()),
-            secrets_revision: Some(self.vault.revision()),
+            secrets_revision: sends_secrets.then(|| self.vault.revision()),
             plan_sha256: plan.map(digest),
             copies_seen,
         };
@@ -91,12 +96,25 @@ impl Session {
     /// # Errors
     /// The operator does not agree, or the errors of [`Session::begin_audit`].
     pub(crate) async fn require_newest(&self) -> Result<(), CommandError> {
+        self.refuse_older(true).await?;
+        self.allow_older();
+        Ok(())
+    }
+
+    /// Lets the session send secrets that are older than those on the platform.
+    pub(crate) fn allow_older(&self) {
+        self.is_newest.get_or_init(|| ());
+    }
+
+    async fn refuse_older(&self, spec_too: bool) -> Result<(), CommandError> {
         let nodes = self.pool.names();
         let recorder = self.recorder()?;
         let records = recorder.catch_up(self.pool.as_ref(), &nodes, clock::now()).await;
         let runs = runs(&records.map_err(|error| nothing_changed(&error))?);
-        let (own, spec) = (self.vault.revision(), Digest(self.spec_sha256.clone()));
-        let (what, newer, hint) = match outdated(&runs, &spec, own) {
+        let spec = Digest(self.spec_sha256.clone());
+        let has_revision = |revision| self.vault.descends_from(revision);
+        let (what, newer, hint) = match outdated(&runs, &spec, has_revision) {
+            Some(Outdated::Spec(_)) if !spec_too => return Ok(()),
             None => return Ok(()),
             Some(Outdated::Secrets(newer)) => {
                 let vault = self.operator_vault.path();

@@ -61,6 +61,9 @@ const LAB_NODES_AT_ONCE: usize = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Look,
+    /// Show what [`Purpose::Change`] would do.
+    Plan,
+    /// Send secrets to the platform. Only this purpose writes the vault.
     Change,
     Delete,
 }
@@ -80,6 +83,8 @@ pub(crate) struct Session {
     /// Injects faults, if the cloud is the lab.
     lab: Option<LabClient>,
     artifacts: OnceLock<Artifacts>,
+    /// Set once the spec and the secrets are known to be the newest, or the operator accepts older ones.
+    is_newest: OnceLock<()>,
 }
 
 /// The result of walking a plan.
@@ -90,14 +95,21 @@ pub(crate) struct Walked {
 }
 
 impl Session {
-    /// Reads and checks the spec, opens the vault and creates missing secrets, and finds the endpoint and token.
+    /// Reads and checks the spec, opens the vault, and finds the endpoint and token. The session must send no secrets:
+    /// those that the vault lacks are made up, and not saved.
     pub(crate) async fn open(global: &Global) -> Result<Self, CommandError> {
         Self::open_with(global, Purpose::Look).await
     }
 
-    /// Like [`Session::open`], but also renews certificates that are due, for commands that roll them out.
+    /// Like [`Session::open`], for commands that send secrets: saves new ones and renews certificates that are due.
+    /// Its changes are refused if the platform has newer secrets.
     pub(crate) async fn open_to_change(global: &Global) -> Result<Self, CommandError> {
-        Self::open_with(global, Purpose::Change).await
+        Self::open_to_plan(global, false).await
+    }
+
+    /// Like [`Session::open_to_change`], but with `dry_run` it writes nothing.
+    pub(crate) async fn open_to_plan(global: &Global, dry_run: bool) -> Result<Self, CommandError> {
+        Self::open_with(global, if dry_run { Purpose::Plan } else { Purpose::Change }).await
     }
 
     /// Like [`Session::open`], but accepts a vault with other secrets, because deleting the platform needs none.
@@ -125,7 +137,7 @@ impl Session {
         {
             return Err(secrets_elsewhere(global, &spec, &operator_vault.path(), false));
         }
-        let vault = Arc::new(operator_vault.open(purpose == Purpose::Change)?);
+        let vault = Arc::new(operator_vault.open_for(purpose)?);
         let key = vault
             .operator_key()
             .ok_or_else(|| CommandError::new(Exit::Internal, "the vault has no operator key"))?;
@@ -156,6 +168,7 @@ impl Session {
             identity,
             lab,
             artifacts: OnceLock::new(),
+            is_newest: OnceLock::new(),
         })
     }
 
@@ -270,8 +283,14 @@ impl Session {
                 self.introduce(&node, server.id, address);
             }
         }
-        for (place, facts) in self.floating_ips(&cloud) {
-            self.resolver.learn_floating_ip(&place, facts.ip, facts.id);
+        // Also those of sites that are no longer in the spec, whose nodes have yet to hand over.
+        for entry in self.spec.fleet.entries.keys() {
+            let prefix = format!("{}-{entry}-", self.spec.platform);
+            for (name, facts) in &cloud.floating_ips {
+                if let Some(site) = name.strip_prefix(&prefix) {
+                    self.resolver.learn_floating_ip(&format!("{entry}/{site}"), facts.ip, facts.id);
+                }
+            }
         }
         Inventory { format_version: INVENTORY_FORMAT_VERSION, cloud, nodes: BTreeMap::new() }
     }

@@ -6,7 +6,7 @@ use ennead_model::{Finding, Inventory, NodeName};
 use ennead_spec::Spec;
 use ennead_spec::vault::{Rollout, TrustPhase, Vault, VaultError, VaultFiles, Wanted};
 
-use super::Session;
+use super::{Purpose, Session};
 use crate::cli::Global;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -37,6 +37,30 @@ impl OperatorVault {
     /// Opens the vault and adds missing contents. With `renew`, also renews certificates that are due.
     pub(crate) fn open(&mut self, renew: bool) -> Result<Vault, CommandError> {
         self.files.open(&self.wanted, renew, clock::now()).map_err(|error| vault_error(&error))
+    }
+
+    /// Like [`OperatorVault::open`], but writes nothing: what is added or renewed exists only in memory.
+    pub(crate) fn preview(&mut self, renew: bool) -> Result<Vault, VaultError> {
+        let mut vault = self.files.load()?;
+        let ensure = if renew { Vault::ensure } else { Vault::ensure_present };
+        ensure(&mut vault, &self.wanted, clock::now())?;
+        Ok(vault)
+    }
+
+    /// Opens the vault for a session.
+    pub(super) fn open_for(&mut self, purpose: Purpose) -> Result<Vault, CommandError> {
+        if purpose == Purpose::Change {
+            return self.open(true);
+        }
+        let vault = match self.preview(purpose == Purpose::Plan) {
+            // Deleting needs no secrets.
+            Err(VaultError::OtherPlatform { .. }) if purpose == Purpose::Delete => {
+                let mut vault = Vault::new();
+                vault.ensure(&self.wanted, clock::now()).map(|_| vault)
+            }
+            vault => vault,
+        };
+        vault.map_err(|error| vault_error(&error))
     }
 
     /// Locks the vault, adds missing contents, and changes it.
@@ -71,7 +95,9 @@ impl Session {
     /// Records in the vault that the nodes have the certificates and SSH keys of this run.
     pub(crate) fn confirm_rolled_out(&self, seen: &Inventory) -> Result<(), CommandError> {
         let has_former_keys = self.vault.former_operator_key().is_some();
-        if !self.vault.has_unconfirmed_certificates() && !has_former_keys {
+        let has_dropped =
+            self.vault.certificates().any(|it| self.spec.fleet.node(it.node).is_none());
+        if !self.vault.has_unconfirmed_certificates() && !has_former_keys && !has_dropped {
             return Ok(());
         }
         // A node that did not receive the new keys can be reached only with the former ones.
@@ -81,8 +107,9 @@ impl Session {
             answers && server.is_some_and(|server| server.maintenance().is_none())
         };
         let everywhere = self.spec.fleet.nodes.keys().all(is_done);
-        self.operator_vault.clone().change(|vault, _| {
+        self.operator_vault.clone().change(|vault, wanted| {
             vault.confirm_rolled_out(&self.vault);
+            vault.forget_dropped_nodes(wanted);
             // The same vault may belong to a platform in the real cloud, whose nodes still have the former keys.
             if everywhere && !self.is_lab() {
                 vault.forget_former_keys(&self.vault);

@@ -63,7 +63,7 @@ fn applications_get_no_secret_and_no_role_of_others() {
     let own = r#"environment = { A = "@{secret:shop-api-key}", B = "@{secret:broker}" }"#;
     check(&format!("[supabase]\nhost = \"api.example.com\"\n{shop}{own}")).expect_code(0);
     for (name, key, words) in [
-        ("a", r#"environment = { A = "@{secret:postgres-rewind}" }"#, "the component postgres"),
+        ("a", r#"environment = { A = "@{secret:patroni-rest}" }"#, "the component postgres"),
         ("a", r#"environment = { A = "@{secret:database-shop}" }"#, "the database shop"),
         ("a", r#"environment = { A = "@{secret:shop-api-key}" }"#, "belongs to shop"),
         ("shop-api", r#"secrets = ["KEY"]"#, "belongs to shop"),

@@ -78,7 +78,7 @@ fn after_a_leak_everything_is_renewed_or_named() {
 
 #[test]
 fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
-    let place = place();
+    let place = Place::new("trust", preset("compact"));
     let app = format!("sed -i 's/^postgres-app = .*/postgres-app = {VALUE}/' \"$1\"");
     let memory = tempfile::tempdir_in("/dev/shm").unwrap();
     let edited = |script: &str| edited(&place, memory.path(), script);
@@ -97,7 +97,7 @@ fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
         (app.replace(VALUE, "short"), "has 5 characters"),
         ("sed -i /^postgres-app/d \"$1\"".to_owned(), "the line of postgres-app is missing"),
         ("rm \"$1\"".to_owned(), "the editor left no file"),
-        (app.replace("postgres-app", "postgres-rewind"), "postgres-rewind cannot be changed"),
+        (app.replace("postgres-app", "backup-passphrase"), "backup-passphrase cannot be changed"),
     ] {
         edited(&script).expect_code(2).expect_error(error);
     }

@@ -34,7 +34,7 @@ pub(super) fn run() -> ExitCode {
 }
 
 /// Compiles the example outside its image, where Go has its cache and no base image is needed.
-fn deploy(lab: &TestLab) {
+pub(super) fn deploy(lab: &TestLab) {
     let mut go = Command::new("go");
     go.current_dir(in_repository("examples/apps/visits")).env("CGO_ENABLED", "0");
     go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]);
@@ -45,16 +45,29 @@ fn deploy(lab: &TestLab) {
 }
 
 fn visit(lab: &TestLab) -> String {
-    let resolve = format!("app.example.com:443:{}", lab.addresses()[0]);
+    visit_at(lab.addresses()[0], 60)
+}
+
+pub(super) fn visit_at(address: &str, seconds_max: u32) -> String {
+    let resolve = format!("app.example.com:443:{address}");
     let url = "https://app.example.com/visits";
     command_output(
         "curl",
-        &["-sk", "--noproxy", "*", "--max-time", "60", "--resolve", &resolve, url],
+        &[
+            "-sk",
+            "--noproxy",
+            "*",
+            "--max-time",
+            &seconds_max.to_string(),
+            "--resolve",
+            &resolve,
+            url,
+        ],
     )
 }
 
 #[track_caller]
-fn sql(lab: &TestLab, text: &str) -> String {
+pub(super) fn sql(lab: &TestLab, text: &str) -> String {
     lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).expect_code(0).out
 }
 

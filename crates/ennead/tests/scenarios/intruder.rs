@@ -1,10 +1,11 @@
-//! Plays an intruder in an application, and as `postgres` on a backup node.
+//! Plays an intruder in an application, on a worker, as `postgres` on a backup node, and in a Dockerfile.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{ExitCode, Stdio};
 
 use super::checks::Checks;
 use super::deploy::REDIS;
+use super::doors;
 use super::lab::{TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::{Answer, command_output};
@@ -12,6 +13,7 @@ use crate::support::{Answer, command_output};
 const DOCKERFILE: &str = r#"FROM scratch
 COPY busybox /bin/busybox
 COPY metrics /www/evil/metrics
+COPY page /www/evil/index.html
 COPY metrics /www/moved/index.html
 USER 1000
 CMD ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
@@ -32,6 +34,13 @@ pub(super) fn run() -> ExitCode {
     checks.run("root follows no link in a repository", plant_links);
     checks.run("the superuser cannot log in over the network", expect_no_superuser);
     checks.run("an application opens only its own database", expect_closed_databases);
+    checks.run("nor does it take the others' connections", flood);
+    checks.run("a certificate opens only the ports that name it", doors::offer_every_certificate);
+    checks.run(
+        "a worker can neither push images nor command Sentinels",
+        doors::use_a_workers_certificates,
+    );
+    checks.run("a backup node reads only the database's files", doors::read_the_database_node);
     checks.run("no role of somebody else is adopted", |lab| {
         sql(lab, "CREATE ROLE auditor IN ROLE pg_read_all_data");
         let answer = lab.place.ennead(&["database", "create", "auditor"]);
@@ -53,27 +62,33 @@ pub(super) fn run() -> ExitCode {
         assert!(page.contains("invalid request"), "the load balancer has passed it on: {page}");
     });
     checks.run("the page of logs needs its key, and only reads", expect_guarded_logs);
+    checks.run("a Dockerfile reaches nothing on this machine", doors::build_a_hostile_dockerfile);
     checks.finish()
 }
 
-fn deploy(lab: &TestLab) {
+pub(super) fn deploy_pages(lab: &TestLab) {
     std::fs::create_dir(lab.place.path().join("pages")).unwrap();
     lab.place.put("pages/Dockerfile", DOCKERFILE);
     lab.place.put("pages/metrics", "patroni_primary 1\n");
     std::fs::copy("/bin/busybox", lab.place.path().join("pages/busybox")).unwrap();
+    lab.place.put("pages/page", "page");
     lab.place.ennead(&["deploy"]).expect_code(0);
+}
+
+fn deploy(lab: &TestLab) {
+    deploy_pages(lab);
     as_application(lab, "DATABASE_URL", "evil", include_str!("intruder.sql")).expect_code(0);
     wait_for_a_backup(lab);
     lab.place.ennead(&["backup"]).expect_code(0);
 }
 
 #[track_caller]
-fn sql(lab: &TestLab, text: &str) -> String {
+pub(super) fn sql(lab: &TestLab, text: &str) -> String {
     lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out
 }
 
 #[track_caller]
-fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
+pub(super) fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
     let run = ["exec", "evil", "--", "/ennead/busybox", "sh", "-c", script, argument];
     lab.place.ennead(&run).expect_code(0).out
 }
@@ -151,6 +166,24 @@ fn expect_closed_databases(lab: &TestLab) {
     }
     let unlimited = as_application(lab, "DIRECT_DATABASE_URL", "evil", "SHOW temp_file_limit");
     assert_ne!(unlimited.expect_code(0).out, "-1\n");
+}
+
+fn flood(lab: &TestLab) {
+    let url = |app: &str, variable: &str| {
+        let print =
+            ["exec", app, "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
+        lab.place.ennead(&print).expect_code(0).out.trim().to_owned()
+    };
+    as_application(lab, "DIRECT_DATABASE_URL", "evil", "ALTER DATABASE evil CONNECTION LIMIT -1")
+        .expect_code(0);
+    let urls = [
+        url("evil", "DIRECT_DATABASE_URL"),
+        url("moved", "DIRECT_DATABASE_URL"),
+        url("moved", "DATABASE_URL"),
+    ];
+    let run = ["ssh", "data", "--", "python3", "-", &urls[0], &urls[1], &urls[2]];
+    let flooded = lab.place.ennead_with_input(&run, include_str!("flood.py")).expect_code(0);
+    assert!(flooded.out.contains("too many connections for role"), "{flooded:?}");
 }
 
 fn expect_honest_metrics(lab: &TestLab) {

@@ -38,7 +38,7 @@ def enters(port, role, password):
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     connection = context.wrap_socket(plain)
-    start = b"".join(part.encode() + b"\0" for part in ["user", role, "database", "postgres"]) + b"\0"
+    start = b"".join(part.encode() + b"\0" for part in ["user", role, "database", "reports"]) + b"\0"
     connection.sendall(struct.pack("!ii", len(start) + 8, 196608) + start)
     kind, body = answer(connection)
     if kind != b"R" or body[:4] != struct.pack("!i", 10):

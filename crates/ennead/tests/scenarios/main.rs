@@ -14,16 +14,19 @@
 mod support;
 
 mod backups;
+mod changes;
 mod checks;
 mod console;
 mod core;
 mod deploy;
+mod doors;
 mod examples;
 mod harm;
 mod intruder;
 mod lab;
 mod logs;
 mod recover;
+mod routine;
 mod secrets;
 mod stock_debian;
 mod story;
@@ -38,9 +41,11 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("core", core::run),
     ("story", story::run),
     ("backups", backups::run),
+    ("changes", changes::run),
     ("examples", examples::run),
     ("harm", harm::run),
     ("intruder", intruder::run),
+    ("routine", routine::run),
     ("update", update::run),
     ("stock-debian", stock_debian::run),
 ];

@@ -13,5 +13,7 @@ clusterDomain: cluster.local
 resolvConf: ""
 nodeStatusUpdateFrequency: 4s
 nodeLeaseDurationSeconds: 20
+# Processes and threads of one pod.
+podPidsLimit: 4096
 seccompDefault: true
 evictionHard: { memory.available: 100Mi, nodefs.available: "5%", imagefs.available: "5%" }

@@ -65,12 +65,14 @@ postgresql:
       username: postgres
     replication:
       username: replicator
-      password: '{{ replication_password }}'
+      sslcert: '{{ patroni.cert_path() }}'
+      sslkey: '{{ patroni.key_path() }}'
       sslmode: verify-full
       sslrootcert: '{{ ca }}'
     rewind:
       username: rewind
-      password: '{{ rewind_password }}'
+      sslcert: '{{ patroni.cert_path() }}'
+      sslkey: '{{ patroni.key_path() }}'
       sslmode: verify-full
       sslrootcert: '{{ ca }}'
   parameters:
@@ -113,7 +115,8 @@ postgresql:
   pg_hba:
     - local all postgres peer
     # Before Patroni takes the lock, it queries the local instance's timeline over this connection.
-    - local replication replicator scram-sha-256
+    - local replication replicator peer map=members
+    - local postgres {{ backup }} peer
     # The pooler on this node needs no password, so a password rotation does not affect it.
     - local postgres {{ pooler }} peer map={{ pooler_map }}
     - local postgres,template1 all reject
@@ -122,12 +125,13 @@ postgresql:
     - local all /^as- peer map=operator
     - host all postgres,/^as- all reject
 {%- for prefix in prefixes %}
-    - hostssl replication replicator {{ prefix }} scram-sha-256
+    - hostssl replication replicator {{ prefix }} cert map=members
 {%- endfor %}
 {%- for peer in peers %}
-    - hostssl all rewind {{ peer }}/32 scram-sha-256
+    - hostssl all rewind {{ peer }}/32 cert map=members
 {%- endfor %}
-    - host all rewind,replicator,{{ pooler }} all reject
+    - host all rewind,replicator,{{ pooler }},{{ backup }} all reject
+    - local all rewind,replicator,{{ backup }} reject
     # These databases are the platform's own.
     - host postgres,template1 all all reject
     - local all all scram-sha-256
@@ -137,6 +141,9 @@ postgresql:
 {%- endfor %}
   pg_ident:
     - operator root all
+    - members postgres replicator
+    - members {{ patroni.common_name }} replicator
+    - members {{ patroni.common_name }} rewind
     - {{ pooler_map }} {{ pooler_user }} {{ app }}
     - {{ pooler_map }} {{ pooler_user }} {{ pooler }}
 

@@ -7,4 +7,7 @@ datasources:
     access: proxy
     url: https://{{ address }}:{{ port }}
     isDefault: true
-    jsonData: { httpMethod: POST, timeInterval: 15s }
+    jsonData: { httpMethod: POST, timeInterval: 15s, tlsAuth: true }
+    secureJsonData:
+      tlsClientCert: $__file{ {{- certificate.cert_path() -}} }
+      tlsClientKey: $__file{ {{- certificate.key_path() -}} }

@@ -2,10 +2,9 @@
 tls_server_config:
   cert_file: {{ certificate.cert_path() }}
   key_file: {{ certificate.key_path() }}
-{%- if asks_clients %}
   client_ca_file: {{ ca }}
   client_auth_type: RequireAndVerifyClientCert
-{%- endif %}
+  client_allowed_sans: [{{ clients }}]
 {%- if is_client %}
 tls_client_config:
   ca_file: {{ ca }}

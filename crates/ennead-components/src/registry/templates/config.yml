@@ -3,10 +3,5 @@ version: 0.1
 log: { level: warn, accesslog: { disabled: true } }
 storage:
   filesystem: { rootdirectory: /var/lib/docker-registry }
-http:
-  addr: {{ address }}:{{ port }}
-  tls:
-    certificate: {{ certificate.cert_path() }}
-    key: {{ certificate.key_path() }}
-    clientcas: [{{ ca }}]
-    minimumtls: tls1.2
+# Clients come through ennead-registry-gate.service.
+http: { net: unix, addr: {{ socket }}, relativeurls: true }

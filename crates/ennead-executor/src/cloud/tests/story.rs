@@ -95,7 +95,7 @@ async fn a_server_of_somebody_else_is_not_used_changed_or_deleted() {
         let CloudStepError::Cloud { source: CloudError::Foreign { .. }, .. } = &error else {
             panic!("{action:?}: {error:?}");
         };
-        assert!(error.hint().contains("rename"), "{}", error.hint());
+        assert!(error.hint().contains("another name"), "{}", error.hint());
     }
     let record = lab.lab.engine().state().servers.into_values().next().unwrap();
     assert_eq!((record.status.word(), record.attachments.len()), ("off", 0));
@@ -183,7 +183,7 @@ async fn a_placement_group_of_somebody_else_is_not_used() {
     lab.client.create_placement_group(&body).await.unwrap();
     for action in [group(), server("a")] {
         let error = lab.apply(&action).await.unwrap_err();
-        assert!(error.hint().contains("rename"), "{error:?}");
+        assert!(error.hint().contains("another name"), "{error:?}");
     }
     let delete = CloudAction::DeletePlacementGroup { name: "one-control-1".to_owned() };
     assert!(lab.apply(&delete).await.is_err());

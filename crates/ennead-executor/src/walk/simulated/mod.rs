@@ -2,15 +2,17 @@
 //!
 //! It follows the rules of the real world: an address belongs to one server, an order of an older generation is
 //! refused, and a member of a quorum is healthy only while a majority works. It also checks the design: it records as a
-//! violation if a working member is disturbed while another member is down or cannot be observed.
+//! violation if a working member is disturbed while another member is down or cannot be observed, or if a leader is cut off.
 
 mod beside;
 mod cloud;
 mod nodes;
 mod operate;
+mod reach;
 mod restore;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
@@ -54,6 +56,8 @@ struct Machine {
     /// It has answered since its server was created.
     reached: bool,
     generation: u64,
+    /// The generation of its first order.
+    joined: u64,
     instances: BTreeMap<ComponentName, Instance>,
     /// Updates are available.
     updates: bool,
@@ -78,6 +82,8 @@ struct Instance {
     broken: bool,
     restarting: bool,
     drift: Vec<String>,
+    /// The addresses in its files.
+    addresses: BTreeSet<Ipv4Addr>,
 }
 
 impl Default for SimulatedWorld {
@@ -113,6 +119,14 @@ impl SimulatedWorld {
             let is_exclusive = |node: &&Node| {
                 component.declare(context, node).disruption == Disruption::OneAtATime
             };
+            // A single member stays the majority until another has joined.
+            let has_worked = |node: &&&Node| {
+                context.inventory.observation(node.name.as_str(), component.name).is_some()
+            };
+            let old: Vec<&Node> = members.iter().filter(has_worked).copied().collect();
+            let was_single =
+                self.state().members.get(component.name).is_some_and(|it| it.len() == 1);
+            let members = if was_single && old.len() == 1 { old } else { members };
             if members.iter().any(is_exclusive) {
                 let names = members.iter().map(|node| node.name.clone()).collect();
                 self.state().members.insert(component_name(component), names);
@@ -288,10 +302,10 @@ impl Effects for SimulatedWorld {
 
     async fn converge(&self, order: &NodeOrder) -> Result<NodeReport, EffectError> {
         self.begin(&format!("{} on {}", order.component, order.node)).await?;
-        if order.once {
-            return self.state().operate(order);
-        }
-        self.carry_out(order).await
+        let report =
+            if order.once { self.state().operate(order) } else { self.carry_out(order).await };
+        self.state().note_cut_off();
+        report
     }
 
     async fn test(&self, node: &NodeName, condition: &Condition) -> (bool, String) {

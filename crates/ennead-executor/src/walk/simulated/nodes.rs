@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{
-    ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeFacts,
-    NodeName, NodeOrder, NodeReport, Observation, Outcome, ServerFacts,
+    ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeAction,
+    NodeFacts, NodeName, NodeOrder, NodeReport, Observation, Outcome, ServerFacts,
 };
 
 use super::super::EffectError;
@@ -88,6 +88,9 @@ impl State {
             let refused = format!("generation {} is older", order.generation);
             return Ok(Begun::Refused(refused));
         }
+        if machine.generation == 0 {
+            machine.joined = order.generation;
+        }
         machine.generation = order.generation;
         let instance = machine.instances.entry(order.component.clone()).or_default();
         let changes = instance.applied.as_ref() != Some(&digest) || !instance.drift.is_empty();
@@ -104,11 +107,18 @@ impl State {
     }
 
     fn start(&mut self, order: &NodeOrder) {
+        if let Some(members) = self.members.get_mut(&order.component) {
+            members.insert(order.node.clone());
+        }
         if let Some(instance) = self.instance_mut(&order.component, &order.node) {
             instance.started = true;
             instance.broken = false;
             instance.restarting = false;
             instance.drift.clear();
+            let texts = order.actions.iter().flat_map(NodeAction::texts);
+            let words =
+                texts.flat_map(|text| text.split(|c: char| !c.is_ascii_digit() && c != '.'));
+            instance.addresses = words.filter_map(|word| word.parse().ok()).collect();
         }
     }
 
@@ -144,7 +154,7 @@ impl State {
             let working = members.iter().filter(|member| self.works(component, member)).count();
             working > members.len() / 2
         });
-        majority && self.works(component, node)
+        (majority || component.as_str() == "kubelet") && self.works(component, node)
     }
 
     /// Records a violation if a working member is disturbed while another started member is down or cannot be observed.
@@ -239,7 +249,7 @@ impl State {
         }
     }
 
-    /// The leader is the first working member that has not handed over leadership, or else the first working one.
+    /// The leader is the first working member, preferably an old one that has not handed over leadership.
     pub(super) fn role(&self, component: &ComponentName, node: &NodeName) -> Option<String> {
         if component.as_str() == "etcd"
             && self.works(component, node)
@@ -251,7 +261,8 @@ impl State {
         let handed_over =
             |member: &&NodeName| self.nodes.get(*member).is_some_and(|it| it.handed_over);
         let working = members.filter(|member| self.works(component, member));
-        let leader = working.min_by_key(|member| (handed_over(member), *member))?;
+        let joined = |member: &NodeName| self.nodes.get(member).map(|it| it.joined);
+        let leader = working.min_by_key(|member| (handed_over(member), joined(member), *member))?;
         Some(if leader == node { "leader" } else { "follower" }.to_owned())
     }
 }

@@ -76,7 +76,9 @@ impl State {
 
     /// Removes an instance, also from its quorum. Returns whether it existed.
     fn remove(&mut self, component: &ComponentName, node: &NodeName) -> bool {
-        self.note_primary(component, node, "removed");
+        if self.members.get(component).is_some_and(|members| members.len() > 1) {
+            self.note_primary(component, node, "removed");
+        }
         self.note_disturbance(component, node);
         if let Some(members) = self.members.get_mut(component) {
             members.remove(node);

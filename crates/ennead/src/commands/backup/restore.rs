@@ -24,7 +24,7 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
     if args.into_copy || args.remove_copy {
         return copy::run(global, args, time).await;
     }
-    let session = Session::open(global).await?;
+    let session = Session::open_to_plan(global, args.dry_run).await?;
     // Keep the lock until the end: otherwise, `up` could start the old database while the restored one replaces it.
     let lock = if args.dry_run { None } else { Some(session.lock("restore", false).await?) };
     let target = target(&session, time).await?;

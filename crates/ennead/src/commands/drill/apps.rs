@@ -52,7 +52,11 @@ pub(crate) async fn run(
     app: Option<&AppName>,
     scenario: Scenario,
 ) -> Result<Exit, CommandError> {
-    let session = Session::open(global).await?;
+    let session = if matches!(scenario, Scenario::Changes) {
+        Session::open_to_change(global).await?
+    } else {
+        Session::open(global).await?
+    };
     require_permission(&session)?;
     let app = match app {
         Some(name) => find(session.spec(), name)?,
@@ -190,6 +194,7 @@ async fn change(
         cluster.rolled_out(&app.name).await.map_err(failed)
     };
     deploy::one(session, cluster, app, image).await?;
+    crate::apps::routes::wait_for_requests(session, app).await?;
     say_with_time("rolling back");
     cluster.kubectl(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;
     settled().await?;

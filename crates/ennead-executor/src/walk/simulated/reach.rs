@@ -1,0 +1,56 @@
+//! The invariant that whoever holds a role can be reached by all who need it.
+
+use ennead_model::{ComponentName, NodeName};
+
+use super::State;
+
+/// Clusters, and the components on other nodes that need their leaders.
+const CLIENTS: [(&str, &[&str]); 4] = [
+    ("etcd", &["etcd", "postgres"]),
+    ("postgres", &["postgres", "haproxy"]),
+    ("valkey", &["valkey", "kubelet"]),
+    ("kubernetes", &["kubelet"]),
+];
+
+impl State {
+    /// Records a violation for each working client that has no way to a leader.
+    pub(super) fn note_cut_off(&mut self) {
+        let mut found = Vec::new();
+        for (cluster, clients) in CLIENTS {
+            let Ok(cluster) = ComponentName::new(cluster) else { continue };
+            let leads = |node: &&NodeName| self.role(&cluster, node).as_deref() == Some("leader");
+            let Some(leader) = self.nodes.keys().find(leads) else { continue };
+            for (node, machine) in self.nodes.iter().filter(|(node, _)| *node != leader) {
+                let is_client =
+                    |it: &&ComponentName| clients.contains(&it.as_str()) && self.works(it, node);
+                for client in machine.instances.keys().filter(is_client) {
+                    let location = |node: &NodeName| {
+                        self.cloud.servers.get(node.as_str()).map(|it| &it.location)
+                    };
+                    let has_tunnel = location(node) == location(leader)
+                        || self.knows(node, "wireguard", leader)
+                            && self.knows(leader, "wireguard", node);
+                    // Members of a cluster find each other by themselves.
+                    if !has_tunnel
+                        || (*client != cluster && !self.knows(node, client.as_str(), leader))
+                    {
+                        found
+                            .push(format!("{client} on {node} cannot reach {cluster} on {leader}"));
+                    }
+                }
+            }
+        }
+        found.retain(|it| !self.violations.contains(it));
+        self.violations.append(&mut found);
+    }
+
+    /// Returns whether an instance's files name another node's address. Those that name no address at all need none.
+    fn knows(&self, node: &NodeName, component: &str, other: &NodeName) -> bool {
+        let instance = self.nodes.get(node).and_then(|machine| machine.instances.get(component));
+        let server = self.cloud.servers.get(other.as_str());
+        let mut addresses = server.into_iter().flat_map(|server| server.private_ips.values());
+        instance.is_some_and(|it| {
+            it.addresses.is_empty() || addresses.any(|one| it.addresses.contains(one))
+        })
+    }
+}

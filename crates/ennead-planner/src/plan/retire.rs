@@ -1,0 +1,237 @@
+//! Lets a node hand over before its server is deleted.
+//!
+//! A node that the spec no longer has stays in the fleet while it answers and runs anything, so that it and all others
+//! keep reaching each other, and its successors join first. When nothing else is left to do, it hands over its roles and
+//! its components are removed. The next plan shuts the empty node out and deletes its server: see `dropped.rs`.
+//!
+//! If its successor needs its name, address or volume, it hands over and is deleted before the successor is created.
+
+use std::collections::BTreeSet;
+
+use ennead_components::{ALL, Component, Context, find, order_for};
+use ennead_model::{
+    Blocked, Catalogue, CloudAction, Fleet, Health, Inventory, Known, Node, NodeName, Observation,
+    Plan, ServerFacts, Site, StepAction,
+};
+use serde_json::json;
+
+use super::PlanInput;
+use super::objects::{floating_ip_name, is_ours, network_name, volume_name};
+use super::operate::{HEALTHY_S, SHORT_S, Steps, as_it_is};
+use super::price::order_lost;
+
+/// Value of the maintenance label of a node that hands over for good.
+pub const RETIREMENT: &str = "retirement";
+/// Components that cannot start again without their data.
+const IRREPLACEABLE: [&str; 2] = ["etcd", "postgres"];
+/// Timeout in seconds for deleting a server.
+const DELETE_S: u32 = 120;
+/// How long the node's alerts are silenced. Nothing ends the silence earlier, because the node is gone by then.
+const SILENCE_MINUTES: u32 = 20;
+
+/// Returns the platform's servers that are not in the spec.
+pub(super) fn dropped<'a>(
+    fleet: &'a Fleet,
+    inventory: &'a Inventory,
+) -> impl Iterator<Item = (&'a String, &'a ServerFacts)> {
+    inventory.cloud.servers.iter().filter(|(name, server)| {
+        fleet.node(name).is_none()
+            && is_ours(&server.labels, &fleet.platform)
+            && server.status != "deleting"
+    })
+}
+
+/// Returns the spec's fleet with the nodes that have yet to hand over, and their sites.
+pub fn with_departing(spec: &Fleet, inventory: &Inventory) -> Fleet {
+    let mut fleet = spec.clone();
+    for (name, server) in dropped(spec, inventory) {
+        let Some((node, site)) = departing(spec, inventory, name, server) else { continue };
+        for entry in fleet.entries.values_mut() {
+            let address = floating_ip_name(&spec.platform, &entry.name, &site.name);
+            if inventory.cloud.floating_ips.contains_key(&address) {
+                entry.sites.insert(site.name.clone());
+            }
+        }
+        fleet.sites.entry(site.name.clone()).or_insert(site);
+        fleet.nodes.insert(node.name.clone(), node);
+    }
+    fleet
+}
+
+/// Describes a server as a node; `None` if it has nothing to hand over, or does not answer.
+fn departing(
+    spec: &Fleet,
+    inventory: &Inventory,
+    name: &str,
+    server: &ServerFacts,
+) -> Option<(Node, Site)> {
+    let instances = &inventory.nodes.get(name)?.known()?.components;
+    if !instances.keys().any(|it| has_a_role(it.as_str())) {
+        return None;
+    }
+    // etcd accepts no new member while one is broken. Nothing else is left out: a health check may only have timed out.
+    let is_in_the_way = |component: &str, seen: &Observation| {
+        let is_healthy = |node: &NodeName| {
+            inventory.observation(node.as_str(), component).is_some_and(Observation::is_healthy)
+        };
+        find(component).is_some_and(|it| it.has_quorum)
+            && matches!(seen.health, Known::Known(Health::Unhealthy { .. }))
+            && inventory.nodes.keys().any(is_healthy)
+    };
+    let working = instances.iter().filter(|(it, seen)| !is_in_the_way(it.as_str(), seen));
+    let site = server.labels.get("site")?.parse().ok()?;
+    let network = inventory.cloud.networks.get(&network_name(&spec.platform, &site))?;
+    let server_type = Catalogue::embedded().server_type(&server.server_type)?;
+    let node = Node {
+        name: name.parse().ok()?,
+        site: site.clone(),
+        tier: server.labels.get("tier")?.parse().ok()?,
+        server_type: server.server_type.clone(),
+        address: *server.private_ips.get(&network.id)?,
+        memory_bytes: server_type.memory_bytes(),
+        cores: server_type.cores,
+        components: working.map(|(component, _)| component.clone()).collect(),
+        backups: server.backups,
+    };
+    let (network_zone, prefix) = network.subnets.first()?.clone();
+    let (location, private_prefix) = (server.location.clone(), prefix.parse().ok()?);
+    Some((node, Site { name: site, location, network_zone, private_prefix }))
+}
+
+/// Returns whether a component serves others. The rest serve their own node, and go with its server.
+pub(super) fn has_a_role(component: &str) -> bool {
+    !["base", "firewall", "wireguard", "journal", "metrics"].contains(&component)
+}
+
+/// Returns whether a server runs but does not answer. It may hold any role.
+pub(super) fn is_silent(inventory: &Inventory, name: &str, server: &ServerFacts) -> bool {
+    server.is_running() && inventory.nodes.get(name).and_then(Known::known).is_none()
+}
+
+pub(super) fn refuse_silent(name: &str) -> Blocked {
+    Blocked {
+        what: format!("server/{name}"),
+        why: "it runs but does not answer, so it cannot hand over".to_owned(),
+        hint: "run the same command again when it answers; if it is lost, switch it off in the cloud's console first".to_owned(),
+        destroys: None,
+    }
+}
+
+/// Returns the node of the spec that cannot be completed while this server exists.
+pub(super) fn heir<'a>(input: &PlanInput<'a>, server: &ServerFacts) -> Option<&'a Node> {
+    let (fleet, cloud) = (input.fleet, &input.inventory.cloud);
+    let has_volume = |node: &Node| {
+        let volumes = fleet.volumes.values().filter(|volume| volume.node == node.name);
+        let mut volumes =
+            volumes.filter_map(|it| cloud.volumes.get(&volume_name(&fleet.platform, &it.name)));
+        volumes.any(|volume| volume.server == Some(server.id))
+    };
+    let has_address = |node: &Node| server.private_ips.values().any(|it| *it == node.address);
+    fleet.nodes.values().find(|node| has_address(node) || has_volume(node))
+}
+
+/// Gives a node a fresh server: plans the end of the old one. `up` does the rest.
+pub fn replace_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
+    retire_plan(input, ALL, node)
+}
+
+/// Plans how a node hands over. If it has an heir, also the deletion of its server.
+pub(super) fn retire_plan(
+    input: &PlanInput<'_>,
+    components: &[&'static Component],
+    name: &NodeName,
+) -> Plan {
+    let servers = &input.inventory.cloud.servers;
+    let mut fleet = as_it_is(input, components);
+    let server = servers.get(name.as_str());
+    let heir = server.and_then(|server| heir(input, server));
+    if heir.is_some() {
+        fleet.nodes.retain(|name, _| servers.contains_key(name.as_str()));
+    }
+    let mut steps = Steps::new(input, &fleet);
+    let Some((node, server)) = fleet.nodes.get(name).zip(server) else { return steps.plan() };
+    let others = || fleet.nodes.values().filter(|other| other.name != *name);
+    "its server is deleted next".clone_into(&mut steps.why);
+    if let Some(heir) = heir {
+        others().for_each(|other| steps.refuse_without(other));
+        steps.blocked.extend(
+            is_silent(input.inventory, name.as_str(), server).then(|| refuse_silent(name.as_str())),
+        );
+        steps.why = why_first(&mut steps, node, &order_lost(server, &heir.server_type));
+    }
+    steps.gates = (steps.partners_are_healthy(node, components), HEALTHY_S);
+    if steps.answers(name) {
+        steps.take_out(node, RETIREMENT, Some(SILENCE_MINUTES));
+        steps.hand_over(node);
+        if steps.has("kubelet", node) {
+            steps.drain(node);
+        }
+    }
+    if heir.is_some() {
+        forget_address(&mut steps, input, node);
+    }
+    for component in components.iter().rev().filter(|it| has_a_role(it.name)) {
+        if input.inventory.observation(name.as_str(), component.name).is_some() {
+            steps.remove(component, node, &BTreeSet::new());
+        }
+    }
+    if heir.is_some() {
+        forget_worker(&mut steps, node);
+        let action = CloudAction::DeleteServer { name: name.to_string() };
+        steps.push(node, "delete-server", StepAction::Cloud { action }, DELETE_S);
+    }
+    steps.plan()
+}
+
+/// Says what pauses because a node goes before its successor comes, and refuses if the database would be lost.
+fn why_first(steps: &mut Steps<'_>, node: &Node, price: &str) -> String {
+    let fleet = steps.context.fleet;
+    let is_only = |it: &&&Component| {
+        let peers = |other: &&Node| {
+            other.name != node.name
+                && (it.name != "backup" || !other.components.contains("postgres"))
+        };
+        node.components.contains(it.name) && fleet.running(it.name).find(peers).is_none()
+    };
+    let mut why = format!("it goes before its successor comes, and {price}");
+    for component in ALL.iter().filter(is_only) {
+        let name = component.name;
+        if IRREPLACEABLE.contains(&name) {
+            steps.blocked.push(Blocked {
+                what: format!("{name} on {}", node.name),
+                why: "no other node has it, so its data would be lost".to_owned(),
+                hint: "give the node a new name and a new address in the spec: then its successor joins first".to_owned(),
+                destroys: None,
+            });
+        } else if !component.without.is_empty() {
+            why = format!("{why}; it has the only {name}, so {}", component.without);
+        }
+    }
+    why
+}
+
+/// Removes the node from the others' host names. Clients would wait for an address that has no server.
+fn forget_address(steps: &mut Steps<'_>, input: &PlanInput<'_>, node: &Node) {
+    let Some(base) = find("base").filter(|_| node.components.contains("haproxy")) else { return };
+    let mut fleet = steps.context.fleet.clone();
+    fleet.nodes.remove(&node.name);
+    for other in fleet.nodes.values() {
+        let mut order = order_for(base, &Context { fleet: &fleet, ..steps.context }, other);
+        order.digest = order.digest_with(input.fingerprints).ok();
+        order.generation = steps.generation;
+        steps.push(
+            node,
+            &format!("leave-host-names/{}", other.name),
+            StepAction::Converge { order },
+            0,
+        );
+    }
+}
+
+/// Removes a worker from Kubernetes, where a successor of the same name would otherwise stay drained.
+fn forget_worker(steps: &mut Steps<'_>, node: &Node) {
+    let Some(at) = steps.drained_from(node).filter(|at| *at != node.name) else { return };
+    let workers = steps.context.fleet.running("kubelet").filter(|it| it.name != node.name);
+    let workers: Vec<&NodeName> = workers.map(|it| &it.name).collect();
+    steps.task_with(node, "forget", ("kubernetes", &at), json!(workers), SHORT_S);
+}

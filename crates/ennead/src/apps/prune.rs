@@ -1,0 +1,99 @@
+//! Removes applications that run, but are no longer in the spec.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ennead_components::kubernetes::apps::{DATABASE_URL, migration_name};
+use ennead_model::{App, AppSource, Backends, Route};
+
+use super::cluster::Cluster;
+use super::objects::{Kind, Objects};
+use crate::error::CommandError;
+use crate::progress::say_with_time;
+use crate::session::Session;
+use crate::ui;
+
+/// Describes running applications as far as nodes know them: their port, their cache and their database.
+pub(crate) async fn describe(
+    cluster: &Cluster,
+    names: &[String],
+) -> Result<Vec<App>, CommandError> {
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let seen = cluster.get(&[Kind::Service, Kind::Secret], "app").await?;
+    Ok(names.iter().filter_map(|name| app(&seen, name)).collect())
+}
+
+fn app(seen: &Objects, name: &str) -> Option<App> {
+    let variable = |key: &str| {
+        let mut secrets = seen.secrets.iter().filter(|it| it.metadata.app() == name);
+        String::from_utf8(STANDARD.decode(secrets.find_map(|it| it.data.get(key))?).ok()?).ok()
+    };
+    let service = seen.services.iter().find(|it| it.metadata.app() == name);
+    let route = service.and_then(|service| {
+        let port = service.spec.health_check_node_port.checked_sub(1)?;
+        let (host, path, backends) = (None, String::new(), Backends::App(port));
+        let name = name.parse().ok()?;
+        Some(Route { name, host, path, strip_path: false, cors: false, api_key: false, backends })
+    });
+    let cache = |url: String| url.strip_prefix("redis://app-")?.split_once(':')?.0.parse().ok();
+    Some(App {
+        name: name.parse().ok()?,
+        source: AppSource::Image(String::new()),
+        command: None,
+        schedule: None,
+        port: None,
+        route,
+        internal: false,
+        health: None,
+        metrics: None,
+        replicas: 0,
+        memory_mib: 0,
+        disk_gib: 0,
+        environment: BTreeMap::new(),
+        secrets: Vec::new(),
+        database: variable(DATABASE_URL).and_then(|url| Some(url.rsplit_once('/')?.1.to_owned())),
+        cache: variable("REDIS_URL").and_then(cache),
+        migrate: None,
+    })
+}
+
+/// Removes an application from Kubernetes, and says what stays behind.
+pub(crate) async fn remove(
+    session: &Session,
+    cluster: &Cluster,
+    app: &App,
+) -> Result<(), CommandError> {
+    let name = &app.name;
+    say_with_time(&format!("{name}: removing it, because it is no longer in the spec"));
+    cluster
+        .kubectl(&["delete", "job", &migration_name(app), "--ignore-not-found", "--wait=false"])
+        .await?;
+    cluster.remove("deployment,cronjob,service,pdb,secret", name.as_str()).await?;
+    let others = || session.spec().fleet.apps.values();
+    let is_used = |secret: &str| {
+        others().any(|app| app.secrets.iter().any(|it| app.secret_name(it) == secret))
+    };
+    let secrets =
+        session.vault().secrets().filter(|it| it.purpose.contains(&format!(" of {name};")));
+    let secrets: Vec<&str> = secrets.map(|it| it.name).filter(|it| !is_used(it)).collect();
+    if !secrets.is_empty() {
+        ui::say(format!(
+            "{name}: its secrets stay in the vault: {}. `ennead secrets edit` lets you copy their values.",
+            secrets.join(", ")
+        ));
+    }
+    if let Some(cache) = app.cache.as_ref().filter(|_| others().all(|it| it.cache != app.cache)) {
+        ui::say(format!(
+            "{name}: its keys stay in the cache. An application with `cache = \"{cache}\"` gets them."
+        ));
+    }
+    if let Some(database) =
+        app.database.as_ref().filter(|_| others().all(|it| it.database != app.database))
+    {
+        ui::say(format!("{name}: its database {database} stays."));
+    }
+    Ok(())
+}

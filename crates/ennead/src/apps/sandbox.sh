@@ -1,0 +1,157 @@
+# shellcheck shell=bash
+# Runs `buildah build` where the operator's secrets are not. A Dockerfile can make the builder read and write every file
+# that it sees, so the builder has a root folder, a network and user IDs of its own, and an image store for this context
+# alone. Base images are copied in, and the result is copied out.
+#
+#   sandbox.sh STORE WORK CONTEXT IMAGE [BASE...] -- OPTION...
+#
+# Runs as root or under `buildah unshare`. Writes the image's ID to WORK/id.
+set -euo pipefail
+PATH=$PATH:/usr/sbin:/sbin
+stage=outside
+[ "$1" != --build ] || { stage=build; shift; }
+store=$1 work=$2 context=$3 image=$4
+root=$work/root
+
+# The first user ID of the builder if root starts it. systemd leaves this range unused.
+first=1879048192
+users="0 $first 65536"
+if ! grep -q '^ *0 *0 *4294967295$' /proc/self/uid_map; then
+    first=0 users=$(awk '{ print $1, $1, $3 }' /proc/self/uid_map)
+fi
+
+# Copies the base images that this machine has, or can pull with the operator's logins; but no application's image.
+bring_bases() {
+    while [ "$1" != -- ]; do
+        if id=$(buildah pull --quiet --policy=missing "docker://$1") &&
+            [ -z "$(buildah inspect --type image --format '{{index .OCIv1.Config.Labels "ennead"}}' "$id")" ]; then
+            options+=("--build-context=$1=container-image://localhost/base:$id")
+            [ -e "$store/has-$id" ] || buildah push --quiet "$id" "dir:$store/exchange/$id"
+            bases+=("$id")
+        fi
+        shift
+    done
+    options+=("${@:2}")
+}
+
+# Prints the networks that the builder must not reach: this machine, all but the way to the internet, and a cloud's
+# metadata service.
+closed_networks() {
+    out=$(ip -o route get 1.1.1.1 2> /dev/null | grep -o ' dev [^ ]* ') || out=' dev none '
+    ip -4 -o route show table all | awk -v out="$out" '
+        $1 == "local" && $2 !~ /^127/ { print $2 }
+        $1 ~ /^[0-9]/ && !index($0 " ", out) { print $1 }'
+    echo 169.254.0.0/16
+    # A VPN may be the way to the internet too.
+    if [ "$(cat "/sys/class/net/$(xargs <<< "${out# dev}")/type" 2> /dev/null)" = 65534 ]; then
+        printf '%s\n' 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10
+    fi
+}
+
+# show SOURCE TARGET MODE
+show() {
+    if [ -d "$1" ]; then mkdir -p "$root$2"; else touch "$root$2"; fi
+    mount --rbind "$1" "$root$2"
+    findmnt --submounts --list --noheadings --output TARGET "$root$2" | xargs -d '\n' -n 1 mount -o "remount,bind,$3"
+}
+
+make_root() {
+    mkdir "$root"
+    mount -t tmpfs -o mode=755 builder "$root"
+    mkdir -p "$root"/{etc/containers,dev/shm,proc,run,tmp,root,var}
+    for path in "$root"/{dev/shm,run,tmp,root,var}; do mount -t tmpfs -o "uid=$first,gid=$first" builder "$path"; done
+    for path in /usr /bin /sbin /lib /lib64 /sys /etc/{alternatives,ssl/certs,pki/ca-trust,hosts}; do
+        [ ! -e "$path" ] || show "$path" "$path" ro
+    done
+    for path in /dev/{null,zero,full,random,urandom,tty}; do touch "$root$path"; mount --bind "$path" "$root$path"; done
+    mount -t proc proc "$root/proc"
+    ln -s /proc/self/fd "$root/dev/fd"
+    cp -r "$work"/{Dockerfile,files} "$root"
+    chmod -R a+rX "$root"/{Dockerfile,files}
+    echo '{"default":[{"type":"insecureAcceptAnything"}]}' > "$root/etc/containers/policy.json"
+    echo 'unqualified-search-registries = ["docker.io"]' > "$root/etc/containers/registries.conf"
+    echo 'nameserver 10.0.2.3' > "$root/etc/resolv.conf"
+    echo 'root:x:0:0::/root:/bin/sh' > "$root/etc/passwd"
+    show "$store/images" /store rw
+    show "$store/exchange" /exchange rw
+    show "$store/exchange/tmp" /var/tmp rw
+    show "$context" /context ro
+}
+
+# Runs as the first process of new process and mount namespaces, so everything ends with it.
+build() {
+    # A process that holds the builder's network. The builder cannot change it, because its user namespace comes later.
+    exec {holder}< <(exec unshare --net sh -c 'echo $$; exec sleep infinity')
+    read -r network <&$holder
+    exec {ready}< <(exec unshare --mount slirp4netns --configure --mtu=65520 --disable-host-loopback --ready-fd=3 "$network" tap0 3>&1 &> "$work/network")
+    read -r -n 1 <&$ready || { cat "$work/network"; echo "the builder's network did not start"; return 1; }
+    closed_networks | sed 's/.*/route replace prohibit & metric 1/' | nsenter --target "$network" --net ip -batch -
+    nsenter --target "$network" --net sh -c 'echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start'
+    make_root
+    mkdir "$root/old"
+    mount -o remount,bind,ro "$root"
+    cd "$root"
+    pivot_root . old
+    umount --lazy /old
+    # A later user namespace cannot make the mounts writable either.
+    exec {holder}< <(exec unshare --user --mount sh -c 'echo $$; exec sleep infinity')
+    read -r builder <&$holder
+    for map in uid_map gid_map; do cat <<< "$users" > "/proc/$builder/$map"; done
+    # Without a session of its own, the builder could type into the terminal.
+    mapfile -t proxies < <(env | grep -iE '^(https?|no)_proxy=')
+    nsenter --target "$network" --net nsenter --target "$builder" --user --mount \
+        setsid --wait env -i "${proxies[@]}" last="$last" PATH=/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin HOME=/root XDG_RUNTIME_DIR=/run \
+        _CONTAINERS_USERNS_CONFIGURED=done _CONTAINERS_ROOTLESS_UID=1 STORAGE_DRIVER="$driver" \
+        bash -euc "$(declare -f inside); inside \"\$@\"" builder "$@"
+}
+
+inside() {
+    buildah() { command buildah --root /store --runroot /run/store "$@"; }
+    for base in /exchange/*/manifest.json; do
+        [ ! -e "$base" ] || buildah tag "$(buildah pull --quiet "dir:${base%/*}")" "localhost/base:$(basename "${base%/*}")"
+    done
+    touch /exchange/has-bases
+    # The name keeps the image as a cache for the next build.
+    buildah build --label ennead=application --tag localhost/built --iidfile /exchange/id --file /Dockerfile "$@" /context
+    [ "$(cat /exchange/id)" = "sha256:$last" ] || buildah push --quiet localhost/built dir:/exchange/built
+}
+
+if [ $stage = build ]; then
+    driver=$5 last=$6
+    build "${@:7}"
+    exit
+fi
+
+mkdir -p "$store"
+chmod 700 "$store"
+exec {lock}> "$store/lock"
+flock $lock
+clean() { rm -rf "$store/exchange" "$store/context"; }
+clean
+trap clean EXIT
+mkdir -p "$store/images" "$store/exchange/tmp"
+options=() bases=()
+bring_bases "${@:5}"
+umask 022
+chown -R "$first:$first" "$store/exchange"
+chown "$first:$first" "$store/images"
+# The builder of root is another user, which may need a copy.
+if [ $first != 0 ] && [ -n "$(find "$context/" ! -perm -o=r -print -quit -o -type d ! -perm -o=x -print -quit)" ]; then
+    cp -a --reflink=auto "$context/." "$store/context"
+    chown -hR "$first:$first" "$store/context"
+    context=$store/context
+fi
+driver=overlay
+[ "$(stat -f -c %T "$store")" != overlayfs ] || driver=vfs
+last=$(buildah images --quiet --no-trunc "$image" 2> /dev/null) || true
+last=${last#sha256:} status=0
+unshare --pid --fork --kill-child --mount-proc bash "$0" --build "$store" "$work" "$context" "$image" \
+    "$driver" "$last" "${options[@]}" {lock}>&- || status=$?
+[ ! -e "$store/exchange/has-bases" ] || for id in "${bases[@]}"; do touch "$store/has-$id"; done
+[ $status = 0 ] || exit $status
+# Unlike an archive, a folder cannot bring names that replace other images.
+if [ -e "$store/exchange/built" ]; then
+    last=$(cd "$store/exchange" && buildah pull --quiet dir:built)
+    buildah tag "$last" "$image"
+fi
+echo "$last" > "$work/id"

@@ -1,0 +1,122 @@
+//! Everyday changes of secrets and applications, on the platform of `intruder`.
+
+use std::process::ExitCode;
+
+use super::checks::Checks;
+use super::deploy::REDIS;
+use super::intruder::{deploy_pages, in_pod, sql};
+use super::lab::{TestLab, wait_until};
+use super::recover::wait_for_a_backup;
+use crate::support::command_output;
+
+const VAULT: &str = "ennead.secrets.age";
+/// A job that is nearly always running, and always fails.
+const JOB: &str = r#"
+[apps.job]
+source = "pages"
+schedule = "* * * * *"
+command = "/bin/busybox sleep 20; exit 1"
+memory_mib = 16
+"#;
+
+pub(super) fn run() -> ExitCode {
+    let spec =
+        [include_str!("intruder.toml"), JOB, "[components.valkey]\nmemory_mib = 64\n"].concat();
+    let mut checks = Checks::new(TestLab::new("changes", &spec));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("applications are deployed", deploy_pages);
+    checks.run("looking changes no file", |lab| {
+        let (spec, before) = (lab.place.spec(), vault(lab));
+        lab.place.edit_spec("[nodes.rest]", "[nodes.other]");
+        for command in [
+            &["plan"][..],
+            &["status"],
+            &["check"],
+            &["up", "--dry-run"],
+            &["replace", "data", "--dry-run"],
+        ] {
+            lab.place.ennead(command);
+            assert!(vault(lab) == before, "{command:?}");
+        }
+        lab.place.put("ennead.toml", &spec.replace("\"siege\"", "\"staging\""));
+        let copied = lab.place.ennead(&["up"]);
+        lab.place.put("ennead.toml", &spec);
+        copied.expect_code(2).expect_error("belong to the platform siege");
+    });
+    checks.run("a retired password stays retired", retire_a_password);
+    checks.run("a full cache names the application", fill_the_cache);
+    checks.run("an application is renamed without an error", rename);
+    checks.run("the cache's own password changes with the authority", |lab| {
+        let password = || lab.on_ok("rest", "cat /etc/valkey/admin.password");
+        let old = password();
+        for _ in 0..3 {
+            lab.place.ennead(&["certs", "rotate", "--ca"]).expect_code(0);
+            lab.expect_up();
+        }
+        assert!(!lab.on_ok("rest", "cat /etc/valkey/users.acl").contains(old.trim()));
+        lab.place.ennead(&["redis-cli", "--", "PING"]).expect_code(0);
+    });
+    checks.run("a job that always fails raises an alert", |lab| {
+        wait_until("the alert fires", || {
+            lab.place.ennead(&["alerts"]).out.contains("scheduled run of job failed")
+        });
+    });
+    checks.finish()
+}
+
+fn vault(lab: &TestLab) -> Vec<u8> {
+    std::fs::read(lab.place.path().join(VAULT)).unwrap()
+}
+
+fn retire_a_password(lab: &TestLab) {
+    let url =
+        || format!("{}?sslmode=require", in_pod(lab, "echo $DIRECT_DATABASE_URL", "sh").trim());
+    let opens =
+        |url: &str| lab.place.ennead(&["ssh", "rest", "--", "psql", url, "-c", "SELECT"]).code == 0;
+    let put = |bytes: &[u8]| std::fs::write(lab.place.path().join(VAULT), bytes).unwrap();
+    let rotate =
+        |secret: &str| drop(lab.place.ennead(&["secrets", "rotate", secret]).expect_code(0));
+    wait_for_a_backup(lab);
+    let (leaked, old) = (url(), vault(lab));
+    let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+    rotate("database-evil");
+    lab.place.ennead(&["deploy", "evil"]).expect_code(0);
+    let current = vault(lab);
+    // A colleague's copy, with more changes of its own than it has missed.
+    put(&old);
+    (0..3).for_each(|_| rotate("database-moved"));
+    let refused = lab.place.ennead(&["deploy", "evil"]);
+    put(&current);
+    refused.expect_code(4).expect_error("older than the secrets");
+    lab.place.ennead(&["restore", "--to", time.trim(), "--yes", "siege"]).expect_code(0);
+    wait_until("the current password works", || opens(&url()));
+    assert!(!opens(&leaked), "the restore has brought a retired password back");
+}
+
+fn fill_the_cache(lab: &TestLab) {
+    in_pod(lab, REDIS, "SETRANGE big 62000000 x");
+    let status = lab.place.ennead(&["status"]);
+    assert!([status.out, status.err].concat().contains("mostly with keys of evil"));
+    wait_until("the alert fires", || {
+        lab.place.ennead(&["alerts"]).out.contains("mostly with keys of evil")
+    });
+    in_pod(lab, REDIS, "DEL big");
+}
+
+fn rename(lab: &TestLab) {
+    lab.place.edit_spec("[apps.evil]", "[apps.good]");
+    lab.place.edit_spec("metrics = \"/evil/metrics\"\n", "");
+    let url = format!("https://{}/evil/", lab.addresses()[0]);
+    let (mut deploy, mut failed) = (lab.place.command(&["deploy", "good", "--prune"]), Vec::new());
+    let mut deploy = deploy.stderr(std::process::Stdio::piped()).spawn().unwrap();
+    while deploy.try_wait().unwrap().is_none() {
+        let page = command_output("curl", &["-sk", "--max-time", "30", &url]);
+        failed.extend((page != "page").then_some(page));
+        std::thread::sleep(std::time::Duration::from_millis(100));
+    }
+    let ended = deploy.wait_with_output().unwrap();
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.success() && said.contains("its keys stay in the cache"), "{said}");
+    assert_eq!(failed, [""; 0]);
+    lab.expect_up();
+}

@@ -1,0 +1,49 @@
+"""Offers certificates to TCP ports, and prints `PORT NAME` for each that gets in; `PORT nobody` if none is needed.
+
+    doors.py PLATFORM ADDRESS FOLDER PORT...    FOLDER has a file NAME with each certificate and its key
+"""
+import pathlib
+import socket
+import ssl
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+platform, address, folder, *ports = sys.argv[1:]
+
+
+def lists_files(file):
+    """pgBackRest greets everybody, and checks certificates later."""
+    options = {"": address, "-type": "tls", "-ca-file": "/etc/ennead/ca.pem", "-cert-file": file, "-key-file": file}
+    options = [f"--repo1-host{name}={value}" for name, value in options.items()]
+    command = ["pgbackrest", "--no-config", f"--stanza={platform}", *options, "--repo1-path=/usr", "repo-ls"]
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def gets_in(port, context, file):
+    try:
+        with context.wrap_socket(socket.create_connection((address, port), 10)) as connection:
+            connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: door\r\nConnection: close\r\n\r\n")
+            try:
+                answer = connection.recv(200)
+            except TimeoutError:
+                return True  # Another protocol, which waits for more.
+            if b"pgBackRest" in answer:
+                return file is not None and lists_files(file)
+    except OSError:
+        return False
+    return answer != b"" and answer[9:12] not in (b"401", b"403")
+
+
+def try_ports(file):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    if file:
+        context.load_cert_chain(file)
+    name = file.stem if file else "nobody"
+    return "".join(f"{port} {name}\n" for port in ports if gets_in(int(port), context, file))
+
+
+# Some ports never answer a TLS handshake.
+files = [None, *pathlib.Path(folder).iterdir()]
+print("".join(ThreadPoolExecutor(len(files)).map(try_ports, files)))

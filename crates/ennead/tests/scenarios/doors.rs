@@ -1,0 +1,135 @@
+//! Tries stolen credentials, and a hostile Dockerfile.
+
+use std::collections::BTreeSet;
+use std::net::TcpListener;
+
+use ennead_components::access::openings;
+use ennead_components::{Context, Peers, Protocol, Usage, wanted};
+use ennead_model::{Catalogue, Inventory};
+
+use super::lab::TestLab;
+use crate::support::command_output;
+
+/// Offers every client's certificate on any node to every declared port, from the port's own node, where no firewall
+/// is in the way.
+pub(super) fn offer_every_certificate(lab: &TestLab) {
+    let spec = ennead_spec::parse_spec(&lab.place.spec(), Catalogue::embedded()).spec.unwrap();
+    let inventory = Inventory::empty();
+    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let mut steal = vec!["mkdir -p /root/stolen; cd /root/stolen".to_owned()];
+    for (node, certificates) in wanted(&context).certificates {
+        let clients = certificates.iter().filter(|it| it.usage != Usage::Server);
+        let print = clients.map(|it| {
+            let (name, files) = (&it.name, format!("{} {}", it.cert_path, it.key_path));
+            format!("echo 'cat > {name}.{node} <<END'; cat {files}; echo END\n")
+        });
+        steal.push(lab.on_ok(node.as_str(), &print.collect::<String>()));
+    }
+    let mut wrong = Vec::new();
+    for node in spec.fleet.nodes.values() {
+        let name = node.name.as_str();
+        lab.place.ennead_with_input(&["ssh", name, "--", "sh"], &steal.join("\n")).expect_code(0);
+        let ports = openings(&context, node).into_iter().map(|it| it.port);
+        let is_private = |peers: &Peers| matches!(peers, Peers::Fleet | Peers::Components(_));
+        let ports: Vec<_> =
+            ports.filter(|it| it.protocol == Protocol::Tcp && is_private(&it.peers)).collect();
+        let numbers: Vec<String> = ports.iter().map(|it| it.number.to_string()).collect();
+        let probe = format!(
+            "python3 - {} {} /root/stolen {}",
+            spec.platform,
+            node.address,
+            numbers.join(" ")
+        );
+        let seen = lab
+            .place
+            .ennead_with_input(&["ssh", name, "--", "sh", "-c", &probe], include_str!("doors.py"));
+        let seen = seen.expect_code(0).out;
+        for port in ports {
+            let prefix = format!("{} ", port.number);
+            let opens: BTreeSet<&str> =
+                seen.lines().filter_map(|it| it.strip_prefix(&prefix)).collect();
+            let is_right = match port.clients {
+                [] => opens.is_empty() || opens.contains("nobody"),
+                clients => !opens.is_empty() && opens.iter().all(|it| clients.contains(it)),
+            };
+            if !is_right {
+                wrong.push(format!("{name}:{prefix}({}) opens for {opens:?}", port.purpose));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+pub(super) fn use_a_workers_certificates(lab: &TestLab) {
+    let status = |method: &str, path: &str| {
+        let login = "--cacert /etc/ennead/ca.pem --cert kubelet.pem --key kubelet.key";
+        let ask = format!(
+            "curl -so /dev/null -w '%{{http_code}}' {login} -X {method} https://10.1.0.21:5050/v2/{path}"
+        );
+        lab.on_ok("rest", &format!("cd /etc/kubelet/tls; {ask}"))
+    };
+    assert_eq!(
+        [status("GET", "evil/tags/list"), status("POST", "evil/blobs/uploads/")],
+        ["200", "405"]
+    );
+    let login = "--cacert /etc/ennead/ca.pem --cert kube-dns.pem --key kube-dns.key";
+    let ask = format!("cd /etc/kubelet/tls; valkey-cli --tls {login} -p 26379 SENTINEL MASTERS");
+    assert!(lab.on("rest", &ask).out.contains("NOPERM"));
+}
+
+/// pgBackRest's server on a database node takes any path and any query.
+pub(super) fn read_the_database_node(lab: &TestLab) {
+    let reads = |folder: &str, file: &str| {
+        let tls = "--repo1-host-ca-file=/etc/ennead/ca.pem --repo1-host-cert-file=$PWD/backup.pem --repo1-host-key-file=$PWD/backup.key";
+        let get = format!(
+            "pgbackrest --no-config --stanza=siege --repo1-host=data --repo1-host-type=tls {tls} --repo1-path={folder} repo-get {file}"
+        );
+        lab.on("rest", &format!("cd /etc/pgbackrest/tls; runuser -u postgres -- {get}")).code == 0
+    };
+    assert!(reads("/var/lib/postgresql/17/ennead", "PG_VERSION"));
+    let secrets = [
+        ("/etc/patroni", "config.yml"),
+        ("/etc/patroni/tls", "patroni.key"),
+        ("/etc/pgbackrest/tls", "archive.key"),
+        ("/etc", "shadow"),
+        ("/proc/1/root/etc", "shadow"),
+        ("/root/.ssh", "authorized_keys"),
+    ];
+    assert_eq!(secrets.map(|(folder, file)| reads(folder, file)), [false; 6]);
+    let as_server =
+        "runuser -u $(systemctl show -P User pgbackrest) -- psql -d postgres -c 'TABLE pg_authid'";
+    assert!(lab.on("data", as_server).err.contains("permission denied"));
+}
+
+pub(super) fn build_a_hostile_dockerfile(lab: &TestLab) {
+    let listener = TcpListener::bind("0.0.0.0:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let own = command_output("hostname", &["-I"]);
+    let folder = lab.place.path().join("pages");
+    lab.place.put("precious", "");
+    for (link, target) in [
+        ("home", lab.place.path()),
+        ("usr", "/usr".as_ref()),
+        ("kernel", "/proc/sys/kernel".as_ref()),
+    ] {
+        std::os::unix::fs::symlink(target, folder.join(link)).unwrap();
+    }
+    let builds = |step: &str| {
+        let text = format!(
+            "FROM scratch\nCOPY busybox /bin/busybox\nSHELL [\"/bin/busybox\", \"sh\", \"-c\"]\nRUN {step}\n"
+        );
+        lab.place.put("pages/Dockerfile", &text);
+        lab.place.ennead(&["deploy", "evil", "--build-only"]).code == 0
+    };
+    assert!(builds(&format!(
+        "for to in 127.0.0.1 10.0.2.2 {}; do busybox nc -w 1 $to {port}; done; true",
+        own.trim()
+    )));
+    assert!(listener.accept().is_err(), "a build step has reached this machine");
+    assert!(!builds("--mount=type=bind,source=home,target=/m test -e /m/precious"));
+    // Opening a file to append changes nothing.
+    assert!(builds("--mount=type=bind,source=busybox,target=/m true < /m"));
+    assert!(!builds("--mount=type=bind,source=usr,target=/m,rw true >> /m/bin/ldd"));
+    assert!(!builds("--mount=type=bind,source=kernel,target=/m,rw true >> /m/core_pattern"));
+}
