@@ -54,9 +54,9 @@ pub struct Data {
     pub databases: Vec<Database>,
     /// Metrics of the cache: name, and value with unit.
     pub cache: Vec<(&'static str, String)>,
-    /// Whether logs are available, which contain the slow queries.
-    pub has_logs: bool,
-    /// The slowest queries of the last day.
+    /// Whether the primary has told its slow queries.
+    pub has_queries: bool,
+    /// The slowest queries on average.
     pub slow: Vec<Query>,
 }
 
@@ -111,7 +111,7 @@ pub struct Query {
     pub seconds: f64,
     /// The beginning of its text, without the values of parameters.
     pub text: String,
-    /// When and where.
+    /// How often, and in which database.
     pub at: String,
 }
 

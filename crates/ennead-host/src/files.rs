@@ -12,6 +12,14 @@ use crate::host::HostError;
 /// The machine's name in errors.
 const THIS_MACHINE: &str = "this machine";
 
+/// Opens a file that is too large to read at once.
+pub async fn open_to_stream(
+    path: &Utf8Path,
+) -> std::io::Result<impl tokio::io::AsyncBufRead + use<>> {
+    let file = tokio::fs::File::open(path).await?;
+    Ok(tokio::io::BufReader::with_capacity(1 << 20, file))
+}
+
 /// Reads a file; `None` if it does not exist.
 pub fn read(path: &Utf8Path) -> Result<Option<Vec<u8>>, HostError> {
     disk::read(path).map_err(failed(THIS_MACHINE, "read", path))

@@ -19,6 +19,11 @@ pub fn is_typed() -> bool {
     io::stdin().is_terminal()
 }
 
+/// Returns whether standard output is a terminal.
+pub fn is_shown() -> bool {
+    io::stdout().is_terminal()
+}
+
 /// Reads standard input to its end, and removes the final line break.
 ///
 /// # Errors

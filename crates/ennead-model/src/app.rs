@@ -63,6 +63,9 @@ pub struct App {
     pub secrets: Vec<String>,
     /// The database that `DATABASE_URL` points to.
     pub database: Option<String>,
+    /// The extensions that a deploy creates in that database.
+    #[serde(default)]
+    pub extensions: Vec<String>,
     /// The namespace of its keys in the cache. Applications with the same namespace share their keys.
     pub cache: Option<AppName>,
     /// The shell command that runs once before a new version starts.

@@ -103,6 +103,11 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
         environment: environment.into_iter().flatten().map(texts).collect(),
         secrets: table.texts("secrets").into_iter().map(|(_, name)| name.to_owned()).collect(),
         database,
+        extensions: table
+            .texts("extensions")
+            .into_iter()
+            .map(|(_, name)| name.to_owned())
+            .collect(),
         cache,
         migrate: table.text("migrate").map(str::to_owned),
         command: table.text("command").map(str::to_owned),

@@ -93,7 +93,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Scale(args) => commands::apps::scale(&global, &args).await?,
         Command::RedisCli(args) => return commands::redis_cli::run(&global, &args).await,
         Command::Psql(args) => return commands::database::run_psql(&global, &args).await,
-        Command::Database(command) => commands::database::run(&global, &command).await?,
+        Command::Database(command) => Box::pin(commands::database::run(&global, &command)).await?,
         Command::Update(args) => commands::operate::update(&global, &args).await?,
         Command::Replace(args)
             if commands::operate::delete_for_replacement(&global, &args).await? =>

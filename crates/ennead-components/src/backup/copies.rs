@@ -51,7 +51,7 @@ pub(super) fn add_copies(context: &Context<'_>, hour: usize, declaration: &mut D
     let copy_end = CopyEnd { user: ACCOUNT, version, folder: copy::FOLDER };
     let clean = format!("# Written by ennead.\nR! {}\nR! {}\n", copy::FOLDER, prove::FOLDER);
     declaration.memory_mib += MEMORY_MIB;
-    declaration.packages.push(format!("postgresql-{version}"));
+    crate::postgres::add_software(declaration, context);
     let (name, home) = (ACCOUNT.to_owned(), "/nonexistent".into());
     declaration.users.push(NodeAction::User { name, home, groups: Vec::new() });
     declaration.directories.push(directory(HOME, "root", "root", 0o755));

@@ -27,6 +27,8 @@ const RUN_MAX_S: [u32; 2] = [3_600, 86_400];
 pub const DATABASE_URL: &str = "DATABASE_URL";
 /// URL of the same database, without the pooler.
 pub const DIRECT_URL: &str = "DIRECT_DATABASE_URL";
+/// The parts of `DATABASE_URL`, under libpq's names. Other variables can contain them as `${NAME}`.
+const PARTS: [&str; 5] = ["PGHOST", "PGPORT", "PGUSER", "PGPASSWORD", "PGDATABASE"];
 /// How a secret's purpose ends if only applications read the secret. The operator may set such a secret to any value.
 pub const UNTIL_SET: &str = "random until set";
 /// How long a replica of an application without a port must run before it counts as started, in seconds.
@@ -112,10 +114,14 @@ pub fn platform_variables(
     let mut variables = BTreeMap::new();
     if let Some(name) = &app.database {
         let (password, host) = (secret(&database_secret(name)), database_name(context));
-        for (variable, port) in
-            [(DATABASE_URL, haproxy::WRITE_PORT), (DIRECT_URL, haproxy::DIRECT_PORT)]
-        {
-            let login = login_role(name, &password);
+        let login = login_role(name, &password);
+        let parts = [&host, &haproxy::WRITE_PORT.to_string(), &login, &password, name];
+        variables.extend(PARTS.map(str::to_owned).into_iter().zip(parts.map(String::clone)));
+        for (variable, port) in [
+            (DATABASE_URL, haproxy::WRITE_PORT),
+            (DIRECT_URL, haproxy::DIRECT_PORT),
+            ("READ_DATABASE_URL", haproxy::READ_PORT),
+        ] {
             let url = format!("postgresql://{login}:{password}@{host}:{port}/{name}");
             variables.insert(variable.to_owned(), url);
         }
@@ -273,6 +279,12 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
         // Migrations use session-level locks and settings, which the pooler does not keep.
         let url = format!("postgresql://{}:{password_and_address}", migration_role(name));
         release.secrets.extend([DATABASE_URL, DIRECT_URL].map(|it| (it.to_owned(), url.clone())));
+        let parts =
+            [("PGUSER", migration_role(name)), ("PGPORT", haproxy::DIRECT_PORT.to_string())];
+        let is_ours = |(key, _): &(&str, String)| !release.app.secrets.iter().any(|it| it == key);
+        release
+            .secrets
+            .extend(parts.into_iter().filter(is_ours).map(|(key, value)| (key.to_owned(), value)));
     }
     let release = &release;
     let mut container = container(release);
@@ -314,7 +326,11 @@ fn secret(release: &Release<'_>) -> Value {
 }
 
 fn container(release: &Release<'_>) -> Value {
-    let variable = |name: &str, value: &str| json!({ "name": name, "value": verbatim(value) });
+    // Kubernetes fills in the parts, so the password stays in the Secret.
+    let refer =
+        |text: String, part: &&str| text.replace(&format!("$${{{part}}}"), &format!("$({part})"));
+    let parts = PARTS.iter().filter(|_| release.app.database.is_some());
+    let variable = |name: &str, value: &str| json!({ "name": name, "value": parts.clone().fold(verbatim(value), refer) });
     // Values that refer to secrets are in the release's Secret instead.
     let own = release.app.environment.iter().filter(|(_, value)| !value.contains("@{"));
     let own = own.map(|(name, value)| variable(name, value));

@@ -63,3 +63,17 @@ groups:
         annotations:
           summary: "a transaction of {{ $labels.usename }} in {{ $labels.datname }} on {{ $labels.instance }} has run for {{ $value | humanizeDuration }}"
           runbook: "`ennead psql` and `SELECT * FROM pg_stat_activity ORDER BY xact_start` show it; `SELECT pg_terminate_backend(PID)` ends it"
+      - alert: TransactionIdsOld
+        # Vacuum starts at 200 million, and PostgreSQL refuses writes at 2 billion.
+        expr: max(ennead_database_xid_age) > 1e9
+        labels: { severity: critical }
+        annotations:
+          summary: "half of the transaction IDs are used up: vacuum does not finish, and writes will stop"
+          runbook: "`ennead psql`: end old transactions (`pg_stat_activity`, `pg_prepared_xacts`) and unused slots (`pg_replication_slots`), then `VACUUM`"
+      - alert: SlotBehind
+        # At 10 GiB, the slot is lost.
+        expr: max by (slot) (ennead_slot_bytes) > 2 * 1024 * 1024 * 1024
+        labels: { severity: warning }
+        annotations:
+          summary: "the slot {{ $labels.slot }} holds back {{ $value | humanize1024 }}B of WAL"
+          runbook: "start its reader, or remove it from `slots` and run `SELECT pg_drop_replication_slot('{{ $labels.slot }}')` in `ennead psql`"

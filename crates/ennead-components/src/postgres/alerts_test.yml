@@ -113,3 +113,17 @@ tests:
       - expr: ALERTS{alertname="FailoverPaused", alertstate="firing"}
         eval_time: 70m
         exp_samples: [{ labels: 'ALERTS{alertname="FailoverPaused", alertstate="firing", severity="critical"}', value: 1 }]
+  - name: old transaction IDs, and a slot without a reader
+    interval: 1m
+    input_series:
+      - { series: 'ennead_database_xid_age{instance="d1"}', values: "2e8 1.1e9" }
+      - { series: 'ennead_slot_bytes{instance="d1", slot="feed"}', values: "1e8 3e9" }
+    alert_rule_test:
+      - { alertname: TransactionIdsOld, eval_time: 30s, exp_alerts: [] }
+      - { alertname: SlotBehind, eval_time: 30s, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"TransactionIdsOld|SlotBehind"}
+        eval_time: 1m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="TransactionIdsOld", alertstate="firing", severity="critical"}', value: 1 }
+          - { labels: 'ALERTS{alertname="SlotBehind", alertstate="firing", severity="warning", slot="feed"}', value: 1 }

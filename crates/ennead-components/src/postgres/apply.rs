@@ -6,7 +6,7 @@ use std::time::Duration;
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::plan::{CONFIG_PATH, Configure, PATRONI, USER};
 use super::restart::{hand_over, promote, restart_pending};
@@ -99,15 +99,26 @@ fn with_options(database: &str, options: &str) -> Command {
 async fn configure(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
     let wanted: Configure = serde_json::from_value(arguments.clone())
         .map_err(|error| failure(format!("arguments of \"configure\": {error}")))?;
-    let change = Command::new("patronictl")
-        .args(["-c", CONFIG_PATH, "edit-config", "--force", "--apply", "-"])
-        .stdin(wanted.settings.to_string());
+    let change = Command::new("patronictl").args([
+        "-c",
+        CONFIG_PATH,
+        "edit-config",
+        "--force",
+        "--apply",
+        "-",
+    ]);
     wait_until(FOUNDED_DEADLINE, PAUSE, || async {
         // A request to etcd takes a fiftieth of the time that patronictl needs to start.
         let current = current_settings(host, &wanted).await?;
-        if contains(&current, &wanted.settings) {
+        let mut settings = wanted.settings.clone();
+        // A merge removes what is null.
+        for slot in current["slots"].as_object().into_iter().flat_map(serde_json::Map::keys) {
+            settings["slots"][slot] = wanted.settings["slots"][slot].clone();
+        }
+        if contains(&current, &settings) {
             return Ok(false);
         }
+        let change = change.clone().stdin(settings.to_string());
         let output = host.run_ok(&change).await.map_err(|error| error.to_string())?;
         // Another member may have been first.
         Ok(!output.stdout_text().contains("Not changed"))
@@ -132,7 +143,7 @@ async fn current_settings(host: &dyn Host, wanted: &Configure) -> Result<Value, 
 fn contains(whole: &Value, part: &Value) -> bool {
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => {
-            part.iter().all(|(key, part)| whole.get(key).is_some_and(|whole| contains(whole, part)))
+            part.iter().all(|(key, part)| contains(whole.get(key).unwrap_or(&json!({})), part))
         }
         _ => whole == part,
     }
@@ -249,7 +260,6 @@ async fn can_log_in(host: &dyn Host, database: &Database) -> Result<bool, Compon
 #[cfg(test)]
 mod tests {
     use ennead_host::FakeHost;
-    use serde_json::json;
 
     use super::*;
 

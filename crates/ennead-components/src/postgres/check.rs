@@ -2,7 +2,7 @@
 
 use ennead_model::Finding;
 
-use super::NAME;
+use super::{NAME, extensions};
 use crate::Context;
 
 /// Shortest lease that Patroni accepts, in seconds; lower values are raised silently.
@@ -10,9 +10,18 @@ const TTL_S_LEAST: u32 = 20;
 /// Shortest retry time that Patroni accepts, in seconds.
 const RETRY_TIMEOUT_S_LEAST: u32 = 3;
 
+/// The beginnings of the names of settings on which failover, backups, security or logs rely.
+const RESERVED: &str = "archive_ cluster_name config_file cron.database_name cron.use_ data_ default_transaction_read_only \
+    fsync full_page_writes hba_file ident_file listen_addresses local_preload_ log_destination logging_collector \
+    max_connections max_replication_slots max_slot_wal_keep_size max_wal_senders password_encryption port primary_ \
+    recovery_ restore_command session_preload_ shared_buffers shared_preload_ ssl synchronous_ unix_socket_ wal_keep_size \
+    wal_level wal_log_hints wal_receiver_ wal_sender_";
+
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = timing(context);
     findings.extend(instances(context));
+    findings.extend(named_extensions(context));
+    findings.extend(settings(context));
     let options = &context.options.postgres;
     if !(1..=40).contains(&options.shared_buffers_percent) {
         findings.push(Finding::error(
@@ -30,6 +39,89 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             )
             .hint("use 17"),
         );
+    }
+    findings
+}
+
+fn named_extensions(context: &Context<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let known = extensions::known();
+    let of_cluster =
+        context.options.postgres.extensions.iter().map(|it| ("components.postgres".to_owned(), it));
+    let apps = || context.fleet.apps.values();
+    let of_apps =
+        apps().flat_map(|app| app.extensions.iter().map(|it| (format!("apps.{}", app.name), it)));
+    for (place, name) in of_cluster.chain(of_apps).filter(|(_, it)| !known.contains(it.as_str())) {
+        let finding = Finding::error(
+            "unknown-extension",
+            format!("{place}.extensions"),
+            format!("there is no extension {name:?}"),
+        );
+        findings.push(
+            finding.hint(format!(
+                "extensions: {}",
+                known.iter().copied().collect::<Vec<_>>().join(", ")
+            )),
+        );
+    }
+    for app in apps().filter(|app| app.database.is_none() && !app.extensions.is_empty()) {
+        findings.push(Finding::error(
+            "extensions-without-database",
+            format!("apps.{}.extensions", app.name),
+            "needs `database`",
+        ));
+    }
+    if let [first, second, ..] = Vec::from_iter(extensions::cron_databases(context))[..] {
+        let message = format!("pg_cron serves one database, but {first} and {second} ask for it");
+        findings.push(
+            Finding::error("cron-twice", "apps", message)
+                .hint("use an application with `schedule` for the other"),
+        );
+    }
+    findings
+}
+
+fn settings(context: &Context<'_>) -> Vec<Finding> {
+    let options = &context.options.postgres;
+    let mut findings = Vec::new();
+    let mut refuse = |key: String, message: &str| {
+        findings.push(Finding::error(
+            "postgres-setting",
+            format!("components.postgres.{key}"),
+            message,
+        ));
+    };
+    let is_name = |name: &str| {
+        !name.is_empty()
+            && name
+                .chars()
+                .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "._".contains(c))
+    };
+    for (name, value) in &options.settings {
+        let place = format!("settings.{name}");
+        if !is_name(name) || value.is_object() || value.is_array() {
+            refuse(
+                place,
+                "needs a name in lower case and one value; put a name with a dot in quotes",
+            );
+        } else if name == "hot_standby"
+            || RESERVED.split_whitespace().any(|it| name.starts_with(it))
+        {
+            refuse(
+                place,
+                "ennead sets this itself, because failover, backups, security or logs rely on it",
+            );
+        }
+    }
+    for name in options.slots.keys().filter(|it| !is_name(it) || it.contains('.')) {
+        refuse(format!("slots.{name}"), "needs a name of a-z, 0-9 and _");
+    }
+    let is_locale = |name: &str| {
+        name.strip_suffix(".UTF-8")
+            .is_some_and(|it| it.chars().all(|c| c.is_ascii_alphabetic() || c == '_'))
+    };
+    if !options.locales.iter().all(|it| is_locale(it)) {
+        refuse("locales".to_owned(), "needs names such as en_US.UTF-8");
     }
     findings
 }

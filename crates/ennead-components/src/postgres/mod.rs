@@ -3,6 +3,7 @@
 mod apply;
 mod check;
 pub mod drill;
+pub mod extensions;
 mod memory;
 mod metrics;
 mod observe;
@@ -20,22 +21,26 @@ use crate::kubernetes::apps::LOGIN_DIGITS;
 
 pub(crate) use apply::{OWN_FUNCTIONS_ONLY, log_in, query, with_stand_in};
 pub use apply::{interactive_psql, psql, stand_in};
-pub(crate) use plan::{PATRONI, USER, data_directory};
+pub(crate) use plan::{PATRONI, USER, add_software, data_directory};
 
 pub(crate) const NAME: &str = "postgres";
-pub(crate) const PORT: u16 = 5432;
+pub const PORT: u16 = 5432;
 /// The port of Patroni's REST API.
 pub(crate) const REST_PORT: u16 = 8008;
 /// The directory of PostgreSQL's Unix socket, for local clients.
-pub(crate) const SOCKET_DIRECTORY: &str = "/var/run/postgresql";
+pub const SOCKET_DIRECTORY: &str = "/var/run/postgresql";
 /// SQL expression: whether a replica receives WAL. A replica that requests deleted WAL reconnects twice a second, so a
 /// connection counts only after a second.
 pub(crate) const RECEIVES: &str = "EXISTS (SELECT FROM pg_stat_wal_receiver JOIN pg_stat_activity USING (pid) \
     WHERE status = 'streaming' AND backend_start < clock_timestamp() - interval '1 s')";
 /// The application's database and role.
-pub(crate) const APP: &str = "app";
+pub const APP: &str = "app";
 /// The role with which the pooler looks up the passwords of other roles. It has no other rights.
 pub(crate) const POOLER: &str = "pooler";
+/// The options of `CREATE DATABASE` with which text is sorted as people expect: Unicode's rules for all languages.
+pub const SORT_ORDER: &str = "LOCALE_PROVIDER icu ICU_LOCALE 'und'";
+/// The system's user that runs imports.
+pub const IMPORTER: &str = "ennead-import";
 /// The role, and the system's user, of pgBackRest's server on database nodes. No database can have this name.
 pub(crate) const BACKUP: &str = "ennead-backup";
 /// Roles that the platform itself uses. No application gets one, and the pooler does not look them up.
@@ -46,7 +51,7 @@ pub(crate) const RESERVED_ROLES: [&str; 6] =
 /// may have it.
 pub fn is_reserved(name: &str) -> bool {
     let of_postgres = ["template0", "template1", "public", "none"];
-    let of_supabase = ["anon", "authenticated", "authenticator", "service_role"];
+    let of_supabase = ["anon", "authenticated", "authenticator", "service_role", "dashboard_user"];
     let is_login = |(_, end): (&str, &str)| {
         end == "migrate"
             || (end.len() == LOGIN_DIGITS && end.chars().all(|digit| digit.is_ascii_hexdigit()))

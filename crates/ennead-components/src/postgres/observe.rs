@@ -24,6 +24,8 @@ struct Seen {
     synchronous: Option<String>,
     /// The WAL segment that could not be archived, if the last attempt failed.
     unarchived: Option<String>,
+    /// A sentence about the databases that follow a source.
+    following: Option<String>,
     connections: u32,
 }
 
@@ -55,6 +57,7 @@ fn observed(seen: Seen) -> Observed {
         facts.insert("replicas".to_owned(), seen.replicas.to_string());
         facts.insert("synchronous".to_owned(), seen.synchronous.unwrap_or_default());
         facts.extend(seen.unarchived.map(|segment| ("unarchived".to_owned(), segment)));
+        facts.extend(seen.following.map(|text| ("following".to_owned(), text)));
     }
     let role = if seen.in_recovery { "replica" } else { "primary" };
     Observed { role: Some(role.to_owned()), facts, ..Observed::default() }
@@ -62,11 +65,10 @@ fn observed(seen: Seen) -> Observed {
 
 pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
     let look = format!("`ennead ssh {node} -- tail /var/log/pgbackrest/*` may show why");
-    Vec::from_iter(
-        facts
-            .get("unarchived")
-            .map(|_| format!("the newest WAL on {node} does not reach the backups; {look}")),
-    )
+    let unarchived = facts
+        .get("unarchived")
+        .map(|_| format!("the newest WAL on {node} does not reach the backups; {look}"));
+    unarchived.into_iter().chain(facts.get("following").cloned()).collect()
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::memory::{Memory, connections_for_databases, memory};
 use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::restart::Restart;
-use super::settings::{KEPT_WAL_GIB, cluster_settings};
+use super::settings::{KEPT_WAL_GIB, cluster_settings, own_settings, text};
 use super::{
-    APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT,
-    SOCKET_DIRECTORY, connections_max,
+    APP, APP_SECRET, BACKUP, IMPORTER, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT,
+    SOCKET_DIRECTORY, connections_max, extensions,
 };
 use crate::action::{
     boot_script, directory, file, https_ok, metrics, metrics_port, owned_file, peers, secret_file,
@@ -102,6 +102,10 @@ struct Config<'a> {
     pooler_user: &'a str,
     rest_password: String,
     backup: &'a str,
+    preloaded: String,
+    cron_database: Option<&'a str>,
+    /// The spec's settings, with quoted values. They come last, so they replace earlier ones.
+    settings: Vec<(&'a str, Value)>,
     /// Whether the operator has taken the node out of use.
     maintenance: bool,
 }
@@ -158,17 +162,11 @@ pub(crate) fn data_directory(version: u32) -> String {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
-    let version = context.options.postgres.version;
     let app_password = format!("*:*:*:{APP}:{}\n", secret(APP_SECRET));
     let role_changed =
         RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pgbouncer::PORT };
     let mut declaration = Declaration {
-        packages: vec![
-            format!("postgresql-{version}"),
-            "patroni".to_owned(),
-            "python3-etcd".to_owned(),
-            "etcd-client".to_owned(),
-        ],
+        packages: vec!["patroni".to_owned(), "python3-etcd".to_owned(), "etcd-client".to_owned()],
         directories: vec![
             directory("/etc/patroni", "root", "root", 0o755),
             directory(TLS_DIRECTORY, "root", USER, 0o750),
@@ -183,7 +181,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
             psql(context),
         ],
-        prepare: vec![keep_old_password()],
+        prepare: [keep_old_password()].into_iter().chain(try_settings(context)).collect(),
+        users: vec![NodeAction::User {
+            name: IMPORTER.to_owned(),
+            home: "/nonexistent".into(),
+            groups: Vec::new(),
+        }],
+        samples: include_str!("templates/samples").to_owned(),
         units: units(),
         finish: vec![
             verb("configure", &configure(context), CONFIGURE_DEADLINE_S),
@@ -207,9 +211,51 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         disk_gib: WAL_GIB + KEPT_WAL_GIB,
         ..Declaration::default()
     };
+    add_software(&mut declaration, context);
     let watchdog = include_str!("templates/watchdog");
     boot_script(&mut declaration, "watchdog", watchdog, Some("patroni.service"));
     declaration
+}
+
+/// Adds what it takes to open the databases: PostgreSQL, the extensions and the locales.
+pub(crate) fn add_software(to: &mut Declaration, context: &Context<'_>) {
+    to.packages.insert(0, format!("postgresql-{}", context.options.postgres.version));
+    to.packages.extend(extensions::packages(context));
+    for locale in &context.options.postgres.locales {
+        let language = locale.trim_end_matches(".UTF-8");
+        // Not in the archive of locales, which a running PostgreSQL does not read again.
+        let path = format!("/usr/lib/locale/{language}.utf8/LC_COLLATE").into();
+        to.prepare.push(NodeAction::Command {
+            argv: ["localedef", "--no-archive", "-i", language, "-f", "UTF-8", locale]
+                .map(str::to_owned)
+                .to_vec(),
+            stdin: None,
+            user: "root".to_owned(),
+            unless: Some(Condition::PathExists { path }),
+            deadline_s: HEALTH_DEADLINE_S,
+        });
+    }
+}
+
+/// Fails if PostgreSQL does not accept the spec's settings. Patroni would ignore those.
+fn try_settings(context: &Context<'_>) -> Option<NodeAction> {
+    let settings = &context.options.postgres.settings;
+    let own = "--config-file=/dev/null --data-directory=/ --hba-file=/ --ident-file=/ -C port";
+    let own = own.split(' ').map(str::to_owned);
+    let argv = [format!("{}/postgres", program_directory(context))].into_iter().chain(own);
+    let argv: Vec<String> = argv
+        .chain(settings.iter().map(|(name, value)| format!("--{name}={}", text(value))))
+        .collect();
+    let user = USER.to_owned();
+    let unless =
+        Some(Condition::Command { argv: argv.clone(), user: user.clone(), stdout_contains: None });
+    (!settings.is_empty()).then_some(NodeAction::Command {
+        argv,
+        stdin: None,
+        user,
+        unless,
+        deadline_s: HEALTH_DEADLINE_S,
+    })
 }
 
 /// Lets a replica follow a primary that still asks for a password, because `up` has not reached it yet.
@@ -308,6 +354,12 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         pooler_user: USER,
         rest_password: secret("patroni-rest"),
         backup: BACKUP,
+        preloaded: extensions::preloaded(context),
+        cron_database: extensions::cron_databases(context).first().copied(),
+        settings: own_settings(context)
+            .into_iter()
+            .map(|(name, value)| (name, value.into()))
+            .collect(),
         maintenance: context.fleet.maintenance.contains(&node.name),
     }
 }

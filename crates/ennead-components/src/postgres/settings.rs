@@ -3,9 +3,12 @@
 //! A new cluster gets them from Patroni's settings file, which is YAML and can contain JSON. The verb `configure`
 //! applies them to a running cluster.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::connections_max;
+use super::spec::Slot;
 use crate::{Context, backup};
 
 /// How many bytes a replica may lag behind and still be promoted: practically unlimited. The synchronous mode protects
@@ -14,8 +17,15 @@ use crate::{Context, backup};
 const LAG_BYTES_MAX: u64 = 1 << 50;
 /// Seconds after which a primary that is demoted in synchronous mode is killed.
 const PRIMARY_STOP_TIMEOUT_S: u32 = 10;
-/// Maximum number of replicas, base backups and archivers that stream at the same time.
-const WAL_SENDERS_MAX: u32 = 10;
+/// Maximum number of replicas, base backups and subscribers that stream at the same time.
+const WAL_SENDERS_MAX: u32 = 20;
+/// Settings that a spec may change, but that Patroni takes only from the cluster's; with PostgreSQL's defaults.
+const OF_CLUSTER: [(&str, &str); 4] = [
+    ("max_locks_per_transaction", "64"),
+    ("max_prepared_transactions", "0"),
+    ("max_worker_processes", "8"),
+    ("track_commit_timestamp", "off"),
+];
 /// Limit for WAL that the primary keeps for a disconnected replica, in GiB. Without a limit, a replica that is down
 /// would fill the primary's disk. A replica that lacks more WAL is copied again.
 pub(super) const KEPT_WAL_GIB: u32 = 10;
@@ -31,7 +41,12 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
             [] => ("/bin/true", "0"),
             _ => (backup::ARCHIVE_COMMAND, ARCHIVE_TIMEOUT),
         };
-    json!({
+    let slot = |slot: &Slot| json!({ "type": "logical", "database": slot.database, "plugin": slot.plugin.as_deref().unwrap_or("pgoutput") });
+    let slots: BTreeMap<_, _> = options.slots.iter().map(|(name, it)| (name, slot(it))).collect();
+    let mut settings = json!({
+        "slots": slots,
+        // Otherwise, Patroni drops the slots that it does not know.
+        "ignore_slots": [{ "type": "logical" }],
         "ttl": options.ttl_s,
         "loop_wait": options.loop_wait_s,
         "retry_timeout": options.retry_timeout_s,
@@ -55,9 +70,30 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
                 "max_replication_slots": WAL_SENDERS_MAX,
                 "max_slot_wal_keep_size": format!("{KEPT_WAL_GIB}GB"),
                 "max_wal_senders": WAL_SENDERS_MAX,
-                "wal_level": "replica",
+                "wal_level": "logical",
                 "wal_log_hints": "on",
             },
         },
-    })
+    });
+    for (name, default) in OF_CLUSTER {
+        let own = options.settings.get(name).map(text);
+        settings["postgresql"]["parameters"][name] = own.as_deref().unwrap_or(default).into();
+    }
+    settings
+}
+
+/// Returns the settings of the spec that belong into each instance's own file, with their values as text.
+pub(super) fn own_settings<'a>(context: &Context<'a>) -> Vec<(&'a str, String)> {
+    let all =
+        context.options.postgres.settings.iter().map(|(name, value)| (name.as_str(), text(value)));
+    all.filter(|(name, _)| OF_CLUSTER.iter().all(|(other, _)| name != other)).collect()
+}
+
+/// Returns a value as PostgreSQL shows it.
+pub(super) fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Bool(is_on) => (if *is_on { "on" } else { "off" }).to_owned(),
+        other => other.to_string(),
+    }
 }

@@ -1,6 +1,9 @@
 //! Options of PostgreSQL and Patroni.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// Options of PostgreSQL and Patroni. The failover settings depend on each other. They must follow Patroni's rule
 /// `loop_wait + 2 * retry_timeout <= ttl`.
@@ -31,6 +34,25 @@ pub struct Options {
     /// PgBouncer shares these connections among them. Effect of a change: restart, one instance
     /// after another.
     pub connections_max: u32,
+    /// Extensions to install, besides those of applications. Effect of a change: some need a restart, one instance after
+    /// another.
+    pub extensions: BTreeSet<String>,
+    /// Locales of the C library, such as `en_US.UTF-8`, for imported databases that sort by them. Effect of a change:
+    /// nothing restarts.
+    pub locales: BTreeSet<String>,
+    /// PostgreSQL's own settings, by name. Effect of a change: reload, or restart if PostgreSQL needs it.
+    pub settings: BTreeMap<String, Value>,
+    /// Slots for logical replication that survive a failover, by name. Effect of a change: nothing restarts.
+    pub slots: BTreeMap<String, Slot>,
+}
+
+/// A slot for logical replication.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Slot {
+    pub database: String,
+    /// The output plugin. Default `pgoutput`, which subscriptions and Debezium use.
+    pub plugin: Option<String>,
 }
 
 impl Default for Options {
@@ -43,6 +65,10 @@ impl Default for Options {
             synchronous_node_count: 1,
             shared_buffers_percent: 25,
             connections_max: 0,
+            extensions: BTreeSet::new(),
+            locales: BTreeSet::new(),
+            settings: BTreeMap::new(),
+            slots: BTreeMap::new(),
         }
     }
 }

@@ -95,7 +95,9 @@ fn release<'r>(
         app.secrets.iter().map(|name| Ok((name.clone(), secret(session, &app.secret_name(name))?)));
     let mut secrets: BTreeMap<_, _> = own.collect::<Result<_, CommandError>>()?;
     let of_vault = |name: &str| secret(session, name).unwrap_or_default();
-    secrets.extend(apps::platform_variables(&context, app, of_vault));
+    for (name, value) in apps::platform_variables(&context, app, of_vault) {
+        secrets.entry(name).or_insert(value);
+    }
     for (name, value) in &app.environment {
         let resolved = resolve_text(value, session.vault()).or_exit(Exit::Internal)?;
         if resolved != *value {

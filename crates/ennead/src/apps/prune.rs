@@ -56,6 +56,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         secrets: Vec::new(),
         database: variable(DATABASE_URL).and_then(|url| Some(url.rsplit_once('/')?.1.to_owned())),
         cache: variable("REDIS_URL").and_then(cache),
+        extensions: Vec::new(),
         migrate: None,
     })
 }

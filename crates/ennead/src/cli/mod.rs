@@ -3,6 +3,7 @@
 pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod backup;
+pub(crate) mod database;
 pub(crate) mod drill;
 pub(crate) mod logs;
 pub(crate) mod secrets;
@@ -120,7 +121,7 @@ pub(crate) enum Command {
     Psql(PsqlArgs),
     /// Manage databases for applications
     #[command(subcommand)]
-    Database(DatabaseCommand),
+    Database(database::DatabaseCommand),
     /// Use Supabase
     #[command(subcommand)]
     Supabase(SupabaseCommand),
@@ -306,18 +307,6 @@ pub(crate) struct PsqlArgs {
     /// Arguments for psql
     #[arg(last = true)]
     pub(crate) arguments: Vec<String>,
-}
-
-/// What to do with databases.
-#[derive(Debug, Subcommand)]
-pub(crate) enum DatabaseCommand {
-    /// Create a database and its user, and print the connection string
-    Create {
-        /// Name of the database and its user
-        name: String,
-    },
-    /// Force a replica to become the primary after the others are permanently lost
-    Promote(SurvivorArgs),
 }
 
 /// Arguments of commands that continue with one node's data.

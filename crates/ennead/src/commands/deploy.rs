@@ -63,7 +63,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
             prune::remove(&session, &cluster, app).await?;
         }
         if let Some(primary) = supabase {
-            let open = supabase::open_tables(&session, &primary).await;
+            let open = supabase::open_objects(&session, &primary).await;
             supabase::warnings(&open).for_each(ui::say);
         }
         registries::delete_old(&session, &cluster).await

@@ -81,7 +81,7 @@ pub(crate) async fn delete_for_replacement(
     session.make_artifacts().await?;
     announce(&plan);
     if !plan.steps.is_empty() && !yes {
-        confirm(node)?;
+        confirm(node.as_str())?;
     }
     carry_out(&session, &format!("replace {node}"), lock, &plan).await?;
     Ok(true)

@@ -33,7 +33,7 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
         let mut status = status_of(session.spec(), session.endpoint(), &inventory);
         status.certificates = session.vault().certificate_findings(clock::now());
         if let Some(primary) = primary(&inventory) {
-            status.open_tables = supabase::open_tables(&session, primary).await;
+            status.open_objects = supabase::open_objects(&session, primary).await;
         }
         let (left, hourly) = session.client().requests_left();
         status.api_requests_left = Some(left);
@@ -123,7 +123,7 @@ fn print(status: &Status) {
     }
     print_updates(&status.nodes);
     print_warnings(&status.nodes);
-    supabase::warnings(&status.open_tables).for_each(ui::line);
+    supabase::warnings(&status.open_objects).for_each(ui::line);
     findings::print(&status.certificates, Severity::Note);
     let (word, tone) =
         if status.healthy { ("healthy", Tone::Good) } else { ("NOT healthy", Tone::Bad) };

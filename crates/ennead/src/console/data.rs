@@ -1,13 +1,11 @@
-//! Data for the "Data" page: databases, backups and the cache, as in `ennead status`, `backup list` and `logs`.
+//! Data for the "Data" page: databases, backups and the cache, as in `ennead status` and `backup list`.
 
 use std::time::Duration;
 
 use ennead_components::backup::prove::Outcome;
-use ennead_components::logs::{self, Line, Search};
 use ennead_components::prometheus;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
-use ennead_model::NodeName;
 use ennead_terminal::units::ago;
 use ennead_terminal::units::size;
 use jiff::Timestamp;
@@ -19,15 +17,18 @@ use super::servers::wait_for_visitors;
 use super::{Shown, change};
 use crate::apps::traffic::ask_prometheus;
 use crate::platform::backups::{Listed, look, repositories};
-use crate::platform::logs::newest;
+use crate::platform::database::{primary, query};
 use crate::platform::status::Status;
 use crate::session::Session;
 
 /// Pause between two updates. It is long, because listing a repository's backups keeps its node busy for a second or
 /// two.
 const PAUSE: Duration = Duration::from_mins(1);
-/// Number of slow queries to read, and number of the slowest ones to show.
-const QUERIES: (u32, usize) = (500, 8);
+/// Finds the slowest queries on average. The platform's own run as superuser, in `postgres`, or as the probe of `app`.
+const SLOW: &str = "SELECT json_build_array(mean_exec_time / 1000, left(query, 300), format('%s times in %s', calls, datname)) \
+    FROM public.pg_stat_statements JOIN pg_database d ON d.oid = dbid JOIN pg_roles r ON r.oid = userid \
+    WHERE NOT rolsuper AND datname <> 'postgres' AND mean_exec_time >= 1 \
+    AND NOT (datname = 'app' AND query ~ '^SELECT (pg_logical_emit_message|[$]1$)') ORDER BY mean_exec_time DESC LIMIT 8";
 
 /// Keeps the data up to date while a page is open. Never returns.
 pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
@@ -42,7 +43,7 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
         change(shown, |model| {
             let data = &mut model.data;
             (data.error, data.repositories, data.cache) = (error, found, cache);
-            data.has_logs = slow.is_some();
+            data.has_queries = slow.is_some();
             data.slow = slow.unwrap_or_default();
         });
         pause_for(PAUSE).await;
@@ -146,48 +147,12 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
     figures.into_iter().flatten().collect()
 }
 
-/// Returns the slowest queries of the last day; `None` if there is no log store, or none answers.
+/// Returns the applications' slowest queries on the primary; `None` if it does not answer.
 async fn slow(session: &Session) -> Option<Vec<Query>> {
-    let fleet = &session.spec().fleet;
-    let stores: Vec<&NodeName> = fleet.running(logs::NAME).map(|node| &node.name).collect();
-    if stores.is_empty() {
-        return None;
-    }
-    let words = vec!["duration_ms:>0".to_owned(), "SYSLOG_IDENTIFIER:postgres".to_owned()];
-    let search = Search { since: Some("24h".to_owned()), words, ..Search::default() };
-    let lines = newest(session, &stores, &search, QUERIES.0).await.ok()?;
-    let mut queries: Vec<Query> = lines.iter().filter_map(query).collect();
-    queries.sort_by(|one, other| other.seconds.total_cmp(&one.seconds));
-    queries.truncate(QUERIES.1);
-    Some(queries)
-}
-
-/// Parses PostgreSQL's log entry about a slow query: `duration: 1234.5 ms plan:`, then `Query Text: ...` and the plan.
-fn query(line: &Line) -> Option<Query> {
-    let (_, rest) = line.text.split_once("duration: ")?;
-    let (ms, rest) = rest.split_once(" ms")?;
-    let (_, text) = rest.split_once("Query Text: ")?;
-    // The query plan follows on separate lines. Its first line contains its cost.
-    let text: Vec<&str> = text.lines().take_while(|line| !line.contains("(cost=")).collect();
-    Some(Query {
-        seconds: ms.trim().parse::<f64>().ok()? / 1000.0,
-        text: text.join(" ").chars().take(300).collect(),
-        at: format!("{} on {}", line.time.strftime("%H:%M UTC"), line.node),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_slow_query_is_shown_without_its_plan() {
-        let text = "app@crm LOG:  duration: 1501.25 ms  plan:\n\tQuery Text: SELECT pg_sleep(1.5),\n'two lines'\n\t\
-                    Result  (cost=0.00..0.01 rows=1 width=4)";
-        let (time, node, text) = (Timestamp::UNIX_EPOCH, "db-1".to_owned(), text.to_owned());
-        let line = Line { time, node, program: String::new(), process: String::new(), text };
-        let query = query(&line).unwrap();
-        assert_eq!(query.text, "SELECT pg_sleep(1.5), 'two lines'");
-        assert_eq!(format!("{:.2}", query.seconds), "1.50");
-    }
+    let rows = query(session, &primary(session).await.ok()?, "postgres", SLOW).await.ok()?;
+    let read = |row: &str| {
+        let (seconds, text, at) = serde_json::from_str(row).ok()?;
+        Some(Query { seconds, text, at })
+    };
+    Some(rows.lines().filter_map(read).collect())
 }

@@ -1,7 +1,7 @@
 -- Creates an application's database and roles, unless they exist. `database.rs` sets the variables.
 SELECT format('CREATE ROLE %I', name) FROM unnest(ARRAY[:'name', :'login', :'migrates']) name
 WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name) \gexec
-SELECT format('CREATE DATABASE %1$I OWNER %1$I', :'name')
+SELECT format('CREATE DATABASE %1$I OWNER %1$I TEMPLATE template0 %2$s', :'name', :'order')
 WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'name') \gexec
 REVOKE CONNECT ON DATABASE :"name" FROM PUBLIC;
 GRANT :"name" TO :"login", :"migrates";

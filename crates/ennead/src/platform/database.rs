@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ennead_components::Context;
 use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
-use ennead_components::postgres::{psql, roles_sql};
+use ennead_components::postgres::{SORT_ORDER, psql, roles_sql};
+use ennead_components::{Context, supabase};
 use ennead_model::{Inventory, NodeName};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -98,11 +98,40 @@ pub(crate) async fn ensure(
         ("migrates", &migration_role(name)),
         ("password", password),
         ("former", if former == Former::Last { "1" } else { "0" }),
+        ("order", SORT_ORDER),
         ("lock_timeout", LOCK_MAX),
         ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
     ];
     let script = [NO_ADOPTION, include_str!("application.sql"), &limits(session)].concat();
-    run_script(session, &primary(session).await?, &variables, &script).await
+    let primary = primary(session).await?;
+    if former == Former::Last {
+        super::import::refuse_unfinished(session, &primary, name).await?;
+    }
+    run_script(session, &primary, &variables, &script).await?;
+    let apps =
+        session.spec().fleet.apps.values().filter(|app| app.database.as_deref() == Some(name));
+    let schema = if name == supabase::DATABASE { "extensions" } else { "public" };
+    let extensions = apps.flat_map(|app| &app.extensions).map(|it| (it.as_str(), schema));
+    create_extensions(session, &primary, name, extensions).await
+}
+
+/// Creates extensions in a database, each in its schema, unless they exist.
+pub(crate) async fn create_extensions(
+    session: &Session,
+    primary: &NodeName,
+    name: &str,
+    extensions: impl Iterator<Item = (&str, &str)>,
+) -> Result<(), CommandError> {
+    let script = ["\\connect :name\n", include_str!("extension.sql")].concat();
+    for (extension, schema) in extensions {
+        let variables = [("name", name), ("extension", extension), ("schema", schema)];
+        run_script(session, primary, &variables, &script).await.map_err(|error| {
+            error.hint(format!(
+                "{extension} could not be created; if it is new in the spec, run `ennead up` first"
+            ))
+        })?;
+    }
+    Ok(())
 }
 
 /// Returns a script that divides the connections among the databases.

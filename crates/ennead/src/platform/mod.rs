@@ -4,6 +4,7 @@ pub(crate) mod alerts;
 pub(crate) mod backups;
 pub(crate) mod copy;
 pub(crate) mod database;
+pub(crate) mod import;
 pub(crate) mod leaders;
 pub(crate) mod logs;
 pub(crate) mod operation;

@@ -105,7 +105,7 @@ pub(crate) async fn continue_with(
     announce(&plan);
     ui::say("Writes that only the lost servers had are permanently lost.");
     if !yes {
-        confirm(node)?;
+        confirm(node.as_str())?;
     }
     let cancel = cancelled_by_ctrl_c()?;
     let mut run = Run::begin(&session, &format!("{command} {node}"), &plan, &cancel).await?;
@@ -124,13 +124,13 @@ pub(crate) async fn continue_with(
     Ok(Exit::Done)
 }
 
-/// Fails unless the operator types the node's name.
-pub(crate) fn confirm(node: &NodeName) -> Result<(), CommandError> {
-    if ui::prompt(&format!("Type {node} to continue:")).as_deref() == Some(node.as_str()) {
+/// Fails unless the operator types a name.
+pub(crate) fn confirm(name: &str) -> Result<(), CommandError> {
+    if ui::prompt(&format!("Type {name} to continue:")).as_deref() == Some(name) {
         return Ok(());
     }
     Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
-        .hint("type the node's name, or pass --yes"))
+        .hint(format!("type {name}, or pass --yes")))
 }
 
 /// A plan that is executed in parts, but recorded as one run.

@@ -21,8 +21,8 @@ pub(crate) struct Status {
     /// Whether every node answers, every component is healthy, nothing has drifted, and no disk is full.
     pub(crate) healthy: bool,
     pub(crate) nodes: Vec<NodeStatus>,
-    /// Supabase tables that anyone with the public key can read and change.
-    pub(crate) open_tables: Vec<String>,
+    /// What anyone with Supabase's public key can use, past row-level security.
+    pub(crate) open_objects: Vec<super::supabase::Open>,
     /// Certificates and authorities that expire soon.
     pub(crate) certificates: Vec<Finding>,
     /// The project's remaining requests to the cloud's API, as of the last response. `None` until `ennead status` sets it.
@@ -102,7 +102,7 @@ pub(crate) fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> S
         endpoint,
         healthy,
         nodes,
-        open_tables: Vec::new(),
+        open_objects: Vec::new(),
         certificates: Vec::new(),
         api_requests_left: None,
     }

@@ -1,7 +1,9 @@
-//! Prepares Supabase's database, and finds its unprotected tables.
+//! Prepares Supabase's database, and finds what is unprotected there.
 
+use ennead_components::postgres::SORT_ORDER;
 use ennead_components::supabase::{DATABASE, REST, login_secret};
 use ennead_model::{NodeName, Ref, RefKind, RefResolver as _};
+use serde::{Deserialize, Serialize};
 
 use super::database::{primary, query, run_script};
 use crate::error::CommandError;
@@ -10,18 +12,21 @@ use crate::ui::{self, Tone};
 
 const BOOTSTRAP: &str = include_str!("supabase.sql");
 
-/// Privileges for Studio, which can read and change the whole database, as on Supabase's own platform. Applications use
-/// the same role, so it gets these privileges only if Studio is deployed.
-const FOR_STUDIO: &str = "ALTER ROLE supabase BYPASSRLS;\n\
-                          GRANT supabase_auth_admin, supabase_storage_admin TO supabase;\n";
+/// Studio can read and change the whole database, as on Supabase's own platform.
+const FOR_STUDIO: &str = "ALTER ROLE supabase BYPASSRLS;\n";
 
 /// The roles with which services log in.
 const LOGINS: [&str; 3] = ["authenticator", "supabase_auth_admin", "supabase_storage_admin"];
 
-/// Finds tables that anyone with the public key can read and change.
-const OPEN: &str = "SELECT format('%I', relname) FROM pg_class WHERE relnamespace = 'public'::regnamespace \
-    AND relkind IN ('r', 'p') AND NOT relrowsecurity \
-    AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = pg_class.oid AND deptype = 'e') ORDER BY 1";
+/// Something that anyone with the public key can use, past row-level security.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(tag = "kind", content = "name", rename_all = "snake_case")]
+pub(crate) enum Open {
+    Table(String),
+    View(String),
+    MaterializedView(String),
+    Function(String),
+}
 
 /// Creates Supabase's database and sets its services' passwords. Returns the primary; `None` without Supabase.
 pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError> {
@@ -39,26 +44,30 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
     let studio = if has_studio { FOR_STUDIO } else { "" };
     let primary = primary(session).await?;
     let script = format!("{BOOTSTRAP}{studio}{logins}");
-    run_script(session, &primary, &[("database", DATABASE)], &script).await?;
+    run_script(session, &primary, &[("database", DATABASE), ("order", SORT_ORDER)], &script)
+        .await?;
     Ok(Some(primary))
 }
 
-/// Returns the tables that anyone with the public key can read and change; empty if the database does not answer.
-pub(crate) async fn open_tables(session: &Session, primary: &NodeName) -> Vec<String> {
+/// Returns what anyone with the public key can use; empty if the database does not answer.
+pub(crate) async fn open_objects(session: &Session, primary: &NodeName) -> Vec<Open> {
     if !session.spec().fleet.apps.contains_key(REST) {
         return Vec::new();
     }
-    let names = query(session, primary, DATABASE, OPEN).await.unwrap_or_default();
-    names.lines().map(str::to_owned).collect()
+    let found = query(session, primary, DATABASE, include_str!("supabase-open.sql")).await;
+    found.unwrap_or_default().lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
-/// Returns a warning for each table.
-pub(crate) fn warnings(tables: &[String]) -> impl Iterator<Item = String> {
+/// Returns a warning for each.
+pub(crate) fn warnings(objects: &[Open]) -> impl Iterator<Item = String> {
     let word = ui::paint("warning", Tone::Warn);
-    tables.iter().map(move |name| {
-        format!(
-            "{word}: anyone with the public key can read and change the table {name}; protect it with `ALTER TABLE \
-             {name} ENABLE ROW LEVEL SECURITY` and policies"
-        )
+    objects.iter().map(move |object| {
+        let what = match object {
+            Open::Table(name) => format!("read and change the table {name}; protect it with `ALTER TABLE {name} ENABLE ROW LEVEL SECURITY` and policies"),
+            Open::View(name) => format!("use the view {name} with its owner's rights; protect it with `ALTER VIEW {name} SET (security_invoker)`"),
+            Open::MaterializedView(name) => format!("read {name}; protect it with `REVOKE ALL ON {name} FROM anon`"),
+            Open::Function(name) => format!("run {name} with its owner's rights; protect it with `REVOKE EXECUTE ON FUNCTION {name} FROM PUBLIC, anon`"),
+        };
+        format!("{word}: anyone with the public key can {what}")
     })
 }

@@ -1,6 +1,6 @@
 -- Creates what Supabase's services expect in their database. They create their own tables.
 SELECT format('CREATE ROLE %I', :'database') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'database') \gexec
-SELECT format('CREATE DATABASE %1$I OWNER %1$I', :'database')
+SELECT format('CREATE DATABASE %1$I OWNER %1$I TEMPLATE template0 %2$s', :'database', :'order')
 WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'database') \gexec
 REVOKE CONNECT ON DATABASE :"database" FROM PUBLIC;
 \connect :database
@@ -10,8 +10,15 @@ BEGIN;
 
 -- Roles may already exist, because they remain if the database is dropped.
 SELECT format('CREATE ROLE %I NOINHERIT', name) FROM unnest(ARRAY[
-  'anon', 'authenticated', 'service_role', 'authenticator', 'supabase_auth_admin', 'supabase_storage_admin'
+  'anon', 'authenticated', 'service_role', 'authenticator', 'supabase_auth_admin', 'supabase_storage_admin',
+  -- Only because dumps name them.
+  'supabase_admin', 'supabase_functions_admin', 'supabase_read_only_user', 'supabase_realtime_admin', 'dashboard_user'
 ]) name WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name) \gexec
+
+-- Migrations of ordinary projects refer to the services' tables, and add triggers and policies to them.
+GRANT supabase_auth_admin, supabase_storage_admin TO supabase;
+SELECT 'CREATE PUBLICATION supabase_realtime; ALTER PUBLICATION supabase_realtime OWNER TO supabase'
+WHERE NOT EXISTS (SELECT FROM pg_publication WHERE pubname = 'supabase_realtime') \gexec
 
 -- The rest runs only once. It is a single transaction, so if the schema `extensions` exists, so does everything else.
 SELECT to_regnamespace('extensions') IS NULL AS is_new \gset

@@ -25,6 +25,7 @@ mod harm;
 mod intruder;
 mod lab;
 mod logs;
+mod move_in;
 mod recover;
 mod routine;
 mod secrets;
@@ -45,6 +46,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("examples", examples::run),
     ("harm", harm::run),
     ("intruder", intruder::run),
+    ("move-in", move_in::run),
     ("routine", routine::run),
     ("update", update::run),
     ("stock-debian", stock_debian::run),

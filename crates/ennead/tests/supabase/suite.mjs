@@ -131,9 +131,10 @@ test('browsers may ask from any site', async () => {
   }
 })
 
-const runs = async (path) => (await ask(path)).ok
-const auth = !(await runs('/auth/v1/health')) && 'supabase-auth is not deployed'
-const storage = !(await runs('/storage/v1/status')) && 'supabase-storage is not deployed'
+// Another application may answer on all other paths, so this asks the platform.
+const runs = (name) => ennead('kubectl', 'get', 'deployments', '-o', 'name').includes(`/${name}\n`)
+const auth = !runs('supabase-auth') && 'supabase-auth is not deployed'
+const storage = !runs('supabase-storage') && 'supabase-storage is not deployed'
 
 test('users sign in, use their rows, and sign out', { skip: auth }, async () => {
   const login = { email: `${ann}@example.com`, password: randomUUID() }

@@ -3,4 +3,4 @@ exec "$1/pg_ctl" -D "$2" -l "$2/restore.log" -s -w -t 86400 start -o "-c listen_
 -c unix_socket_directories='$2' -c hba_file='$2/pg_hba.conf' -c ident_file='$2/pg_ident.conf' \
 -c hot_standby=off -c archive_mode=on -c archive_command='' -c ssl=off \
 -c max_logical_replication_workers=0 -c synchronous_standby_names='' -c shared_buffers=128MB \
--c logging_collector=off -c log_destination=stderr $3"
+-c cron.launch_active_jobs=off -c logging_collector=off -c log_destination=stderr $3"

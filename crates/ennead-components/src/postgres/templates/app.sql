@@ -6,5 +6,5 @@ SET log_min_duration_statement = -1;
 \set password `sed -n 's/^[*]:[*]:[*]:{{ role }}://p' {{ passfile }}`
 SELECT 'CREATE ROLE {{ role }} LOGIN' WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '{{ role }}') \gexec
 ALTER ROLE {{ role }} LOGIN PASSWORD :'password';
-SELECT 'CREATE DATABASE {{ role }} OWNER {{ role }}' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = '{{ role }}') \gexec
+SELECT 'CREATE DATABASE {{ role }} OWNER {{ role }} TEMPLATE template0 ' || $${{ super::SORT_ORDER }}$$ WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = '{{ role }}') \gexec
 REVOKE CONNECT ON DATABASE {{ role }} FROM PUBLIC;

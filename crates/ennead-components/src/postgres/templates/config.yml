@@ -112,6 +112,18 @@ postgresql:
     auto_explain.log_parameter_max_length: 0
     log_checkpoints: 'on'
     log_lock_waits: 'on'
+    # Otherwise, a vacuum on the primary cancels long queries on replicas.
+    hot_standby_feedback: 'on'
+    shared_preload_libraries: '{{ preloaded }}'
+    # Such statements may contain passwords.
+    pg_stat_statements.track_utility: 'off'
+{%- if let Some(database) = cron_database %}
+    cron.database_name: '{{ database }}'
+    cron.use_background_workers: 'on'
+{%- endif %}
+{%- for (name, value) in settings %}
+    {{ name }}: {{ value }}
+{%- endfor %}
   pg_hba:
     - local all postgres peer
     # Before Patroni takes the lock, it queries the local instance's timeline over this connection.
@@ -132,6 +144,11 @@ postgresql:
 {%- endfor %}
     - host all rewind,replicator,{{ pooler }},{{ backup }} all reject
     - local all rewind,replicator,{{ backup }} reject
+{%- if let Some(database) = cron_database %}
+    # Its owner can log in only so that jobs run.
+    - local all "{{ database }}" reject
+    - host all "{{ database }}" all reject
+{%- endif %}
     # These databases are the platform's own.
     - host postgres,template1 all all reject
     - local all all scram-sha-256

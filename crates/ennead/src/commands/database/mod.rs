@@ -1,5 +1,8 @@
 //! `ennead psql` and `ennead database`: access to the database for operators and applications.
 
+mod import;
+mod manage;
+
 use std::process::ExitCode;
 
 use ennead_components::haproxy::WRITE_PORT;
@@ -10,7 +13,8 @@ use ennead_model::{Inventory, NodeName};
 use ennead_planner::plan::promote_plan;
 use ennead_spec::vault::random_password;
 
-use crate::cli::{DatabaseCommand, Global, PsqlArgs};
+use crate::cli::database::DatabaseCommand;
+use crate::cli::{Global, PsqlArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::copy;
@@ -42,22 +46,40 @@ pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCod
     session.shell(&node, &command).await.map(ExitCode::from)
 }
 
-/// Creates a database, or promotes a replica.
+/// Runs a subcommand of `database`.
 pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Exit, CommandError> {
-    let name = match command {
-        DatabaseCommand::Create { name } => name,
+    let open = async |name: &str| {
+        // The platform's own database may be looked at.
+        let only_looks =
+            matches!(command, DatabaseCommand::Export { .. } | DatabaseCommand::Tunnel { .. });
+        if !(only_looks && name == postgres::APP) {
+            check_name(name)?;
+        }
+        Session::open(global).await
+    };
+    match command {
         DatabaseCommand::Promote(args) => {
             let done =
                 format!("{} is the primary. `ennead up` brings the lost servers back.", args.node);
             return continue_with(global, "database promote", args, promote_plan, &done).await;
         }
-    };
-    check_name(name)?;
-    let session = Session::open(global).await?;
-    let primary = may_create(&session, name).await?;
-    session
-        .audited(&format!("database create {name}"), 1, create(&session, &primary, name))
-        .await?;
+        DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,
+        DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
+        DatabaseCommand::Export { name } => manage::export(&open(name).await?, name).await?,
+        DatabaseCommand::Tunnel { name, write } => {
+            manage::tunnel(&open(name).await?, name, *write).await?;
+        }
+        DatabaseCommand::Drop { name, yes } => {
+            manage::drop_database(&open(name).await?, name, *yes).await?;
+        }
+        DatabaseCommand::Create { name } => {
+            let session = open(name).await?;
+            let primary = may_create(&session, name).await?;
+            session
+                .audited(&format!("database create {name}"), 1, create(&session, &primary, name))
+                .await?;
+        }
+    }
     Ok(Exit::Done)
 }
 
@@ -77,8 +99,8 @@ async fn may_create(session: &Session, name: &str) -> Result<NodeName, CommandEr
 /// Creates a database with its own role, and prints the connection string for applications.
 async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(), CommandError> {
     let password = random_password();
-    let variables = [("name", name), ("password", &password)];
-    let script = [NO_ADOPTION, include_str!("database.sql"), &limits(session)].concat();
+    let variables = [("name", name), ("password", &password), ("order", postgres::SORT_ORDER)];
+    let script = [NO_ADOPTION, include_str!("create.sql"), &limits(session)].concat();
     run_script(session, primary, &variables, &script).await?;
     let spec = session.spec();
     let inventory = Inventory::empty();

@@ -1,0 +1,65 @@
+//! Arguments of `ennead database`.
+
+use camino::Utf8PathBuf;
+use clap::{Args, Subcommand};
+
+use super::SurvivorArgs;
+
+/// What to do with databases.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DatabaseCommand {
+    /// Show the databases with their owners and sizes
+    List,
+    /// Create a database and its user, and print the connection string
+    Create {
+        /// Name of the database and its user
+        name: String,
+    },
+    /// Bring a database in, from a dump or from the URL on standard input
+    Import(ImportArgs),
+    /// Write a dump for `pg_restore` to standard output
+    Export {
+        /// The database
+        name: String,
+    },
+    /// Open a local port to a database, and print a URL for it
+    Tunnel {
+        /// The database
+        name: String,
+        /// Allow changes
+        #[arg(long)]
+        write: bool,
+    },
+    /// Delete a database and its users
+    Drop {
+        /// The database
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Force a replica to become the primary after the others are permanently lost
+    Promote(SurvivorArgs),
+}
+
+/// Arguments of `database import`.
+#[derive(Debug, Args)]
+pub(crate) struct ImportArgs {
+    /// The database on the platform; it must have no tables
+    pub(crate) name: String,
+    /// A plain or custom dump of `pg_dump`
+    #[arg(conflicts_with_all = ["follow", "finish"])]
+    pub(crate) file: Option<Utf8PathBuf>,
+    /// Only say what would not fit
+    #[arg(long, conflicts_with = "finish")]
+    pub(crate) dry_run: bool,
+    /// Keep copying the source's changes until --finish
+    #[arg(long, conflicts_with = "finish")]
+    pub(crate) follow: bool,
+    /// Make the source read-only, copy the rest, and compare
+    #[arg(long)]
+    pub(crate) finish: bool,
+    /// Do not ask for confirmation
+    #[arg(long, requires = "finish")]
+    pub(crate) yes: bool,
+}

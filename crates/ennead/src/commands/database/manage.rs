@@ -1,0 +1,136 @@
+//! `ennead database list`, `export`, `drop` and `tunnel`.
+
+use std::net::Ipv4Addr;
+
+use ennead_components::postgres;
+use ennead_host::{Command, environment, terminal};
+use ennead_model::{NodeName, sha256_hex};
+use ennead_spec::vault::random_password;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::database::{limits, primary, query, role_of, run_script};
+use crate::platform::import::{Job, loader};
+use crate::platform::operation::confirm;
+use crate::session::Session;
+use crate::ui;
+
+/// How long the role of a tunnel can log in.
+const TUNNEL_LIFE: &str = "8 hours";
+
+pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
+    let sql = "SELECT datname, pg_get_userbyid(datdba), pg_size_pretty(pg_database_size(oid)), coalesce(datlocale, datcollate) \
+               FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') ORDER BY 1";
+    let rows = query(session, &primary(session).await?, "postgres", sql).await?;
+    ui::table(
+        &["NAME", "OWNER", "SIZE", "ORDER"],
+        rows.lines().map(|row| row.split('|').map(Into::into).collect()).collect(),
+    );
+    Ok(())
+}
+
+/// Returns the primary, if it has the database.
+async fn find(session: &Session, name: &str) -> Result<NodeName, CommandError> {
+    let primary = primary(session).await?;
+    let sql = format!("SELECT 1 FROM pg_database WHERE datname = '{name}'");
+    if query(session, &primary, "postgres", &sql).await?.trim().is_empty() {
+        return Err(CommandError::new(Exit::Usage, format!("there is no database {name}"))
+            .hint("see `ennead database list`"));
+    }
+    Ok(primary)
+}
+
+/// Writes a dump to standard output.
+pub(super) async fn export(session: &Session, name: &str) -> Result<(), CommandError> {
+    if terminal::is_shown() {
+        return Err(CommandError::new(Exit::Usage, "a dump does not belong on a terminal")
+            .hint(format!("ennead database export {name} > {name}.dump")));
+    }
+    let node = find(session, name).await?;
+    let role = role_of(session, &node, postgres::stand_in(name, "")).await?;
+    let role = role
+        .ok_or_else(|| CommandError::new(Exit::Usage, format!("{name} belongs to a superuser")))?;
+    let dump = Command::new("pg_dump").args([
+        "--format=custom",
+        "--no-owner",
+        "--no-acl",
+        "--no-subscriptions",
+    ]);
+    let dump = dump.args(["--exclude-extension=pg_cron", "--username", &role, name]);
+    let command = [vec![dump.program], dump.args].concat();
+    let run = async {
+        match crate::progress::tell_while("exporting", session.shell(&node, &command)).await? {
+            0 => Ok(()),
+            _ => Err(CommandError::new(
+                Exit::ApplyFailed,
+                format!("the dump of {name} is incomplete; do not use it"),
+            )),
+        }
+    };
+    session.audited(&format!("database export {name}"), 1, run).await
+}
+
+pub(super) async fn drop_database(
+    session: &Session,
+    name: &str,
+    yes: bool,
+) -> Result<(), CommandError> {
+    let node = find(session, name).await?;
+    if !yes {
+        let mut users =
+            session.spec().fleet.apps.values().filter(|app| app.database.as_deref() == Some(name));
+        let user = users.next().map(|app| format!(" {} uses it.", app.name)).unwrap_or_default();
+        ui::say(format!("This deletes all data of {name}.{user}"));
+        confirm(name)?;
+    }
+    let run = async {
+        Job { session, node: &node, name }.clear().await?;
+        let sql = "SELECT subslotname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()";
+        let slot = query(session, &node, name, sql).await.unwrap_or_default();
+        let script = [include_str!("drop.sql"), &limits(session)].concat();
+        run_script(session, &node, &[("name", name), ("loader", &loader(name))], &script).await?;
+        for slot in slot.lines() {
+            ui::say(format!(
+                "Its source keeps WAL until you run there: SELECT pg_drop_replication_slot('{slot}'); DROP PUBLICATION {slot};"
+            ));
+        }
+        Ok(())
+    };
+    session.audited(&format!("database drop {name}"), 1, run).await?;
+    ui::say(format!("{name} is deleted. Backups keep it until they expire."));
+    Ok(())
+}
+
+/// Forwards a local port to the primary until Ctrl-C, with a role for this person.
+pub(super) async fn tunnel(session: &Session, name: &str, write: bool) -> Result<(), CommandError> {
+    let mut interrupt = signal(SignalKind::interrupt()).or_exit(Exit::Internal)?;
+    let node = find(session, name).await?;
+    let password = random_password();
+    let person: String =
+        environment::person().chars().take_while(char::is_ascii_alphanumeric).take(30).collect();
+    let role = format!("{person}-tunnel-{:.6}", sha256_hex(random_password()));
+    let access = if write { "write" } else { "read" };
+    let variables = [
+        ("name", name),
+        ("role", &role),
+        ("password", &password),
+        ("access", access),
+        ("life", TUNNEL_LIFE),
+    ];
+    let open = [include_str!("close-tunnels.sql"), include_str!("tunnel.sql")].concat();
+    let what = format!("database tunnel {name}, to {access} as {role}");
+    session.audited(&what, 1, run_script(session, &node, &variables, &open)).await?;
+    let host = session.pool().host(&node).await.or_exit(Exit::ApplyFailed)?;
+    let forward =
+        host.forward(Ipv4Addr::LOCALHOST, postgres::PORT).await.or_exit(Exit::ApplyFailed)?;
+    ui::say(format!("This URL can {access} until Ctrl-C, and for {TUNNEL_LIFE} at most:"));
+    ui::line(format!(
+        "postgresql://{role}:{password}@127.0.0.1:{}/{name}?sslmode=require",
+        forward.port()
+    ));
+    interrupt.recv().await;
+    forward.close().await;
+    run_script(session, &primary(session).await?, &variables, include_str!("close-tunnels.sql"))
+        .await
+}

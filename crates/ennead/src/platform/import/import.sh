@@ -1,0 +1,153 @@
+# shellcheck shell=bash
+# Loads a database, as a user without privileges on the node and in PostgreSQL.
+#   import.sh load|follow|finish FOLDER PUBLICATION [SCHEMA...]
+# The services `source` and `target` are in PGSERVICEFILE. The schemas exist already, because they have extensions.
+set -euo pipefail
+mode=$1 folder=$2 publication=$3 schemas="public ${*:4}"
+cd "$folder"
+trap 'rm -rf dump' EXIT
+sql() { psql "service=$1" -XqAt -v ON_ERROR_STOP=1 -v publication="$publication" "${@:2}"; }
+plain=(--no-owner --no-acl --no-tablespaces --no-publications --no-subscriptions --no-security-labels)
+# The tables that logical replication can copy.
+tables="SELECT format('%I.%I', nspname, relname) COLLATE \"C\" AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind = 'r' AND relpersistence = 'p' AND c.oid >= 16384
+    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e') ORDER BY 1"
+
+# Restores the archive `dump` without what ennead has created, or only a superuser could.
+restore() {
+    pg_restore --list dump |
+        grep -vE "^[0-9]+; [0-9]+ [0-9]+ ((COMMENT - )?(EXTENSION|EVENT TRIGGER) |(COMMENT - SCHEMA|SCHEMA -) (${schemas// /|}) |(TABLE DATA|SEQUENCE SET) cron )" > list
+    pg_restore "${plain[@]}" --exit-on-error --use-list list --dbname service=target "$@" dump
+}
+
+# The same for a plain dump. pg_dump starts each part with a comment that has its type.
+restore_plain() {
+    awk -v schemas="^-- Name: (SCHEMA )?(${schemas// /|}); Type: (SCHEMA|COMMENT);" '
+        data { data = $0 != "\\."; if (!skip) print; next }
+        /^-- (Data for )?Name: .*; Type: / {
+            skip = $0 ~ schemas || /; Schema: cron;|^-- Name: (EXTENSION|DATABASE) / ||
+                /; Type: (ACL|DEFAULT ACL|EXTENSION|DATABASE|DATABASE PROPERTIES|EVENT TRIGGER|SECURITY LABEL|PUBLICATION[A-Z ]*|SUBSCRIPTION);/
+        }
+        /^COPY .* FROM stdin;$/ { data = 1 }
+        /^-- Name: / { begun = 1 }
+        /^\\(un)?restrict |^SET default_table_access_method/ { print; next }
+        !begun { if (/^SET |^SELECT pg_catalog.set_config/) print; next }
+        !skip && !/^ALTER .* OWNER TO .*;$|^SET default_tablespace/ { print }' dump | sql target --single-transaction --file - > /dev/null
+}
+
+# From now on, no import replaces the database. `mod.rs` reads this mark.
+mark_complete() { sql target -c "SET ROLE NONE" -c "ALTER ROLE CURRENT_USER SET application_name = complete"; }
+
+load() {
+    if [ ! -e dump ]; then
+        echo "dumping the source"
+        pg_dump --format directory --jobs 4 --compress lz4 --exclude-extension pg_cron --file dump service=source
+    fi
+    echo "loading"
+    if [ -d dump ] || [ "$(head -c 5 dump | tr -d '\0')" = PGDMP ]; then restore --jobs 4; else restore_plain; fi
+    sql target -c "SET client_min_messages = error" -c ANALYZE
+    mark_complete
+}
+
+follow() {
+    echo "copying the schema"
+    pg_dump --format custom --schema-only --exclude-extension pg_cron --file dump service=source
+    restore --single-transaction
+    # An earlier attempt may have left both behind.
+    sql source <<SQL > /dev/null
+SET client_min_messages = warning;
+SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = :'publication';
+DROP PUBLICATION IF EXISTS :"publication";
+SELECT format('CREATE PUBLICATION %I FOR TABLE %s', :'publication', string_agg('ONLY ' || name, ', ')) FROM ($tables) tables \gexec
+SQL
+    # With asynchronous commits, the source would forget changes that a failover here loses.
+    sql target <<'SQL'
+SET ROLE NONE;
+SET client_min_messages = warning;
+\set source `cat "${PGSERVICEFILE%/*}/source"`
+CREATE SUBSCRIPTION :"publication" CONNECTION :'source' PUBLICATION :"publication" WITH (synchronous_commit = on);
+SQL
+}
+
+# wait_for SERVICE CONDITION WHAT
+wait_for() {
+    local told=$SECONDS
+    until [ "$(sql "$1" <<< "SELECT $2")" = t ]; do
+        [ $((SECONDS - told)) -lt 20 ] || { echo "waiting until $3"; told=$SECONDS; }
+        sleep 0.2
+    done
+}
+
+catch_up() {
+    end=$(sql source -c "BEGIN READ WRITE" -c "SELECT pg_logical_emit_message(true, 'ennead', '')" -c COMMIT)
+    wait_for source "confirmed_flush_lsn >= '$end' FROM pg_replication_slots WHERE slot_name = :'publication'" "the last changes are here"
+}
+
+source_is() {
+    sql source -c "BEGIN READ WRITE" -f - -c COMMIT <<< \
+        "SELECT format('ALTER DATABASE %I $1', current_database()) \gexec"
+}
+
+stop_writes() {
+    source_is "SET default_transaction_read_only = on"
+    trap 'source_is "RESET default_transaction_read_only"; echo "the source takes writes again"' EXIT
+    trap exit TERM
+    clients=$(sql source -c "SELECT string_agg(pid::text, ',') FROM pg_stat_activity
+        WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()")
+    wait_for source "count(pg_terminate_backend(pid)) = 0 FROM pg_stat_activity WHERE pid = ANY ('{$clients}')" "the source's clients are gone"
+}
+
+# Copies what logical replication leaves out: sequences, large objects and unlogged tables.
+copy_the_rest() {
+    sed 's/^/exclude table_data /' tables > filter
+    pg_dump --format custom --compress 0 --data-only --filter filter --large-objects --exclude-extension pg_cron --file dump service=source
+    sql target > /dev/null <<'SQL'
+SELECT lo_unlink(oid) FROM pg_largeobject_metadata;
+SELECT 'TRUNCATE ' || string_agg(oid::regclass::text, ', ') FROM pg_class WHERE relkind = 'r' AND relpersistence = 'u' \gexec
+SQL
+    restore --single-transaction
+    rm dump
+}
+
+# Prints a digest of each table, after a line that says that later writes will not show.
+digests() {
+    sql "$1" <<SQL
+BEGIN ISOLATION LEVEL REPEATABLE READ;
+SET TimeZone = UTC; SET DateStyle = ISO; SET IntervalStyle = postgres; SET extra_float_digits = 3; SET bytea_output = hex; SET search_path = '';
+SELECT 'begun';
+SELECT format('SELECT %L, count(*), sum(hashtextextended(ROW(t.*)::text, 0)) FROM ONLY %s t', name, name) FROM ($tables) tables \gexec
+SQL
+}
+
+finish() {
+    wait_for target "NOT EXISTS (SELECT FROM pg_subscription_rel WHERE srsubstate <> 'r')" "all tables are copied"
+    sql target -c "$tables" > tables
+    if ! sql source -c "$tables" | diff tables -; then
+        echo "tables have changed in the source since the import began; drop the database here, and import it again" >&2
+        exit 1
+    fi
+    catch_up
+    begun=${EPOCHREALTIME/./}
+    stop_writes
+    catch_up
+    copy_the_rest
+    mark_complete
+    sql target -c "SET ROLE NONE" -c "SET client_min_messages = warning" -f - <<< 'DROP SUBSCRIPTION :"publication"'
+    trap - EXIT
+    exec {here}< <(digests target)
+    read -r <&$here
+    pause=$(((${EPOCHREALTIME/./} - begun) / 100000))
+    echo "Writes stopped for $((pause / 10)).$((pause % 10)) s. The database takes writes now; the source stays read-only."
+    echo "comparing the tables"
+    cat <&$here > here
+    if ! digests source | tail -n +2 | diff here -; then
+        echo "these tables differ from the source: name, rows, digest" >&2
+        exit 1
+    fi
+    sql source -c "BEGIN READ WRITE" -f - -c COMMIT <<< 'DROP PUBLICATION :"publication"'
+    sql target -c "SET client_min_messages = error" -c ANALYZE -f - <<< \
+        "SELECT 'REFRESH MATERIALIZED VIEW ' || oid::regclass FROM pg_class WHERE relkind = 'm' ORDER BY oid \gexec"
+    echo "$(wc -l < here) tables have the same rows."
+}
+
+"$mode"

@@ -1,0 +1,168 @@
+//! What is imported, and what it needs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ennead_components::postgres::SORT_ORDER;
+use reqwest::Url;
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+
+/// The parameters of a connection, by libpq's names. They include the password.
+pub(crate) struct Source(BTreeMap<String, String>);
+
+impl Source {
+    /// Reads a URL. Errors do not show it.
+    pub(crate) fn from_url(text: &str) -> Result<Self, CommandError> {
+        let url = Url::parse(text.trim())
+            .ok()
+            .filter(|url| ["postgres", "postgresql"].contains(&url.scheme()));
+        let parameters = url.as_ref().and_then(|url| {
+            let host = url.host_str()?.trim_matches(['[', ']']);
+            let parts = [
+                ("host", host),
+                ("user", url.username()),
+                ("password", url.password().unwrap_or_default()),
+                ("dbname", url.path().trim_start_matches('/')),
+            ];
+            let parts = parts.into_iter().filter(|(_, value)| !value.is_empty());
+            let mut parameters: BTreeMap<_, _> =
+                parts.map(|(key, value)| (key.to_owned(), decoded(value))).collect();
+            parameters.insert("port".to_owned(), url.port().unwrap_or(5432).to_string());
+            parameters.insert("connect_timeout".to_owned(), "10".to_owned());
+            // Others, such as `passfile`, would name files on the node.
+            let options =
+                url.query_pairs().filter(|(key, _)| ["sslmode", "options"].contains(&&**key));
+            parameters.extend(options.map(|(key, value)| (key.into_owned(), value.into_owned())));
+            parameters.values().all(|value| !value.contains(char::is_control)).then_some(parameters)
+        });
+        parameters.map(Self).ok_or_else(|| {
+            CommandError::new(
+                Exit::Usage,
+                "standard input has no URL such as postgresql://USER:PASSWORD@HOST/DATABASE",
+            )
+            .hint("to import a dump, name its file after the database")
+        })
+    }
+
+    /// Reads the output of [`Source::connection_string`].
+    pub(crate) fn from_connection_string(text: &str) -> Self {
+        let pairs = text.lines().filter_map(|line| line.strip_suffix('\'')?.split_once("='"));
+        Self(
+            pairs
+                .map(|(key, value)| {
+                    (key.to_owned(), value.replace("\\'", "'").replace("\\\\", "\\"))
+                })
+                .collect(),
+        )
+    }
+
+    /// Returns the parameters as a subscription takes them, one on each line.
+    pub(super) fn connection_string(&self) -> String {
+        let line = |(key, value): (&String, &String)| {
+            format!("{key}='{}'\n", value.replace('\\', "\\\\").replace('\'', "\\'"))
+        };
+        self.0.iter().map(line).collect()
+    }
+
+    /// Returns its section in libpq's file of services.
+    pub(super) fn service(&self) -> String {
+        self.0
+            .iter()
+            .fold("[source]\n".to_owned(), |text, (key, value)| format!("{text}{key}={value}\n"))
+    }
+}
+
+fn decoded(text: &str) -> String {
+    let query = format!("x:?x={}", text.replace('+', "%2B").replace('&', "%26"));
+    Url::parse(&query)
+        .ok()
+        .and_then(|url| Some(url.query_pairs().next()?.1.into_owned()))
+        .unwrap_or_default()
+}
+
+/// What `inspect.sh` has found.
+#[derive(Debug, Default)]
+pub(crate) struct Facts {
+    pub(crate) bytes: u64,
+    /// PostgreSQL's major version; 0 for a dump.
+    pub(super) version: u32,
+    /// Each with its schema.
+    pub(crate) extensions: Vec<(String, String)>,
+    /// The options of `CREATE DATABASE` that give its sort order.
+    pub(super) order: String,
+    /// The name of that order; `None` if a dump does not tell.
+    pub(crate) order_name: Option<String>,
+    /// The C library's locales that it uses.
+    pub(super) locales: BTreeSet<String>,
+    /// The roles that its policies name.
+    pub(super) roles: Vec<String>,
+    /// Why it cannot be followed.
+    pub(crate) no_follow: Vec<String>,
+}
+
+impl Facts {
+    pub(super) fn read(text: &str) -> Self {
+        let mut facts = Self { order: SORT_ORDER.to_owned(), ..Self::default() };
+        for line in text.lines() {
+            match line.split('\t').collect::<Vec<_>>()[..] {
+                ["bytes", bytes] => facts.bytes = bytes.parse().unwrap_or_default(),
+                ["version", version] => facts.version = version.parse().unwrap_or_default(),
+                ["extension", name, schema] => facts.extensions.push((name.to_owned(), schema.to_owned())),
+                ["locale", name] => drop(facts.locale(name)),
+                ["role", role] => facts.roles.push(role.to_owned()),
+                ["no-follow", why] => facts.no_follow.push(why.to_owned()),
+                ["keyless", table] => facts.no_follow.push(format!(
+                    "{table} has no primary key; add one, or run `ALTER TABLE {table} REPLICA IDENTITY FULL` in the source"
+                )),
+                ["order", provider, name, characters] => {
+                    facts.order = match provider {
+                        "i" => format!("LOCALE_PROVIDER icu ICU_LOCALE '{}'", plain(name)),
+                        "b" => format!("LOCALE_PROVIDER builtin BUILTIN_LOCALE '{}'", plain(name)),
+                        _ => format!("LOCALE_PROVIDER libc LC_COLLATE '{}' LC_CTYPE '{}'", facts.locale(name), facts.locale(characters)),
+                    };
+                    facts.order_name = Some(name.to_owned());
+                }
+                _ => {}
+            }
+        }
+        facts
+    }
+
+    /// Notes a locale, and returns its name on the platform, where all text is UTF-8.
+    fn locale(&mut self, name: &str) -> String {
+        let name = plain(name);
+        match name.split_once('.').map_or(name.as_str(), |(language, _)| language) {
+            "C" | "POSIX" if !name.contains('.') => "C".to_owned(),
+            "C" | "" => "C.UTF-8".to_owned(),
+            language => {
+                self.locales.insert(format!("{language}.UTF-8"));
+                format!("{language}.UTF-8")
+            }
+        }
+    }
+}
+
+/// Keeps the characters of a locale's name. It comes from the source, and a superuser's statement gets it.
+fn plain(name: &str) -> String {
+    name.chars().filter(|c| c.is_ascii_alphanumeric() || "._-@=".contains(*c)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_survives_urls_and_subscriptions() {
+        let source = Source::from_url(
+            "postgres://u:a+b%40%27%5C&c@db.example.com/shop?sslmode=require&passfile=/x\n",
+        )
+        .unwrap();
+        let service = Source::from_connection_string(&source.connection_string()).service();
+        assert_eq!(
+            service,
+            "[source]\nconnect_timeout=10\ndbname=shop\nhost=db.example.com\npassword=a+b@'\\&c\nport=5432\nsslmode=require\nuser=u\n"
+        );
+        assert!(Source::from_url("postgres://u:a%0Apassfile=x@h/d").is_err());
+    }
+}

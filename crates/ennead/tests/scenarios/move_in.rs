@@ -1,0 +1,175 @@
+//! Moves a database in from a stock PostgreSQL that never stops writing, works with it, and takes it out again.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{ExitCode, Stdio};
+use std::time::Instant;
+
+use super::checks::Checks;
+use super::core::{deploy, sql, visit_at};
+use super::lab::{TestLab, wait_until};
+use crate::support::{Answer, command_output};
+
+/// The source runs beside the platform's programs on this node, which has PostgreSQL for its backups.
+const OUTSIDE: &str = "core-4";
+const URL: &str = "postgresql://admin:p%40ss+word@10.2.0.21:5433/shop";
+const NEEDS: &str = r#"extensions = ["pg_cron"]
+environment = { JDBC = "jdbc:postgresql://${PGHOST}:${PGPORT}/${PGDATABASE}" }
+
+[components.postgres]
+extensions = ["vector"]
+locales = ["en_US.UTF-8"]
+settings = { random_page_cost = 1.1, max_locks_per_transaction = 128 }
+slots = { feed = { database = "app" } }
+"#;
+const ORDER: &str = "SELECT string_agg(name, ',' ORDER BY name) FROM people";
+
+pub(super) fn run() -> ExitCode {
+    let spec = [include_str!("core.toml"), NEEDS].concat();
+    let mut checks = Checks::new(TestLab::with_options("move-in", &spec, &["--egress"]));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.run("a second `up` changes nothing", TestLab::expect_settled);
+    checks.require("a source runs", |lab| {
+        lab.place
+            .ennead_with_input(&["ssh", OUTSIDE, "--", "sh"], include_str!("move_in.sh"))
+            .expect_code(0);
+    });
+    checks.run("a dry run names what does not fit", |lab| {
+        lab.place.edit_spec("locales =", "# locales =");
+        let answer = import(lab, &["other", "--follow", "--dry-run"]);
+        lab.place.edit_spec("# locales =", "locales =");
+        answer
+            .expect_code(4)
+            .expect_hint("en_US.UTF-8")
+            .expect_hint("public.visits has no primary key");
+    });
+    checks.run("dumps and a URL are imported", import_at_once);
+    let followed = checks.run("a source is followed through a power loss", follow);
+    let deployed = checks.after(&followed, "the application works with its tables", |lab| {
+        deploy(lab);
+        assert_eq!(visit_at(lab.addresses()[0], 60), "4 visits\n");
+        let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
+        assert_eq!(
+            lab.place.ennead(&shell).expect_code(0).out,
+            "jdbc:postgresql://db.core.internal:5000/visits\n"
+        );
+        sql(lab, "SELECT cron.schedule('1 seconds', 'INSERT INTO visits DEFAULT VALUES')");
+        wait_until("the job runs", || sql(lab, "SELECT count(*) > 4 FROM visits") == "t\n");
+    });
+    checks.after(&deployed, "a tunnel only reads, and ends with its role", tunnel);
+    checks.after(&followed, "its export restores elsewhere", |lab| {
+        let dump = lab.place.command(&["database", "export", "visits"]).output().unwrap();
+        assert!(dump.status.success(), "{}", String::from_utf8_lossy(&dump.stderr));
+        std::fs::write(lab.place.path().join("out.dump"), dump.stdout).unwrap();
+        let restore =
+            "createdb -p 5433 back && pg_restore -p 5433 -d back --no-owner --exit-on-error";
+        let mut restore = lab.place.command(&[
+            "ssh", OUTSIDE, "--", "runuser", "-u", "postgres", "--", "sh", "-c", restore,
+        ]);
+        assert!(
+            restore
+                .stdin(std::fs::File::open(lab.place.path().join("out.dump")).unwrap())
+                .status()
+                .unwrap()
+                .success()
+        );
+    });
+    checks.run("settings apply, slots survive, and options are never dropped", |lab| {
+        let ask = "SELECT current_setting('random_page_cost'), count(*) FROM pg_replication_slots WHERE slot_name = 'feed'";
+        assert_eq!(lab.place.ennead(&["psql", "--", "-Atc", ask]).expect_code(0).out, "1.1|1\n");
+        let url = lab.place.ennead(&["database", "create", "fresh"]).expect_code(0).out;
+        let names = "SELECT string_agg(n, ',' ORDER BY n) FROM unnest('{Zoe,adam,Émile}'::text[]) n";
+        let psql = |options: &str| lab.place.ennead(&["ssh", OUTSIDE, "--", options, "psql", url.trim(), "-Atc", names]);
+        assert_eq!(psql("PGCLIENTENCODING=UTF8").expect_code(0).out, "adam,Émile,Zoe\n");
+        assert!(psql("PGOPTIONS=-c statement_timeout=1s").err.contains("statement_timeout"));
+    });
+    checks.run("backups with extensions pass their test", |lab| {
+        lab.place.ennead(&["backup"]).expect_code(0);
+        lab.place.ennead(&["backup", "prove"]).expect_code(0);
+    });
+    checks.finish()
+}
+
+fn import(lab: &TestLab, arguments: &[&str]) -> Answer {
+    lab.place.ennead_with_input(&[&["database", "import"], arguments].concat(), URL)
+}
+
+#[track_caller]
+fn in_source(lab: &TestLab, text: &str) -> String {
+    lab.place.ennead(&["ssh", OUTSIDE, "--", "psql", URL, "-qAtc", text]).expect_code(0).out
+}
+
+fn import_at_once(lab: &TestLab) {
+    for (name, format) in [("plain", "--create"), ("custom", "-Fc")] {
+        let dump =
+            lab.place.command(&["ssh", OUTSIDE, "--", "pg_dump", format, URL]).output().unwrap();
+        std::fs::write(lab.place.path().join(name), dump.stdout).unwrap();
+        lab.place.ennead(&["database", "import", name, name]).expect_code(0);
+    }
+    let begun = Instant::now();
+    import(lab, &["direct"]).expect_code(0);
+    println!("imported in {:.1?}", begun.elapsed());
+    for name in ["plain", "custom", "direct"] {
+        let ask = format!("SELECT ({ORDER}), lo_get(4711), nextval('people_id_seq')");
+        let seen = lab.place.ennead(&["psql", "-d", name, "--", "-qAtc", &ask]).expect_code(0).out;
+        assert_eq!(seen, format!("{}|\\x6869|6\n", in_source(lab, ORDER).trim()));
+        import(lab, &[name]).expect_code(4).expect_error("has tables");
+        lab.place.ennead(&["database", "drop", name]).expect_code(2);
+        lab.place.ennead(&["database", "drop", name, "--yes"]).expect_code(0);
+    }
+    assert_eq!(lab.place.ennead(&["database", "list"]).expect_code(0).out.lines().count(), 2);
+}
+
+fn follow(lab: &TestLab) {
+    in_source(lab, "ALTER TABLE visits REPLICA IDENTITY FULL");
+    let write = format!(
+        "while :; do psql '{URL}' -qAtc 'INSERT INTO orders DEFAULT VALUES RETURNING id' >> /root/acknowledged; sleep 0.05; done"
+    );
+    lab.place
+        .ennead(&["ssh", OUTSIDE, "--", "systemd-run", "--unit=writer", "sh", "-c", &write])
+        .expect_code(0);
+    import(lab, &["visits", "--follow"]).expect_code(0);
+    wait_until("`status` shows the source", || {
+        lab.place.ennead(&["status"]).out.contains("visits follows its source")
+    });
+    lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
+    let finished = import(lab, &["visits", "--finish", "--yes"]).expect_code(0);
+    println!("{}", finished.err);
+    lab.on_ok(OUTSIDE, "systemctl stop writer");
+    let here = sql(lab, "SELECT id FROM orders");
+    let acknowledged = lab.on_ok(OUTSIDE, "cat /root/acknowledged");
+    assert!(
+        acknowledged.lines().count() > 10
+            && acknowledged.lines().all(|id| here.lines().filter(|it| *it == id).count() == 1)
+    );
+    assert_eq!(sql(lab, ORDER), in_source(lab, ORDER));
+    let rest =
+        "INSERT INTO orders DEFAULT VALUES; SELECT lo_get(4711), (TABLE scratch), (TABLE totals)";
+    assert_eq!(sql(lab, rest), "\\x6869|7|5\n");
+    assert_eq!(in_source(lab, "SELECT count(*) FROM pg_replication_slots"), "0\n");
+}
+
+fn tunnel(lab: &TestLab) {
+    let mut tunnel = lab
+        .place
+        .command(&["database", "tunnel", "visits"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let url = BufReader::new(tunnel.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    // The client of the lab's image, in this machine's network.
+    let root = lab.place.lab_folder().join(format!("servers/{}/root", lab.place.servers()[0].0));
+    let ask = |text: &str| {
+        command_output(
+            "chroot",
+            &[root.to_str().unwrap(), "/usr/lib/postgresql/17/bin/psql", &url, "-qAtc", text],
+        )
+    };
+    let seen = [
+        ask("SELECT count(*) FROM people"),
+        ask("BEGIN READ WRITE; DELETE FROM people RETURNING id"),
+    ];
+    command_output("kill", &["-INT", &tunnel.id().to_string()]);
+    assert!(tunnel.wait().unwrap().success());
+    assert_eq!(seen, ["5\n", ""]);
+    assert_eq!(sql(lab, "SELECT count(*) FROM pg_roles WHERE rolname ~ 'tunnel'"), "0\n");
+}
