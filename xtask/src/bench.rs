@@ -30,6 +30,8 @@ pub(crate) struct Options {
 enum What {
     /// How long writes stop after each fault, and how many are lost
     Failover(bench_failover::Options),
+    /// How many requests and connections a small platform carries, beside a bare PostgreSQL
+    App,
 }
 
 const LAB: &str = "bench";
@@ -43,8 +45,10 @@ struct Row {
 
 /// Runs all measurements and writes the page.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    if let Some(What::Failover(options)) = &options.what {
-        return bench_failover::run(options);
+    match &options.what {
+        Some(What::Failover(options)) => return bench_failover::run(options),
+        Some(What::App) => return crate::bench_app::run(),
+        None => {}
     }
     let built =
         Command::new("cargo").args(["build", "--release", "--package", "ennead"]).status()?;

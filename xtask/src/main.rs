@@ -7,6 +7,7 @@
 )]
 
 mod bench;
+mod bench_app;
 mod bench_failover;
 mod machine;
 mod release;

@@ -25,6 +25,7 @@ def test_workers_share_the_jobs(crm: Crm, client: httpx.Client, llm: str, start_
     wait_until("the first answer", lambda: any(job["state"] == "done" for job in jobs(client, accounts[0]).values()))
     crm.database.stop()
     crm.database.start()
+    wait_until("the api answers again", lambda: client.get("/api/accounts").status_code == 200)
     done = []
     for account in accounts:
         wait_until(

@@ -27,6 +27,7 @@ pub mod logs;
 pub mod metrics;
 pub mod orders;
 pub mod pgbouncer;
+pub mod pooler;
 pub mod postgres;
 pub mod prometheus;
 pub mod registry;
@@ -87,6 +88,7 @@ components! {
     #[serde(rename = "kubernetes-etcd")]
     kubernetes_etcd,
     kubernetes,
+    pooler,
     kubelet,
     backup,
     logs,

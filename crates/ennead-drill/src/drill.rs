@@ -44,9 +44,9 @@ const FREEZE: Drill = Drill {
 
 const SWITCHOVER: Drill = Drill {
     name: "switchover",
-    proves: "the primary may be moved at any time: clients wait for a moment, and no acknowledged write is lost",
-    // A target: the old primary hands the leader lock over.
-    rto_limit_s: 3,
+    proves: "the primary may be moved at any time: applications wait for a moment, get no error and keep their connections, and no acknowledged write is lost",
+    // Up to 3 s for open transactions, and 3 to 5 s for Patroni.
+    rto_limit_s: 10,
 };
 
 const PARTITION: Drill = Drill {
@@ -106,6 +106,13 @@ pub const UPDATE_UNDER_LOAD: Drill = Drill {
     rto_limit_s: 0,
 };
 
+/// Users send as many requests as the operator expects.
+pub const LOAD: Drill = Drill {
+    name: "load",
+    proves: "an application answers requests at a given rate without an error, and what each part of the platform spends on one",
+    rto_limit_s: 0,
+};
+
 pub fn list() -> &'static [Drill] {
     &[
         POWER_LOSS,
@@ -121,6 +128,7 @@ pub fn list() -> &'static [Drill] {
         CONTROL_NODE_LOSS,
         DEPLOY_UNDER_LOAD,
         UPDATE_UNDER_LOAD,
+        LOAD,
     ]
 }
 

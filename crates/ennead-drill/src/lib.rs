@@ -31,7 +31,7 @@ pub mod watch;
 
 pub use checker::{Measured, check_history};
 pub use drill::{
-    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
+    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS, LOAD,
     SITE_ENTRY_LOSS, UPDATE_UNDER_LOAD, list,
 };
 pub use fault::{Fault, LabFault, Process, Target};

@@ -11,6 +11,7 @@ use crate::rehearsal::DrillError;
 use crate::steady::{POSTGRES, Steady, probe_node};
 
 const ETCD: &str = "etcd";
+pub(crate) const POOLER: &str = "pooler";
 
 /// How to break something.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,7 +93,14 @@ impl Fault {
             }
             Self::Switchover => {
                 successor(fleet, steady, |_| true)?;
-                one(fleet, steady, &steady.primary, Break::Switchover(primary()))
+                let breaks = Break::Switchover(primary());
+                // The client sits where applications sit.
+                let Some(worker) = fleet.running(POOLER).next() else {
+                    return one(fleet, steady, &steady.primary, breaks);
+                };
+                let (what, probe) = (steady.primary.to_string(), worker.name.clone());
+                let touched = vec![primary()];
+                Ok(Plan { first: None, breaks, what, touched, takeover: true, probe, beyond: None })
             }
             Self::Partition { sites } => partition(fleet, steady, sites.as_ref()),
         }

@@ -28,6 +28,8 @@ pub struct PlatformInfo {
     pub write_port: u16,
     /// The load balancers' port for reads.
     pub read_port: u16,
+    /// The name and the address of the pooler on each worker.
+    pub pooler: (String, std::net::SocketAddr),
     /// The command that repeats the drill, for the evidence.
     pub repeat: String,
 }

@@ -18,7 +18,7 @@ func main() {
 		log.Fatal(err)
 	}
 	if len(os.Args) > 1 && os.Args[1] == "migrate" {
-		if _, err := db.Exec(ctx, "CREATE TABLE IF NOT EXISTS visits (at timestamptz DEFAULT now())"); err != nil {
+		if _, err := db.Exec(ctx, "CREATE TABLE IF NOT EXISTS visits (at timestamptz DEFAULT now()); CREATE INDEX IF NOT EXISTS by_time ON visits (at)"); err != nil {
 			log.Fatal(err)
 		}
 		return
@@ -31,6 +31,14 @@ func main() {
 			return
 		}
 		fmt.Fprintf(w, "%d visits\n", count)
+	})
+	http.HandleFunc("/visits/last", func(w http.ResponseWriter, r *http.Request) {
+		var last string
+		if err := db.QueryRow(r.Context(), "SELECT coalesce(max(at)::text, 'never') FROM visits").Scan(&last); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprintln(w, last)
 	})
 	log.Fatal(http.ListenAndServe(":"+os.Getenv("PORT"), nil))
 }

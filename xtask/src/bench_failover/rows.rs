@@ -72,11 +72,11 @@ pub(crate) const ROWS: [Row; 8] = [
     },
     Row {
         name: "switchover",
-        fault: "planned switchover",
+        fault: "planned switchover, without an error",
         drill: &["switchover"],
         real_pace: false,
-        p50_s: 1.0,
-        p95_s: 3.0,
+        p50_s: 5.0,
+        p95_s: 10.0,
     },
     Row {
         name: "site-loss",

@@ -11,16 +11,14 @@ from sqlalchemy import func, select
 from crm import rows
 from crm.auth import CurrentUser, current_user
 from crm.contacts import ContactOut
-from crm.database import RetryRoute, Session
+from crm.database import Session
 from crm.deals import DealOut
 from crm.metrics import FEATURES
 from crm.models import Account, Activity, Contact, Deal, Job, Stage, User
 from crm.rows import Row, find, named
 
 LIST_MAX = 500
-router = APIRouter(
-    prefix="/api/accounts", route_class=RetryRoute, tags=["accounts"], dependencies=[Depends(current_user)]
-)
+router = APIRouter(prefix="/api/accounts", tags=["accounts"], dependencies=[Depends(current_user)])
 
 
 class AccountIn(BaseModel):

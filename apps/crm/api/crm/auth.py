@@ -15,7 +15,7 @@ from pydantic import BaseModel
 from sqlalchemy import select
 
 from crm import attempts
-from crm.database import RetryRoute, Session
+from crm.database import Session
 from crm.models import User
 from crm.settings import required
 
@@ -28,7 +28,7 @@ NOBODY = hasher.hash(uuid.uuid4().hex)
 # Each check takes 64 MiB, so sign-ins take turns.
 turn = asyncio.Lock()
 signer = URLSafeTimedSerializer(required("SECRET_KEY"), salt="user/password")
-router = APIRouter(prefix="/api/session", route_class=RetryRoute, tags=["session"])
+router = APIRouter(prefix="/api/session", tags=["session"])
 
 
 def session_of(user: User) -> str:

@@ -8,14 +8,12 @@ from sqlalchemy import select
 
 from crm import rows
 from crm.auth import current_user
-from crm.database import RetryRoute, Session
+from crm.database import Session
 from crm.models import Account, Contact
 from crm.rows import Row, find, named
 
 LIST_MAX = 500
-router = APIRouter(
-    prefix="/api/contacts", route_class=RetryRoute, tags=["contacts"], dependencies=[Depends(current_user)]
-)
+router = APIRouter(prefix="/api/contacts", tags=["contacts"], dependencies=[Depends(current_user)])
 
 
 class ContactIn(BaseModel):

@@ -1,13 +1,11 @@
-"""The connection to PostgreSQL, and what happens while it is away."""
+"""The connection to PostgreSQL."""
 
-import asyncio
-import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator
 from typing import Annotated, Any
 
 import asyncpg
-from fastapi import Depends, HTTPException, Request, Response
-from fastapi.routing import APIRoute
+from fastapi import Depends, Request, Response
+from fastapi.responses import JSONResponse
 from sqlalchemy import text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
@@ -15,10 +13,8 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 
 from crm.settings import DATABASE_URL
 
-# A failover takes about 3 seconds; users wait that long, but not much longer.
-FAILOVER_SECONDS = 8
-CONNECT_SECONDS = 2
-QUERY_SECONDS = 5
+# The platform's pooler lets queries wait while the primary changes.
+WAIT_SECONDS = 15
 # SQLSTATE classes and codes that say "this server, not this query": connection lost, server stopping, a former primary
 # that became read-only.
 LOST = ("08", "57P0", "25006")
@@ -28,7 +24,7 @@ def _connect() -> Any:
     """Connects through asyncpg, which understands `sslmode` and `sslrootcert` in the URL as psql does."""
     return engine.dialect.dbapi.connect(
         async_creator_fn=lambda: asyncpg.connect(
-            DATABASE_URL, timeout=CONNECT_SECONDS, command_timeout=QUERY_SECONDS, statement_cache_size=0
+            DATABASE_URL, timeout=WAIT_SECONDS, command_timeout=WAIT_SECONDS, statement_cache_size=0
         ),
         # PgBouncer may give each transaction another server, so no prepared statement may outlive its transaction.
         prepared_statement_cache_size=0,
@@ -37,23 +33,14 @@ def _connect() -> Any:
 
 
 engine = create_async_engine(
-    "postgresql+asyncpg://", creator=_connect, pool_pre_ping=True, pool_size=10, pool_timeout=5
+    "postgresql+asyncpg://", creator=_connect, pool_pre_ping=True, pool_size=10, pool_timeout=WAIT_SECONDS
 )
 sessions = async_sessionmaker(engine, expire_on_commit=False)
 
 
 async def _session() -> AsyncIterator[AsyncSession]:
-    session = sessions()
-    try:
+    async with sessions() as session:
         yield session
-    finally:
-        try:
-            await session.close()
-        except Exception as error:
-            # The answer is complete: losing the connection now must not spoil it.
-            if not is_lost(error):
-                raise
-            await session.invalidate()
 
 
 Session = Annotated[AsyncSession, Depends(_session)]
@@ -78,54 +65,9 @@ async def ping() -> None:
             raise ConnectionError("the database is read-only")
 
 
-recovery: asyncio.Task[None] | None = None
-
-
-async def _wait_for_database() -> None:
-    """Waits until the database is back. All requests wait for the same attempts to reach it."""
-    global recovery
-    if recovery is None or recovery.done():
-        recovery = asyncio.create_task(_reach_database())
-    await asyncio.shield(recovery)
-
-
-async def _reach_database() -> None:
-    deadline = time.monotonic() + FAILOVER_SECONDS
-    while True:
-        try:
-            return await ping()
-        except Exception as error:
-            if not is_lost(error) or time.monotonic() > deadline:
-                raise
-            await asyncio.sleep(0.1)
-
-
-class RetryRoute(APIRoute):
-    """Runs a request again when the database was lost under it.
-
-    Only POST is not repeated: nobody knows whether its first try was committed. It gets a 503.
-    """
-
-    def get_route_handler(self) -> Callable[[Request], Coroutine[Any, Any, Response]]:
-        """Wraps the handler that FastAPI makes."""
-        handle = super().get_route_handler()
-
-        async def retry(request: Request) -> Response:
-            try:
-                return await handle(request)
-            except Exception as error:
-                if not is_lost(error):
-                    raise
-                if request.method == "POST":
-                    raise _unavailable() from error
-            try:
-                await _wait_for_database()
-                return await handle(request)
-            except Exception as error:
-                raise (_unavailable() if is_lost(error) else error) from error
-
-        return retry
-
-
-def _unavailable() -> HTTPException:
-    return HTTPException(503, "The database is not available. Try again in a few seconds.", {"Retry-After": "3"})
+async def unavailable(_: Request, error: Exception) -> Response:
+    """Answers a request whose transaction went to a server that has just died."""
+    if not is_lost(error):
+        raise error
+    detail = "The database is not available. Try again in a few seconds."
+    return JSONResponse({"detail": detail}, 503, {"Retry-After": "3"})

@@ -9,12 +9,12 @@ from sqlalchemy import func, or_, select, text
 
 from crm import rows
 from crm.auth import current_user
-from crm.database import RetryRoute, Session
+from crm.database import Session
 from crm.metrics import FEATURES
 from crm.models import Account, Deal, Stage
 from crm.rows import Row, find, named
 
-router = APIRouter(prefix="/api/deals", route_class=RetryRoute, tags=["deals"], dependencies=[Depends(current_user)])
+router = APIRouter(prefix="/api/deals", tags=["deals"], dependencies=[Depends(current_user)])
 
 
 class DealIn(BaseModel):

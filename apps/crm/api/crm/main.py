@@ -2,12 +2,14 @@
 
 from contextlib import asynccontextmanager
 
+import asyncpg
 from fastapi import FastAPI, Response
+from sqlalchemy.exc import SQLAlchemyError
 from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from crm import accounts, auth, contacts, deals, metrics, search
-from crm.database import engine, ping
+from crm.database import engine, ping, unavailable
 
 
 @asynccontextmanager
@@ -39,6 +41,8 @@ app.state.stopping = False
 app.state.met_database = False
 app.add_middleware(metrics.CountRequests)
 app.add_middleware(LeaveConnections)
+for failure in (SQLAlchemyError, asyncpg.PostgresError, OSError):
+    app.add_exception_handler(failure, unavailable)
 for module in (auth, accounts, contacts, deals, search, metrics):
     app.include_router(module.router)
 

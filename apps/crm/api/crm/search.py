@@ -8,10 +8,10 @@ from pydantic import BaseModel
 from sqlalchemy import text
 
 from crm.auth import current_user
-from crm.database import RetryRoute, Session
+from crm.database import Session
 from crm.metrics import FEATURES
 
-router = APIRouter(prefix="/api/search", route_class=RetryRoute, tags=["search"], dependencies=[Depends(current_user)])
+router = APIRouter(prefix="/api/search", tags=["search"], dependencies=[Depends(current_user)])
 
 # Trigram indexes serve each ILIKE, also in the middle of a word.
 FOUND = text("""

@@ -19,7 +19,7 @@ use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
-    Certificate, Context, Declaration, Disruption, Interface, Peers, Usage, components_of,
+    Certificate, Context, Declaration, Disruption, Interface, Peers, Usage, components_of, pooler,
     registry, valkey,
 };
 
@@ -109,7 +109,8 @@ struct ProxyUnit<'a> {
 #[template(path = "kubelet/templates/Corefile", escape = "none")]
 struct Names<'a> {
     address: &'a str,
-    cache: Option<String>,
+    /// The names of what runs on the pod's own node.
+    local: Vec<String>,
 }
 
 #[derive(Template)]
@@ -339,6 +340,8 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
     let service = |name: &str, text| file(&format!("{SYSTEM}/{name}.service"), text);
     let caches: Vec<&Node> = context.fleet.running(valkey::NAME).collect();
     let cache = (!caches.is_empty()).then(|| valkey::host(context));
+    let pooler = node.components.contains(pooler::NAME).then(|| pooler::host(context));
+    let local = cache.into_iter().chain(pooler).collect();
     let balancer = LocalBalancer {
         names: PODS_ADDRESS,
         caches,
@@ -366,7 +369,7 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         script(&path("reserve-memory"), render(&ReserveMemory { pods_mib })),
         script(&path("fit-machine"), include_str!("templates/fit-machine")),
         file(&path("kube-proxy.yaml"), render(&ProxyConfig { pods: cluster_prefix() })),
-        file(&path("Corefile"), render(&Names { address, cache })),
+        file(&path("Corefile"), render(&Names { address, local })),
         file(&path("kube-api.cfg"), render(&balancer)),
         file(&format!("{IMAGES_DIRECTORY}/hosts.toml"), render(&images)),
         file("/etc/containerd/config.toml", include_str!("templates/containerd.toml")),

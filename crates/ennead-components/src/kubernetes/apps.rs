@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::shell;
 use crate::leaf::{CA_PATH, database_name};
-use crate::{Context, SET_BY_YOU, SecretRequest, haproxy, supabase, valkey};
+use crate::{Context, SET_BY_YOU, SecretRequest, haproxy, pooler, supabase, valkey};
 
 /// Annotation with the time when a version of an application was deployed.
 pub const VERSION: &str = "ennead/version";
@@ -113,14 +113,15 @@ pub fn platform_variables(
 ) -> BTreeMap<String, String> {
     let mut variables = BTreeMap::new();
     if let Some(name) = &app.database {
-        let (password, host) = (secret(&database_secret(name)), database_name(context));
+        let password = secret(&database_secret(name));
+        let (near, balancers) = (pooler::host(context), database_name(context));
         let login = login_role(name, &password);
-        let parts = [&host, &haproxy::WRITE_PORT.to_string(), &login, &password, name];
+        let parts = [&near, &pooler::PORT.to_string(), &login, &password, name];
         variables.extend(PARTS.map(str::to_owned).into_iter().zip(parts.map(String::clone)));
-        for (variable, port) in [
-            (DATABASE_URL, haproxy::WRITE_PORT),
-            (DIRECT_URL, haproxy::DIRECT_PORT),
-            ("READ_DATABASE_URL", haproxy::READ_PORT),
+        for (variable, host, port) in [
+            (DATABASE_URL, &near, pooler::PORT),
+            (DIRECT_URL, &balancers, haproxy::DIRECT_PORT),
+            ("READ_DATABASE_URL", &balancers, haproxy::READ_PORT),
         ] {
             let url = format!("postgresql://{login}:{password}@{host}:{port}/{name}");
             variables.insert(variable.to_owned(), url);
@@ -274,13 +275,18 @@ pub fn migration_role(database: &str) -> String {
 pub fn migration(release: &Release<'_>) -> Option<Value> {
     let command = release.app.migrate.as_ref()?;
     let mut release = release.clone();
-    let direct = release.secrets.get(DIRECT_URL).and_then(|url| url.splitn(3, ':').nth(2));
+    let direct = release.secrets.get(DIRECT_URL).cloned();
+    let direct = direct.as_ref().and_then(|url| url.splitn(3, ':').nth(2));
     if let Some((name, password_and_address)) = release.app.database.as_ref().zip(direct) {
         // Migrations use session-level locks and settings, which the pooler does not keep.
         let url = format!("postgresql://{}:{password_and_address}", migration_role(name));
         release.secrets.extend([DATABASE_URL, DIRECT_URL].map(|it| (it.to_owned(), url.clone())));
-        let parts =
-            [("PGUSER", migration_role(name)), ("PGPORT", haproxy::DIRECT_PORT.to_string())];
+        let host = password_and_address.rsplit('@').next().and_then(|it| it.split(':').next());
+        let parts = [
+            ("PGUSER", migration_role(name)),
+            ("PGHOST", host.unwrap_or_default().to_owned()),
+            ("PGPORT", haproxy::DIRECT_PORT.to_string()),
+        ];
         let is_ours = |(key, _): &(&str, String)| !release.app.secrets.iter().any(|it| it == key);
         release
             .secrets

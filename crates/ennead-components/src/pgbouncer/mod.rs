@@ -4,11 +4,12 @@ mod check;
 mod plan;
 mod spec;
 
+pub(crate) use plan::memory_mib;
 pub use spec::Options;
 
 use crate::Component;
 
-const NAME: &str = "pgbouncer";
+pub const NAME: &str = "pgbouncer";
 /// The port for clients.
 pub(crate) const PORT: u16 = 6432;
 

@@ -1,15 +1,15 @@
 //! What PgBouncer needs on a node.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use askama::Template;
-use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::{NAME, Options, PORT};
 use crate::action::{directory, file, metrics, metrics_port, owned_file, secret_file, tcp, unit};
 use crate::leaf::{Purpose, database_leaf};
 use crate::metrics::web_argument;
-use crate::postgres;
+use crate::postgres::{self, Shares};
 use crate::render::render;
 use crate::{Context, Declaration, Exporter, Peers, SecretRequest, Usage};
 
@@ -47,7 +47,9 @@ struct Config<'a> {
     userlist: &'a str,
     certificate: Purpose<'a>,
     options: &'a Options,
-    backends_max: u32,
+    /// How many connections it may open to each database of the spec, and to any other.
+    pools: BTreeMap<&'a str, u32>,
+    other_pool: u32,
     pooler: &'a str,
 }
 
@@ -67,17 +69,27 @@ struct DropIn {
     files_max: u32,
 }
 
-/// Returns how many connections a pooler may open to the PostgreSQL beside it, for each database: three quarters of
-/// its share. The rest is for its connections without the pooler.
-fn backends_max(context: &Context<'_>) -> u32 {
-    let apps = context.fleet.apps.values();
-    let databases: BTreeSet<_> = apps.filter_map(|app| app.database.as_ref()).collect();
-    let databases = u32::try_from(databases.len()).unwrap_or(u32::MAX).max(1);
-    (postgres::connections_for_databases(context) / databases * 3 / 4).max(1)
+/// Returns the memory of a pooler with all its clients, in MiB.
+pub(crate) fn memory_mib(context: &Context<'_>) -> u32 {
+    context.options.pgbouncer.clients_max.saturating_mul(CLIENT_KIB) / 1024
+}
+
+/// Limits each database's logins to its share. This is not in PostgreSQL's order, because a deploy changes it.
+fn limit_logins(context: &Context<'_>) -> NodeAction {
+    // An instance that is down gets the limits from the primary.
+    let run = "psql -Xqc '' 2> /dev/null || exit 0; exec psql -Xq -v ON_ERROR_STOP=1";
+    NodeAction::Command {
+        argv: ["sh", "-c", run].map(str::to_owned).to_vec(),
+        stdin: Some(postgres::shares_sql(context)),
+        user: postgres::USER.to_owned(),
+        unless: None,
+        deadline_s: HEALTH_DEADLINE_S,
+    }
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let options = &context.options.pgbouncer;
+    let shares = Shares::of(context);
     let config = Config {
         socket_directory: postgres::SOCKET_DIRECTORY,
         postgres_port: postgres::PORT,
@@ -86,7 +98,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         userlist: USERLIST_PATH,
         certificate: SERVER,
         options,
-        backends_max: backends_max(context),
+        pools: shares.named.iter().map(|(name, share)| (*name, Shares::pool(*share, 1))).collect(),
+        other_pool: Shares::pool(shares.others, 1),
         pooler: postgres::POOLER,
     };
     let userlist = Userlist {
@@ -122,6 +135,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             OnChange::Reload,
             &[CONFIG_PATH.into(), USERLIST_PATH.into(), SERVER.cert_path(), SERVER.key_path()],
         )],
+        finish: vec![limit_logins(context)],
         ports: vec![
             tcp(PORT, Peers::Fleet, "PostgreSQL through the pooler"),
             metrics_port(EXPORTER_PORT),
@@ -131,7 +145,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         alerts: include_str!("alerts.yml").to_owned(),
         health: Some(Condition::Tcp { address: format!("{}:{PORT}", node.address) }),
         health_deadline_s: HEALTH_DEADLINE_S,
-        memory_mib: options.clients_max.saturating_mul(CLIENT_KIB) / 1024,
+        memory_mib: memory_mib(context),
         ..Declaration::default()
     }
 }

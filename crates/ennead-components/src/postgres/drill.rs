@@ -3,7 +3,7 @@
 use ennead_host::Command;
 
 use super::Options;
-use super::plan::{CONFIG_PATH, data_directory};
+use super::plan::{CONFIG_PATH, HOLD_PATH, data_directory};
 
 /// Kills the process whose ID is in the first line of a file, if it is PostgreSQL: a stale file may name
 /// another process.
@@ -30,9 +30,14 @@ pub fn kill_patroni() -> Command {
 /// Without `to`, Patroni chooses. That is faster: a replica that is not the named one sleeps for 2 s before it follows,
 /// and the new primary's commits wait for it (Patroni 4.0, `ha.py`, `process_unhealthy_cluster`).
 pub fn switchover(from: &str, to: Option<&str>) -> Command {
-    let command = Command::new("patronictl").args(["-c", CONFIG_PATH, "switchover"]);
+    let command = patronictl_holding_clients().arg("switchover");
     let candidate = to.into_iter().flat_map(|to| ["--candidate", to]);
     command.args(["--leader", from]).args(candidate).arg("--force")
+}
+
+/// Returns `patronictl` for a planned stop of the primary: applications wait meanwhile.
+pub(super) fn patronictl_holding_clients() -> Command {
+    Command::new(HOLD_PATH).args(["patronictl", "-c", CONFIG_PATH])
 }
 
 /// Returns whether the output of [`switchover`] reports success.
@@ -54,7 +59,7 @@ mod tests {
         );
         assert_eq!(
             switchover("db-1", Some("db-2")).to_string(),
-            "patronictl -c /etc/patroni/config.yml switchover --leader db-1 --candidate db-2 --force"
+            "/etc/patroni/hold-clients patronictl -c /etc/patroni/config.yml switchover --leader db-1 --candidate db-2 --force"
         );
     }
 

@@ -40,11 +40,6 @@ pub(super) fn memory(options: &Options, node: &Node, connections_max: u32) -> Me
     }
 }
 
-/// Returns how many connections all databases may have together. The rest is for migrations, monitoring and operators.
-pub(crate) fn connections_for_databases(context: &Context<'_>) -> u32 {
-    connections_max(context) / 5 * 4
-}
-
 /// Returns the maximum number of connections, which is the same on all instances: what the smallest can handle.
 pub(crate) fn connections_max(context: &Context<'_>) -> u32 {
     let options = &context.options.postgres;

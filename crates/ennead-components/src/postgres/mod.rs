@@ -10,10 +10,13 @@ mod observe;
 mod plan;
 mod restart;
 mod settings;
+mod shares;
 mod spec;
 
-pub(crate) use memory::{connections_for_databases, connections_max};
-pub use plan::{bootstrap, roles_sql};
+pub(crate) use memory::connections_max;
+pub use plan::bootstrap;
+pub(crate) use shares::Shares;
+pub use shares::shares_sql;
 pub use spec::Options;
 
 use crate::Component;

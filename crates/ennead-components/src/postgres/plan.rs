@@ -5,7 +5,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::memory::{Memory, connections_for_databases, memory};
+use super::memory::{Memory, memory};
 use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::restart::Restart;
 use super::settings::{KEPT_WAL_GIB, cluster_settings, own_settings, text};
@@ -14,11 +14,12 @@ use super::{
     SOCKET_DIRECTORY, connections_max, extensions,
 };
 use crate::action::{
-    boot_script, directory, file, https_ok, metrics, metrics_port, owned_file, peers, secret_file,
-    succeeds, tcp, unit, unit_off, verb,
+    boot_script, directory, file, https_ok, metrics, metrics_port, owned_file, peers, script,
+    secret_file, succeeds, tcp, unit, unit_off, verb,
 };
 use crate::kubernetes::apps::LOGIN_DIGITS;
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
+use crate::pooler;
 use crate::render::render;
 use crate::{
     Context, Declaration, Disruption, Peers, SecretRequest, Usage, etcd, guard, pgbouncer,
@@ -33,6 +34,8 @@ const ROLE_CHANGED_PATH: &str = "/etc/patroni/role-changed";
 const DROP_IN_PATH: &str = "/etc/systemd/system/patroni.service.d/ennead.conf";
 const TLS_DIRECTORY: &str = "/etc/patroni/tls";
 /// The system's user that PostgreSQL, Patroni and PgBouncer run as.
+/// Runs a command while the workers' poolers hold their clients.
+pub(super) const HOLD_PATH: &str = "/etc/patroni/hold-clients";
 pub(crate) const USER: &str = "postgres";
 
 /// WAL between two checkpoints, in GiB. Source: PostgreSQL 17, `max_wal_size`.
@@ -94,6 +97,7 @@ struct Config<'a> {
     /// others get its address only after it has become healthy.
     prefixes: Vec<String>,
     nodes: Vec<String>,
+    workers: Vec<String>,
     app: &'a str,
     /// The role with which the pooler looks up passwords.
     pooler: &'a str,
@@ -128,16 +132,13 @@ struct PoolerSql<'a> {
 #[template(path = "postgres/templates/roles.sql", escape = "none")]
 struct RolesSql<'a> {
     backup: &'a str,
-    app: &'a str,
-    connections: u32,
-    digits: usize,
+    worker: &'a str,
 }
 
-/// Returns a script that creates the role for backups and divides the connections among the databases. It prints
-/// something only if it changes something.
-pub fn roles_sql(context: &Context<'_>) -> String {
-    let connections = connections_for_databases(context);
-    render(&RolesSql { backup: BACKUP, app: APP, connections, digits: LOGIN_DIGITS })
+#[derive(Template)]
+#[template(path = "postgres/templates/hold-clients", escape = "none")]
+struct HoldClients {
+    workers: Vec<String>,
 }
 
 #[derive(Template)]
@@ -180,6 +181,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
             psql(context),
+            script(HOLD_PATH, render(&HoldClients { workers: workers(context) })),
         ],
         prepare: [keep_old_password()].into_iter().chain(try_settings(context)).collect(),
         users: vec![NodeAction::User {
@@ -197,7 +199,11 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         leave: vec![verb("hand-over-primary", &json!({ "node": node.name }), HAND_OVER_DEADLINE_S)],
         ports: vec![
             tcp(PORT, Peers::Fleet, "PostgreSQL"),
-            tcp(REST_PORT, peers(&[NAME, "haproxy", "guard", "prometheus"]), "Patroni's REST API"),
+            tcp(
+                REST_PORT,
+                peers(&[NAME, "haproxy", pooler::NAME, "guard", "prometheus"]),
+                "Patroni's REST API",
+            ),
             metrics_port(EXPORTER_PORT),
         ],
         metrics: vec![metrics("patroni", REST_PORT), metrics(EXPORTER, EXPORTER_PORT)],
@@ -295,11 +301,13 @@ fn psql(context: &Context<'_>) -> NodeAction {
 pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
     let app_sql = render(&AppSql { role: APP, passfile: APP_PASSFILE });
     let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
+    // It prints something only if it changes something.
+    let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooler::USER });
     verb(
         "bootstrap-database",
         &json!({
             "role": APP, "passfile": APP_PASSFILE, "sql": app_sql,
-            "pooler": POOLER, "pooler_sql": pooler_sql, "roles_sql": roles_sql(context),
+            "pooler": POOLER, "pooler_sql": pooler_sql, "roles_sql": roles_sql,
             "scope": &context.fleet.platform, "member": node.name.as_str(),
         }),
         DATABASE_DEADLINE_S,
@@ -348,6 +356,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         peers: addresses(NAME),
         prefixes: context.fleet.sites.values().map(|it| it.private_prefix.to_string()).collect(),
         nodes: context.fleet.nodes.values().map(|node| node.address.to_string()).collect(),
+        workers: workers(context),
         app: APP,
         pooler: POOLER,
         pooler_map: "pooler",
@@ -362,6 +371,10 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
             .collect(),
         maintenance: context.fleet.maintenance.contains(&node.name),
     }
+}
+
+fn workers(context: &Context<'_>) -> Vec<String> {
+    context.fleet.running(pooler::NAME).map(|node| node.address.to_string()).collect()
 }
 
 fn secret(name: &str) -> String {

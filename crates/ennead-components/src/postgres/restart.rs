@@ -8,10 +8,10 @@ use ennead_host::{Command, Host};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::RECEIVES;
 use super::apply::{failure, query};
-use super::drill::{has_switched, switchover};
-use super::plan::CONFIG_PATH;
+use super::drill::{has_switched, patronictl_holding_clients, switchover};
+use super::plan::{CONFIG_PATH, HOLD_PATH};
+use super::{NAME, RECEIVES};
 use crate::component::ComponentError;
 
 /// How long Patroni may take to hand new settings to PostgreSQL: a few iterations of its loop.
@@ -67,15 +67,20 @@ pub(super) async fn restart_pending(
         return Ok(false);
     }
     // A larger value must be active on replicas first, and a smaller one on the primary.
-    let is_primary = fetch(host, "SELECT NOT pg_is_in_recovery()").await? == "t";
-    if is_primary && !shrinks(host).await? && switch_over(host, &wanted.member).await? {
+    let mut is_primary = fetch(host, "SELECT NOT pg_is_in_recovery()").await? == "t";
+    if is_primary && !shrinks(host).await? && switch_over(host, &wanted.member, None).await? {
+        is_primary = false;
         wait_until_back(host).await?;
         if fetch(host, PENDING).await?.is_empty() {
             return Ok(true);
         }
     }
-    let restart = Command::new("patronictl").args(["-c", CONFIG_PATH, "restart", "--force"]);
-    host.run_ok(&restart.args([&wanted.scope, &wanted.member])).await?;
+    let patronictl = if is_primary {
+        patronictl_holding_clients()
+    } else {
+        Command::new("patronictl").args(["-c", CONFIG_PATH])
+    };
+    host.run_ok(&patronictl.args(["restart", "--force", &wanted.scope, &wanted.member])).await?;
     wait_until_back(host).await?;
     Ok(true)
 }
@@ -97,9 +102,19 @@ pub(super) async fn hand_over(host: &dyn Host, arguments: &Value) -> Result<bool
     if !is_primary().await {
         return Ok(false);
     }
+    if host.read(HOLD_PATH.into()).await?.is_none() {
+        let what = "this node lacks files of this version of ennead".to_owned();
+        return Err(ComponentError::Advice {
+            component: NAME,
+            what,
+            hint: "run `ennead up` first",
+        });
+    }
     // Patroni refuses while no replica has all WAL.
     let handed_over = wait_until(HAND_OVER_DEADLINE, PAUSE, || async {
-        if switch_over(host, member).await.map_err(|error| error.to_string())?
+        if switch_over(host, member, arguments["to"].as_str())
+            .await
+            .map_err(|error| error.to_string())?
             || !is_primary().await
         {
             return Ok(());
@@ -131,8 +146,12 @@ pub(super) async fn promote(host: &dyn Host, arguments: &Value) -> Result<bool, 
 }
 
 /// Hands the primary's role to a healthy replica. Returns false if Patroni refuses, for example because there is none.
-async fn switch_over(host: &dyn Host, member: &str) -> Result<bool, ComponentError> {
-    let output = host.run(&switchover(member, None)).await?;
+async fn switch_over(
+    host: &dyn Host,
+    member: &str,
+    to: Option<&str>,
+) -> Result<bool, ComponentError> {
+    let output = host.run(&switchover(member, to)).await?;
     Ok(has_switched(&output.stdout_text()))
 }
 

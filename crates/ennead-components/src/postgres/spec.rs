@@ -34,6 +34,9 @@ pub struct Options {
     /// PgBouncer shares these connections among them. Effect of a change: restart, one instance
     /// after another.
     pub connections_max: u32,
+    /// How many of these connections a database may have, by its name. Default: the applications' databases share four
+    /// fifths, by the memory of their replicas. Effect of a change: reload.
+    pub connections: BTreeMap<String, u32>,
     /// Extensions to install, besides those of applications. Effect of a change: some need a restart, one instance after
     /// another.
     pub extensions: BTreeSet<String>,
@@ -65,6 +68,7 @@ impl Default for Options {
             synchronous_node_count: 1,
             shared_buffers_percent: 25,
             connections_max: 0,
+            connections: BTreeMap::new(),
             extensions: BTreeSet::new(),
             locales: BTreeSet::new(),
             settings: BTreeMap::new(),

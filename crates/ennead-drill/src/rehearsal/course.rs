@@ -192,6 +192,12 @@ impl<'a> Rehearsal<'a> {
         Ok(())
     }
 
+    /// Returns whether the client is like an application in planned work: it must never have to retry or reconnect.
+    pub(super) fn allows_no_error(&self) -> bool {
+        self.options.fault == crate::Fault::Switchover
+            && self.fleet().running(crate::plan::POOLER).next().is_some()
+    }
+
     async fn open_probe(
         &self,
         node: &NodeName,
@@ -207,7 +213,11 @@ impl<'a> Rehearsal<'a> {
         };
         let write = endpoints(self.ground.write_port);
         let read = endpoints(self.ground.read_port);
-        let config = ProbeConfig::load(run, write, read, self.ground.login.clone());
+        let mut config = ProbeConfig::load(run, write, read, self.ground.login.clone());
+        if self.allows_no_error() {
+            let (name, address) = self.ground.pooler.clone();
+            config = config.patient(name, Endpoint { node: node.to_string(), address });
+        }
         self.say(format!("starting the probe on {node}"));
         let pipe = self.platform.open_probe(node).await?;
         Ok((Watch::start(pipe, &config, self.clock).await?, config))

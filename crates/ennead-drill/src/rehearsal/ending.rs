@@ -58,6 +58,9 @@ impl Rehearsal<'_> {
             None if reasons.is_empty() => reasons.push("nothing was measured".to_owned()),
             None => {}
         }
+        if let Some(first) = history.failures.first().filter(|_| self.allows_no_error()) {
+            reasons.push(format!("the client got an error: {}", first.what));
+        }
         let verdict = Verdict::of(reasons);
         self.say(format!("run ended: {}", verdict.word()));
         let go_on = healthy && !cancel.is_cancelled();

@@ -114,6 +114,7 @@ pub(crate) fn ground(platform: &FakePlatform) -> PlatformInfo {
         },
         write_port: platform.database.port,
         read_port: platform.database.port,
+        pooler: (SERVER_NAME.to_owned(), ([127, 0, 0, 1], platform.database.port).into()),
         repeat: "ennead drill power-loss --target primary".to_owned(),
     }
 }

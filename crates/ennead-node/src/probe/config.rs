@@ -145,6 +145,20 @@ impl ProbeConfig {
         }
     }
 
+    /// Returns the configuration of a client with one connection to one server, which waits a minute for each answer.
+    #[must_use]
+    pub fn patient(self, server_name: String, endpoint: Endpoint) -> Self {
+        Self {
+            server_name,
+            write_endpoints: vec![endpoint],
+            read_endpoints: Vec::new(),
+            hedge_ms: 60_000,
+            connect_timeout_ms: 60_000,
+            statement_timeout_ms: 60_000,
+            ..self
+        }
+    }
+
     /// Returns the same configuration for reading the rows back.
     #[must_use]
     pub fn for_reading_back(&self) -> Self {

@@ -37,8 +37,10 @@ fn check_component(
     let name = component.name;
     let place = format!("components.{name}");
     let nodes: Vec<&Node> = context.fleet.running(name).collect();
-    // Quorums have their own, stricter checks.
-    let counted = component.quorum(context).is_none() && !component.everywhere(context);
+    // Quorums have their own, stricter checks, and the pooler follows the workers.
+    let counted = component.quorum(context).is_none()
+        && !component.everywhere(context)
+        && name != ennead_components::pooler::NAME;
     match nodes.as_slice() {
         [] if places.has(&place) => {
             let message = format!("no node runs {name}, so these options have no effect");

@@ -54,7 +54,9 @@ pub use down::down_plan;
 pub use firewalls::{WantedFirewall, wanted_firewalls};
 pub use operate::{MAINTENANCE, UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan};
 pub use placement::GROUP_SERVERS_MAX;
-pub use recover::{promote_plan, recover_etcd_plan, restore_plan, restores, until_it_leads};
+pub use recover::{
+    promote_plan, recover_etcd_plan, restore_plan, restores, switchover_plan, until_it_leads,
+};
 pub use render::render_plan;
 pub use retire::{RETIREMENT, replace_plan, with_departing};
 pub use user_data::user_data;

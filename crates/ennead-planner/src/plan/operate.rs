@@ -35,7 +35,7 @@ const RESIZE: &str = "resize";
 /// Timeout in seconds for a short task: an API call on the node, including the connection.
 pub(super) const SHORT_S: u32 = 60;
 /// Timeout in seconds for a switchover. A replica may have to catch up first.
-const HAND_OVER_S: u32 = 120;
+pub(super) const HAND_OVER_S: u32 = 120;
 /// Timeout in seconds for draining a worker. Disruption budgets may delay the eviction of pods.
 const DRAIN_S: u32 = 200;
 /// Timeout in seconds for downloading and installing updates. `apt` is given up much sooner if it stops advancing.

@@ -103,6 +103,37 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     steps.plan()
 }
 
+/// Moves the primary to a replica: to `to`, or else to the one that Patroni chooses.
+pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
+    let fleet = as_it_is(input, ALL);
+    let mut steps = Steps::new(input, &fleet);
+    let Some(primary) = fleet.running("postgres").find(|it| steps.leads("postgres", it)) else {
+        refuse(&mut steps, "postgres", "it has no primary", "see `ennead status`");
+        return steps.plan();
+    };
+    if to == Some(&primary.name) {
+        return steps.plan();
+    }
+    let may_lead = |node: &Node| {
+        let seen = input.inventory.observation(node.name.as_str(), "postgres");
+        node.name != primary.name
+            && to.is_none_or(|to| *to == node.name)
+            && !fleet.maintenance.contains(&node.name)
+            && seen.is_some_and(ennead_model::Observation::is_healthy)
+    };
+    if fleet.running("postgres").any(may_lead) {
+        "a switchover was requested".clone_into(&mut steps.why);
+        let arguments = json!({ "node": primary.name, "to": to });
+        let by = ("postgres", &primary.name);
+        steps.task_with(primary, "hand-over-primary", by, arguments, super::operate::HAND_OVER_S);
+    } else if let Some(to) = to {
+        refuse(&mut steps, to.as_str(), "it is no healthy replica in use", "see `ennead status`");
+    } else {
+        refuse(&mut steps, "postgres", "no healthy replica is in use", "see `ennead status`");
+    }
+    steps.plan()
+}
+
 /// Rebuilds etcd from one member's data after a majority is permanently lost.
 pub fn recover_etcd_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let fleet = as_it_is(input, ALL);

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ennead_components::{Context, find, haproxy, order_for, valkey};
+use ennead_components::{Context, find, haproxy, order_for, pgbouncer, pooler, valkey};
 use ennead_host::clock;
 use ennead_model::{App, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId};
 use ennead_planner::plan::{PlanInput, plan};
@@ -27,7 +27,9 @@ use crate::session::{AuditRun, Session};
 use crate::ui;
 
 const BALANCER: &str = "haproxy";
-const KNOW_APPS: [&str; 2] = [BALANCER, valkey::NAME];
+const KNOW_APPS: [&str; 4] = [BALANCER, valkey::NAME, pgbouncer::NAME, pooler::NAME];
+/// These depend on the applications' extensions, but changing them may restart the database.
+const ONLY_BY_UP: [&str; 2] = ["postgres", "backup"];
 /// Timeout for a load balancer to find a new application's replicas.
 const NOTICED_MAX: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -58,6 +60,7 @@ impl Stages<'_> {
             return Ok(false);
         }
         session.require_newest().await?;
+        require_poolers(&session.spec().fleet, &inventory)?;
         refuse_to_cut_off(&known_to_nodes(cluster, kept).await?)?;
         let needed = only_for_apps(session.spec(), &inventory, whole.clone(), |_| true);
         if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
@@ -106,6 +109,18 @@ impl Stages<'_> {
         }
         Ok(())
     }
+}
+
+/// Fails if a worker has no pooler yet, because its new replicas could not reach their databases.
+fn require_poolers(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandError> {
+    let lacks = |node: &&Node| {
+        inventory.nodes.get(&node.name).is_some_and(|it| it.known().is_some())
+            && inventory.observation(node.name.as_str(), pooler::NAME).is_none()
+    };
+    fleet.running(pooler::NAME).find(lacks).map_or(Ok(()), |node| {
+        Err(CommandError::new(Exit::Blocked, format!("{} has no pooler yet", node.name))
+            .hint("run `ennead up` first"))
+    })
 }
 
 /// Fails if a plan would remove the routes of running applications, because they are not in the spec.
@@ -233,6 +248,7 @@ fn only_for_apps(
         // Also if they no longer have any, because the last one was removed.
         let knows_apps = KNOW_APPS.contains(&order.component.as_str());
         !order.once
+            && !ONLY_BY_UP.contains(&order.component.as_str())
             && pick(order.component.as_str())
             && (knows_apps || order_in(&spec.fleet) != order_in(&without))
     };
@@ -278,7 +294,7 @@ mod tests {
         let part = only_for_apps(&spec, &inventory, whole, |_| true);
         let sent: BTreeSet<&str> =
             part.steps.iter().filter_map(|step| Some(step.component()?.as_str())).collect();
-        assert_eq!(sent, BTreeSet::from(["firewall", "haproxy", "valkey"]));
+        assert_eq!(sent, BTreeSet::from(["firewall", "haproxy", "pgbouncer", "pooler", "valkey"]));
         let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
         assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));
     }

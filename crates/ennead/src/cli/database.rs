@@ -1,7 +1,10 @@
 //! Arguments of `ennead database`.
 
+use std::str::FromStr as _;
+
 use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
+use ennead_model::NodeName;
 
 use super::SurvivorArgs;
 
@@ -37,6 +40,12 @@ pub(crate) enum DatabaseCommand {
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
+    },
+    /// Move the primary to a replica; applications wait, and get no errors
+    Switchover {
+        /// The new primary; default: any synchronous replica
+        #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+        to: Option<NodeName>,
     },
     /// Force a replica to become the primary after the others are permanently lost
     Promote(SurvivorArgs),

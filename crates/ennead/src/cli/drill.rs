@@ -71,6 +71,30 @@ pub(crate) enum DrillCommand {
         #[arg(long, value_parser = AppName::from_str)]
         app: Option<AppName>,
     },
+    /// Send requests at a fixed rate, and show what each part spends on one
+    Load(LoadArgs),
+}
+
+/// Arguments of `drill load`.
+#[derive(Debug, Args)]
+pub(crate) struct LoadArgs {
+    /// Paths that each connection requests in turn; default: the application's own
+    pub(crate) paths: Vec<String>,
+    /// Application that receives the requests; default: the first with a route
+    #[arg(long, value_parser = AppName::from_str)]
+    pub(crate) app: Option<AppName>,
+    /// Requests a minute
+    #[arg(long, default_value_t = 3000, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) rate: u32,
+    /// Open connections, spread over the sites
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) connections: u32,
+    /// How long each connection sends
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=3600))]
+    pub(crate) seconds: u32,
+    /// Print the report as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
 /// Options of every drill.

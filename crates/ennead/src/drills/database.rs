@@ -8,6 +8,8 @@ use std::time::Duration;
 use camino::Utf8PathBuf;
 use ennead_audit::{Tally, Verdict};
 use ennead_components::haproxy::{READ_PORT, WRITE_PORT};
+use ennead_components::kubelet::PODS_ADDRESS;
+use ennead_components::pooler;
 use ennead_drill::{
     DrillError, DrillOptions, DrillReport, PlatformInfo, Tell, evidence, may_begin, rehearse,
 };
@@ -91,6 +93,10 @@ fn ground(
         },
         write_port: WRITE_PORT,
         read_port: READ_PORT,
+        pooler: (
+            format!("{}.{}.internal", pooler::NAME, spec.platform),
+            format!("{PODS_ADDRESS}:{}", pooler::PORT).parse().or_exit(Exit::Internal)?,
+        ),
         repeat: format!("ennead --spec {} drill {}", global.spec, asked.repeat()),
     })
 }

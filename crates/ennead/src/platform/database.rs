@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
-use ennead_components::postgres::{SORT_ORDER, psql, roles_sql};
+use ennead_components::postgres::{SORT_ORDER, psql, shares_sql};
 use ennead_components::{Context, supabase};
 use ennead_model::{Inventory, NodeName};
 use futures::StreamExt as _;
@@ -137,7 +137,7 @@ pub(crate) async fn create_extensions(
 /// Returns a script that divides the connections among the databases.
 pub(crate) fn limits(session: &Session) -> String {
     let (spec, inventory) = (session.spec(), Inventory::empty());
-    roles_sql(&Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory })
+    shares_sql(&Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory })
 }
 
 /// Runs a script with `psql`, which stops at the first error. Its variables may be secret: they are passed through

@@ -63,8 +63,14 @@ impl Session {
 
     /// Returns a public address of the platform.
     pub(crate) async fn public_address(&self) -> Result<std::net::Ipv4Addr, CommandError> {
+        Ok(self.public_addresses().await?[0])
+    }
+
+    /// Returns all public addresses of the platform: at least one.
+    pub(crate) async fn public_addresses(&self) -> Result<Vec<std::net::Ipv4Addr>, CommandError> {
         let cloud = self.observe_cloud().await?.cloud;
-        self.floating_ips(&cloud).map(|(_, facts)| facts.ip).next().ok_or_else(|| {
+        let all: Vec<_> = self.floating_ips(&cloud).map(|(_, facts)| facts.ip).collect();
+        Some(all).filter(|all| !all.is_empty()).ok_or_else(|| {
             CommandError::new(Exit::Usage, "the platform has no public address")
                 .hint("see [entries] in the spec")
         })

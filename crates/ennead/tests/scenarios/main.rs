@@ -31,6 +31,7 @@ mod routine;
 mod secrets;
 mod stock_debian;
 mod story;
+mod switchover;
 mod system;
 mod update;
 
@@ -48,6 +49,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("intruder", intruder::run),
     ("move-in", move_in::run),
     ("routine", routine::run),
+    ("switchover", switchover::run),
     ("update", update::run),
     ("stock-debian", stock_debian::run),
 ];

@@ -50,7 +50,7 @@ pub(super) fn run() -> ExitCode {
         let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
         assert_eq!(
             lab.place.ennead(&shell).expect_code(0).out,
-            "jdbc:postgresql://db.core.internal:5000/visits\n"
+            "jdbc:postgresql://pooler.core.internal:5003/visits\n"
         );
         sql(lab, "SELECT cron.schedule('1 seconds', 'INSERT INTO visits DEFAULT VALUES')");
         wait_until("the job runs", || sql(lab, "SELECT count(*) > 4 FROM visits") == "t\n");
@@ -61,7 +61,7 @@ pub(super) fn run() -> ExitCode {
         assert!(dump.status.success(), "{}", String::from_utf8_lossy(&dump.stderr));
         std::fs::write(lab.place.path().join("out.dump"), dump.stdout).unwrap();
         let restore =
-            "createdb -p 5433 back && pg_restore -p 5433 -d back --no-owner --exit-on-error";
+            "createdb -p 5005 back && pg_restore -p 5005 -d back --no-owner --exit-on-error";
         let mut restore = lab.place.command(&[
             "ssh", OUTSIDE, "--", "runuser", "-u", "postgres", "--", "sh", "-c", restore,
         ]);

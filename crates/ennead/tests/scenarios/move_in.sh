@@ -1,15 +1,20 @@
 # shellcheck shell=sh
 # Starts a stock PostgreSQL with what ordinary databases have.
 set -eu
-nft insert rule inet ennead input tcp dport 5433 accept
+# The firewall must not drift, so the source borrows a port that is open to the database nodes, at another address.
+ip address add 192.0.2.9/32 dev lo
+for hook in prerouting output; do
+    nft "add table ip source; add chain ip source $hook { type nat hook $hook priority -100; }
+        add rule ip source $hook ip daddr 10.2.0.21 tcp dport 5433 dnat to 192.0.2.9:5005"
+done
 install -d -o postgres /srv/source
 cd /srv/source
 as_postgres() { runuser -u postgres -- "$@"; }
 as_postgres /usr/lib/postgresql/17/bin/initdb --locale en_US.UTF-8 --no-sync . > /dev/null
 echo 'host all all all scram-sha-256' >> pg_hba.conf
 systemd-run --unit source --uid postgres --service-type notify /usr/lib/postgresql/17/bin/postgres -D /srv/source \
-    -c port=5433 -c listen_addresses='*' -c wal_level=logical
-as_postgres psql -p 5433 -q -v ON_ERROR_STOP=1 <<'SQL'
+    -c port=5005 -c listen_addresses=192.0.2.9 -c wal_level=logical
+as_postgres psql -p 5005 -q -v ON_ERROR_STOP=1 <<'SQL'
 CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'p@ss+word';
 CREATE ROLE stranger;
 CREATE DATABASE shop OWNER stranger;

@@ -142,7 +142,10 @@ postgresql:
 {%- for peer in peers %}
     - hostssl all rewind {{ peer }}/32 cert map=members
 {%- endfor %}
-    - host all rewind,replicator,{{ pooler }},{{ backup }} all reject
+{%- for worker in workers %}
+    - hostssl postgres {{ crate::pooler::USER }} {{ worker }}/32 cert
+{%- endfor %}
+    - host all rewind,replicator,{{ pooler }},{{ backup }},{{ crate::pooler::USER }} all reject
     - local all rewind,replicator,{{ backup }} reject
 {%- if let Some(database) = cron_database %}
     # Its owner can log in only so that jobs run.

@@ -5,12 +5,14 @@ SELECT 'CREATE ROLE "{{ backup }}" LOGIN CONNECTION LIMIT 10 IN ROLE pg_read_all
     GRANT EXECUTE ON FUNCTION pg_backup_start, pg_backup_stop, pg_create_restore_point, pg_switch_wal TO "{{ backup }}"'
 WHERE to_regrole('"{{ backup }}"') IS NULL \gexec
 SELECT 'CREATE EXTENSION pg_stat_statements SCHEMA public; REVOKE ALL ON public.pg_stat_statements FROM PUBLIC' WHERE to_regclass('public.pg_stat_statements') IS NULL \gexec
--- The limits are those of roles, because the owner of a database could lift the database's own.
-WITH databases AS (SELECT datname, pg_get_userbyid(datdba) = datname AS is_owned FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1')),
-share AS (SELECT greatest({{ connections }} / greatest(count(*), 1), 1) AS connections FROM databases WHERE datname <> '{{ app }}'),
-wanted AS (
-    SELECT rolname, rolconnlimit, CASE WHEN rolname = datname || '_migrate' THEN 5 ELSE connections END AS connections
-    FROM share, databases JOIN pg_roles
-    ON is_owned AND starts_with(rolname, datname) AND substr(rolname, length(datname) + 1) ~ '^(|_migrate|_[0-9a-f]{ {{- digits -}} })$'
-    OR datname = 'supabase' AND rolname IN ('authenticator', 'supabase_auth_admin', 'supabase_storage_admin'))
-SELECT format('ALTER ROLE %I CONNECTION LIMIT %s', rolname, connections) FROM wanted WHERE rolconnlimit <> connections \gexec
+-- What the workers' poolers need, and no more.
+SELECT $sql$CREATE ROLE "{{ worker }}" LOGIN;
+    CREATE FUNCTION {{ POOLER }}.application(login text) RETURNS TABLE (name text, password text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog AS $$
+        SELECT rolname::text, rolpassword FROM pg_authid
+        WHERE rolname = login AND rolname ~ '^{{ APP }}$|_[0-9a-f]{ {{- LOGIN_DIGITS -}} }$' AND rolcanlogin AND NOT rolsuper AND NOT rolreplication
+    $$;
+    REVOKE ALL ON FUNCTION {{ POOLER }}.application FROM PUBLIC;
+    GRANT USAGE ON SCHEMA {{ POOLER }} TO "{{ worker }}";
+    GRANT EXECUTE ON FUNCTION {{ POOLER }}.application TO "{{ worker }}"$sql$
+WHERE to_regrole('"{{ worker }}"') IS NULL \gexec

@@ -10,7 +10,7 @@ use ennead_components::postgres::{self, interactive_psql};
 use ennead_components::{Context, leaf};
 use ennead_host::Command;
 use ennead_model::{Inventory, NodeName};
-use ennead_planner::plan::promote_plan;
+use ennead_planner::plan::{promote_plan, switchover_plan};
 use ennead_spec::vault::random_password;
 
 use crate::cli::database::DatabaseCommand;
@@ -19,7 +19,7 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::copy;
 use crate::platform::database::{NO_ADOPTION, limits, primary, query, role_of, run_script};
-use crate::platform::operation::continue_with;
+use crate::platform::operation::{announce, carry_out, continue_with, show};
 use crate::session::Session;
 use crate::ui;
 
@@ -63,6 +63,7 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
                 format!("{} is the primary. `ennead up` brings the lost servers back.", args.node);
             return continue_with(global, "database promote", args, promote_plan, &done).await;
         }
+        DatabaseCommand::Switchover { to } => return switch_over(global, to.as_ref()).await,
         DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,
         DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
         DatabaseCommand::Export { name } => manage::export(&open(name).await?, name).await?,
@@ -80,6 +81,19 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
                 .await?;
         }
     }
+    Ok(Exit::Done)
+}
+
+async fn switch_over(global: &Global, to: Option<&NodeName>) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    let lock = session.lock("database switchover", false).await?;
+    let plan = session.decide(&session.observe().await?, &[], |input| switchover_plan(input, to));
+    if !plan.blocked.is_empty() {
+        return show(&plan, false);
+    }
+    announce(&plan);
+    carry_out(&session, "database switchover", lock, &plan).await?;
+    ui::say(format!("{} is the primary.", primary(&session).await?));
     Ok(Exit::Done)
 }
 

@@ -69,7 +69,7 @@ pub(crate) async fn run(
     audited(&session, scenario.drill(), rehearsal).await
 }
 
-fn first_with_users(session: &Session) -> Result<&App, CommandError> {
+pub(super) fn first_with_users(session: &Session) -> Result<&App, CommandError> {
     let mut apps = session.spec().fleet.apps.values();
     apps.find(|app| app.is_public()).ok_or_else(|| {
         CommandError::new(Exit::Usage, "the spec has no application that users can reach")

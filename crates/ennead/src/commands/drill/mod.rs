@@ -5,6 +5,7 @@ mod cache;
 mod control;
 mod database;
 mod entry;
+mod load;
 
 use ennead_drill::{Drill, list};
 
@@ -35,6 +36,7 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
         DrillCommand::UpdateUnderLoad { app } => {
             apps::run(global, app.as_ref(), Scenario::Update).await
         }
+        DrillCommand::Load(args) => load::run(global, args).await,
         // Drills of the database.
         _ => Ok(Exit::Done),
     }

@@ -32,7 +32,7 @@ restore_plain() {
         /^-- Name: / { begun = 1 }
         /^\\(un)?restrict |^SET default_table_access_method/ { print; next }
         !begun { if (/^SET |^SELECT pg_catalog.set_config/) print; next }
-        !skip && !/^ALTER .* OWNER TO .*;$|^SET default_tablespace/ { print }' dump | sql target --single-transaction --file - > /dev/null
+        !skip && !/^ALTER .* OWNER TO .*;$|^SET default_tablespace/ { print }' dump | sql target --file - > /dev/null
 }
 
 # From now on, no import replaces the database. `mod.rs` reads this mark.
@@ -44,7 +44,10 @@ load() {
         pg_dump --format directory --jobs 4 --compress lz4 --exclude-extension pg_cron --file dump service=source
     fi
     echo "loading"
+    # The mark's commit waits for a replica, which then has all of this too.
+    export PGOPTIONS='-c synchronous_commit=off'
     if [ -d dump ] || [ "$(head -c 5 dump | tr -d '\0')" = PGDMP ]; then restore --jobs 4; else restore_plain; fi
+    unset PGOPTIONS
     sql target -c "SET client_min_messages = error" -c ANALYZE
     mark_complete
 }
@@ -99,7 +102,7 @@ stop_writes() {
 
 # Copies what logical replication leaves out: sequences, large objects and unlogged tables.
 copy_the_rest() {
-    sed 's/^/exclude table_data /' tables > filter
+    sed 's/^/exclude table_data /' copied > filter
     pg_dump --format custom --compress 0 --data-only --filter filter --large-objects --exclude-extension pg_cron --file dump service=source
     sql target > /dev/null <<'SQL'
 SELECT lo_unlink(oid) FROM pg_largeobject_metadata;
@@ -121,8 +124,8 @@ SQL
 
 finish() {
     wait_for target "NOT EXISTS (SELECT FROM pg_subscription_rel WHERE srsubstate <> 'r')" "all tables are copied"
-    sql target -c "$tables" > tables
-    if ! sql source -c "$tables" | diff tables -; then
+    sql target -c "$tables" > copied
+    if ! sql source -c "$tables" | diff copied -; then
         echo "tables have changed in the source since the import began; drop the database here, and import it again" >&2
         exit 1
     fi
@@ -139,15 +142,15 @@ finish() {
     pause=$(((${EPOCHREALTIME/./} - begun) / 100000))
     echo "Writes stopped for $((pause / 10)).$((pause % 10)) s. The database takes writes now; the source stays read-only."
     echo "comparing the tables"
-    cat <&$here > here
-    if ! digests source | tail -n +2 | diff here -; then
+    cat <&$here > ours
+    if ! digests source | tail -n +2 | diff ours -; then
         echo "these tables differ from the source: name, rows, digest" >&2
         exit 1
     fi
     sql source -c "BEGIN READ WRITE" -f - -c COMMIT <<< 'DROP PUBLICATION :"publication"'
     sql target -c "SET client_min_messages = error" -c ANALYZE -f - <<< \
         "SELECT 'REFRESH MATERIALIZED VIEW ' || oid::regclass FROM pg_class WHERE relkind = 'm' ORDER BY oid \gexec"
-    echo "$(wc -l < here) tables have the same rows."
+    echo "$(wc -l < ours) tables have the same rows."
 }
 
 "$mode"

@@ -1,0 +1,12 @@
+# Rules of Prometheus about the workers' poolers. README.md says what to do for each.
+groups:
+  - name: pooler
+    rules:
+      - alert: ApplicationsWaitForConnections
+        # Sampled every two minutes, so a single switchover is not enough.
+        expr: ennead_pooler_waiting_clients > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} clients wait for a connection to the database on {{ $labels.instance }}"
+          runbook: "`ennead psql` and `SELECT * FROM pg_stat_activity` show what holds the connections"

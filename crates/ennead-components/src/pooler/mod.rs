@@ -1,0 +1,33 @@
+//! The connection pooler beside the pods of each worker. See `README.md`.
+
+mod plan;
+
+use ennead_model::Node;
+
+pub use crate::NoOptions as Options;
+use crate::component::place_on;
+use crate::leaf::internal_name;
+use crate::{Component, Context, kubelet, postgres};
+
+pub const NAME: &str = "pooler";
+/// The port for pods, on [`kubelet::PODS_ADDRESS`].
+pub const PORT: u16 = 5003;
+/// The port on which a database node holds the pooler's clients, for as long as its connection is open.
+pub(crate) const HOLD_PORT: u16 = 5005;
+/// The system's user, and the role that looks up the passwords of applications. No database can have this name.
+pub(crate) const USER: &str = "ennead-pooler";
+
+/// Returns the name under which pods reach the pooler of their own node.
+pub fn host(context: &Context<'_>) -> String {
+    internal_name(context, NAME)
+}
+
+pub static COMPONENT: Component = Component {
+    after: &["base", "wireguard", "postgres"],
+    place: |_, nodes| {
+        let has_database = nodes.values().any(|node| node.components.contains(postgres::NAME));
+        let needs = |node: &&Node| has_database && node.components.contains(kubelet::NAME);
+        place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
+    },
+    ..Component::new(NAME, &plan::declare)
+};

@@ -1,0 +1,136 @@
+//! What the pooler needs on a worker.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+
+use super::{HOLD_PORT, NAME, PORT, USER, host};
+use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
+use crate::kubelet::PODS_ADDRESS;
+use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::postgres::{self, Shares};
+use crate::render::render;
+use crate::{Context, Declaration, Peers, SecretRequest, Usage, pgbouncer};
+
+const CONFIG_PATH: &str = "/etc/ennead-pooler/pgbouncer.ini";
+const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
+const ROUTE_PATH: &str = "/etc/ennead-pooler/route.cfg";
+/// HAProxy expects the key at the certificate's path with `.key` appended.
+const KEY_PATH: &str = "/etc/ennead-pooler/pooler.pem.key";
+/// The port on loopback that leads to the primary.
+const ROUTE_PORT: u16 = 5004;
+const SECRET: &str = "pooler-lookup";
+
+const OWN: Purpose<'static> = Purpose {
+    name: NAME,
+    common_name: USER,
+    usage: Usage::Both,
+    directory: "/etc/ennead-pooler",
+    owner: "root",
+    group: USER,
+};
+
+#[derive(Template)]
+#[template(path = "pooler/templates/pgbouncer.ini", escape = "none")]
+struct Config<'a> {
+    /// How many connections this node may open to each database of the spec, and to any other.
+    pools: BTreeMap<&'a str, u32>,
+    other_pool: u32,
+    clients_max: u32,
+}
+
+#[derive(Template)]
+#[template(path = "pooler/templates/route.cfg", escape = "none")]
+struct Route<'a> {
+    node: &'a Node,
+    instances: Vec<&'a Node>,
+}
+
+fn config(context: &Context<'_>) -> String {
+    let shares = Shares::of(context);
+    let pool = |share: u32| Shares::pool(share, context.fleet.running(NAME).count());
+    render(&Config {
+        pools: shares.named.iter().map(|(name, share)| (*name, pool(*share))).collect(),
+        other_pool: pool(shares.others),
+        clients_max: context.options.pgbouncer.clients_max,
+    })
+}
+
+fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
+    let route = Route { node, instances: context.fleet.running(postgres::NAME).collect() };
+    // Nobody needs this password. Without one, any client could log in as the role.
+    let users = format!("\"{USER}\" \"{}\"\n", Ref::new(RefKind::Secret, SECRET));
+    let psql = format!("/usr/lib/postgresql/{}/bin/psql", context.options.postgres.version);
+    let console = format!(
+        "#!/bin/sh\n# Written by ennead. Sends a command to the pooler's console; run it as {USER}.\n\
+         exec {psql} -XAt -h /run/{USER} -p {PORT} -U pgbouncer -d pgbouncer -c \"$1\"\n"
+    );
+    let system = |name: &str, text: &str| {
+        file(&format!("/etc/systemd/system/{USER}{name}"), text.replace("ADDRESS", PODS_ADDRESS))
+    };
+    vec![
+        file(CONFIG_PATH, config(context)),
+        secret_file(USERS_PATH, users, "root", USER),
+        file(ROUTE_PATH, render(&route)),
+        script("/etc/ennead-pooler/console", console),
+        system(".service", include_str!("templates/pooler.service")),
+        system("-route.service", include_str!("templates/route.service")),
+        system("-hold.socket", include_str!("templates/hold.socket")),
+        system("-hold@.service", include_str!("templates/hold.service")),
+    ]
+}
+
+pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
+    let mut certificate = leaf(context, node, &OWN);
+    certificate.dns_names.push(host(context));
+    certificate.key_path = KEY_PATH.into();
+    let of = |name: &str, files: &[&str]| {
+        let files = files.iter().chain(&[KEY_PATH, CA_PATH]).map(Into::into);
+        let watches: Vec<_> = files.chain([OWN.cert_path()]).collect();
+        unit(&format!("{USER}{name}.service"), OnChange::Reload, &watches)
+    };
+    // The packages start these units.
+    let unused = ["haproxy", "pgbouncer"].into_iter().filter(|it| !node.components.contains(*it));
+    let mut units: Vec<_> = unused.map(|it| unit_off(&format!("{it}.service"))).collect();
+    let own = [
+        unit("ennead-pooler-hold.socket", OnChange::Nothing, &[]),
+        of("-route", &[ROUTE_PATH]),
+        of("", &[CONFIG_PATH, USERS_PATH]),
+    ];
+    units.extend(own);
+    let answers = |address: &str, port| Condition::Tcp { address: format!("{address}:{port}") };
+    let client = format!("postgresql-client-{}", context.options.postgres.version);
+    Declaration {
+        packages: vec!["haproxy".to_owned(), "pgbouncer".to_owned(), client],
+        users: vec![NodeAction::User {
+            name: USER.to_owned(),
+            home: "/nonexistent".into(),
+            groups: Vec::new(),
+        }],
+        directories: vec![directory(OWN.directory, "root", USER, 0o750)],
+        certificates: vec![certificate],
+        secrets: vec![SecretRequest {
+            name: SECRET.to_owned(),
+            purpose: "keeps clients of the workers' poolers from using their own role".to_owned(),
+        }],
+        files: files(context, node),
+        units,
+        ports: vec![
+            tcp(PORT, Peers::Own, "the primary for pods").for_containers(),
+            tcp(HOLD_PORT, peers(&[postgres::NAME]), "holds clients during a switchover")
+                .accepts(&[postgres::PATRONI.name]),
+        ],
+        samples: include_str!("templates/samples").to_owned(),
+        alerts: include_str!("alerts.yml").to_owned(),
+        health: Some(Condition::All {
+            of: vec![
+                answers(PODS_ADDRESS, PORT),
+                Condition::UnitActive { unit: format!("{USER}-route.service") },
+            ],
+        }),
+        health_deadline_s: 30,
+        memory_mib: pgbouncer::memory_mib(context),
+        ..Declaration::default()
+    }
+}

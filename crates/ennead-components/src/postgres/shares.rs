@@ -1,0 +1,91 @@
+//! Divides PostgreSQL's connections among the databases.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use ennead_model::Finding;
+
+use super::{APP, connections_max};
+use crate::kubernetes::apps::LOGIN_DIGITS;
+use crate::render::render;
+use crate::{Context, pooler};
+
+/// How many connections the logins of each database may have.
+#[derive(Template)]
+#[template(path = "postgres/templates/shares.sql", escape = "none")]
+pub(crate) struct Shares<'a> {
+    /// For the databases that the spec names.
+    pub(crate) named: BTreeMap<&'a str, u32>,
+    /// For all others together.
+    pub(crate) others: u32,
+}
+
+/// Returns how many connections the spec's databases may have together. The rest is for other databases, migrations,
+/// monitoring and operators.
+fn available(context: &Context<'_>) -> u32 {
+    connections_max(context) / 5 * 4
+}
+
+/// Returns the smallest share that works: one connection for each worker, and two that bypass the poolers.
+fn least(context: &Context<'_>) -> u32 {
+    u32::try_from(context.fleet.running(pooler::NAME).count() + 2).unwrap_or(u32::MAX)
+}
+
+impl<'a> Shares<'a> {
+    /// Gives each database what `connections` says. The others get the rest, by the memory of their applications.
+    pub(crate) fn of(context: &Context<'a>) -> Self {
+        let set = &context.options.postgres.connections;
+        let mut named: BTreeMap<&str, u32> = set.iter().map(|(it, n)| (it.as_str(), *n)).collect();
+        let mut weights = BTreeMap::<&str, u64>::new();
+        for app in context.fleet.apps.values() {
+            if let Some(name) = app.database.as_deref().filter(|it| !set.contains_key(*it)) {
+                *weights.entry(name).or_default() +=
+                    u64::from(app.replicas.max(1)) * u64::from(app.memory_mib);
+            }
+        }
+        let least = least(context);
+        let taken = named.values().copied().chain(weights.values().map(|_| least));
+        let rest = taken.fold(available(context), u32::saturating_sub);
+        let whole = weights.values().sum::<u64>().max(1);
+        let share = |weight| least + u32::try_from(u64::from(rest) * weight / whole).unwrap_or(0);
+        named.extend(weights.iter().map(|(name, weight)| (*name, share(*weight))));
+        let unused = if weights.is_empty() { rest } else { 0 };
+        Self { named, others: unused.max(connections_max(context) / 10) }
+    }
+
+    /// Returns the pool of each of several poolers. A quarter of the share is left for connections that bypass them.
+    pub(crate) fn pool(share: u32, poolers: usize) -> u32 {
+        (share.saturating_mul(3) / 4 / u32::try_from(poolers.max(1)).unwrap_or(u32::MAX)).max(1)
+    }
+}
+
+/// Returns a script that sets the limit of each login. It does nothing on a replica.
+pub fn shares_sql(context: &Context<'_>) -> String {
+    render(&Shares::of(context))
+}
+
+pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
+    let place = "components.postgres.connections";
+    let (shares, least, available) = (Shares::of(context), least(context), available(context));
+    let mut findings = Vec::new();
+    let is_name = |name: &str| {
+        name.starts_with(|c: char| c.is_ascii_lowercase())
+            && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+            && (name == APP || !super::is_reserved(name))
+    };
+    for (name, share) in &context.options.postgres.connections {
+        if !is_name(name) || *share < least {
+            let message = format!("needs the name of a database, and at least {least} connections");
+            findings.push(Finding::error("postgres-share", format!("{place}.{name}"), message));
+        }
+    }
+    let wanted: u64 = shares.named.values().copied().map(u64::from).sum();
+    if wanted > u64::from(available) && context.fleet.running(super::NAME).next().is_some() {
+        let message = format!(
+            "the databases need {wanted} connections, but PostgreSQL has {available} for them"
+        );
+        let hint = "lower `connections`, or raise `connections_max`; a fifth of that is kept for the platform";
+        findings.push(Finding::error("postgres-connections", place, message).hint(hint));
+    }
+    findings
+}

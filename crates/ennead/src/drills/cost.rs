@@ -1,0 +1,92 @@
+//! Measures the processor time of the platform's parts, from the kernel's accounts of each unit.
+
+use std::collections::BTreeMap;
+
+use ennead_host::Command;
+use ennead_host::clock::Stopwatch;
+use ennead_model::{Fleet, NodeName};
+use futures::future::try_join_all;
+use serde::Serialize;
+
+use crate::error::CommandError;
+use crate::session::Session;
+
+/// In a lab on a machine with both versions of control groups, version 2 is in `unified`.
+const READ: &str = "cd /sys/fs/cgroup; cd unified 2> /dev/null; grep -s usage_usec system.slice/*.service/cpu.stat kubepods*/cpu.stat; true";
+const POOLER: &str = "pooler";
+/// The parts, each with the beginnings of its units' names.
+const PARTS: [(&str, &[&str]); 5] = [
+    ("entry", &["haproxy"]),
+    ("application", &["kubepods"]),
+    (POOLER, &["ennead-pooler", "pgbouncer"]),
+    ("PostgreSQL", &["patroni"]),
+    ("logs", &["systemd-journal", "ennead-journal", "ennead-containers", "ennead-logs"]),
+];
+
+/// Processor seconds of each part on each node.
+type Seconds = BTreeMap<(NodeName, &'static str), f64>;
+
+/// The processor time so far.
+pub(crate) struct Reading {
+    seconds: Seconds,
+    at_s: f64,
+}
+
+impl Reading {
+    pub(crate) async fn take(session: &Session, clock: &Stopwatch) -> Result<Self, CommandError> {
+        let nodes = session.pool().names();
+        let read = |node| session.run_on(node, Command::new("sh").args(["-c", READ]));
+        let mut seconds = Seconds::new();
+        for (node, text) in nodes.iter().zip(try_join_all(nodes.iter().map(read)).await?) {
+            for (path, used) in text.lines().filter_map(|line| line.split_once(' ')) {
+                let unit = path.trim_start_matches("system.slice/");
+                let is_its = |units: &[&str]| units.iter().any(|it| unit.starts_with(it));
+                let part = PARTS.iter().find(|it| is_its(it.1)).map_or("others", |it| it.0);
+                *seconds.entry((node.clone(), part)).or_default() +=
+                    used.parse::<f64>().unwrap_or_default() / 1e6;
+            }
+        }
+        Ok(Self { seconds, at_s: clock.elapsed().as_secs_f64() })
+    }
+}
+
+/// What requests cost beyond the idle platform.
+#[derive(Debug, Serialize)]
+pub(crate) struct Cost {
+    /// Processor time for one request, in microseconds.
+    pub(crate) parts_us: Vec<(&'static str, f64)>,
+    /// What runs out of processor time first, if the cost stays the same, and at how many requests a minute.
+    pub(crate) full_first: Option<(String, f64)>,
+}
+
+/// Computes the cost from readings before a quiet time, before the requests and after them.
+pub(crate) fn cost(fleet: &Fleet, [quiet, before, after]: &[Reading; 3], requests: u32) -> Cost {
+    let used = |from: &Reading, to: &Reading, key| {
+        from.seconds.get(key).zip(to.seconds.get(key)).map_or(0.0, |(from, to)| to - from)
+    };
+    let mut each = Seconds::new();
+    for key in after.seconds.keys() {
+        let idle = used(quiet, before, key) / (before.at_s - quiet.at_s);
+        let more = used(before, after, key) - idle * (after.at_s - before.at_s);
+        each.insert(key.clone(), more.max(0.0) / f64::from(requests.max(1)));
+    }
+    let mut limits = Vec::new();
+    for node in fleet.nodes.values() {
+        let own: Vec<_> = each.iter().filter(|(key, _)| key.0 == node.name).collect();
+        if let Some(((_, part), _)) = own.iter().max_by(|a, b| a.1.total_cmp(b.1)) {
+            let what = format!("{} ({}), mostly with {part}", node.name, node.server_type);
+            limits.push((what, f64::from(node.cores) / own.iter().map(|it| it.1).sum::<f64>()));
+        }
+        if let Some(pooler) = each.get(&(node.name.clone(), POOLER)) {
+            limits
+                .push((format!("the pooler on {}, which uses one core", node.name), 1.0 / pooler));
+        }
+    }
+    let first = limits.into_iter().filter(|it| it.1.is_finite()).min_by(|a, b| a.1.total_cmp(&b.1));
+    let of = |part| each.iter().filter(|(key, _)| key.1 == part).fold(0.0, |sum, it| sum + it.1);
+    let parts = PARTS.iter().map(|it| it.0).chain(["others"]);
+    Cost {
+        parts_us: parts.map(|part| (part, of(part) * 1e6)).collect(),
+        full_first: first.map(|(what, each_second)| (what, each_second * 60.0)),
+    }
+}

@@ -1,0 +1,114 @@
+//! Sends requests at a fixed rate with `h2load`, and reads its log.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use ennead_host::{Command, Host as _, LocalHost};
+use futures::future::try_join_all;
+use serde::Serialize;
+
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+
+/// New connections a second, at most. Each costs a TLS handshake, and real users do not arrive at once.
+const ARRIVALS_MAX: f64 = 250.0;
+/// How long the last answers may take, in seconds.
+const GRACE_S: f64 = 30.0;
+
+/// What to send.
+pub(crate) struct Load<'a> {
+    pub(crate) addresses: &'a [Ipv4Addr],
+    pub(crate) urls: Vec<String>,
+    /// Requests a minute.
+    pub(crate) rate: u32,
+    pub(crate) connections: u32,
+    pub(crate) seconds: u32,
+}
+
+/// What came back.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Answers {
+    pub(crate) sent: u32,
+    /// Requests without an answer, or with a status of 400 or more.
+    pub(crate) failed: u32,
+    /// The status of the first of them that had one.
+    pub(crate) status: Option<u32>,
+    /// Requests a minute, while all connections were open.
+    pub(crate) rate: f64,
+    pub(crate) p50_ms: f64,
+    pub(crate) p99_ms: f64,
+}
+
+impl Load<'_> {
+    /// Each connection sends at its own even pace. They begin one after another, so that their requests do not bunch.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "small counts")]
+    pub(crate) async fn send(&self) -> Result<Answers, CommandError> {
+        let sites = self.addresses.len().min(self.connections as usize) as u32;
+        let each = self.connections.div_ceil(sites);
+        let all = f64::from(each * sites);
+        let interval_s = all * 60.0 / f64::from(self.rate);
+        let ramp_s = (all / ARRIVALS_MAX / interval_s).ceil() * interval_s;
+        let period_ms = (ramp_s * 1000.0 / f64::from(each)).floor().max(1.0);
+        let requests = ((ramp_s + f64::from(self.seconds)) / interval_s).ceil() as u32 + 1;
+        let life_s = f64::from(requests) * interval_s + GRACE_S;
+        let run = async |address: &Ipv4Addr| {
+            let script =
+                r#"ulimit -n "$(ulimit -Hn)"; exec h2load --log-file /dev/fd/3 "$@" 3>&1 >&2"#;
+            let options = format!(
+                "--h1 --connect-to {address}:443 --clients {each} --requests {} --rps {} --rate 1 \
+                 --rate-period {period_ms}ms --connection-active-timeout {life_s:.0}s",
+                each.saturating_mul(requests),
+                1.0 / interval_s
+            );
+            let command = Command::new("sh").args(["-c", script, "sh"]).args(options.split(' '));
+            let deadline = Duration::from_secs_f64(ramp_s + life_s + GRACE_S);
+            let command = command.args(&self.urls).deadline(deadline);
+            let output = LocalHost::new("this machine").run(&command).await;
+            let output = output.or_exit(Exit::DrillFailed)?;
+            if output.success() {
+                return Ok(output.stdout_text());
+            }
+            let message = format!("h2load did not run: {}", output.stderr_tail());
+            Err(CommandError::new(Exit::Usage, message).hint("Debian has it in `nghttp2-client`"))
+        };
+        let logs = try_join_all(self.addresses.iter().take(sites as usize).map(run)).await?;
+        let sent = (each * sites).saturating_mul(requests);
+        Ok(read(&logs.concat(), sent, ramp_s, f64::from(self.seconds)))
+    }
+}
+
+/// Reads lines with a request's start in microseconds, its status and its duration in microseconds.
+fn read(log: &str, sent: u32, ramp_s: f64, seconds: f64) -> Answers {
+    let row = |line: &str| {
+        let mut fields = line.split('\t');
+        let start_s = fields.next()?.parse::<f64>().ok()? / 1e6;
+        Some((start_s, fields.next()?.parse::<u32>().ok()?, fields.next()?.parse::<f64>().ok()?))
+    };
+    let rows: Vec<_> = log.lines().filter_map(row).collect();
+    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    let full_s = rows.iter().map(|row| row.0).fold(f64::MAX, f64::min) + ramp_s;
+    let steady = rows.iter().filter(|row| (full_s..full_s + seconds).contains(&row.0));
+    let mut times: Vec<f64> = steady.map(|row| row.2 / 1000.0).collect();
+    times.sort_by(f64::total_cmp);
+    let percentile = |percent| times.get(times.len() * percent / 100).copied().unwrap_or_default();
+    let is_good = |status: &u32| (200..400).contains(status);
+    Answers {
+        sent,
+        failed: sent.saturating_sub(count(rows.iter().filter(|row| is_good(&row.1)).count())),
+        status: rows.iter().map(|row| row.1).find(|it| !is_good(it)),
+        rate: f64::from(count(times.len())) * 60.0 / seconds,
+        p50_ms: percentile(50),
+        p99_ms: percentile(99),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn requests_that_the_log_lacks_have_failed() {
+        let log = "1000000\t200\t9000\n2000000\t200\t2000\n2500000\t503\t4000\n2600000\t-1\t1\n";
+        let answers = super::read(log, 6, 1.0, 1.0);
+        assert_eq!((answers.failed, answers.status), (4, Some(503)));
+        assert_eq!(format!("{} {}", answers.rate, answers.p99_ms), "120 4");
+    }
+}

@@ -1,0 +1,148 @@
+//! Moves the primary and the public address under clients that never retry or reconnect.
+
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::checks::Checks;
+use super::core::{deploy, visit_at};
+use super::lab::{TestLab, wait_until};
+
+const WORKER: &str = "core-4";
+const DATABASES: [&str; 3] = ["core-1", "core-2", "core-3"];
+const CONSOLE: &str = "runuser -u ennead-pooler /etc/ennead-pooler/console";
+
+pub(super) fn run() -> ExitCode {
+    let mut checks = Checks::new(TestLab::new("switchover", include_str!("core.toml")));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("an application is deployed", |lab| {
+        deploy(lab);
+        let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
+        let login = lab.place.ennead(&shell).expect_code(0).out + "PGHOSTADDR=169.254.20.10\n";
+        lab.place.ennead_with_input(&["ssh", WORKER, "--", "tee", "/root/login"], &login);
+    });
+    checks.run("a second `up` changes nothing", TestLab::expect_settled);
+    checks.run("ten switchovers fail no transaction of 20 clients", switch_over);
+    checks.run("the drill agrees", |lab| {
+        lab.place.ennead(&["drill", "switchover", "--rto-limit", "300"]).expect_code(0);
+    });
+    checks.run("a pooler that is never released goes on by itself", |lab| {
+        lab.on_ok("core-1", "systemd-run --unit stuck /etc/patroni/hold-clients sleep 600");
+        wait_until("the pooler holds its clients", || {
+            lab.on_ok(WORKER, &format!("{CONSOLE} 'SHOW STATE'")).contains("paused|yes")
+        });
+        assert!(visit(lab).ends_with(" visits\n"));
+        lab.on_ok("core-1", "systemctl stop stuck");
+    });
+    checks.run("an idle connection outlives a power loss", |lab| {
+        let wait = r"'\! touch /root/idle; until [ -e /root/go ]; do sleep 0.2; done'";
+        start(lab, "idle", &format!("psql -c 'SELECT 1' -c {wait} -c 'DELETE FROM visits'"));
+        wait_until("the client is idle", || lab.on(WORKER, "test -e /root/idle").code == 0);
+        lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
+        assert!(finish(lab, "idle", "touch /root/go").contains("DELETE "));
+    });
+    checks.run("without a primary, new transactions wait", |lab| {
+        let primary = lab.primary();
+        let replicas = DATABASES.into_iter().filter(|node| *node != primary);
+        replicas.chain([&*primary]).for_each(|it| drop(lab.on_ok(it, "systemctl stop patroni")));
+        start(lab, "waits", "psql -c 'DELETE FROM visits'");
+        wait_until("the client waits", || {
+            lab.on_ok(WORKER, &format!("{CONSOLE} 'SHOW CLIENTS'")).contains("|waiting")
+        });
+        drop(DATABASES.map(|node| lab.on_ok(node, "systemctl start patroni")));
+        assert!(finish(lab, "waits", "true").contains("DELETE "));
+        lab.expect_settled();
+    });
+    checks.run("maintenance of each load balancer fails no request", maintain);
+    checks.run("a worker can look up only the logins of applications", |lab| {
+        let tls = "sslcert=pooler.pem sslkey=pooler.pem.key host=127.0.0.1 port=5004";
+        let ask = |sql: &str| {
+            let psql = format!("psql '{tls} user=ennead-pooler dbname=postgres' -Atc \"{sql}\"");
+            lab.on(WORKER, &format!("cd /etc/ennead-pooler; {psql}"))
+        };
+        lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+        let all = "SELECT name FROM pg_roles, pooler.application(rolname) ORDER BY 1";
+        let names = ask(all).expect_code(0).out;
+        assert!(names.starts_with("app\nvisits_") && names.lines().count() == 2, "{names}");
+        assert!(ask("SELECT pooler.lookup('reports')").err.contains("permission denied"));
+    });
+    checks.run("the drill of load counts errors", |lab| {
+        let load = |path| {
+            lab.place
+                .ennead(&["drill", "load", path, "--rate", "3000", "--seconds", "5", "--json"])
+                .json()
+        };
+        let report = load("/visits/last");
+        assert!(report["answers"]["failed"] == 0 && report["answers"]["rate"] != 0.0, "{report}");
+        assert_eq!(load("/visits/none")["answers"]["status"], 404);
+    });
+    checks.finish()
+}
+
+fn visit(lab: &TestLab) -> String {
+    visit_at(lab.addresses()[0], 60)
+}
+
+/// Starts a client on the worker, with the application's login.
+fn start(lab: &TestLab, name: &str, command: &str) {
+    let options = format!("-p EnvironmentFile=/root/login -p StandardOutput=file:/root/{name}.out");
+    lab.on_ok(
+        WORKER,
+        &format!("systemd-run --unit {name} --working-directory /root {options} {command}"),
+    );
+}
+
+/// Runs a command that makes a client end, and returns what the client has printed.
+fn finish(lab: &TestLab, name: &str, end: &str) -> String {
+    let wait = format!("while systemctl -q is-active {name}; do sleep 0.2; done");
+    let printed = lab.on_ok(WORKER, &format!("{end}; {wait}; cat /root/{name}.out"));
+    assert_ne!(lab.on(WORKER, &format!("systemctl is-failed {name}")).code, 0, "{printed}");
+    printed
+}
+
+fn switch_over(lab: &TestLab) {
+    let script =
+        "BEGIN;\nINSERT INTO visits DEFAULT VALUES;\n\\sleep 100 ms\nCOMMIT;\n\\sleep 100 ms\n";
+    lab.place.ennead_with_input(&["ssh", WORKER, "--", "tee", "/root/script"], script);
+    start(
+        lab,
+        "clients",
+        "/usr/lib/postgresql/17/bin/pgbench -n -M prepared -c 20 -T 3600 -f script -l",
+    );
+    for round in 0..10 {
+        let before = lab.primary();
+        let to = DATABASES.into_iter().find(|node| *node != before && round % 2 == 0);
+        let to = to.map(|node| ["--to", node]);
+        let command =
+            [&["database", "switchover"][..], to.as_ref().map_or(&[][..], |it| it)].concat();
+        lab.place.ennead(&command).expect_code(0);
+        assert_ne!(lab.primary(), before);
+    }
+    // pgbench ends at this signal, and fails if a client has had an error.
+    let report = finish(lab, "clients", "systemctl kill -s ALRM clients");
+    assert!(report.contains("failed transactions: 0 ") && !report.contains("abort"), "{report}");
+    let longest = "awk '$3 > most { most = $3 } END { print NR, \"transactions, the longest\", most / 1e6, \"s\" }'";
+    print!("{}", lab.on_ok(WORKER, &format!("{longest} /root/pgbench_log.*")));
+    lab.place.ennead(&["database", "switchover", "--to", WORKER]).expect_code(4);
+}
+
+fn maintain(lab: &TestLab) {
+    let is_over = AtomicBool::new(false);
+    let browse = || {
+        let visits = std::iter::from_fn(|| (!is_over.load(Ordering::Relaxed)).then(|| visit(lab)));
+        visits.filter(|answer| !answer.ends_with(" visits\n")).collect::<Vec<_>>()
+    };
+    // Each request is in progress for half a second, so every move finds some.
+    let slow = "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.5); RETURN NULL; END'; \
+                CREATE TRIGGER slow AFTER INSERT ON visits EXECUTE FUNCTION slow()";
+    super::core::sql(lab, slow);
+    std::thread::scope(|scope| {
+        let visitors = [(); 3].map(|()| scope.spawn(browse));
+        let ends = DATABASES.map(|node| {
+            [&["maintenance", node][..], &["maintenance", node, "--end"]]
+                .map(|it| lab.place.ennead(it))
+        });
+        is_over.store(true, Ordering::Relaxed);
+        ends.into_iter().flatten().for_each(|answer| drop(answer.expect_code(0)));
+        assert_eq!(visitors.map(|it| it.join().unwrap()).concat(), [""; 0]);
+    });
+}

@@ -1,0 +1,183 @@
+//! Measures what a small platform carries with a thin application, and writes the page.
+
+use std::fmt::Write as _;
+use std::fs::{self, File};
+use std::process::{Command, Stdio};
+
+use anyhow::Context as _;
+use serde_json::Value;
+
+use crate::machine::machine;
+
+const PAGE: &str = "docs/reference/measurements-app.md";
+const FOLDER: &str = "target/bench-app";
+/// Requests a minute: the plan's rate, and steps around it.
+const RATES: [u32; 5] = [50_000, 100_000, 150_000, 200_000, 300_000];
+const PLAN_RATE: u32 = 100_000;
+const SECONDS: u32 = 20;
+const SECOND_SITE: &str = r#"
+[sites.other]
+location = "nbg1"
+private_prefix = "10.2.0.0/24"
+
+[nodes.other]
+site = "other"
+tier = "data"
+address = "10.2.0.11"
+remove = ["etcd", "postgres", "pgbouncer"]
+"#;
+
+pub(crate) fn run() -> anyhow::Result<()> {
+    crate::run(crate::cargo().args(["build", "--package", "ennead"]))?;
+    fs::create_dir_all(format!("{FOLDER}/visits"))?;
+    fs::write(format!("{FOLDER}/ennead.toml"), include_str!("spec.toml"))?;
+    let dockerfile = "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
+    fs::write(format!("{FOLDER}/visits/Dockerfile"), dockerfile)?;
+    let mut go = Command::new("go");
+    go.current_dir("examples/apps/visits").env("CGO_ENABLED", "0");
+    crate::run(go.args([
+        "build",
+        "-buildvcs=false",
+        "-o",
+        &format!("../../../{FOLDER}/visits/visits"),
+    ]))?;
+    // A killed benchmark leaves its lab behind.
+    output(&mut ennead(&["lab", "down"]))?;
+    let page = measure();
+    let removed = output(&mut ennead(&["lab", "down"]));
+    let page = page?;
+    let before = fs::read_to_string(PAGE).unwrap_or_default();
+    let by_people = before.find("\n## What the figures mean").map_or("", |at| &before[at..]);
+    fs::write(PAGE, format!("{page}{by_people}"))?;
+    println!("{page}");
+    removed.map(drop)
+}
+
+fn measure() -> anyhow::Result<String> {
+    for command in [&["lab", "up"][..], &["up"], &["deploy"]] {
+        output(&mut ennead(command))?;
+    }
+    let mut page = format!(
+        "# Measurements of load\n\nWritten by `cargo xtask bench app`. Two servers and the client share a machine with {}.\n\n\
+         ## Requests\n\nEach goes over HTTPS through the entry to a pod of `examples/apps/visits`, which makes one indexed query. \
+         The last columns are processor time for one request, in microseconds.\n\n\
+         | a minute, asked | reached | failed | p50 | p99 | entry | application | pooler | PostgreSQL | logs | others | all |\n\
+         |---|---|---|---|---|---|---|---|---|---|---|---|\n",
+        machine()?
+    );
+    for rate in RATES {
+        let report = load(rate, 100, SECONDS)?;
+        let parts = report["cost"]["parts_us"].as_array().context("the drill reported no cost")?;
+        let parts: Vec<f64> = parts.iter().filter_map(|part| part[1].as_f64()).collect();
+        let cells = parts.iter().copied().chain([parts.iter().sum()]).map(|it| format!("{it:.0}"));
+        let cells = cells.collect::<Vec<_>>().join(" | ");
+        writeln!(page, "| {rate} | {} | {cells} |", answers(&report))?;
+        if report["passed"] != true {
+            break;
+        }
+    }
+    writeln!(
+        page,
+        "\nThe same program on a bare PostgreSQL, without TLS, pooler and logs, takes {:.0} microseconds at {PLAN_RATE} a minute.",
+        bare()?
+    )?;
+    Ok(page + &connections()?)
+}
+
+fn load(rate: u32, connections: u32, seconds: u32) -> anyhow::Result<Value> {
+    let options = format!("--rate {rate} --connections {connections} --seconds {seconds} --json");
+    let mut drill = ennead(&["drill", "load", "/visits/last"]);
+    let report = drill.args(options.split(' ')).stderr(Stdio::inherit()).output()?.stdout;
+    serde_json::from_slice(&report).context("the drill gave no report")
+}
+
+fn answers(report: &Value) -> String {
+    let of = |key: &str| report["answers"][key].as_f64().unwrap_or_default();
+    let (rate, failed, sent) = (of("rate"), of("failed"), of("sent"));
+    format!("{rate:.0} | {failed} of {sent} | {:.1} ms | {:.1} ms", of("p50_ms"), of("p99_ms"))
+}
+
+/// Returns the processor time for one request of the application and PostgreSQL alone, in microseconds.
+fn bare() -> anyhow::Result<f64> {
+    let program = File::open(format!("{FOLDER}/visits/visits"))?;
+    output(on("rest", "cat > /root/visits; chmod +x /root/visits").stdin(program))?;
+    output(&mut on("rest", include_str!("bare.sh")))?;
+    let used = || {
+        let sum = "awk '/usage_usec/ { all += $2 } END { print all }'";
+        number(&mut on("rest", &format!("{sum} /sys/fs/cgroup/system.slice/bare-*/cpu.stat")))
+    };
+    let pid = output(Command::new("pgrep").args(["--newest", "--full", "^/root/visits$"]))?;
+    let (before, requests) = (used()?, PLAN_RATE / 60 * SECONDS);
+    let load = format!(
+        "--target {} --net h2load --h1 -c 100 -r 1 --rate-period 1ms --rps {} -n {requests} http://127.0.0.1:8080/visits/last",
+        pid.trim(),
+        f64::from(PLAN_RATE) / 6000.0
+    );
+    let report = output(Command::new("nsenter").args(load.split(' ')))?;
+    anyhow::ensure!(report.contains(&format!("{requests} 2xx")), "bare requests failed: {report}");
+    let after = used()?;
+    output(&mut on("rest", "systemctl stop bare-application bare-database"))?;
+    Ok((after - before) / f64::from(requests))
+}
+
+fn connections() -> anyhow::Result<String> {
+    fs::write(format!("{FOLDER}/ennead.toml"), [include_str!("spec.toml"), SECOND_SITE].concat())?;
+    output(&mut ennead(&["up"]))?;
+    let (report, entry) = growth("other", "haproxy", || load(30_000, 10_000, 20))?;
+    let login = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
+    fs::write(format!("{FOLDER}/login"), output(&mut ennead(&login))?)?;
+    let clients = "set -a; . /dev/stdin; PGHOSTADDR=169.254.20.10; ulimit -n 4096; \
+                   echo 'SELECT max(at) FROM visits' | pgbench -n -c 1500 -R 500 -t 10 -f -";
+    let mut clients = on("rest", clients);
+    clients.stdin(File::open(format!("{FOLDER}/login"))?);
+    let (printed, pooler) = growth("rest", "ennead-pooler", || output(&mut clients))?;
+    anyhow::ensure!(
+        printed.contains("processed: 15000/15000"),
+        "database clients failed: {printed}"
+    );
+    Ok(format!(
+        "\n## Connections\n\n| open at once | requests a minute | failed | p50 | p99 | memory for each |\n|---|---|---|---|---|---|\n\
+         | 10,000 with HTTPS, over two load balancers | {} | {:.0} KiB in HAProxy |\n\
+         | 1,500 database clients of one worker | | 0 of 15000 | | | {:.0} KiB in PgBouncer |\n",
+        answers(&report),
+        entry / 5000.0,
+        pooler / 1500.0
+    ))
+}
+
+/// Restarts a unit, does the work, and returns by how many KiB the unit's memory has grown at its peak.
+fn growth<T>(
+    node: &str,
+    unit: &str,
+    work: impl FnOnce() -> anyhow::Result<T>,
+) -> anyhow::Result<(T, f64)> {
+    let peak = format!(
+        "sed 's|.*|/proc/&/status|' /sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs | \
+         xargs awk '/VmHWM/ {{ all += $2 }} END {{ print all }}'"
+    );
+    let before = number(&mut on(node, &format!("systemctl restart {unit}; {peak}")))?;
+    let done = work()?;
+    Ok((done, number(&mut on(node, &peak))? - before))
+}
+
+fn ennead(arguments: &[&str]) -> Command {
+    let mut command = Command::new("target/debug/ennead");
+    command
+        .args(["--spec", &format!("{FOLDER}/ennead.toml"), "--lab", "bench-app"])
+        .args(arguments);
+    command
+}
+
+fn on(node: &str, script: &str) -> Command {
+    ennead(&["ssh", node, "--", "bash", "-c", script])
+}
+
+fn output(command: &mut Command) -> anyhow::Result<String> {
+    let output = command.stderr(Stdio::inherit()).output()?;
+    anyhow::ensure!(output.status.success(), "{command:?} ended with {}", output.status);
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+fn number(command: &mut Command) -> anyhow::Result<f64> {
+    Ok(output(command)?.trim().parse()?)
+}
