@@ -89,6 +89,11 @@ pub enum Event {
         run: Digest,
         tally: Tally,
     },
+    /// Somebody opened a shell, a console or a container. What they did there is not known.
+    Accessed {
+        /// What was opened, for example `ssh db-1`. Never its arguments, which may be secret.
+        command: String,
+    },
     /// Records of another operator. Only programs from before 21 December 2026 wrote this.
     Joined {
         /// Hash of the last record that both logs had.

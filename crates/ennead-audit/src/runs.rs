@@ -12,6 +12,8 @@ use crate::record::{Event, Record, Tally, Who};
 pub enum Ending {
     /// The log has no record of the run's end: ennead is still running, or was killed.
     Unknown,
+    /// It opened a shell or a console, whose end is not recorded.
+    Access,
     Ended {
         at: Timestamp,
         tally: Tally,
@@ -68,6 +70,17 @@ pub fn runs(records: &[Record]) -> Vec<Run> {
                     run.ending = Ending::Ended { at: record.at, tally: *tally };
                 }
             }
+            Event::Accessed { command } => found.push(Run {
+                sequence: record.sequence,
+                hash: record.hash.clone(),
+                at: record.at,
+                who: record.who.clone(),
+                command: command.clone(),
+                spec_sha256: Digest(String::new()),
+                secrets_revision: None,
+                plans: Vec::new(),
+                ending: Ending::Access,
+            }),
             Event::Joined { records, .. } => found.extend(runs(records)),
         }
     }

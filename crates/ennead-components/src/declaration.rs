@@ -20,6 +20,10 @@ pub struct Declaration {
     pub users: Vec<NodeAction>,
     /// [`NodeAction::Directory`] entries.
     pub directories: Vec<NodeAction>,
+    /// Folders in which its programs keep users' data. They are encrypted if the platform is, like those of secret files.
+    pub data: Vec<String>,
+    /// Actions that prepare for a stop of the instance, because its data is about to move.
+    pub before_move: Vec<NodeAction>,
     /// Certificates, issued by the platform's authority and written as files.
     pub certificates: Vec<Certificate>,
     /// Secrets that its files refer to.

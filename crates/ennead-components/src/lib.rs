@@ -12,6 +12,7 @@ pub mod backup;
 pub mod base;
 pub mod component;
 pub mod declaration;
+pub mod disks;
 pub mod etcd;
 pub mod firewall;
 mod gate;
@@ -33,6 +34,7 @@ pub mod prometheus;
 pub mod registry;
 mod render;
 pub mod supabase;
+pub mod tang;
 pub mod valkey;
 pub mod vpn;
 pub mod wireguard;
@@ -47,6 +49,12 @@ pub use orders::{
 };
 
 use serde::{Deserialize, Serialize};
+
+/// Timeout for copying a whole database, in seconds: 10 TB at 20 MB/s. Copies that stop advancing end much sooner.
+pub const COPY_DEADLINE_S: u32 = 7 * 24 * 3600;
+
+/// The folder on a node in which a long action says how far it is: one line, in a file with the name of its component.
+pub const PROGRESS_FOLDER: &str = "/run/ennead-progress";
 
 /// The empty options of a component without settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +86,8 @@ components! {
     firewall,
     wireguard,
     vpn,
+    tang,
+    disks,
     etcd,
     postgres,
     pgbouncer,

@@ -12,6 +12,7 @@ use ennead_model::{
     SiteName, TierName,
 };
 
+use crate::disks::{self, Moves};
 use crate::{ALL, Certificate, Component, Context, Declaration, Options, SecretRequest};
 
 /// Mode of a certificate, which is not secret.
@@ -54,21 +55,31 @@ pub fn order_for(component: &Component, context: &Context<'_>, node: &Node) -> N
     let name = component_name(component);
     let mut order = NodeOrder::new(&context.fleet.platform, node.name.clone(), name);
     order.health.clone_from(&declaration.health);
-    (order.actions, order.confirm) = actions(declaration, &node.name);
+    let moves = disks::moves(component, context, node, &declaration);
+    (order.actions, order.confirm) = actions(declaration, moves, &node.name);
     order
 }
 
-fn actions(declaration: Declaration, node: &NodeName) -> (Vec<NodeAction>, Vec<NodeAction>) {
+fn actions(
+    declaration: Declaration,
+    moves: Moves,
+    node: &NodeName,
+) -> (Vec<NodeAction>, Vec<NodeAction>) {
     let artifact = |id| NodeAction::Artifact { id };
     let mut actions: Vec<NodeAction> = declaration.artifacts.into_iter().map(artifact).collect();
     if !declaration.packages.is_empty() {
         actions.push(NodeAction::Packages { names: declaration.packages });
     }
     actions.extend(declaration.users);
+    actions.extend(moves.keys);
     actions.extend(declaration.directories);
     actions.extend(declaration.certificates.iter().flat_map(|leaf| certificate_files(leaf, node)));
     actions.extend(declaration.files);
     actions.extend(declaration.sysctls);
+    if !moves.data.is_empty() {
+        actions.extend(declaration.before_move);
+    }
+    actions.extend(moves.data);
     actions.extend(declaration.prepare);
     actions.extend(declaration.units);
     actions.extend(declaration.finish);

@@ -2,23 +2,56 @@
 
 use plotters::prelude::*;
 
-const SIZE: (u32, u32) = (600, 120);
+use crate::board::Series;
+
+const SIZE: (u32, u32) = (1200, 480);
 /// A chart has room for this many bars. If there are more, the bars become narrower.
 const FULL_WIDTH_BARS: usize = 30;
 /// Placeholders: the style sheet replaces them with the page's colours.
 const MAIN: RGBColor = RGBColor(0, 0, 1);
 const BAD: RGBColor = RGBColor(1, 0, 0);
 const MOMENT: RGBColor = RGBColor(0, 1, 0);
+const GRID: RGBColor = RGBColor(3, 0, 0);
 
-/// Draws the last hour of `points`, pairs of time in seconds and value, as a line with a filled area. `label` describes
+/// Draws `points`, pairs of time in seconds and value, as a line with a filled area. `label` describes
 /// the chart for screen readers.
 pub(crate) fn line(points: &[(f64, f64)], label: &str) -> String {
-    let Some(last) = points.last() else { return String::new() };
+    let Some((first, last)) = points.first().zip(points.last()) else { return String::new() };
     let top = points.iter().map(|point| point.1).fold(0.0, f64::max);
-    draw(label, last.0 - 3600.0..last.0, top, |chart| {
+    draw(label, first.0.min(last.0 - 1.0)..last.0, top, |chart| {
         let area = AreaSeries::new(points.iter().copied(), 0.0, MAIN.mix(0.1));
         chart.draw_series(area)?;
         chart.draw_series(LineSeries::new(points.iter().copied(), MAIN)).map(drop)
+    })
+}
+
+/// Draws a line for each series from 0 to `top`, with gaps where it has no data, and vertical lines at `marks`.
+pub(crate) fn panel(
+    series: &[Series],
+    span: (f64, f64),
+    top: f64,
+    marks: &[f64],
+    label: &str,
+) -> String {
+    let steps = series.iter().flat_map(|it| it.points.iter().zip(it.points.iter().skip(1)));
+    let step = steps.map(|(one, next)| next.0 - one.0).fold(f64::MAX, f64::min);
+    draw(label, span.0..span.1, top, |chart| {
+        chart.draw_series(
+            [0.0, top / 2.0, top].map(|at| PathElement::new([(span.0, at), (span.1, at)], GRID)),
+        )?;
+        chart.draw_series(
+            marks.iter().map(|at| PathElement::new([(*at, 0.0), (*at, top)], MOMENT)),
+        )?;
+        for (colour, series) in (0..10).cycle().zip(series) {
+            let parts = series.points.chunk_by(|one, next| next.0 - one.0 < 1.5 * step);
+            // With its first point twice, a single one is drawn as a dot.
+            let path =
+                |part: &[(f64, f64)]| part.iter().take(1).chain(part).copied().collect::<Vec<_>>();
+            chart.draw_series(
+                parts.map(|part| PathElement::new(path(part), RGBColor(2, 0, colour))),
+            )?;
+        }
+        Ok(())
     })
 }
 
@@ -82,7 +115,7 @@ fn draw(
         let area = SVGBackend::with_string(&mut svg, SIZE).into_drawing_area();
         // Leave room for the line's width, and avoid an empty range.
         let top = top.max(1e-9);
-        let up = -top * 0.04..top * 1.08;
+        let up = -top * 0.02..top * 1.02;
         let chart = ChartBuilder::on(&area).build_cartesian_2d(across, up);
         chart.and_then(|mut chart| series(&mut chart)).and_then(|()| area.present())
     };

@@ -8,10 +8,14 @@
 //! page.
 
 mod access;
+pub mod board;
 mod chart;
 mod pages;
+pub mod report;
 mod server;
+mod units;
 pub mod view;
 
 pub use access::Access;
-pub use server::{Console, Order, OrderHandler, guarded, router};
+pub use board::RANGES;
+pub use server::{Console, Order, OrderHandler, Question, guarded, router};

@@ -3,6 +3,7 @@
 use askama::Template;
 use ennead_host::clock::now;
 
+use crate::board::{Board, BoardPage};
 use crate::chart;
 use crate::view::{
     Apps, Data, Line, Model, Platform, Repository, Reserve, Server, Site, Tone, Trial,
@@ -56,6 +57,16 @@ impl Page {
     }
 }
 
+pub(crate) fn board(
+    platform: &str,
+    here: &str,
+    it: &Board,
+    range: &str,
+) -> Result<String, askama::Error> {
+    let main = BoardPage::new(it, range).render()?;
+    Layout { title: &it.title, platform, here, live: String::new(), main }.render()
+}
+
 /// Returns a page with only a message.
 pub(crate) fn message(platform: &str, title: &str, text: &str) -> Result<String, askama::Error> {
     let main = Message { title, text }.render()?;
@@ -75,8 +86,9 @@ struct Layout<'a> {
 
 impl Layout<'_> {
     #[expect(clippy::unused_self, reason = "the template calls methods of the page")]
-    fn pages(&self) -> [(&'static str, &'static str); 4] {
-        Page::ALL.map(|page| (page.path(), page.name()))
+    fn pages(&self) -> [(&'static str, &'static str); 5] {
+        let [platform, trial, apps, data] = Page::ALL.map(|page| (page.path(), page.name()));
+        [platform, apps, data, ("/dashboards", "Dashboards"), trial]
     }
 }
 
@@ -111,9 +123,6 @@ fn platform(it: &Platform) -> Result<String, askama::Error> {
 
 /// Returns the platform's state in one sentence.
 fn headline(it: &Platform) -> (Tone, String) {
-    if it.looked.is_none() {
-        return (Tone::Unknown, format!("Checking {}", it.name));
-    }
     let servers = || it.sites.iter().flat_map(Site::servers);
     let of = |tone| servers().filter(move |server| server.tone == tone).collect::<Vec<&Server>>();
     let has_alerts = it.alerts.as_ref().is_some_and(|alerts| !alerts.is_empty());
@@ -124,6 +133,13 @@ fn headline(it: &Platform) -> (Tone, String) {
             all => return (tone, format!("{} servers {many}", all.len())),
         }
     }
+    let (all, unknown) = (servers().count(), of(Tone::Unknown).len());
+    if unknown > 0 {
+        return (
+            Tone::Unknown,
+            format!("Checking {}: {} of {all} servers have answered", it.name, all - unknown),
+        );
+    }
     if has_alerts {
         return (Tone::Warn, "Everything runs; alerts are open".to_owned());
     }
@@ -131,7 +147,7 @@ fn headline(it: &Platform) -> (Tone, String) {
 }
 
 /// Splits a text at backticks. The flag is true for parts between backticks, which are commands.
-fn parts(text: &str) -> impl Iterator<Item = (bool, &str)> {
+pub(crate) fn parts(text: &str) -> impl Iterator<Item = (bool, &str)> {
     text.split('`').enumerate().map(|(at, part)| (at % 2 == 1, part))
 }
 

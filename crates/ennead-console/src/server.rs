@@ -4,17 +4,18 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{Path, RawQuery, Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use futures::Stream;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::access::Access;
-use crate::pages::{Page, message};
+use crate::board::{Board, RANGES, Subject};
+use crate::pages::{self, Page, message};
 use crate::view::Model;
 
 /// Content Security Policy: nothing is loaded from other sites, and injected scripts do not run.
@@ -33,6 +34,14 @@ pub enum Order {
 /// Starts an action, or returns why it cannot start.
 pub type OrderHandler = Box<dyn Fn(Order) -> Result<(), String> + Send + Sync>;
 
+/// A request for a page that is not in the model.
+pub struct Question {
+    pub subject: Subject,
+    /// One of [`RANGES`].
+    pub range: (&'static str, i64),
+    pub answer: oneshot::Sender<Board>,
+}
+
 /// Everything that the pages need.
 pub struct Console {
     /// The data to show.
@@ -41,6 +50,7 @@ pub struct Console {
     pub access: Access,
     /// Starts the actions that people request.
     pub obey: OrderHandler,
+    pub questions: mpsc::UnboundedSender<Question>,
 }
 
 type Shared = State<Arc<Console>>;
@@ -58,7 +68,19 @@ pub fn router(console: Console) -> Router {
             .route(page.path(), get(whole))
             .route(&format!("/live{}", page.path()), get(live));
     }
+    let subjects: [(&str, fn(_) -> _); 3] =
+        [("/dashboards", Subject::Dashboard), ("/apps", Subject::App), ("/logs", Subject::Logs)];
+    for (path, subject) in subjects {
+        let page = move |console, Path(name), query| board(console, subject(name), path, query);
+        router = router.route(&format!("{path}/{{name}}"), get(page));
+    }
     let guarded = router
+        .route(
+            "/dashboards",
+            get(|console, query| {
+                board(console, Subject::Dashboard(String::new()), "/dashboards", query)
+            }),
+        )
         .route("/try", post(order))
         .route("/apps", post(order))
         .route("/try/evidence.svg", get(evidence))
@@ -177,6 +199,28 @@ async fn order(State(console): Shared, form: String) -> Response {
     match (console.obey)(order) {
         Ok(()) => Redirect::to(page.path()).into_response(),
         Err(why) => console.say(StatusCode::CONFLICT, "Nothing was done", &why),
+    }
+}
+
+/// Serves a page below `section` of the navigation.
+async fn board(
+    State(console): Shared,
+    subject: Subject,
+    section: &'static str,
+    RawQuery(query): RawQuery,
+) -> Response {
+    let wanted = query.as_deref().and_then(|it| it.strip_prefix("range="));
+    let range = RANGES.into_iter().find(|it| Some(it.0) == wanted).unwrap_or(RANGES[1]);
+    let (answer, answered) = oneshot::channel();
+    // Without a receiver, there is no answer either.
+    drop(console.questions.send(Question { subject, range, answer }));
+    match answered.await {
+        Ok(board) => html(pages::board(&console.now().platform.name, section, &board, range.0)),
+        Err(_) => console.say(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "The spec has just changed",
+            "Load this page again.",
+        ),
     }
 }
 

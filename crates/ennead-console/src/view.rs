@@ -150,6 +150,8 @@ pub struct App {
 pub struct Version {
     /// When it was deployed.
     pub built: String,
+    /// Its commit, and who deployed it.
+    pub origin: String,
     /// What happened to it.
     pub state: String,
 }
@@ -283,6 +285,8 @@ pub struct Alert {
     pub runbook: String,
     /// How long it has been firing.
     pub since: String,
+    /// The paths of the pages with its charts and its log lines.
+    pub links: [String; 2],
     /// Whether its severity is critical.
     pub is_critical: bool,
 }

@@ -7,7 +7,7 @@ const replace = (part) => {
   const old = document.getElementById(part.id);
   const text = part.outerHTML;
   // Do not replace a question that somebody is about to answer.
-  if (!old || shown.get(part.id) === text || old.querySelector(":popover-open")) return;
+  if (!old || shown.get(part.id) === text || old.querySelector(":popover-open, .pointer")) return;
   shown.set(part.id, text);
   const focus = old.contains(document.activeElement) && document.activeElement.id;
   const checked = [...old.querySelectorAll("input:checked")].map((input) => input.id);
@@ -18,12 +18,51 @@ const replace = (part) => {
   if (focus) document.getElementById(focus)?.focus();
 };
 
+const update = (html) => [...new DOMParser().parseFromString(html, "text/html").querySelectorAll("body > [id]:not(main), main > [id]")].forEach(replace);
+
+if (document.getElementById("charts")) {
+  const refresh = async () => {
+    const page = document.hidden ? "" : await fetch(location.href).then((it) => it.text(), () => null);
+    away.hidden = page !== null;
+    if (page) update(page);
+    setTimeout(refresh, 15_000);
+  };
+  setTimeout(refresh, 15_000);
+}
+
+// Shows the values of a chart at the time under the pointer, and what happened then.
+main.addEventListener("pointermove", ({ target, clientX }) => {
+  document.querySelector(".pointer")?.remove();
+  const plot = target.closest(".plot");
+  if (!plot) return;
+  const make = (tag, properties, ...children) => {
+    const element = Object.assign(document.createElement(tag), properties);
+    element.append(...children);
+    return element;
+  };
+  const { from, to, marks } = document.getElementById("charts").dataset;
+  const box = plot.getBoundingClientRect();
+  const part = (clientX - box.left) / box.width;
+  const time = +from + part * (to - from);
+  const distance = ([at]) => Math.abs(at - time);
+  const legend = plot.closest("figure").querySelectorAll(".legend li");
+  const values = JSON.parse(plot.dataset.values).flatMap((points, at) => {
+    const nearest = points.reduce((one, other) => (distance(other) < distance(one) ? other : one));
+    const [colour, name] = [...legend[at].children].map((it) => it.cloneNode(true));
+    return distance(nearest) > Math.max(15, (to - from) / 20) ? [] : make("li", {}, colour, name, make("b", {}, nearest[1]));
+  });
+  const events = JSON.parse(marks).filter((it) => distance(it) < (to - from) / 50).map(([, text]) => text);
+  const heads = [`${new Date(time * 1000).toISOString().slice(0, 19).replace("T", " ")} UTC`, ...events];
+  const list = make("ul", { className: "card" }, ...heads.map((text) => make("li", { className: "quiet" }, text)), ...values);
+  const pointer = make("div", { className: part > 0.5 ? "pointer late" : "pointer" }, list);
+  pointer.style.left = `${100 * part}%`;
+  plot.append(pointer);
+});
+main.addEventListener("pointerleave", () => document.querySelector(".pointer")?.remove());
+
 if (main.dataset.live) {
   const events = new EventSource(main.dataset.live);
   events.onopen = () => { away.hidden = true; };
   events.onerror = () => { away.hidden = false; };
-  events.onmessage = ({ data }) => {
-    const next = new DOMParser().parseFromString(data, "text/html");
-    [...next.querySelectorAll("body > [id]")].forEach(replace);
-  };
+  events.onmessage = ({ data }) => update(data);
 }

@@ -28,7 +28,12 @@ async fn serve() -> Served {
         taken.lock().unwrap().push(order);
         Ok(())
     };
-    let console = Console { model, access, obey: Box::new(obey) };
+    let console = Console {
+        model,
+        access,
+        obey: Box::new(obey),
+        questions: tokio::sync::mpsc::unbounded_channel().0,
+    };
     drop(tokio::spawn(async move { axum::serve(listener, router(console)).await }));
     Served { host, key, orders, _shown: shown }
 }

@@ -88,6 +88,13 @@ impl Drop for Quiet {
     }
 }
 
+/// Runs a program with this one's input and output, and returns its exit status. It is killed if this is cancelled.
+pub async fn hand_over(argv: &[String]) -> io::Result<u8> {
+    let (program, args) = argv.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+    let status = local::process(program, args).kill_on_drop(true).status().await?;
+    Ok(u8::try_from(local::exit_status(status)).unwrap_or(u8::MAX))
+}
+
 /// Opens a file in an editor and waits until the editor exits. Returns whether its exit status was 0. The editor may
 /// have arguments, as in `code --wait`. If this program is terminated, so is the editor. Ctrl-C affects only the
 /// editor.

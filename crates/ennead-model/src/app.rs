@@ -55,6 +55,8 @@ pub struct App {
     pub replicas: u32,
     /// Memory of each replica, in MiB.
     pub memory_mib: u32,
+    /// Processor time that each replica gets even on a busy worker, in thousandths of a core. It may use more.
+    pub cpu_millis: u32,
     /// Disk for the files and the log of each replica, in GiB.
     pub disk_gib: u32,
     /// Environment variables. Values may contain references to secrets, like orders.

@@ -10,6 +10,8 @@ use ennead_model::reference::references;
 use ennead_model::{
     App, AppName, AppSource, Backends, Build, Finding, Fleet, Ref, RefKind, Route, RouteName,
 };
+use rust_decimal::Decimal;
+use rust_decimal::prelude::ToPrimitive as _;
 
 use crate::entries::read_name;
 use crate::fleet::named;
@@ -22,6 +24,8 @@ const NODE_PORTS: std::ops::Range<u16> = 30_000..32_768;
 const REPLICAS: u32 = 2;
 const REPLICAS_MAX: u32 = 1000;
 const MEMORY_MIB: u32 = 256;
+/// Small, because most replicas mostly wait: twenty share a core.
+const CPU_MILLIS: u32 = 50;
 const DISK_GIB: u32 = 2;
 const DISK_GIB_MAX: u32 = 1000;
 const MEMORY_MIB_MAX: u32 = 1 << 20;
@@ -99,6 +103,7 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
         metrics: table.text("metrics").and_then(|_| read_path(table, "metrics")),
         replicas: read_number(table, "replicas", 0, REPLICAS_MAX).unwrap_or(REPLICAS),
         memory_mib: read_number(table, "memory_mib", 16, MEMORY_MIB_MAX).unwrap_or(MEMORY_MIB),
+        cpu_millis: read_cpu(table).unwrap_or(CPU_MILLIS),
         disk_gib: read_number(table, "disk_gib", 1, DISK_GIB_MAX).unwrap_or(DISK_GIB),
         environment: environment.into_iter().flatten().map(texts).collect(),
         secrets: table.texts("secrets").into_iter().map(|(_, name)| name.to_owned()).collect(),
@@ -237,6 +242,17 @@ fn read_database(table: &Section<'_, '_>, name: &str) -> Option<String> {
     };
     table.note(Finding::error("bad-name", table.place("database"), message).hint(hint));
     None
+}
+
+fn read_cpu(table: &Section<'_, '_>) -> Option<u32> {
+    let cores = table.decimal("cpu")?;
+    let millis = cores.parse::<Decimal>().ok().and_then(|it| it.checked_mul(1000.into())?.to_u32());
+    let millis = millis.filter(|it| (10..=64_000).contains(it));
+    if millis.is_none() {
+        let message = format!("{cores:.40} is not from 0.01 to 64 cores");
+        table.note(Finding::error("out-of-range", table.place("cpu"), message));
+    }
+    millis
 }
 
 fn read_number(table: &Section<'_, '_>, key: &'static str, least: u32, most: u32) -> Option<u32> {

@@ -8,6 +8,7 @@ mod budget;
 mod cloud;
 mod entries;
 mod fleet;
+pub mod import;
 mod operator;
 mod options;
 mod parse;

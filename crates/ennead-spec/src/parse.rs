@@ -170,6 +170,8 @@ fn read_fleet(
     if let Some(section) = root.section("volumes") {
         fleet.volumes = read_volumes(&section, &fleet);
     }
+    let for_data = ennead_components::postgres::volumes(&fleet, &options.postgres);
+    fleet.volumes.extend(for_data.into_iter().map(|volume| (volume.name.clone(), volume)));
     Some(fleet)
 }
 

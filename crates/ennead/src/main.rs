@@ -5,6 +5,7 @@ mod artifacts;
 mod cli;
 mod commands;
 mod console;
+mod deploy_keys;
 mod drills;
 mod findings;
 mod paths;
@@ -73,6 +74,9 @@ fn run(cli: Cli) -> Result<ExitCode, CommandError> {
 
 async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
     let global = cli.global;
+    if let Some(code) = Box::pin(deploy_keys::client::run(&global, &cli.command)).await? {
+        return Ok(code);
+    }
     let exit = match cli.command {
         Command::Init(args) => commands::init::run(&global, &args)?,
         Command::Check(args) => commands::check::run(&global, &args).await?,
@@ -80,6 +84,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Up(args) => commands::up::run(&global, &args).await?,
         Command::Status(args) => commands::status::run(&global, &args).await?,
         Command::Alerts(args) => commands::alerts::run(&global, &args).await?,
+        Command::Report(args) => commands::report::run(&global, &args).await?,
         Command::Diagnose => commands::diagnose::run(&global).await?,
         Command::Console => Box::pin(console::run(&global)).await?,
         Command::Ssh(args) => return commands::ssh::run(&global, &args).await,
@@ -89,6 +94,9 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Apps(args) => commands::apps::list(&global, &args).await?,
         Command::Logs(args) => return commands::logs::run(&global, &args).await,
         Command::Exec(args) => return commands::apps::exec(&global, &args).await,
+        Command::Run(args) => return commands::apps::run(&global, &args).await,
+        Command::Import(args) => commands::import::run(&global, &args)?,
+        Command::DeployKeys(command) => commands::deploy_keys::run(&global, &command).await?,
         Command::Rollback(args) => commands::apps::roll_back(&global, &args).await?,
         Command::Scale(args) => commands::apps::scale(&global, &args).await?,
         Command::RedisCli(args) => return commands::redis_cli::run(&global, &args).await,
@@ -116,10 +124,10 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Down(args) => commands::down::run(&global, &args).await?,
         Command::Audit(command) => commands::audit::run(&global, &command).await?,
         Command::Vpn(command) => commands::vpn::run(&global, &command).await?,
-        Command::Lab(command) => commands::lab::run(&global, &command).await?,
+        Command::Lab(command) => commands::lab::run(&global, command).await?,
         Command::Completions(args) => commands::completions::run(&args),
         Command::Manual { folder } => commands::completions::write_manual(&folder)?,
-        Command::Node(command) => commands::node::run(&command).await?,
+        Command::Node(command) => return commands::node::run(&command).await,
     };
     Ok(exit.into())
 }

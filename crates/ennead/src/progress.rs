@@ -1,7 +1,7 @@
 //! Shows the progress of long operations: with bars on a terminal, otherwise with plain lines.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_executor::walk::{Progress, StepReport, StepResult};
@@ -25,16 +25,29 @@ pub(crate) struct WalkView {
     making: Mutex<Option<Duration>>,
 }
 
+/// A line for each component in progress. Those that are finished stay above them.
 struct Bars {
     multi: MultiProgress,
     total: ProgressBar,
-    running: Mutex<BTreeMap<StepId, ProgressBar>>,
+    /// Number of steps in each [`group`].
+    sizes: BTreeMap<String, u64>,
+    running: Mutex<BTreeMap<String, ProgressBar>>,
+}
+
+/// Returns the line on which a step is counted.
+fn group(step: &Step) -> String {
+    match (&step.task, &step.action) {
+        (Some(task), _) => task.node.to_string(),
+        (_, StepAction::Converge { order }) => order.component.to_string(),
+        (_, StepAction::Reach { .. }) => "connections".to_owned(),
+        (_, StepAction::Cloud { .. }) => "cloud".to_owned(),
+    }
 }
 
 impl WalkView {
-    /// Creates a view for this many steps.
-    pub(crate) fn new(steps: usize) -> Self {
-        let bars = ui::is_interactive().then(|| Bars::new(steps));
+    /// Creates a view for these steps. With `in_detail`, each gets a line also on a terminal.
+    pub(crate) fn new(steps: &[Step], in_detail: bool) -> Self {
+        let bars = (ui::is_interactive() && !in_detail).then(|| Bars::new(steps));
         ui::set_bars(bars.as_ref().map(|bars| bars.multi.clone()));
         Self {
             watch: Stopwatch::start(),
@@ -89,12 +102,45 @@ impl WalkView {
 }
 
 impl Bars {
-    fn new(steps: usize) -> Self {
+    fn new(steps: &[Step]) -> Self {
         let multi = MultiProgress::new();
-        let total = multi.add(ProgressBar::new(steps as u64));
+        let total = multi.add(ProgressBar::new(steps.len() as u64));
         total.set_style(style("{bar:30.green/dim} {pos}/{len} steps  {elapsed}"));
         total.enable_steady_tick(Duration::from_millis(250));
-        Self { multi, total, running: Mutex::new(BTreeMap::new()) }
+        let mut sizes = BTreeMap::new();
+        for step in steps {
+            *sizes.entry(group(step)).or_default() += 1;
+        }
+        Self { multi, total, sizes, running: Mutex::default() }
+    }
+
+    /// Returns the line of a step, and shows it if it is new.
+    fn of(&self, step: &Step) -> ProgressBar {
+        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let add = |name: &String| {
+            let bar = ProgressBar::new(self.sizes.get(name).copied().unwrap_or(1))
+                .with_prefix(name.clone());
+            let bar = self.multi.insert_before(&self.total, bar);
+            bar.set_style(style("{spinner} {prefix:16} {pos}/{len}  {wide_msg:.dim}"));
+            bar.enable_steady_tick(Duration::from_millis(120));
+            bar
+        };
+        running.entry(group(step)).or_insert_with_key(add).clone()
+    }
+
+    fn count(&self, step: &Step) {
+        let bar = self.of(step);
+        self.total.inc(1);
+        bar.inc(1);
+        if Some(bar.position()) == bar.length() {
+            bar.finish_and_clear();
+            ui::say(format!(
+                "{} {:16} {:>3} s",
+                ui::paint("✓", Tone::Good),
+                bar.prefix(),
+                bar.elapsed().as_secs()
+            ));
+        }
     }
 }
 
@@ -112,13 +158,7 @@ impl Progress for WalkView {
             }
             return;
         };
-        let bar = bars.multi.add(ProgressBar::new_spinner());
-        bar.set_style(style("  {spinner} {msg} {elapsed:.dim}"));
-        bar.set_message(step.summary());
-        bar.enable_steady_tick(Duration::from_millis(120));
-        if let Ok(mut running) = bars.running.lock() {
-            running.insert(step.id.clone(), bar);
-        }
+        bars.of(step).set_message(step.summary());
     }
 
     fn waiting(&self, step: &Step, waits_for: &str, seen: &str) {
@@ -138,13 +178,7 @@ impl Progress for WalkView {
                     running.entry(step.id.clone()).or_insert_with(since);
                 }
             }
-            Some(bars) => {
-                if let Ok(running) = bars.running.lock()
-                    && let Some(bar) = running.get(&step.id)
-                {
-                    bar.set_message(text.clone());
-                }
-            }
+            Some(bars) => bars.of(step).set_message(text.clone()),
         }
         last_messages.insert(step.id.clone(), text);
     }
@@ -162,25 +196,14 @@ impl Progress for WalkView {
         };
         let word = ui::paint(word, tone);
         match &self.bars {
-            // Without bars, print no line for each of these steps: the final error says why the run stopped.
-            None if matches!(report.result, StepResult::NotStarted { .. }) => {}
+            // The final error says why the run stopped.
+            _ if matches!(report.result, StepResult::NotStarted { .. }) => {}
             None => {
                 let summary = step.summary();
                 self.plain(&format!("{word} {summary} ({:.1} s){more}", took.as_secs_f64()));
             }
-            Some(bars) => {
-                bars.total.inc(1);
-                if let Ok(mut running) = bars.running.lock()
-                    && let Some(bar) = running.remove(&step.id)
-                {
-                    bar.finish_and_clear();
-                }
-                if matches!(report.result, StepResult::Failed { .. })
-                    && bars.multi.println(format!("{word} {}{more}", step.summary())).is_err()
-                {
-                    tracing::debug!("the terminal is gone");
-                }
-            }
+            Some(bars) if matches!(report.result, StepResult::Done { .. }) => bars.count(step),
+            Some(_) => ui::say(format!("{word} {}{more}", step.summary())),
         }
     }
 }

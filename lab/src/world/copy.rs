@@ -22,8 +22,13 @@ fn folder(place: &LabPlace, image: u64) -> Utf8PathBuf {
 
 /// Returns the parts of a server's disk, with their names in an image.
 fn parts(disk: &DiskPlace) -> Vec<(&'static str, Utf8PathBuf)> {
-    let [(containers, _), (pods, _)] = disk.bound();
-    vec![("upper", disk.upper()), ("containerd", containers), ("kubelet", pods)]
+    let [(containers, _), (pods, _), (encrypted, _)] = disk.bound();
+    vec![
+        ("upper", disk.upper()),
+        ("containerd", containers),
+        ("kubelet", pods),
+        ("encrypted", encrypted),
+    ]
 }
 
 /// Copies a server's disk to an image; no-op if the image exists. Returns its size in bytes.

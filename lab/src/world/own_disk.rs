@@ -22,10 +22,11 @@ const DEADLINE: Duration = Duration::from_mins(5);
 /// Options for `mkfs.ext4`. No blocks are reserved for root, so that a full disk is full for everyone. There is a
 /// journal, so that a disk survives a crash of this machine, but a small one: the default for the largest disks is 1
 /// GiB. Nothing writes zeros into the sparse file.
-const MAKE: [&str; 7] = [
+const MAKE: [&str; 8] = [
     "-q",
     "-F",
     "-m0",
+    "-Oencrypt",
     "-Jsize=64",
     "-E",
     "lazy_itable_init=1,lazy_journal_init=1,nodiscard",

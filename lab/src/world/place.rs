@@ -151,11 +151,13 @@ impl DiskPlace {
         self.folder.join("work")
     }
 
-    /// Folders that are bind-mounted, because container engines cannot use an overlay on an overlay.
-    pub(crate) fn bound(&self) -> [(Utf8PathBuf, &'static str); 2] {
+    /// Folders that are bind-mounted, because container engines cannot use an overlay on an overlay, and an overlay
+    /// cannot encrypt.
+    pub(crate) fn bound(&self) -> [(Utf8PathBuf, &'static str); 3] {
         [
             (self.folder.join("containerd"), "/var/lib/containerd"),
             (self.folder.join("kubelet"), "/var/lib/kubelet"),
+            (self.folder.join("encrypted"), "/var/lib/ennead-disk"),
         ]
     }
 

@@ -14,18 +14,20 @@ const FOLDER: &str = "target/bench-app";
 /// Requests a minute: the plan's rate, and steps around it.
 const RATES: [u32; 5] = [50_000, 100_000, 150_000, 200_000, 300_000];
 const PLAN_RATE: u32 = 100_000;
+/// Changes to the control groups of services, in either layout.
+const GROUPS: &str = "cd /sys/fs/cgroup; cd unified 2> /dev/null; cd system.slice";
 const SECONDS: u32 = 20;
-const SECOND_SITE: &str = r#"
-[sites.other]
-location = "nbg1"
-private_prefix = "10.2.0.0/24"
+/// With the usual settings, a load balancer takes 4,000 connections of users.
+const BALANCERS: f64 = 3.0;
 
-[nodes.other]
-site = "other"
-tier = "data"
-address = "10.2.0.11"
-remove = ["etcd", "postgres", "pgbouncer"]
-"#;
+/// Returns the tables of a site with one load balancer.
+fn site(name: &str, location: &str, number: u8) -> String {
+    format!(
+        "[sites.{name}]\nlocation = {location:?}\nprivate_prefix = \"10.{number}.0.0/24\"\n\
+         [nodes.{name}]\nsite = {name:?}\ntier = \"data\"\naddress = \"10.{number}.0.11\"\n\
+         remove = [\"etcd\", \"postgres\", \"pgbouncer\"]\n"
+    )
+}
 
 pub(crate) fn run() -> anyhow::Result<()> {
     crate::run(crate::cargo().args(["build", "--package", "ennead"]))?;
@@ -104,7 +106,7 @@ fn bare() -> anyhow::Result<f64> {
     output(&mut on("rest", include_str!("bare.sh")))?;
     let used = || {
         let sum = "awk '/usage_usec/ { all += $2 } END { print all }'";
-        number(&mut on("rest", &format!("{sum} /sys/fs/cgroup/system.slice/bare-*/cpu.stat")))
+        number(&mut on("rest", &format!("{GROUPS}; {sum} bare-*/cpu.stat")))
     };
     let pid = output(Command::new("pgrep").args(["--newest", "--full", "^/root/visits$"]))?;
     let (before, requests) = (used()?, PLAN_RATE / 60 * SECONDS);
@@ -121,7 +123,10 @@ fn bare() -> anyhow::Result<f64> {
 }
 
 fn connections() -> anyhow::Result<String> {
-    fs::write(format!("{FOLDER}/ennead.toml"), [include_str!("spec.toml"), SECOND_SITE].concat())?;
+    fs::write(
+        format!("{FOLDER}/ennead.toml"),
+        [include_str!("spec.toml"), &site("other", "nbg1", 2), &site("third", "hel1", 3)].concat(),
+    )?;
     output(&mut ennead(&["up"]))?;
     let (report, entry) = growth("other", "haproxy", || load(30_000, 10_000, 20))?;
     let login = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
@@ -137,10 +142,10 @@ fn connections() -> anyhow::Result<String> {
     );
     Ok(format!(
         "\n## Connections\n\n| open at once | requests a minute | failed | p50 | p99 | memory for each |\n|---|---|---|---|---|---|\n\
-         | 10,000 with HTTPS, over two load balancers | {} | {:.0} KiB in HAProxy |\n\
+         | 10,000 with HTTPS, over three load balancers | {} | {:.0} KiB in HAProxy |\n\
          | 1,500 database clients of one worker | | 0 of 15000 | | | {:.0} KiB in PgBouncer |\n",
         answers(&report),
-        entry / 5000.0,
+        entry * BALANCERS / 10_000.0,
         pooler / 1500.0
     ))
 }
@@ -152,7 +157,7 @@ fn growth<T>(
     work: impl FnOnce() -> anyhow::Result<T>,
 ) -> anyhow::Result<(T, f64)> {
     let peak = format!(
-        "sed 's|.*|/proc/&/status|' /sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs | \
+        "{GROUPS}; sed 's|.*|/proc/&/status|' {unit}.service/cgroup.procs | \
          xargs awk '/VmHWM/ {{ all += $2 }} END {{ print all }}'"
     );
     let before = number(&mut on(node, &format!("systemctl restart {unit}; {peak}")))?;

@@ -50,6 +50,7 @@ pub(super) fn add_copies(context: &Context<'_>, hour: usize, declaration: &mut D
     let timer = Timer { description, unit: unit_name, days: "Sun", hour };
     let copy_end = CopyEnd { user: ACCOUNT, version, folder: copy::FOLDER };
     let clean = format!("# Written by ennead.\nR! {}\nR! {}\n", copy::FOLDER, prove::FOLDER);
+    declaration.data.push(HOME.to_owned());
     declaration.memory_mib += MEMORY_MIB;
     crate::postgres::add_software(declaration, context);
     let (name, home) = (ACCOUNT.to_owned(), "/nonexistent".into());

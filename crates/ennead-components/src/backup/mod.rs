@@ -33,7 +33,7 @@ fn failure(what: String) -> ComponentError {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "postgres"],
+    after: &["base", "wireguard", "disks", "postgres"],
     check: check::check,
     place: |_, nodes| place::place_beside_databases(nodes),
     holds_data: true,

@@ -38,8 +38,6 @@ const PORT: u16 = 8432;
 const SPOOL_DIRECTORY: &str = "/var/spool/pgbackrest";
 /// Timeout for registering the database with a repository, in seconds: all database nodes have to answer first.
 const STANZA_DEADLINE_S: u32 = 180;
-/// Timeout for a new repository's first backup, in seconds.
-const BACKUP_DEADLINE_S: u32 = 6 * 3600;
 const HEALTH_DEADLINE_S: u32 = 30;
 
 /// The certificate of every server. Backup nodes also use it as clients of database nodes.
@@ -236,7 +234,9 @@ fn add_repositories(
     declaration.directories.push(directory(REPOSITORY_DIRECTORY, "root", USER, 0o1770));
     let path = format!("{REPOSITORY_DIRECTORY}/{}/backup/{stanza}", node.name);
     let condition = Condition::PathExists { path: format!("{path}/latest").into() };
-    declaration.take_over.push(NodeAction::WaitUntil { condition, deadline_s: BACKUP_DEADLINE_S });
+    declaration
+        .take_over
+        .push(NodeAction::WaitUntil { condition, deadline_s: crate::COPY_DEADLINE_S });
     let gaps = [Store::Disk.gap_path(), Store::S3.gap_path()];
     declaration.samples = render(&Samples { path, proof: prove::REPORT_PATH, gaps, s3 });
 }

@@ -17,7 +17,7 @@ use crate::component::ComponentError;
 use crate::postgres::USER;
 
 /// Timeout for one backup or one verification of a repository.
-const DEADLINE: Duration = Duration::from_hours(24);
+const DEADLINE: Duration = super::scratch::LONG;
 
 /// Timeout for reading the state of all repositories if some do not answer.
 const INFO: Duration = Duration::from_mins(3);

@@ -54,6 +54,10 @@ const KEYS: [&str; 7] = ["initialize", "leader", "status", "sync", "history", "f
 /// Statements that remove the settings for recovery. With them, a later replica would stop replaying at the same time.
 const RECOVERY_SETTINGS: &str = include_str!("scripts/reset-recovery.sql");
 
+/// A source has forgotten the changes since the restored time, so a subscription would go on with a gap. This changes
+/// the catalogue, because `ALTER SUBSCRIPTION` needs a connection to each database, which its owner can prevent.
+const STOP_FOLLOWING: &str = "UPDATE pg_subscription SET subenabled = false WHERE subenabled";
+
 const HAS_TABLES: &str = "SELECT EXISTS (SELECT FROM pg_class WHERE relkind IN ('r', 'p') AND \
     relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace))";
 
@@ -334,6 +338,7 @@ impl Restore {
         );
         let newest = host.run_ok(&newest).await?.stdout_text().trim().to_owned();
         host.run_ok(&restored.query("postgres", RECOVERY_SETTINGS)).await?;
+        host.run_ok(&restored.query("postgres", STOP_FOLLOWING)).await?;
         restored.stop(host).await?;
         Ok(Some(newest))
     }

@@ -18,7 +18,7 @@ use crate::component::ComponentError;
 use crate::postgres::{OWN_FUNCTIONS_ONLY, USER};
 
 /// Timeout for copying a backup, and for replaying the WAL after it.
-pub(super) const LONG: Duration = Duration::from_hours(24);
+pub(super) const LONG: Duration = Duration::from_secs(crate::COPY_DEADLINE_S as u64);
 /// Initial pause between checks.
 const PAUSE: Duration = Duration::from_millis(250);
 /// Free space that is needed for WAL, besides the database itself.
@@ -239,7 +239,8 @@ impl Scratch {
 
     /// Stops the database, but keeps its folder.
     pub(super) async fn stop(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        let stop = self.pg_ctl(&["-s", "-w", "-t", "86400", "-m", "fast", "stop"]);
+        let stop =
+            self.pg_ctl(&["-s", "-w", "-t", &LONG.as_secs().to_string(), "-m", "fast", "stop"]);
         host.run_ok(&stop.deadline(LONG)).await?;
         Ok(())
     }

@@ -10,6 +10,7 @@ use super::Options;
 use crate::action::{
     boot_script, directory, file, owned_file, script, secret_file, succeeds, sysctl, tcp, unit,
 };
+use crate::kubernetes::{self, deploy_keys};
 use crate::leaf::{CA_PATH, internal_name};
 use crate::render::render;
 use crate::{ALL, Context, Declaration, Peers, haproxy, runs_on};
@@ -108,7 +109,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             },
         ],
         units: vec![unit(ADDRESS_UNIT, OnChange::Nothing, &[])],
-        finish: vec![unit("ssh.service", OnChange::Reload, &[HOST_KEY_PATH.into()])],
         health: Some(Condition::All {
             of: vec![
                 has_address,
@@ -121,6 +121,12 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         disk_gib: SYSTEM_GIB,
         ..offers(context, node)
     };
+    let mut watches = vec![HOST_KEY_PATH.into()];
+    if node.components.contains(kubernetes::NAME) {
+        declaration.files.extend(deploy_keys::files(context, node));
+        watches.push(deploy_keys::SSHD_PATH.into());
+    }
+    declaration.finish.push(unit("ssh.service", OnChange::Reload, &watches));
     boot_script(&mut declaration, "huge-pages", include_str!("templates/huge-pages"), None);
     declaration
 }

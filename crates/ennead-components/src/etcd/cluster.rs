@@ -88,7 +88,7 @@ pub static KUBERNETES_COMPONENT: Component = Component {
 
 const fn member(name: &'static str, declare: &'static Declare) -> Component {
     Component {
-        after: &["base", "wireguard"],
+        after: &["base", "wireguard", "disks"],
         has_quorum: true,
         holds_data: true,
         ..Component::new(name, declare)

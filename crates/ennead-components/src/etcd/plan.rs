@@ -96,6 +96,7 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
     Declaration {
         packages: vec!["etcd-server".to_owned(), "etcd-client".to_owned()],
         directories,
+        data: vec!["/var/lib/etcd".to_owned()],
         certificates: vec![
             leaf(context, node, &cluster.client),
             leaf(context, node, &cluster.peer),

@@ -18,7 +18,7 @@ pub(crate) const NAME: &str = "haproxy";
 pub const SOCKET: &str = "/run/haproxy/admin.sock";
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "postgres", "pgbouncer"],
+    after: &["base", "wireguard", "disks", "postgres", "pgbouncer"],
     check: check::check,
     without: "the database and the public address cannot be reached",
     ..Component::new(NAME, &plan::declare)

@@ -60,7 +60,7 @@ struct Containers<'a> {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "logs"],
+    after: &["base", "wireguard", "disks", "logs"],
     // Only if there is a node that stores logs.
     everywhere: |context| context.fleet.running(logs::NAME).next().is_some(),
     ..Component::new(NAME, &declare)

@@ -50,5 +50,6 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             );
         }
     }
+    findings.extend(super::room::check(context));
     findings
 }

@@ -4,6 +4,7 @@ mod check;
 mod k3s;
 mod network;
 mod plan;
+mod room;
 mod spec;
 
 pub(crate) use plan::METRICS_PORT;
@@ -17,7 +18,8 @@ use crate::{Component, Context, Declaration};
 pub const NAME: &str = "kubelet";
 
 pub static COMPONENT: Component = Component {
-    after: &["wireguard", "kubernetes"],
+    // Pods reach the database through the pooler.
+    after: &["wireguard", "disks", "kubernetes", "pooler"],
     check: check::check,
     // If the component left a node, the pods' containers and networks would stay behind.
     can_leave: false,

@@ -192,6 +192,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         units.push(unit_off("haproxy.service"));
     }
     let declaration = Declaration {
+        // containerd's records have the environment of each container.
+        data: ["/var/log/pods", "/var/lib/containerd/io.containerd.metadata.v1.bolt"]
+            .map(str::to_owned)
+            .to_vec(),
         artifacts: vec![KUBE.id.to_owned()],
         packages: ["containerd", "containernetworking-plugins", "haproxy", "iproute2", "nftables"]
             .into_iter()
@@ -236,7 +240,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
             tcp(valkey::PORT, Peers::Own, "the cache for pods").for_containers(),
         ],
         interfaces: interfaces(),
-        metrics: vec![metrics(NAME, KUBELET_PORT)],
+        metrics: vec![
+            metrics(NAME, KUBELET_PORT),
+            crate::Endpoint {
+                labels: vec![("__metrics_path__".to_owned(), "/metrics/resource".to_owned())],
+                ..metrics("replicas", KUBELET_PORT)
+            },
+        ],
         dashboard: include_str!("dashboard.json").to_owned(),
         health: Some(health(node)),
         health_deadline_s: HEALTH_DEADLINE_S,

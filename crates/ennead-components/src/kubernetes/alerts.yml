@@ -12,7 +12,10 @@ groups:
   - name: applications
     rules:
       - alert: AppDown
-        expr: max by (app) (ennead_app_replicas_available) == 0 and max by (app) (ennead_app_replicas) > 0
+        # What has never been ready is still starting.
+        expr: >-
+          max by (app) (ennead_app_replicas_available) == 0 and max by (app) (ennead_app_replicas) > 0
+          and on (app) (max_over_time(ennead_app_replicas_available[1h]) > 0 or ennead_app_replicas offset 15m)
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -53,11 +56,12 @@ groups:
           summary: "the last scheduled run of {{ $labels.app }} failed"
           runbook: "`ennead logs {{ $labels.app }}` says why; the next run ends this alert if it succeeds"
       - alert: AppErrors
-        # More than one of 20 requests, and more than 6 in five minutes.
+        # More than one of 20 requests, and more than 6 in five minutes. Requests from before its first deploy do not count.
         expr: >-
           label_replace(sum by (proxy) (rate(haproxy_backend_http_responses_total{proxy=~"route_.*", code="5xx"}[5m])) > 0.02
           and sum by (proxy) (rate(haproxy_backend_http_responses_total{proxy=~"route_.*", code="5xx"}[5m]))
-          / sum by (proxy) (rate(haproxy_backend_http_responses_total[5m])) > 0.05, "app", "$1", "proxy", "route_(.*)")
+          / sum by (proxy) (rate(haproxy_backend_http_responses_total[5m])) > 0.05
+          and max by (proxy) (max_over_time(haproxy_backend_active_servers[1d] offset 5m)) > 0, "app", "$1", "proxy", "route_(.*)")
         for: 1m
         labels: { severity: critical }
         annotations:

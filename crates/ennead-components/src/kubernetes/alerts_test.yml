@@ -38,13 +38,17 @@ tests:
       - expr: ALERTS{alertname="AppRunFailed", alertstate="firing"}
         eval_time: 20m
         exp_samples: [{ labels: 'ALERTS{alertname="AppRunFailed", alertstate="firing", app="report", severity="warning"}', value: 1 }]
-  # Shop fails one request in ten and has become slow; blog fails one in a hundred and has always been slow.
+  # Shop fails one request in ten and has become slow; blog fails one in a hundred and has always been slow. Wiki was never deployed.
   - interval: 1m
     input_series:
       - { series: 'haproxy_backend_http_responses_total{proxy="route_shop", code="5xx", instance="a1"}', values: "0+60x200" }
       - { series: 'haproxy_backend_http_responses_total{proxy="route_shop", code="2xx", instance="a1"}', values: "0+540x200" }
       - { series: 'haproxy_backend_http_responses_total{proxy="route_blog", code="5xx", instance="a1"}', values: "0+6x200" }
       - { series: 'haproxy_backend_http_responses_total{proxy="route_blog", code="2xx", instance="a1"}', values: "0+594x200" }
+      - { series: 'haproxy_backend_http_responses_total{proxy="route_wiki", code="5xx", instance="a1"}', values: "0+60x200" }
+      - { series: 'haproxy_backend_active_servers{proxy="route_wiki", instance="a1"}', values: "0x200" }
+      - { series: 'haproxy_backend_active_servers{proxy="route_shop", instance="a1"}', values: "2x200" }
+      - { series: 'haproxy_backend_active_servers{proxy="route_blog", instance="a1"}', values: "2x200" }
       - { series: 'haproxy_backend_response_time_average_seconds{proxy="route_shop", instance="a1"}', values: "0.1x150 2x50" }
       - { series: 'haproxy_backend_response_time_average_seconds{proxy="route_blog", instance="a1"}', values: "2x200" }
     promql_expr_test:

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ennead_model::reference::references;
 use ennead_model::{App, Backends, Ref, RefKind, sha256_hex};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::shell;
@@ -12,6 +13,8 @@ use crate::{Context, SET_BY_YOU, SecretRequest, haproxy, pooler, supabase, valke
 
 /// Annotation with the time when a version of an application was deployed.
 pub const VERSION: &str = "ennead/version";
+/// Annotation with the [`Origin`] of a version, as JSON.
+pub const ORIGIN: &str = "ennead/origin";
 /// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers and workers stop
 /// sending them within one second.
 const DRAIN_S: u32 = 3;
@@ -44,10 +47,37 @@ pub struct Release<'a> {
     pub image: &'a str,
     /// The version's name for people: when it was deployed.
     pub version: String,
+    pub origin: Origin,
     /// The host name in requests to the application, from [`host`].
     pub host: String,
     /// Values of the environment variables that are secret, by name.
     pub secrets: BTreeMap<String, String>,
+}
+
+/// Where a version comes from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// The commit's abbreviated hash; empty if the source is not in Git.
+    pub commit: String,
+    /// The first line of its message.
+    pub subject: String,
+    /// Whether the source differed from the commit.
+    pub has_changes: bool,
+    /// The person or the deploy key.
+    pub by: String,
+}
+
+impl Origin {
+    /// Returns the commit for people, with a mark if the source differed from it.
+    pub fn revision(&self) -> String {
+        format!("{}{}", self.commit, if self.has_changes { "+changes" } else { "" })
+    }
+}
+
+impl Release<'_> {
+    fn annotations(&self) -> Value {
+        json!({ VERSION: self.version, ORIGIN: json!(self.origin).to_string() })
+    }
 }
 
 /// Returns the host name that requests to an application contain. Many frameworks reject requests with other names,
@@ -197,7 +227,8 @@ pub fn deployment(release: &Release<'_>) -> Value {
         shell::add_probes(&mut container, app, port, &release.host);
     }
     // A changed secret makes a new version.
-    let mut annotations = json!({ "ennead/secrets": digest(&release.secrets), VERSION: version });
+    let mut annotations = release.annotations();
+    annotations["ennead/secrets"] = digest(&release.secrets).into();
     if let Some((path, port)) = app.metrics.as_ref().zip(app.port) {
         annotations["prometheus.io/scrape"] = "true".into();
         annotations["prometheus.io/path"] = path.as_str().into();
@@ -233,7 +264,7 @@ fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
     let labels = mark(release.app, json!({ "app": release.app.name }));
     let mut pod = pod(&container(release));
     pod["restartPolicy"] = "Never".into();
-    let annotations = json!({ VERSION: release.version });
+    let annotations = release.annotations();
     let metadata = json!({ "labels": labels, "annotations": annotations });
     let is_hourly = schedule.split_whitespace().nth(1).is_some_and(|hour| hour == "*");
     let [hourly, other] = RUN_MAX_S;
@@ -336,6 +367,7 @@ fn container(release: &Release<'_>) -> Value {
     let refer =
         |text: String, part: &&str| text.replace(&format!("$${{{part}}}"), &format!("$({part})"));
     let parts = PARTS.iter().filter(|_| release.app.database.is_some());
+    let parts = parts.chain(release.app.cache.as_ref().map(|_| &"REDIS_URL"));
     let variable = |name: &str, value: &str| json!({ "name": name, "value": parts.clone().fold(verbatim(value), refer) });
     // Values that refer to secrets are in the release's Secret instead.
     let own = release.app.environment.iter().filter(|(_, value)| !value.contains("@{"));
@@ -350,12 +382,13 @@ fn container(release: &Release<'_>) -> Value {
     let trusts = trusts.then(|| variable("FORWARDED_ALLOW_IPS", "*"));
     let variables: Vec<Value> = own.chain(port).chain(trusts).collect();
     let memory = format!("{}Mi", release.app.memory_mib);
+    let cpu = format!("{}m", release.app.cpu_millis);
     let mut container = json!({
         "name": release.app.name, "image": release.image, "env": variables,
         "envFrom": [{ "secretRef": { "name": secret_object_name(release) } }],
         "resources": {
             // Most replicas write next to nothing, so no disk is set aside for them.
-            "requests": { "memory": memory, "ephemeral-storage": "0" },
+            "requests": { "memory": memory, "cpu": cpu, "ephemeral-storage": "0" },
             "limits": { "memory": memory, "ephemeral-storage": format!("{}Gi", release.app.disk_gib) },
         },
         "volumeMounts": [
@@ -381,7 +414,7 @@ fn stoppable(command: &str) -> String {
 }
 
 /// Escapes `$`, because Kubernetes replaces `$(NAME)` and `$$`.
-fn verbatim(text: &str) -> String {
+pub fn verbatim(text: &str) -> String {
     text.replace('$', "$$")
 }
 

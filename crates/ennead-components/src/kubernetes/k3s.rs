@@ -96,6 +96,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, mut shared: Declaratio
     };
     let unit = Unit { program: program(), ca: CA_PATH, clients: CLIENTS_PATH, roots: ROOTS_PATH };
     let (request, join) = join_secret(JOIN_PATH);
+    shared.data.push("/var/lib/rancher/k3s/server".to_owned());
     shared.artifacts.push(K3S.id.to_owned());
     shared.directories.extend(directories());
     shared.certificates.extend(certificates(context, node));

@@ -4,6 +4,7 @@ mod access;
 mod apply;
 pub mod apps;
 mod check;
+pub mod deploy_keys;
 pub(crate) mod k3s;
 mod observe;
 mod plan;
@@ -40,7 +41,7 @@ pub(crate) fn is_k3s(context: &Context<'_>) -> bool {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["wireguard", "kubernetes-etcd"],
+    after: &["wireguard", "disks", "kubernetes-etcd"],
     check: check::check,
     // If the component left a node, workers would still use the node's address, and the cluster would still list the
     // node.

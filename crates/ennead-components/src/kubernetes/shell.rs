@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 /// The path of busybox on a worker, from the package `busybox-static`.
 const ON_WORKER: &str = "/usr/bin/busybox";
 /// The path of busybox in containers.
-const IN_CONTAINER: &str = "/ennead/busybox";
+pub const IN_CONTAINER: &str = "/ennead/busybox";
 const VOLUME: &str = "busybox";
 
 /// Script that runs a command with the image's own shell. If the image has none, it uses busybox.

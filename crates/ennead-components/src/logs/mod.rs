@@ -14,7 +14,7 @@ pub const NAME: &str = "logs";
 pub(crate) const PORT: u16 = 19532;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard"],
+    after: &["base", "wireguard", "disks"],
     check: |context| {
         context.warn_if_single(NAME, "a single node keeps the logs: they are lost with it")
     },

@@ -105,6 +105,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         units.push(unit_off("haproxy.service"));
     }
     Declaration {
+        data: vec!["/var/lib/ennead-logs".to_owned()],
         artifacts: vec![LOGS.id.to_owned()],
         packages: ["haproxy", "curl"].map(str::to_owned).to_vec(),
         users: vec![NodeAction::User {

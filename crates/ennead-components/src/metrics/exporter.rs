@@ -11,6 +11,8 @@ use crate::{Declaration, Exporter, prometheus};
 
 /// Memory of one exporter, in MiB. Measured: 16.
 const MEMORY_MIB: u32 = 32;
+/// The arguments and passwords of exporters. Debian has them in `/etc/default`, which cannot be encrypted.
+const LOGINS: &str = "/etc/ennead/exporters";
 
 #[derive(Template)]
 #[template(path = "metrics/templates/exporter", escape = "none")]
@@ -24,6 +26,7 @@ struct Arguments<'a> {
 struct DropIn<'a> {
     user: &'a str,
     group: &'a str,
+    arguments_path: &'a str,
 }
 
 /// Returns the argument with which most exporters present the certificate of the component `metrics`, and require one
@@ -35,16 +38,24 @@ pub(crate) fn web_argument() -> String {
 /// Adds an exporter to a declaration. Returns a condition that holds if the exporter answers.
 pub(super) fn add(declaration: &mut Declaration, node: &Node, exporter: &Exporter) -> Condition {
     let Exporter { package, port, user, .. } = exporter;
-    let (arguments_path, name) = (format!("/etc/default/{package}"), format!("{package}.service"));
+    let (arguments_path, name) = (format!("{LOGINS}/{package}"), format!("{package}.service"));
     let drop_in_directory = format!("/etc/systemd/system/{name}.d");
     let drop_in_path = format!("{drop_in_directory}/ennead.conf");
     let arguments = Arguments { exporter, address: node.address.to_string() };
     let watches = [arguments_path.clone().into(), drop_in_path.clone().into(), CA_PATH.into()];
     declaration.packages.push(package.clone());
     declaration.directories.push(directory(&drop_in_directory, "root", "root", 0o755));
+    declaration.directories.push(directory(LOGINS, "root", "root", 0o700));
     declaration.files.extend([
+        file(
+            &format!("/etc/default/{package}"),
+            format!("# Written by ennead. See {arguments_path}.\n"),
+        ),
         secret_file(&arguments_path, render(&arguments), "root", "root"),
-        file(&drop_in_path, render(&DropIn { user, group: prometheus::USER })),
+        file(
+            &drop_in_path,
+            render(&DropIn { user, group: prometheus::USER, arguments_path: &arguments_path }),
+        ),
     ]);
     declaration.units.push(unit(&name, OnChange::Restart, &watches));
     declaration.memory_mib += MEMORY_MIB;

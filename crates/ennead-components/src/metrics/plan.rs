@@ -52,6 +52,7 @@ struct Arguments {
     port: u16,
     web: &'static str,
     units: String,
+    data: Vec<String>,
 }
 
 #[derive(Template)]
@@ -111,6 +112,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         address: node.address.to_string(),
         port: PORT,
         web: WEB_PATH,
+        data: others.iter().flat_map(|it| it.data.clone()).collect(),
         units: units(others.iter().flat_map(|it| &it.units)),
     };
     let mut declaration = Declaration {

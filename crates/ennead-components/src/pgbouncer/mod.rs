@@ -14,7 +14,7 @@ pub const NAME: &str = "pgbouncer";
 pub(crate) const PORT: u16 = 6432;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "postgres"],
+    after: &["base", "wireguard", "disks", "postgres"],
     check: check::check,
     without: "the database cannot be reached",
     ..Component::new(NAME, &plan::declare)

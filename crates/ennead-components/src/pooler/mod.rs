@@ -23,7 +23,7 @@ pub fn host(context: &Context<'_>) -> String {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "postgres"],
+    after: &["base", "wireguard", "disks", "postgres"],
     place: |_, nodes| {
         let has_database = nodes.values().any(|node| node.components.contains(postgres::NAME));
         let needs = |node: &&Node| has_database && node.components.contains(kubelet::NAME);

@@ -1,6 +1,7 @@
 //! Node-side actions, such as changing the cluster's settings and creating the application's database.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
@@ -8,6 +9,7 @@ use ennead_host::{Command, Host};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::copy::while_copying;
 use super::plan::{CONFIG_PATH, Configure, PATRONI, USER};
 use super::restart::{hand_over, promote, restart_pending};
 use super::{NAME, RECEIVES, SOCKET_DIRECTORY};
@@ -16,7 +18,7 @@ use crate::etcd;
 
 /// How long to wait until the cluster exists.
 const FOUNDED_DEADLINE: Duration = Duration::from_secs(85);
-/// How long to wait until there is a primary and this instance follows it.
+/// How long to wait until there is a primary and this instance follows it, unless a copy of the data advances.
 const PRIMARY_DEADLINE: Duration = Duration::from_secs(590);
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -179,7 +181,8 @@ async fn bootstrap_database(host: &dyn Host, arguments: &Value) -> Result<bool, 
     let database: Database = serde_json::from_value(arguments.clone())
         .map_err(|error| failure(format!("arguments of \"bootstrap-database\": {error}")))?;
     let copied = AtomicBool::new(false);
-    wait_until(PRIMARY_DEADLINE, PAUSE, || async {
+    let last_seen = Mutex::new(String::new());
+    let attempt = || async {
         let settled_role = match settled_role(host).await {
             Err(why) if !copied.load(Ordering::Relaxed) && lacks_wal(host).await => {
                 copy_again(host, &database).await.map_err(|error| error.to_string())?;
@@ -195,9 +198,16 @@ async fn bootstrap_database(host: &dyn Host, arguments: &Value) -> Result<bool, 
                 create_missing(host, &database).await.map_err(|error| error.to_string())
             }
         }
+    };
+    let settled = wait_until(Duration::from_secs(crate::COPY_DEADLINE_S.into()), PAUSE, || async {
+        attempt().await.inspect_err(|seen: &String| {
+            seen.clone_into(&mut last_seen.lock().unwrap_or_else(PoisonError::into_inner));
+        })
+    });
+    while_copying(host, PRIMARY_DEADLINE, settled).await.and_then(Result::ok).ok_or_else(|| {
+        let seen = last_seen.lock().unwrap_or_else(PoisonError::into_inner);
+        failure(format!("it neither leads nor follows, and no copy advances; last seen: {seen}"))
     })
-    .await
-    .map_err(|error| failure(format!("database {} could not be created: {error}", database.role)))
 }
 
 async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, ComponentError> {

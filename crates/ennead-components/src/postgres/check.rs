@@ -23,6 +23,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings.extend(named_extensions(context));
     findings.extend(settings(context));
     findings.extend(super::shares::check(context));
+    findings.extend(super::storage::check(context));
     let options = &context.options.postgres;
     if !(1..=40).contains(&options.shared_buffers_percent) {
         findings.push(Finding::error(

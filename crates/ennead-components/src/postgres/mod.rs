@@ -2,6 +2,7 @@
 
 mod apply;
 mod check;
+mod copy;
 pub mod drill;
 pub mod extensions;
 mod memory;
@@ -12,12 +13,15 @@ mod restart;
 mod settings;
 mod shares;
 mod spec;
+mod storage;
 
 pub(crate) use memory::connections_max;
 pub use plan::bootstrap;
 pub(crate) use shares::Shares;
 pub use shares::shares_sql;
 pub use spec::Options;
+pub(crate) use storage::volume_of;
+pub use storage::volumes;
 
 use crate::Component;
 use crate::kubernetes::apps::LOGIN_DIGITS;
@@ -73,7 +77,7 @@ pub fn is_platforms_role(role: &str) -> bool {
 pub(crate) const APP_SECRET: &str = "postgres-app";
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "etcd"],
+    after: &["base", "wireguard", "disks", "etcd"],
     check: check::check,
     holds_data: true,
     observe: |host| Box::pin(observe::observe(host)),

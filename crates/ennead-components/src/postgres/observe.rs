@@ -6,6 +6,7 @@ use ennead_host::Host;
 use serde::Deserialize;
 
 use super::apply::query;
+use super::copy::Copy;
 use super::{NAME, restart};
 use crate::component::{ComponentError, Facts, Observed};
 
@@ -32,7 +33,14 @@ struct Seen {
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     // One process for both queries: starting psql costs more than the queries.
     let both = query(SQL).args(["--command", restart::PENDING]);
-    let text = host.run_ok(&both).await?.stdout_text();
+    let text = match host.run_ok(&both).await {
+        Ok(output) => output.stdout_text(),
+        Err(error) => {
+            let copy = Copy::find(host).await.ok_or(error)?;
+            let facts = [("copy".to_owned(), copy.describe())].into();
+            return Ok(Observed { facts, ..Observed::default() });
+        }
+    };
     let mut lines = text.lines();
     let seen: Seen = serde_json::from_str(lines.next().unwrap_or_default()).map_err(|error| {
         ComponentError::Answer { component: NAME, what: format!("PostgreSQL answered {error}") }
@@ -68,7 +76,8 @@ pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
     let unarchived = facts
         .get("unarchived")
         .map(|_| format!("the newest WAL on {node} does not reach the backups; {look}"));
-    unarchived.into_iter().chain(facts.get("following").cloned()).collect()
+    let copy = facts.get("copy").map(|copy| format!("postgres on {node}: {copy}"));
+    unarchived.into_iter().chain(copy).chain(facts.get("following").cloned()).collect()
 }
 
 #[cfg(test)]

@@ -18,5 +18,5 @@ SELECT row_to_json(seen) FROM (SELECT
             ELSE format('the last message from there is %s s old', extract(epoch FROM now() - heard)::int) END), '; ')
         FROM (SELECT datname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying
             FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid JOIN pg_stat_subscription ON subid = s.oid
-            WHERE NOT pg_is_in_recovery() GROUP BY 1) subscriptions) AS following,
+            WHERE subenabled AND NOT pg_is_in_recovery() GROUP BY 1) subscriptions) AS following,
     (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections) seen

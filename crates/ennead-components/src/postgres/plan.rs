@@ -33,17 +33,15 @@ pub(super) const APP_PASSFILE: &str = "/etc/patroni/app.pgpass";
 const ROLE_CHANGED_PATH: &str = "/etc/patroni/role-changed";
 const DROP_IN_PATH: &str = "/etc/systemd/system/patroni.service.d/ennead.conf";
 const TLS_DIRECTORY: &str = "/etc/patroni/tls";
-/// The system's user that PostgreSQL, Patroni and PgBouncer run as.
 /// Runs a command while the workers' poolers hold their clients.
 pub(super) const HOLD_PATH: &str = "/etc/patroni/hold-clients";
+/// The system's user that PostgreSQL, Patroni and PgBouncer run as.
 pub(crate) const USER: &str = "postgres";
 
 /// WAL between two checkpoints, in GiB. Source: PostgreSQL 17, `max_wal_size`.
 const WAL_GIB: u32 = 1;
 /// Timeout until the cluster has its settings, in seconds: it has to be created first.
 const CONFIGURE_DEADLINE_S: u32 = 90;
-/// Timeout until a primary exists and this instance follows it, in seconds: a new replica has to copy all data first.
-const DATABASE_DEADLINE_S: u32 = 600;
 /// Timeout for a switchover and a restart, if new settings need them, in seconds.
 const RESTART_DEADLINE_S: u32 = 200;
 /// How long the instance may take to become healthy after its order, in seconds.
@@ -218,9 +216,26 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..Declaration::default()
     };
     add_software(&mut declaration, context);
+    add_data(&mut declaration, context, node);
     let watchdog = include_str!("templates/watchdog");
     boot_script(&mut declaration, "watchdog", watchdog, Some("patroni.service"));
     declaration
+}
+
+/// Adds the folders with data. A primary hands over before they move.
+fn add_data(to: &mut Declaration, context: &Context<'_>, node: &Node) {
+    to.data = vec!["/var/lib/postgresql".to_owned()];
+    let arguments = json!({ "node": node.name }).to_string();
+    let argv = ["/usr/local/bin/ennead", "node", "act", NAME, "hand-over-primary", &arguments];
+    let has_others = context.fleet.running(NAME).count() > 1;
+    to.before_move.extend(has_others.then(|| NodeAction::Command {
+        argv: argv.map(str::to_owned).to_vec(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: Some(crate::disks::data_stays(&to.data)),
+        deadline_s: HAND_OVER_DEADLINE_S,
+    }));
+    to.data.push("/var/lib/ennead-import".to_owned());
 }
 
 /// Adds what it takes to open the databases: PostgreSQL, the extensions and the locales.
@@ -310,7 +325,7 @@ pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
             "pooler": POOLER, "pooler_sql": pooler_sql, "roles_sql": roles_sql,
             "scope": &context.fleet.platform, "member": node.name.as_str(),
         }),
-        DATABASE_DEADLINE_S,
+        crate::COPY_DEADLINE_S,
     )
 }
 

@@ -8,7 +8,7 @@ use ennead_model::Finding;
 use super::{APP, connections_max};
 use crate::kubernetes::apps::LOGIN_DIGITS;
 use crate::render::render;
-use crate::{Context, pooler};
+use crate::{Context, pooler, supabase};
 
 /// How many connections the logins of each database may have.
 #[derive(Template)]
@@ -16,7 +16,8 @@ use crate::{Context, pooler};
 pub(crate) struct Shares<'a> {
     /// For the databases that the spec names.
     pub(crate) named: BTreeMap<&'a str, u32>,
-    /// For all others together.
+    /// For each other database. The pools are sized without knowing how many there are, and a lower limit would refuse
+    /// their connections.
     pub(crate) others: u32,
 }
 
@@ -37,8 +38,12 @@ impl<'a> Shares<'a> {
         let set = &context.options.postgres.connections;
         let mut named: BTreeMap<&str, u32> = set.iter().map(|(it, n)| (it.as_str(), *n)).collect();
         let mut weights = BTreeMap::<&str, u64>::new();
+        let has_supabase = context.fleet.apps.keys().any(|it| it.as_str() == supabase::REST);
         for app in context.fleet.apps.values() {
-            if let Some(name) = app.database.as_deref().filter(|it| !set.contains_key(*it)) {
+            // Supabase's services have logins of their own instead of `database`.
+            let is_service = has_supabase && app.name.as_str().starts_with(supabase::PREFIX);
+            let database = app.database.as_deref().or(is_service.then_some(supabase::DATABASE));
+            if let Some(name) = database.filter(|it| !set.contains_key(*it)) {
                 *weights.entry(name).or_default() +=
                     u64::from(app.replicas.max(1)) * u64::from(app.memory_mib);
             }
@@ -50,7 +55,7 @@ impl<'a> Shares<'a> {
         let share = |weight| least + u32::try_from(u64::from(rest) * weight / whole).unwrap_or(0);
         named.extend(weights.iter().map(|(name, weight)| (*name, share(*weight))));
         let unused = if weights.is_empty() { rest } else { 0 };
-        Self { named, others: unused.max(connections_max(context) / 10) }
+        Self { named, others: unused.max(connections_max(context) / 10).max(least) }
     }
 
     /// Returns the pool of each of several poolers. A quarter of the share is left for connections that bypass them.

@@ -12,9 +12,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot deliver alerts by {{ $labels.integration }}"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u prometheus-alertmanager -n 20` shows why"
-      # 1 when all addresses of an entry answer at least one site, 0.5 when half of them do.
+      # 1 when all addresses of an entry answer at least one site, 0.5 when half of them do. It begins with the first answer.
       - record: ennead:entry_answers
-        expr: avg by (entry) (max by (entry, instance) (probe_success{job="entry"}))
+        expr: >-
+          avg by (entry) (max by (entry, instance) (probe_success{job="entry"}))
+          and on (entry) (probe_success{job="entry"} == 1 or last_over_time(ennead:entry_answers[1h]))
       - alert: EntryDown
         expr: max by (entry, instance) (probe_success{job="entry"}) == 0
         for: 30s
@@ -42,7 +44,8 @@ groups:
           runbook: "`ennead status` shows the load balancers, poolers and database; the journal of `ennead-ask-database` has the errors"
       - alert: ServiceSilent
         # Kubernetes' list of applications may be old. Other alerts are about them.
-        expr: up{job!~"node|applications"} == 0
+        # The API server is asked once a minute, and one miss is a restart.
+        expr: up{job!~"node|applications|replicas"} == 0 unless up{job="kube-apiserver"} offset 1m == 1
         # Longer than NodeDown and ServiceDown, which suppress this alert, need to fire.
         for: 40s
         labels: { severity: critical }

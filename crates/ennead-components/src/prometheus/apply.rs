@@ -2,6 +2,7 @@
 
 use ennead_host::Host;
 use ennead_host::clock::now;
+use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -13,12 +14,15 @@ use crate::component::ComponentError;
 const CREATED_BY: &str = "ennead";
 /// Maximum duration of a silence, in hours. After that, the alerts of a forgotten node return.
 const HOURS_MAX: i64 = 24;
+/// How long a silence outlasts the work. The slowest samples are this old, and still show the node as it was.
+const GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Silence {
     id: String,
     created_by: String,
+    ends_at: Timestamp,
     status: Status,
 }
 
@@ -44,29 +48,30 @@ pub(super) async fn apply(
         })?;
     let is_ours = |it: &&Silence| it.created_by == CREATED_BY && it.status.state != "expired";
     let ours: Vec<&Silence> = silences.iter().filter(is_ours).collect();
-    match verb {
+    let begin = now();
+    let (end, changed): (Timestamp, Vec<Option<&str>>) = match verb {
         "silence-alerts" => {
-            let begin = now();
             let minutes = arguments["minutes"].as_i64().unwrap_or(HOURS_MAX * 60);
             // Extends an existing silence.
-            let silence = json!({
-                "id": ours.first().map(|it| &it.id),
-                "matchers": [{ "name": "instance", "value": node, "isRegex": false, "isEqual": true }],
-                "startsAt": begin, "endsAt": begin + jiff::SignedDuration::from_mins(minutes),
-                "createdBy": CREATED_BY, "comment": "out of use",
-            });
-            let post = ["--header", "Content-Type: application/json", "--data", "@-"];
-            let post = alerts_api(address, "silences").args(post);
-            host.run_ok(&post.stdin(silence.to_string())).await?;
-            Ok(ours.is_empty())
+            (
+                begin + SignedDuration::from_mins(minutes),
+                vec![ours.first().map(|it| it.id.as_str())],
+            )
         }
         "hear-alerts" => {
-            for silence in &ours {
-                let end = alerts_api(address, &format!("silence/{}", silence.id));
-                host.run_ok(&end.args(["--request", "DELETE"])).await?;
-            }
-            Ok(!ours.is_empty())
+            let longer = ours.iter().filter(|it| it.ends_at > begin + GRACE);
+            (begin + GRACE, longer.map(|it| Some(it.id.as_str())).collect())
         }
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+        _ => return Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+    };
+    for id in &changed {
+        let silence = json!({
+            "id": id,
+            "matchers": [{ "name": "instance", "value": node, "isRegex": false, "isEqual": true }],
+            "startsAt": begin, "endsAt": end, "createdBy": CREATED_BY, "comment": "out of use",
+        });
+        let post = ["--header", "Content-Type: application/json", "--data", "@-"];
+        host.run_ok(&alerts_api(address, "silences").args(post).stdin(silence.to_string())).await?;
     }
+    Ok(if verb == "hear-alerts" { !changed.is_empty() } else { ours.is_empty() })
 }

@@ -147,7 +147,7 @@ fn fetch_key() -> NodeAction {
 
 /// Returns the dashboards of all components that the platform runs, by the component's name. Two clusters
 /// of the same program share one.
-fn dashboards(context: &Context<'_>) -> BTreeMap<&'static str, String> {
+pub fn dashboards(context: &Context<'_>) -> BTreeMap<&'static str, String> {
     let mut names = BTreeMap::new();
     for node in context.fleet.nodes.values() {
         for component in components_of(context, node) {

@@ -7,7 +7,8 @@ mod grafana;
 mod plan;
 mod spec;
 
-pub use plan::{alerts_request, query, query_hour};
+pub use grafana::dashboards;
+pub use plan::{alerts_request, queries, query, query_hour};
 pub use spec::{Email, Options};
 
 use crate::Component;
@@ -18,7 +19,17 @@ pub(crate) const USER: &str = "prometheus";
 
 pub static COMPONENT: Component = Component {
     // After most components that it watches: otherwise, each new instance of them would cause an alert until it runs.
-    after: &["wireguard", "etcd", "postgres", "haproxy", "valkey", "metrics"],
+    after: &[
+        "wireguard",
+        "disks",
+        "etcd",
+        "postgres",
+        "keepalived",
+        "valkey",
+        "kubelet",
+        "logs",
+        "metrics",
+    ],
     check: check::check,
     offers: &plan::offers,
     kept_secrets: &[(

@@ -8,6 +8,7 @@ use camino::Utf8PathBuf;
 use ennead_host::Command;
 use ennead_model::{Condition, Entry, Node, NodeAction, OnChange, Ref, RefKind, SiteName};
 use jiff::Timestamp;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{NAME, Options, USER, database, grafana};
 use crate::action::{directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit};
@@ -373,6 +374,20 @@ pub fn query_hour(node: &Node, expression: &str, until: Timestamp) -> Command {
     let query = format!("query={expression}");
     let fields = [query.as_str(), &start, &end, "step=30"];
     curl().args(fields.iter().flat_map(|field| ["--data-urlencode", field])).arg(url)
+}
+
+/// Returns the command that evaluates expressions on a node with Prometheus, each from a start to an end in steps, all in
+/// seconds. It prints a line with the response of `/api/v1/query_range` for each.
+pub fn queries<'a>(node: &Node, expressions: impl Iterator<Item = (&'a str, [i64; 3])>) -> Command {
+    let url = |(expression, [start, end, step]): (&str, [i64; 3])| {
+        let query = utf8_percent_encode(expression, NON_ALPHANUMERIC);
+        format!(
+            "https://{}:{PORT}/api/v1/query_range?start={start}&end={end}&step={step}&query={query}",
+            node.address
+        )
+    };
+    // One wrong expression must not hide the answers to the others.
+    curl().args(["--no-fail", "--fail-early", "--write-out", "\\n"]).args(expressions.map(url))
 }
 
 /// Returns the command that prints the firing alerts, on a node with Alertmanager: the response of `/api/v2/alerts`

@@ -88,7 +88,7 @@ pub fn delete_except(kept: &str) -> Command {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["wireguard"],
+    after: &["wireguard", "disks"],
     check: |context| {
         context.warn_if_single(
             NAME,
@@ -142,7 +142,8 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             deadline_s: FILL_DEADLINE_S,
         }],
         ports: vec![
-            tcp(PORT, peers(&[NAME, "kubelet"]), "images of applications").accepts(CLIENTS),
+            tcp(PORT, peers(&[NAME, "kubelet", "kubernetes"]), "images of applications")
+                .accepts(CLIENTS),
         ],
         health: Some(Condition::All {
             of: vec![https_ok_as(&SERVER, url), succeeds(&["sh", "-c", FILLS])],

@@ -29,7 +29,7 @@ pub(crate) fn replicas_least(context: &Context<'_>) -> usize {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard"],
+    after: &["base", "wireguard", "disks"],
     check: check::check,
     kept_secrets: &[(
         ADMIN_SECRET,

@@ -151,6 +151,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ),
     ]);
     Declaration {
+        data: vec!["/var/lib/valkey".to_owned()],
         packages: vec!["valkey-server".to_owned(), "valkey-tools".to_owned()],
         directories: vec![
             directory("/etc/valkey", "root", NAME, 0o750),

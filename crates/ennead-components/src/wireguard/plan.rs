@@ -15,6 +15,7 @@ const INTERFACE: &str = "wg0";
 /// UDP port on the public address, as usual for WireGuard.
 pub(crate) const PORT: u16 = 51820;
 const CONFIG_PATH: &str = "/etc/wireguard/wg0.conf";
+const RULES_PATH: &str = "/etc/wireguard/peers.nft";
 const UNIT_NAME: &str = "ennead-wireguard.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-wireguard.service";
 const CHECK_PATH: &str = "/etc/ennead/check-tunnels";
@@ -43,6 +44,7 @@ struct Unit<'a> {
     address: String,
     peers: &'a str,
     prefixes: &'a [String],
+    rules: Option<&'a str>,
 }
 
 #[derive(Template)]
@@ -65,8 +67,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let addresses = addresses.join(" ");
     let routes: Vec<String> = prefixes.iter().map(Prefix::to_string).collect();
     let address = node.address.to_string();
-    let unit_file =
-        render(&Unit { config: CONFIG_PATH, address, peers: &addresses, prefixes: &routes });
+    let rules = context.options.disks.encrypted.then(|| only_from(&peers));
+    let unit_file = render(&Unit {
+        config: CONFIG_PATH,
+        address,
+        peers: &addresses,
+        prefixes: &routes,
+        rules: rules.as_ref().map(|_| RULES_PATH),
+    });
     let check = render(&Check { peers: &addresses, prefixes: &routes });
     let config = Config {
         private_key: Ref::new(RefKind::WgPrivate, &node.name).to_string(),
@@ -76,11 +84,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     Declaration {
         packages: ["wireguard-tools", "iproute2", "iputils-ping"].map(str::to_owned).to_vec(),
         directories: vec![directory("/etc/wireguard", "root", "root", 0o700)],
-        files: vec![
+        files: [
             secret_file(CONFIG_PATH, render(&config), "root", "root"),
             file(UNIT_PATH, unit_file),
             script(CHECK_PATH, check),
-        ],
+        ]
+        .into_iter()
+        .chain(rules)
+        .collect(),
         units: vec![unit(UNIT_NAME, OnChange::Reload, &[CONFIG_PATH.into(), UNIT_PATH.into()])],
         finish: vec![restore_routes()],
         ports: vec![udp(PORT, Peers::World, "tunnels from nodes of other sites")],
@@ -94,6 +105,18 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()
     }
+}
+
+/// WireGuard follows a peer to any address. So the key on a stolen disk would lead to the nodes that unlock it.
+fn only_from(peers: &[Peer]) -> NodeAction {
+    let addresses: Vec<&str> = peers.iter().map(|peer| peer.public_address.as_str()).collect();
+    let rules = format!(
+        "# Written by ennead.\ntable inet ennead-tunnels\ndelete table inet ennead-tunnels\ntable inet ennead-tunnels {{\n    \
+         chain input {{\n        type filter hook input priority filter;\n        \
+         udp dport {PORT} ip saddr {{ {} }} accept\n        udp dport {PORT} drop\n    }}\n}}\n",
+        addresses.join(", ")
+    );
+    file(RULES_PATH, rules)
 }
 
 fn peers(context: &Context<'_>, node: &Node) -> Vec<Peer> {

@@ -69,6 +69,11 @@ pub trait Effects: Send + Sync {
     /// does not answer, false and the reason.
     async fn test(&self, node: &NodeName, condition: &Condition) -> (bool, String);
 
+    /// Returns how far a long order is, if its node says so.
+    async fn progress(&self, _order: &NodeOrder) -> Option<String> {
+        None
+    }
+
     /// Returns what a running step was last waiting for, for its timeout error.
     async fn last_seen(&self, _node: &NodeName) -> Option<String> {
         None

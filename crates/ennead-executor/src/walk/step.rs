@@ -12,6 +12,9 @@ use super::effects::EffectError;
 use super::report::{StepReport, StepResult};
 use super::run::Walk;
 
+/// How often a node is asked how far its order is.
+const PROGRESS_PAUSE: Duration = Duration::from_secs(15);
+
 impl Walk<'_> {
     /// Carries out a step whose predecessors have succeeded. The deadline starts when the number of concurrent steps
     /// allows this one to begin, so waiting for other steps cannot make it fail.
@@ -128,9 +131,22 @@ impl Walk<'_> {
                 }
             }
             StepAction::Converge { order } => {
-                self.effects.converge(order).await.map(|report| of_node(order, &report))
+                let report = tokio::select! {
+                    report = self.effects.converge(order) => report,
+                    never = self.tell_progress(step, order) => never,
+                };
+                report.map(|report| of_node(order, &report))
             }
         })
+    }
+
+    async fn tell_progress<T>(&self, step: &Step, order: &NodeOrder) -> T {
+        loop {
+            pause_for(PROGRESS_PAUSE).await;
+            if let Some(seen) = self.effects.progress(order).await {
+                self.progress.waiting(step, "its data is copied", &seen);
+            }
+        }
     }
 }
 

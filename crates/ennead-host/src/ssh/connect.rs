@@ -26,7 +26,7 @@ const CONNECT_SECONDS: u64 = 5;
 const ALIVE: Duration = Duration::from_millis(2500);
 
 /// A machine to connect to.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct SshTarget {
     /// Its name, for errors and as the host key's alias.
     pub name: String,

@@ -60,10 +60,13 @@ pub(crate) fn config(
     }
 }
 
-/// Returns a port on the loopback interface without a listener.
+/// Returns a port on the loopback interface without a listener. It lies below the ports that the kernel hands out, so
+/// nothing takes it before the test does.
 pub(crate) fn closed_port() -> u16 {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap().port()
+    use std::sync::atomic::{AtomicU16, Ordering};
+    static NEXT: AtomicU16 = AtomicU16::new(21_000);
+    let mut ports = std::iter::repeat_with(|| NEXT.fetch_add(1, Ordering::Relaxed));
+    ports.find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
 }
 
 /// A scripted HAProxy runtime socket: it reports its state, and gives the same answer to all other commands.

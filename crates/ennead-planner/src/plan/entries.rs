@@ -219,7 +219,7 @@ fn refuse_volume(
     if facts.size_gb > u64::from(volume.size_gb) {
         let (has, wanted) = (facts.size_gb, volume.size_gb);
         let why = format!("it has {has} GB, but the spec wants {wanted}; a volume cannot shrink");
-        let hint = format!("set volumes.{}.size_gb back to {has}", volume.name);
+        let hint = format!("set the size of {} back to {has}", volume.name);
         return Some(Blocked { what, why, hint, destroys: None });
     }
     let attached = facts.server.filter(|at| server.is_none_or(|server| server.id != *at))?;

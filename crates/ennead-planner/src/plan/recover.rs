@@ -20,9 +20,9 @@ const STEP_S: u32 = 900;
 /// Timeout in seconds for registering the restored database in a backup repository.
 const BACKUP_S: u32 = 400;
 /// Timeout in seconds for restoring a large backup.
-const RESTORE_S: u32 = 24 * 3600;
+const RESTORE_S: u32 = ennead_components::COPY_DEADLINE_S;
 /// Timeout in seconds for copying the restored database to the replicas.
-const FOLLOW_S: u32 = 12 * 3600;
+const FOLLOW_S: u32 = ennead_components::COPY_DEADLINE_S;
 
 /// Timeout in seconds for a short task.
 const SHORT_S: u32 = 120;

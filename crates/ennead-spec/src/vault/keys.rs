@@ -54,6 +54,12 @@ pub(super) fn ssh_key_pair(comment: &str) -> Result<KeyPair, VaultError> {
     Ok(KeyPair { private: Secret::new(private.as_str()), public, former: None })
 }
 
+/// Returns a new SSH key, which is not stored: the private key and the public one, in OpenSSH's formats.
+pub fn new_ssh_key() -> Result<(String, String), VaultError> {
+    let pair = ssh_key_pair("")?;
+    Ok((pair.private.expose().to_owned(), pair.public))
+}
+
 pub(super) fn wireguard_key_pair() -> KeyPair {
     let mut private: [u8; 32] = rand::rng().random();
     // Clamped as `wg genkey` does, so that every program shows the key as it is stored.

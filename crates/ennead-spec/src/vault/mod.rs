@@ -29,7 +29,7 @@ mod wanted;
 pub use certificates::CertificateFacts;
 pub use contents::Vault;
 pub use files::VaultFiles;
-pub use keys::random_password;
+pub use keys::{new_ssh_key, random_password};
 pub use life::Life;
 pub use recipient::new_wireguard_key;
 pub use resolve::Resolver;

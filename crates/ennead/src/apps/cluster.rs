@@ -7,7 +7,7 @@ use std::time::Duration;
 use ennead_components::kubernetes::shell::{self, ProbeResult};
 use ennead_components::kubernetes::{self, drain, kubectl, read};
 use ennead_host::clock::{Stopwatch, wait_until};
-use ennead_host::{Command, Host, one_line};
+use ennead_host::{Command, Host, LocalHost, one_line};
 use ennead_model::{AppName, Node, NodeName};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// A connection to the Kubernetes API.
 pub(crate) struct Cluster {
     pub(super) host: Arc<dyn Host>,
-    pub(super) server: Node,
+    pub(crate) server: Node,
     pub(super) timing: Timing,
 }
 
@@ -66,6 +66,11 @@ impl Cluster {
         Ok(Self { host: Arc::new(session.host(&server.name)), server, timing: TIMING })
     }
 
+    /// Connects to the control plane of the node on which this program runs.
+    pub(crate) fn here(server: Node) -> Self {
+        Self { host: Arc::new(LocalHost::new(server.name.as_str())), server, timing: TIMING }
+    }
+
     /// Returns whether the connection goes through this node.
     pub(crate) fn is_on(&self, node: &NodeName) -> bool {
         self.server.name == *node
@@ -88,12 +93,12 @@ impl Cluster {
     }
 
     /// Runs `kubectl VERB` on objects. They are passed through standard input, because they may be secret.
-    pub(super) async fn send(&self, verb: &str, objects: &Value) -> Result<(), CommandError> {
+    pub(crate) async fn send(&self, verb: &str, objects: &Value) -> Result<(), CommandError> {
         self.run(kubectl().args([verb, "-f", "-"]).stdin(objects.to_string())).await.map(drop)
     }
 
     /// Changes an object, such as `deployment/shop`, with a JSON Patch.
-    pub(super) async fn patch(&self, object: &str, patch: &Value) -> Result<(), CommandError> {
+    pub(crate) async fn patch(&self, object: &str, patch: &Value) -> Result<(), CommandError> {
         let command = kubectl().args(["patch", object, "--type=json", "--patch-file=/dev/stdin"]);
         self.run(command.stdin(patch.to_string())).await.map(drop)
     }
@@ -235,6 +240,17 @@ pub(crate) async fn kubectl_on_terminal(
         .shell(&server(session).await?.name, &[vec![program], args].concat())
         .await
         .map(ExitCode::from)
+}
+
+/// Returns the command for a control plane node that prints the lines of an application's running replicas.
+pub(crate) fn logs_command(app: &AppName, lines: u32, follow: bool) -> Vec<String> {
+    // Pods must not control the terminal.
+    let filter =
+        r#"set -o pipefail; "$@" | LC_ALL=C.UTF-8 sed -u 's/\t/    /g; s/[[:cntrl:]]/?/g'"#;
+    let logs = kubectl().args(["logs", "--prefix", "--max-log-requests=1000"]);
+    let logs = logs.args([format!("--selector=app={app}"), format!("--tail={lines}")]);
+    let Command { program, args, .. } = logs.args(follow.then_some("--follow"));
+    [["bash", "-c", filter, "bash", &program].map(str::to_owned).to_vec(), args].concat()
 }
 
 /// Timeout for the API to report that it is ready.

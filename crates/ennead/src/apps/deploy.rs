@@ -4,8 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use ennead_components::Context;
-use ennead_components::kubernetes::apps::{self, Release};
-use ennead_host::clock;
+use ennead_components::kubernetes::apps;
 use ennead_model::reference::resolve_text;
 use ennead_model::{App, Inventory, Ref, RefKind, RefResolver as _};
 use futures::{StreamExt as _, stream};
@@ -13,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
 use super::registries::push;
-use super::release::roll_out;
+use super::settings::Settings;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::platform::database::{self, Former};
@@ -77,18 +76,16 @@ pub(crate) async fn one(
         let password = secret(session, &apps::database_secret(name))?;
         database::ensure(session, name, &password, Former::Last).await?;
     }
-    roll_out(cluster, &release(session, app, image)?).await
+    let settings = settings(session, app)?;
+    settings.roll_out(cluster, image, super::origin::of(session.spec_path(), app).await).await?;
+    settings.store(cluster).await
 }
 
 fn secret(session: &Session, name: &str) -> Result<String, CommandError> {
     session.vault().resolve(&Ref::new(RefKind::Secret, name)).or_exit(Exit::Internal)
 }
 
-fn release<'r>(
-    session: &Session,
-    app: &'r App,
-    image: &'r str,
-) -> Result<Release<'r>, CommandError> {
+fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     let (spec, inventory) = (session.spec(), Inventory::empty());
     let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
     let own =
@@ -104,6 +101,5 @@ fn release<'r>(
             secrets.insert(name.clone(), resolved);
         }
     }
-    let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
-    Ok(Release { app, image, version, host: apps::host(&context, app), secrets })
+    Ok(Settings { app: app.clone(), host: apps::host(&context, app), secrets })
 }

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use ennead_components::kubernetes::apps::Origin;
 use ennead_model::App;
 use ennead_spec::Spec;
 use serde::Serialize;
 
 use super::objects::{Objects, Phase, Workload};
 use super::traffic::{Traffic, traffic};
+use super::versions::KeptVersion;
 use crate::session::Session;
+use crate::ui::{self, Cell, Tone};
 
 /// An application in the output of `--json`.
 #[derive(Debug, Serialize)]
@@ -16,6 +19,8 @@ pub(crate) struct Listed {
     pub(crate) app: String,
     /// When the current version was deployed; null if there is none.
     pub(crate) version: Option<String>,
+    #[serde(flatten)]
+    pub(crate) origin: Origin,
     pub(crate) ready: u64,
     pub(crate) replicas: u64,
     /// Its cron schedule; null if it always runs.
@@ -35,7 +40,7 @@ pub(crate) async fn all(session: &Session, seen: &Objects) -> Vec<Listed> {
     apps.map(|app| listed(app, seen, traffic.get(app.name.as_str()))).collect()
 }
 
-fn listed(app: &App, seen: &Objects, traffic: Option<&Traffic>) -> Listed {
+pub(crate) fn listed(app: &App, seen: &Objects, traffic: Option<&Traffic>) -> Listed {
     let name = app.name.as_str();
     let deployment = seen.deployment(name);
     let cron_job = seen.cron_jobs.iter().find(|it| it.metadata.app() == name);
@@ -48,6 +53,7 @@ fn listed(app: &App, seen: &Objects, traffic: Option<&Traffic>) -> Listed {
     Listed {
         app: name.to_owned(),
         version: deployment.or(cron_job).and_then(Workload::version).cloned(),
+        origin: deployment.or(cron_job).map(Workload::origin).unwrap_or_default(),
         ready: deployment.map_or(0, |it| it.status.ready_replicas),
         replicas: deployment.map_or(0, |it| it.spec.replicas),
         schedule: app.schedule.clone(),
@@ -67,4 +73,61 @@ pub(crate) fn unknown(spec: &Spec, seen: &Objects) -> Vec<String> {
         .filter(|name| !spec.fleet.apps.contains_key(*name))
         .map(str::to_owned)
         .collect()
+}
+
+pub(crate) fn print(listed: &[Listed], json: bool) {
+    if json {
+        return ui::json(&listed);
+    }
+    let row = |it: &Listed| {
+        let tone = if it.ready < it.replicas { Tone::Warn } else { Tone::Plain };
+        let ready = match (&it.schedule, &it.last_success) {
+            (None, _) => format!("{} of {}", it.ready, it.replicas),
+            (Some(_), Some(time)) => format!("ran {time}"),
+            (Some(schedule), None) => format!("runs at {schedule}"),
+        };
+        let [requests, errors, time, p99] = it.traffic.map(|it| it.cells()).unwrap_or_default();
+        let nodes: Vec<&str> = it.nodes.iter().map(String::as_str).collect();
+        vec![
+            it.app.as_str().into(),
+            it.version.as_deref().unwrap_or("not deployed").into(),
+            it.origin.revision().into(),
+            Cell(ready, tone),
+            requests.into(),
+            errors.into(),
+            time.into(),
+            p99.into(),
+            nodes.join(", ").into(),
+        ]
+    };
+    let titles = [
+        "APP",
+        "VERSION",
+        "COMMIT",
+        "READY",
+        "REQUESTS/MIN",
+        "ERRORS/MIN",
+        "RESPONSE TIME",
+        "P99",
+        "NODES",
+    ];
+    ui::table(&titles, listed.iter().map(row).collect());
+}
+
+pub(crate) fn print_versions(versions: &[KeptVersion], json: bool) {
+    if json {
+        return ui::json(&versions);
+    }
+    let row = |it: &KeptVersion| {
+        let Origin { subject, by, .. } = &it.origin;
+        let cells = [
+            it.version.clone(),
+            it.origin.revision(),
+            format!("{subject:.40}"),
+            by.clone(),
+            it.state(),
+        ];
+        cells.map(Cell::from).to_vec()
+    };
+    ui::table(&["VERSION", "COMMIT", "SUBJECT", "BY", "STATE"], versions.iter().map(row).collect());
 }

@@ -6,11 +6,14 @@ mod dockerfile;
 pub(crate) mod image;
 pub(crate) mod listing;
 pub(crate) mod objects;
+pub(crate) mod one_off;
+pub(crate) mod origin;
 pub(crate) mod prune;
 pub(crate) mod registries;
 mod release;
 mod rollout;
 pub(crate) mod routes;
+pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
 pub(crate) mod traffic;

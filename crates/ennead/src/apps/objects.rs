@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::kubernetes::apps::VERSION;
+use ennead_components::kubernetes::apps::{ORIGIN, Origin, VERSION};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -21,10 +21,12 @@ objects! {
     Metadata { name: String, generation: u64, labels: Texts, annotations: Texts, deletion_timestamp: Option<String> }
     // A deployment, a replica set, a job or a cron job.
     Workload { metadata: Metadata, spec: WorkloadSpec, status: WorkloadStatus }
-    WorkloadSpec { replicas: u64, template: Template }
+    WorkloadSpec { replicas: u64, template: Template, job_template: JobTemplate }
+    JobTemplate { spec: JobSpec }
+    JobSpec { template: Template }
     WorkloadStatus {
         observed_generation: u64, replicas: u64, updated_replicas: u64, ready_replicas: u64, available_replicas: u64,
-        succeeded: u64, failed: u64, last_successful_time: Option<String>
+        active: Value, succeeded: u64, failed: u64, start_time: Option<String>, last_successful_time: Option<String>
     }
     Pod { metadata: Metadata, spec: PodSpec, status: PodStatus }
     PodSpec { node_name: String, containers: Vec<Container> }
@@ -38,6 +40,7 @@ objects! {
     Cause { reason: String, message: String, exit_code: i64 }
     Service { metadata: Metadata, spec: ServiceSpec }
     ServiceSpec { r#type: String, health_check_node_port: u16 }
+    // Or a config map.
     Secret { metadata: Metadata, data: Texts }
     Event { last_timestamp: Option<String>, reason: String, message: String }
 }
@@ -47,7 +50,7 @@ objects! {
 #[serde(default)]
 pub(crate) struct Template {
     pub(crate) metadata: TemplateMetadata,
-    spec: Value,
+    pub(crate) spec: Value,
 }
 
 #[derive(Debug, Clone, Default, Deserialize, Serialize)]
@@ -76,6 +79,7 @@ pub(crate) enum Kind {
     Pod,
     Service,
     Secret,
+    ConfigMap,
     Event,
 }
 
@@ -89,6 +93,7 @@ pub(crate) struct Objects {
     pub(crate) pods: Vec<Pod>,
     pub(crate) services: Vec<Service>,
     pub(crate) secrets: Vec<Secret>,
+    pub(crate) config_maps: Vec<Secret>,
     pub(crate) events: Vec<Event>,
 }
 
@@ -120,6 +125,7 @@ impl Objects {
                 Kind::Pod => all.pods = serde_json::from_value(items)?,
                 Kind::Service => all.services = serde_json::from_value(items)?,
                 Kind::Secret => all.secrets = serde_json::from_value(items)?,
+                Kind::ConfigMap => all.config_maps = serde_json::from_value(items)?,
                 Kind::Event => all.events = serde_json::from_value(items)?,
             }
         }
@@ -168,6 +174,13 @@ impl Workload {
             .annotations
             .get(VERSION)
             .or(self.metadata.annotations.get(VERSION))
+    }
+
+    /// Returns where its version comes from; nothing is known of those of older programs.
+    pub(super) fn origin(&self) -> Origin {
+        let text = self.spec.template.metadata.annotations.get(ORIGIN);
+        let text = text.or(self.metadata.annotations.get(ORIGIN));
+        text.and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default()
     }
 }
 

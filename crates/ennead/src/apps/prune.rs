@@ -51,6 +51,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         metrics: None,
         replicas: 0,
         memory_mib: 0,
+        cpu_millis: 0,
         disk_gib: 0,
         environment: BTreeMap::new(),
         secrets: Vec::new(),
@@ -73,6 +74,7 @@ pub(crate) async fn remove(
         .kubectl(&["delete", "job", &migration_name(app), "--ignore-not-found", "--wait=false"])
         .await?;
     cluster.remove("deployment,cronjob,service,pdb,secret", name.as_str()).await?;
+    super::one_off::end(cluster, super::one_off::APP, name.as_str()).await?;
     let others = || session.spec().fleet.apps.values();
     let is_used = |secret: &str| {
         others().any(|app| app.secrets.iter().any(|it| app.secret_name(it) == secret))

@@ -180,7 +180,7 @@ fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
 /// Waits until the load balancers send requests to an application. They notice its first replica slightly later than
 /// Kubernetes.
 pub(crate) async fn wait_for_requests(session: &Session, app: &App) -> Result<(), CommandError> {
-    let Some(route) = &app.route else { return Ok(()) };
+    let Some(route) = app.route.as_ref().filter(|_| app.replicas > 0) else { return Ok(()) };
     let fleet = &session.spec().fleet;
     let balancers = session.running("haproxy").await?.into_iter();
     let balancers = balancers.filter(|node| haproxy::entries(fleet, node).next().is_some());
@@ -192,15 +192,22 @@ pub(crate) async fn wait_for_requests(session: &Session, app: &App) -> Result<()
         }
     };
     let waits = balancers.map(async |node| {
-        if clock::wait_until(NOTICED_MAX, PAUSE, || serves(node)).await.is_err() {
+        let is_late =
+            clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, || serves(node))).await.is_err();
+        if is_late {
             ui::say(format!(
                 "{}: the load balancer {} does not send requests to it yet; see `ennead status`",
                 app.name, node.name
             ));
         }
+        is_late
     });
-    join_all(waits).await;
-    Ok(())
+    let late = join_all(waits).await;
+    if late.is_empty() || late.contains(&false) {
+        return Ok(());
+    }
+    let message = format!("{} runs, but no load balancer sends requests to it", app.name);
+    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
 }
 
 /// Returns the statistics of a node's load balancer as CSV.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::Release;
+use ennead_components::kubernetes::apps::{Origin, Release};
 use ennead_host::FakeHost;
 use ennead_host::fake::output;
 use ennead_model::{Catalogue, Node};
@@ -95,8 +95,14 @@ async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError
     let server = spec.fleet.nodes.values().next().unwrap().clone();
     let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
     let (app, secrets) = (&spec.fleet.apps["shop"], BTreeMap::new());
-    let release =
-        Release { app, image: "shop", version: "now".to_owned(), host: String::new(), secrets };
+    let release = Release {
+        app,
+        image: "shop",
+        version: "now".to_owned(),
+        origin: Origin::default(),
+        host: String::new(),
+        secrets,
+    };
     roll_out(&Cluster { host: host.clone(), server, timing }, &release).await
 }
 

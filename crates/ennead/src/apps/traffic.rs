@@ -71,6 +71,24 @@ pub(crate) async fn ask_prometheus(
     None
 }
 
+/// Returns the responses of the first Prometheus that answers, one for each expression with its start, end and step.
+pub(crate) async fn ask_many(
+    session: &Session,
+    questions: &[(&str, [i64; 3])],
+) -> Option<Vec<Value>> {
+    for node in session.spec().fleet.running(prometheus::NAME) {
+        let Ok(text) =
+            session.run_on(&node.name, prometheus::queries(node, questions.iter().copied())).await
+        else {
+            continue;
+        };
+        return Some(
+            text.lines().map(|line| serde_json::from_str(line).unwrap_or_default()).collect(),
+        );
+    }
+    None
+}
+
 /// Returns a query for the 99th percentile of the response time. Load balancers report only the mean, so the query uses
 /// the histogram that HTTP frameworks usually provide. `None` for an application without metrics.
 pub(crate) fn slowest(app: &App) -> Option<String> {

@@ -1,5 +1,6 @@
 //! The versions of an application: finds out which of them served requests, and rolls back to them.
 
+use ennead_components::kubernetes::apps::Origin;
 use ennead_host::clock;
 use ennead_model::AppName;
 use serde::Serialize;
@@ -20,11 +21,17 @@ const SERVED: &str = "ennead/served";
 pub(crate) struct Versions<'a> {
     cluster: &'a Cluster,
     app: &'a AppName,
+    /// Whether a rollback may change only the image.
+    keeps_settings: bool,
 }
 
 impl<'a> Versions<'a> {
     pub(crate) fn of(cluster: &'a Cluster, app: &'a AppName) -> Self {
-        Self { cluster, app }
+        Self { cluster, app, keeps_settings: false }
+    }
+
+    pub(crate) fn keeping_settings(self) -> Self {
+        Self { keeps_settings: true, ..self }
     }
 
     async fn look(&self) -> Result<Objects, CommandError> {
@@ -49,12 +56,20 @@ impl<'a> Versions<'a> {
         Ok(kept(&self.look().await?, self.app.as_str()))
     }
 
-    /// Replaces the current version with the one whose time of deployment starts with this text.
+    /// Replaces the current version with the one whose time of deployment or commit starts with this text.
     async fn choose(&self, wanted: &str) -> Result<(), CommandError> {
         let seen = self.look().await?;
-        let fits = |set: &&Workload| set.version().is_some_and(|it| it.starts_with(wanted));
+        let fits = |set: &&Workload| {
+            let commit = set.origin().commit;
+            let is_commit =
+                !commit.is_empty() && (commit.starts_with(wanted) || wanted.starts_with(&commit));
+            is_commit || set.version().is_some_and(|it| it.starts_with(wanted))
+        };
         let problem = match seen.replica_sets.iter().filter(fits).collect::<Vec<_>>()[..] {
-            [set] if !seen.is_current(set) => return self.switch_to(set).await,
+            [set] if !seen.is_current(set) => {
+                self.permit(&seen, set)?;
+                return self.switch_to(set).await;
+            }
             [_] => format!("{} already runs version {wanted}", self.app),
             [] => format!("{} has no version {wanted:?}", self.app),
             _ => format!("{} has several versions that begin with {wanted:?}", self.app),
@@ -74,12 +89,50 @@ impl<'a> Versions<'a> {
         else {
             return Ok(false);
         };
+        self.permit(&seen, good)?;
         for set in bad {
             self.cluster
                 .kubectl(&["annotate", "replicaset", &set.metadata.name, &format!("{SERVED}-")])
                 .await?;
         }
         self.switch_to(good).await.map(|()| true)
+    }
+
+    /// Returns to a version, or else to the last one that served requests.
+    pub(crate) async fn return_to(&self, version: Option<&str>) -> Result<(), CommandError> {
+        self.note().await?;
+        if let Some(version) = version {
+            return self.choose(version).await;
+        }
+        let none = || format!("{} has no earlier version that served requests", self.app);
+        self.roll_back().await?.then_some(()).ok_or_else(|| CommandError::new(Exit::Usage, none()))
+    }
+
+    /// Waits until Kubernetes has applied a change.
+    pub(crate) async fn settle(&self) -> Result<(), CommandError> {
+        let app = self.app;
+        self.wait_until_serving().await.map_err(|failure| {
+            CommandError::new(Exit::ApplyFailed, format!("{app} does not run: {}", failure.why))
+                .hint(format!("see `ennead logs {app}`"))
+        })
+    }
+
+    fn permit(&self, seen: &Objects, set: &Workload) -> Result<(), CommandError> {
+        let settings = |it: &Workload| {
+            let mut template = it.spec.template.clone();
+            template.metadata.labels.remove(TEMPLATE_HASH);
+            template.spec.pointer_mut("/containers/0/image").map(serde_json::Value::take);
+            (template.metadata.labels, template.spec)
+        };
+        if !self.keeps_settings || seen.deployments.first().map(settings) == Some(settings(set)) {
+            return Ok(());
+        }
+        let message = format!(
+            "that version of {} has other settings or secrets, which a deploy key cannot bring back",
+            self.app
+        );
+        Err(CommandError::new(Exit::Blocked, message)
+            .hint("deploy its commit again, or ask an operator to roll back"))
     }
 
     async fn switch_to(&self, set: &Workload) -> Result<(), CommandError> {
@@ -103,20 +156,7 @@ pub(crate) async fn roll_back(
     app: &AppName,
     version: Option<&str>,
 ) -> Result<(), CommandError> {
-    change(session, app, "rollback", async |versions| {
-        versions.note().await?;
-        if let Some(version) = version {
-            return versions.choose(version).await;
-        }
-        if versions.roll_back().await? {
-            return Ok(());
-        }
-        Err(CommandError::new(
-            Exit::Usage,
-            format!("{app} has no earlier version that served requests"),
-        ))
-    })
-    .await
+    change(session, app, "rollback", async |versions| versions.return_to(version).await).await
 }
 
 /// Changes the number of replicas until the next deploy.
@@ -149,10 +189,7 @@ async fn change(
         let cluster = Cluster::open(session).await?;
         let versions = Versions::of(&cluster, app);
         work(&versions).await?;
-        versions.wait_until_serving().await.map_err(|failure| {
-            CommandError::new(Exit::ApplyFailed, format!("{app} does not run: {}", failure.why))
-                .hint(format!("see `ennead logs {app}`"))
-        })
+        versions.settle().await
     };
     session.audited(&format!("{what} {app}"), 1, change).await
 }
@@ -162,16 +199,33 @@ async fn change(
 pub(crate) struct KeptVersion {
     /// When it was deployed, for example `2026-12-21 14:05:00 UTC`.
     pub(crate) version: String,
+    #[serde(flatten)]
+    pub(crate) origin: Origin,
     pub(crate) is_current: bool,
     /// When it was last known to serve requests; null if it never did.
     pub(crate) served: Option<String>,
+}
+
+impl KeptVersion {
+    pub(crate) fn state(&self) -> String {
+        match (&self.served, self.is_current) {
+            (_, true) => "current".to_owned(),
+            (Some(time), false) => format!("served until {:.16} UTC", time.replace('T', " ")),
+            (None, false) => "rolled back, or never served".to_owned(),
+        }
+    }
 }
 
 /// Returns the versions of an application among deployments and replica sets, newest first.
 pub(crate) fn kept(seen: &Objects, app: &str) -> Vec<KeptVersion> {
     let version = |set: &Workload| {
         let (version, served) = (set.version()?.clone(), served(set).cloned());
-        Some(KeptVersion { version, is_current: seen.is_current(set), served })
+        Some(KeptVersion {
+            version,
+            origin: set.origin(),
+            is_current: seen.is_current(set),
+            served,
+        })
     };
     let mut kept: Vec<KeptVersion> = seen.replica_sets(app).filter_map(version).collect();
     kept.sort_by(|one, other| other.version.cmp(&one.version));

@@ -2,8 +2,10 @@
 
 use std::str::FromStr;
 
+use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
-use ennead_model::AppName;
+use ennead_model::{AppName, PersonName};
+use serde::{Deserialize, Serialize};
 
 /// Arguments of `deploy`.
 #[derive(Debug, Args)]
@@ -36,7 +38,7 @@ pub(crate) struct RollbackArgs {
     /// Application
     #[arg(value_parser = AppName::from_str)]
     pub(crate) app: AppName,
-    /// Version from `ennead apps APP`, or its beginning; default: the previous version that served requests
+    /// Version or commit from `ennead apps APP`, or its beginning; default: the previous version that served requests
     pub(crate) version: Option<String>,
 }
 
@@ -49,6 +51,59 @@ pub(crate) struct ExecArgs {
     /// Command to run instead of a shell
     #[arg(last = true)]
     pub(crate) command: Vec<String>,
+}
+
+/// Arguments of `run`.
+#[derive(Debug, Clone, Args, Serialize, Deserialize)]
+pub(crate) struct RunArgs {
+    /// Application
+    #[arg(value_parser = AppName::from_str)]
+    pub(crate) app: AppName,
+    /// Return once it has started; its output goes to the logs
+    #[arg(long, short)]
+    pub(crate) detach: bool,
+    /// Memory, instead of the application's
+    #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u32).range(16..))]
+    pub(crate) memory_mib: Option<u32>,
+    /// Command to run; default: a shell, or the usual run of a scheduled application
+    #[arg(last = true)]
+    pub(crate) command: Vec<String>,
+}
+
+/// Arguments of `import`.
+#[derive(Debug, Args)]
+pub(crate) struct ImportArgs {
+    /// A Compose file or a Procfile
+    pub(crate) file: Utf8PathBuf,
+}
+
+/// Who may deploy without the vault.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DeployKeysCommand {
+    /// Add a key and print it once
+    Add {
+        /// Name of the key: a-z, 0-9 and '-'
+        #[arg(value_parser = PersonName::from_str)]
+        name: PersonName,
+        /// An application that it may deploy; repeatable
+        #[arg(long = "app", value_name = "APP", required = true, value_parser = AppName::from_str)]
+        apps: Vec<AppName>,
+        /// Expiry: 90d, 8w, 12h, a date such as 2027-01-31 (0:00 UTC), or never
+        #[arg(long, value_name = "WHEN", default_value = "90d")]
+        expires: String,
+    },
+    /// List the keys, and when they expire
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Remove a key, with immediate effect
+    Remove {
+        /// Name of the key
+        #[arg(value_parser = PersonName::from_str)]
+        name: PersonName,
+    },
 }
 
 /// What to do with Supabase.

@@ -93,6 +93,8 @@ pub(crate) enum Command {
     Status(StatusArgs),
     /// Show firing alerts and what to do about them
     Alerts(AlertsArgs),
+    /// Write a page for a manager or an auditor: availability, drills, changes, access
+    Report(ReportArgs),
     /// Print what a bug report needs, without secrets
     Diagnose,
     /// Show the platform on a web page, and cut power to a server there
@@ -105,10 +107,17 @@ pub(crate) enum Command {
     Logs(LogsArgs),
     /// Open a shell in an application's container, or run a command there
     Exec(ExecArgs),
+    /// Run a command in a new container of an application, or a scheduled application now
+    Run(apps::RunArgs),
     /// Roll an application back to its previous version
     Rollback(RollbackArgs),
     /// Change how many replicas of an application run
     Scale(ScaleArgs),
+    /// Print the applications of a Compose file or a Procfile, as tables for the spec
+    Import(apps::ImportArgs),
+    /// Manage keys with which CI deploys, without the vault
+    #[command(subcommand)]
+    DeployKeys(apps::DeployKeysCommand),
     /// Open a shell on a node, or run a command there
     Ssh(SshArgs),
     /// Open a Valkey console, or run a Valkey command
@@ -263,6 +272,22 @@ pub(crate) struct AlertsArgs {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
+}
+
+/// Arguments of `report`.
+#[derive(Debug, Args)]
+pub(crate) struct ReportArgs {
+    /// How many days it covers
+    #[arg(long, value_name = "DAYS", default_value = "90d", value_parser = days)]
+    pub(crate) since: u16,
+    /// The HTML file to write
+    #[arg(long, value_name = "FILE", default_value = "report.html")]
+    pub(crate) out: Utf8PathBuf,
+}
+
+fn days(text: &str) -> Result<u16, &'static str> {
+    let days = text.trim_end_matches('d').parse().ok().filter(|days| *days > 0);
+    days.ok_or("expected a number of days, for example 90d")
 }
 
 /// Arguments of `ssh`.
@@ -422,6 +447,18 @@ pub(crate) enum NodeCommand {
     /// Read or extend this node's copy of the audit log
     #[command(subcommand)]
     Audit(NodeAuditCommand),
+    /// Print the line of authorized_keys for a deploy key
+    AuthorizeKey {
+        /// The account that it wants to log in to
+        user: String,
+        /// The public key, in base64
+        key: String,
+    },
+    /// Carry out the request of a deploy key
+    ServeKey {
+        /// The key's ID
+        id: String,
+    },
     /// Try the ports on standard input and print the results
     Reach,
     /// Run a userspace WireGuard interface in the foreground

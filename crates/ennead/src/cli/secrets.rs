@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
-use ennead_model::NodeName;
+use ennead_model::{AppName, NodeName};
 
 /// What to do with the platform's secrets.
 #[derive(Debug, Subcommand)]
@@ -18,6 +18,12 @@ pub(crate) enum SecretsCommand {
     Set {
         /// Name of the secret
         name: String,
+    },
+    /// Set the secrets of an application from an .env file on standard input
+    Import {
+        /// Application
+        #[arg(value_parser = AppName::from_str)]
+        app: AppName,
     },
     /// Edit all secrets in $EDITOR
     Edit,

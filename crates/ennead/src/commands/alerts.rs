@@ -50,7 +50,7 @@ fn show(session: &Session, alerts: &BTreeSet<Alert>, json: bool) -> Exit {
             }
         }
     }
-    if alerts.is_empty() { Exit::Done } else { Exit::Findings }
+    if alerts.iter().all(|it| it.severity == "info") { Exit::Done } else { Exit::Findings }
 }
 
 /// Returns the command that shows what an alert's node has logged since shortly before the alert.

@@ -11,9 +11,9 @@ use crate::cli::Global;
 use crate::cli::audit::{AuditCommand, AuditShowArgs, AuditVerifyArgs};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::paths;
 use crate::session::{Session, check_spec};
 use crate::ui::{self, Cell, Tone};
+use crate::{deploy_keys, paths};
 
 /// Number of digits shown of a digest.
 const DIGEST_DIGITS: usize = 12;
@@ -21,7 +21,7 @@ const DIGEST_DIGITS: usize = 12;
 /// Shows or verifies the log of the spec's platform.
 pub(crate) async fn run(global: &Global, command: &AuditCommand) -> Result<Exit, CommandError> {
     match command {
-        AuditCommand::Show(args) => show(global, args),
+        AuditCommand::Show(args) => show(global, args).await,
         AuditCommand::Verify(args) => verify(global, args).await,
     }
 }
@@ -35,8 +35,9 @@ fn log_of(global: &Global) -> Result<(AuditLog, String), CommandError> {
     Ok((AuditLog::new(paths::audit_log(global, spec)), spec.platform.clone()))
 }
 
-fn show(global: &Global, args: &AuditShowArgs) -> Result<Exit, CommandError> {
+async fn show(global: &Global, args: &AuditShowArgs) -> Result<Exit, CommandError> {
     let (log, platform) = log_of(global)?;
+    deploy_keys::uses::collect_if_possible(global).await;
     let (records, problems) = log.examine().or_exit(Exit::Usage)?;
     let mut runs = runs(&records);
     let shown = usize::try_from(args.n).unwrap_or(usize::MAX);
@@ -66,6 +67,7 @@ fn table(runs: &[Run]) {
     let rows = runs.iter().map(|run| {
         let (result, tone, counts) = match &run.ending {
             Ending::Unknown => ("no end".to_owned(), Tone::Warn, "-".to_owned()),
+            Ending::Access => ("opened".to_owned(), Tone::Plain, "-".to_owned()),
             Ending::Ended { tally, .. } => {
                 let tone = if tally.verdict == Verdict::Done { Tone::Good } else { Tone::Bad };
                 let counts = format!("{}/{}/{}", tally.steps, tally.changed, tally.failed);

@@ -12,6 +12,7 @@ use crate::apps::routes::{self, Stages};
 use crate::apps::{deploy, find, image, listing, prune, registries};
 use crate::cli::Global;
 use crate::cli::apps::DeployArgs;
+use crate::deploy_keys::Grant;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::supabase;
@@ -60,13 +61,18 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
             routes::wait_for_requests(&session, app).await?;
         }
         for app in &left {
+            Grant::withdraw(&cluster, &app.name).await?;
             prune::remove(&session, &cluster, app).await?;
         }
         if let Some(primary) = supabase {
             let open = supabase::open_objects(&session, &primary).await;
             supabase::warnings(&open).for_each(ui::say);
         }
-        registries::delete_old(&session, &cluster).await
+        // The applications run, so the exit code must not say otherwise.
+        if let Err(error) = registries::delete_old(&session, &cluster).await {
+            ui::say(format!("Old images stay until the next deploy: {}", error.message));
+        }
+        Ok(())
     });
     deployed.await?;
     for app in apps {

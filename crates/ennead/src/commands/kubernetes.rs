@@ -22,6 +22,7 @@ const TAKE_MANIFESTS: [&str; 5] = ["apply", "create", "delete", "diff", "replace
 pub(crate) async fn run(global: &Global, args: &KubectlArgs) -> Result<ExitCode, CommandError> {
     let session = Session::open(global).await?;
     let node = server(&session).await?;
+    session.note_access("kubectl").await;
     let (arguments, manifests) = read_files(&args.arguments)?;
     let command = kubectl().args(&arguments);
     let Some(manifests) = manifests else {

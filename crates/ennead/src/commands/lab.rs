@@ -8,9 +8,18 @@ use crate::artifacts;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::session::check_spec;
 
-pub(crate) async fn run(global: &Global, command: &LabCommand) -> Result<Exit, CommandError> {
+pub(crate) async fn run(global: &Global, mut command: LabCommand) -> Result<Exit, CommandError> {
     let lab = Lab::new(&global.lab, global.lab_state.as_deref()).or_exit(Exit::Internal)?;
+    if let LabCommand::Up(args) = &mut command
+        && !args.remember_only
+        && check_spec(&global.spec)
+            .is_ok_and(|it| it.spec().is_some_and(|it| it.options.disks.encrypted))
+    {
+        // Only those can encrypt.
+        args.own_disks.get_or_insert(true);
+    }
     let programs = async {
         if matches!(command, LabCommand::Image { .. }) {
             for artifact in [artifact::KUBE, artifact::LOGS] {
@@ -21,6 +30,6 @@ pub(crate) async fn run(global: &Global, command: &LabCommand) -> Result<Exit, C
     };
     // In parallel: the image mostly waits for Debian's mirror, the programs for the compiler.
     let packages = image_packages();
-    let (made, ran) = tokio::join!(programs, commands::run(&lab, command, &packages));
+    let (made, ran) = tokio::join!(programs, commands::run(&lab, &command, &packages));
     made.and(ran)
 }

@@ -1,5 +1,7 @@
 //! `ennead node`: commands that run on a node, called over SSH.
 
+use std::process::ExitCode;
+
 use camino::Utf8Path;
 use ennead_host::LocalHost;
 use ennead_host::clock::now;
@@ -9,13 +11,16 @@ use tokio::io::BufReader;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cli::{NodeAuditCommand, NodeCommand};
+use crate::deploy_keys::gateway;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui;
 
 /// Runs one of the node's commands.
-pub(crate) async fn run(command: &NodeCommand) -> Result<Exit, CommandError> {
+pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError> {
     match command {
+        NodeCommand::AuthorizeKey { user, key } => gateway::authorize(user, key).await?,
+        NodeCommand::ServeKey { id } => return gateway::serve(id).await,
         NodeCommand::Apply => commands::apply().await.or_exit(Exit::Internal)?,
         NodeCommand::Confirm => commands::confirm().await.or_exit(Exit::Internal)?,
         NodeCommand::Observe => commands::observe().await.or_exit(Exit::Internal)?,
@@ -65,7 +70,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<Exit, CommandError> {
         }
         NodeCommand::Guard { config, .. } => run_guard(config).await?,
     }
-    Ok(Exit::Done)
+    Ok(Exit::Done.into())
 }
 
 async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {

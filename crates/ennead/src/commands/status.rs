@@ -22,6 +22,13 @@ const DISK_WARNING: u64 = 90;
 /// A warning is shown if less than this fraction of the hourly requests is left: 4 means a quarter.
 const API_LOW_PART: u64 = 4;
 
+/// The table fits into this many columns.
+const WIDTH: usize = 100;
+
+/// Components that are shown only if something is wrong with them. `--json` has all.
+const SUPPORT: &str =
+    "base disks firewall guard journal kubernetes-etcd metrics pgbouncer pooler tang wireguard";
+
 /// Pause between two checks with `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(2);
 
@@ -70,21 +77,38 @@ fn primary(inventory: &Inventory) -> Option<&NodeName> {
     nodes.find_map(|(name, facts)| facts.known().is_some_and(leads).then_some(name))
 }
 
-fn print(status: &Status) {
+fn print_table(nodes: &[NodeStatus]) {
+    let cells = |node: &NodeStatus| {
+        [&*node.name, &node.site, &node.address, node.public_ip.as_deref().unwrap_or("-")]
+            .map(str::to_owned)
+    };
+    let titles = ["NODE", "SITE", "ADDRESS", "PUBLIC", "ROLES"];
+    let widest = |(at, title): (usize, &&str)| {
+        nodes.iter().filter_map(|it| Some(cells(it).get(at)?.len())).fold(title.len(), usize::max)
+    };
+    let room =
+        WIDTH.saturating_sub(titles.iter().take(4).enumerate().map(|it| widest(it) + 3).sum());
     let mut rows = Vec::new();
-    for node in &status.nodes {
-        let tone = if node.server == "running" { Tone::Good } else { Tone::Bad };
-        let components: Vec<String> = node.components.iter().map(component_text).collect();
-        rows.push(vec![
-            Cell::from(node.name.clone()),
-            Cell::from(node.site.clone()),
-            Cell(node.server.clone(), tone),
-            Cell::from(node.address.clone()),
-            Cell::from(node.public_ip.clone().unwrap_or_else(|| "-".to_owned())),
-            Cell::from(components.join("  ")),
-        ]);
+    for node in nodes {
+        let words: Vec<Cell> = match (node.server.as_str(), &node.unknown) {
+            ("running", None) => node.components.iter().filter_map(component_text).collect(),
+            ("running", Some(_)) => vec![Cell("does not answer".to_owned(), Tone::Bad)],
+            (server, _) => vec![Cell(format!("server is {server}"), Tone::Bad)],
+        };
+        let (mut roles, mut used) = (String::new(), 0);
+        for Cell(word, tone) in words {
+            let is_full = used > 0 && used + 1 + word.len() > room;
+            roles += if is_full { "\n" } else { &" "[..used.min(1)] };
+            used = if is_full { word.len() } else { used + 1 + word.len() };
+            roles += &ui::paint(&word, tone);
+        }
+        rows.push(cells(node).into_iter().chain([roles]).map(Cell::from).collect());
     }
-    ui::table(&["NODE", "SITE", "SERVER", "ADDRESS", "PUBLIC", "COMPONENTS"], rows);
+    ui::table(&titles, rows);
+}
+
+fn print(status: &Status) {
+    print_table(&status.nodes);
     let absent = |node: &&NodeStatus| node.server == ABSENT;
     let missing: Vec<_> = status.nodes.iter().filter(absent).map(|it| it.name.as_str()).collect();
     if !missing.is_empty() {
@@ -164,22 +188,18 @@ fn print_updates(nodes: &[NodeStatus]) {
     }
 }
 
-fn component_text(component: &ComponentStatus) -> String {
-    let mark = match component.healthy {
-        Some(true) => "",
-        Some(false) => "!",
-        None => "?",
-    };
-    let tone = if component.healthy == Some(true) { Tone::Plain } else { Tone::Bad };
-    let text = match &component.role {
-        Some(role) => format!("{}{mark}:{}", component.name, ui::paint(role, role_tone(role))),
-        None => format!("{}{mark}", component.name),
-    };
-    ui::paint(&text, tone)
-}
-
-fn role_tone(role: &str) -> Tone {
-    if role == "primary" || role == "leader" { Tone::Good } else { Tone::Quiet }
+/// Returns a component with its role; `None` if it only supports others and is healthy.
+fn component_text(component: &ComponentStatus) -> Option<Cell> {
+    let name = &component.name;
+    Some(match (component.healthy, component.role.as_deref()) {
+        (Some(false), _) => Cell(format!("{name}!"), Tone::Bad),
+        (None, _) => Cell(format!("{name}?"), Tone::Bad),
+        _ if SUPPORT.split(' ').any(|it| it == name) => return None,
+        (_, Some(role @ ("primary" | "leader" | "master"))) => {
+            Cell(format!("{name}:{role}"), Tone::Good)
+        }
+        _ => name.as_str().into(),
+    })
 }
 
 /// Prints the problems that do not make a component unhealthy. Several instances may report the same one.

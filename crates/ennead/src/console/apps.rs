@@ -11,7 +11,7 @@ use crate::error::CommandError;
 use crate::session::Session;
 
 /// The objects that show which versions exist and where they run.
-const OBJECTS: &[Kind] = &[Kind::Deployment, Kind::ReplicaSet, Kind::CronJob, Kind::Pod];
+pub(super) const OBJECTS: &[Kind] = &[Kind::Deployment, Kind::ReplicaSet, Kind::CronJob, Kind::Pod];
 
 /// Returns all applications in the spec.
 pub(super) async fn look(session: &Session) -> Apps {
@@ -31,7 +31,7 @@ async fn list(session: &Session) -> Result<Vec<App>, CommandError> {
     Ok(all(session, &seen).await.into_iter().map(|it| app(&kept(&seen, &it.app), it)).collect())
 }
 
-fn app(kept: &[KeptVersion], it: Listed) -> App {
+pub(super) fn app(kept: &[KeptVersion], it: Listed) -> App {
     let (tone, state) = match (&it.version, &it.schedule) {
         (None, _) => (Tone::Unknown, "is not deployed".to_owned()),
         (_, Some(schedule)) => {
@@ -55,10 +55,11 @@ fn app(kept: &[KeptVersion], it: Listed) -> App {
         figures.retain(|(_, value)| value != "-");
     }
     figures.extend(it.version.map(|version| ("Version", version)));
-    let state_of = |it: &KeptVersion| match (&it.served, it.is_current) {
-        (_, true) => "runs now".to_owned(),
-        (Some(time), false) => format!("served until {:.16} UTC", time.replace('T', " ")),
-        (None, false) => "rolled back, or never served".to_owned(),
+    let version = |it: &KeptVersion| {
+        let by =
+            if it.origin.by.is_empty() { String::new() } else { format!("by {}", it.origin.by) };
+        let origin = format!("{} {} {by}", it.origin.revision(), it.origin.subject);
+        Version { built: it.version.clone(), origin, state: it.state() }
     };
     App {
         name: it.app,
@@ -67,9 +68,6 @@ fn app(kept: &[KeptVersion], it: Listed) -> App {
         nodes: it.nodes.into_iter().collect(),
         figures,
         can_return: kept.iter().any(|it| !it.is_current && it.served.is_some()),
-        versions: kept
-            .iter()
-            .map(|it| Version { built: it.version.clone(), state: state_of(it) })
-            .collect(),
+        versions: kept.iter().map(version).collect(),
     }
 }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ennead_components::prometheus;
+use ennead_components::{Context, components_of, prometheus};
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_host::clock::{self, pause_for};
+use ennead_model::Inventory;
 use ennead_terminal::units::ago;
 use serde_json::Value;
 
@@ -25,7 +26,7 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
         wait_for_visitors(shown).await;
         let (lines, load) = (lines(session).await, load(session).await);
         let alerts = firing(session).await.ok();
-        let alerts = alerts.map(|alerts| grouped(&alerts));
+        let alerts = alerts.map(|alerts| grouped(session, &alerts));
         change(shown, |model| {
             let platform = &mut model.platform;
             // If no Prometheus answers, keep the old data.
@@ -44,9 +45,10 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
 }
 
 /// Returns each alert once, even if it affects several servers.
-fn grouped(firing: &BTreeSet<Firing>) -> Vec<Alert> {
+fn grouped(session: &Session, firing: &BTreeSet<Firing>) -> Vec<Alert> {
     let mut alerts: Vec<Alert> = Vec::new();
-    for it in firing {
+    // The others are events, which charts show as marks.
+    for it in firing.iter().filter(|it| it.severity != "info") {
         if let Some(same) = alerts.iter_mut().find(|alert| alert.name == it.name) {
             same.more += 1;
             continue;
@@ -57,10 +59,33 @@ fn grouped(firing: &BTreeSet<Firing>) -> Vec<Alert> {
             more: 0,
             runbook: sentence(&it.runbook),
             since: ago(clock::now().duration_since(it.since).as_secs()),
+            links: links(session, it),
             is_critical: it.severity == "critical",
         });
     }
     alerts
+}
+
+/// Returns the paths of the pages with an alert's charts and log lines.
+fn links(session: &Session, alert: &Firing) -> [String; 2] {
+    let (spec, inventory) = (session.spec(), Inventory::empty());
+    if let Some(app) = spec.fleet.apps.get(alert.app.as_str()) {
+        return [format!("/apps/{}", app.name), format!("/logs/{}", app.name)];
+    }
+    // The dashboard of the component that declares the alert, or else the overview.
+    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let offers = spec.fleet.nodes.values().flat_map(|node| {
+        components_of(&context, node).into_iter().map(move |it| it.offers(&context, node))
+    });
+    let rule = format!("alert: {}\n", alert.name);
+    let dashboard = offers
+        .filter(|it| it.alerts.contains(&rule))
+        .find_map(|it| serde_json::from_str::<Value>(&it.dashboard).ok());
+    let uid = dashboard.as_ref().and_then(|it| it["uid"].as_str()).unwrap_or("overview");
+    [
+        format!("/dashboards/{uid}"),
+        format!("/logs/{}", spec.fleet.node(&alert.node).map_or("all", |it| it.name.as_str())),
+    ]
 }
 
 /// Adds a label to a series, to find it in the response.
@@ -107,7 +132,7 @@ async fn lines(session: &Session) -> Vec<Line> {
 
 /// Parses pairs of time and value, whose value is a string. Leaves out times without requests, whose value is not a
 /// number.
-fn points(values: &Value) -> Vec<(f64, f64)> {
+pub(super) fn points(values: &Value) -> Vec<(f64, f64)> {
     let pair = |pair: &Value| Some((pair[0].as_f64()?, pair[1].as_str()?.parse().ok()?));
     let pairs = values.as_array().into_iter().flatten().filter_map(pair);
     pairs.filter(|(_, value): &(f64, f64)| value.is_finite()).collect()

@@ -4,19 +4,23 @@
 //! actions that people start on the page.
 
 mod apps;
+mod boards;
 mod data;
 mod duties;
 mod metrics;
 mod orders;
+mod panels;
 mod servers;
 mod trial;
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use ennead_console::view::{Model, Trial};
-use ennead_console::{Access, Console, Order, router};
-use ennead_host::{Command, Host as _, LocalHost, environment};
+use ennead_console::view::Model;
+use ennead_console::{Access, Console, Order, Question, router};
+use ennead_host::{Command, Host as _, LocalHost, clock, environment, files};
+use ennead_model::sha256_hex;
 use ennead_spec::store;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -33,10 +37,8 @@ type Shown = watch::Sender<Arc<Model>>;
 /// Serves the pages on loopback until Ctrl-C.
 pub(crate) async fn run(global: &Global) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    let spec = session.spec();
-    let trial = Trial { is_allowed: spec.drills, run: None };
-    let model = Model { platform: servers::from_spec(spec), trial, ..Model::default() };
-    let (shown, model) = watch::channel(Arc::new(model));
+    let (shown, model) = watch::channel(Arc::new(Model::default()));
+    let (questions, asked) = mpsc::unbounded_channel();
     let (sender, ordered) = mpsc::unbounded_channel();
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.or_exit(Exit::Internal)?;
     let host = listener.local_addr().or_exit(Exit::Internal)?.to_string();
@@ -46,21 +48,59 @@ pub(crate) async fn run(global: &Global) -> Result<Exit, CommandError> {
         orders::begin(&taker, &order)?;
         sender.send(order).map_err(|_| "The console is stopping.".to_owned())
     };
-    let console = Console { model, access, obey: Box::new(obey) };
+    let console = Console { model, access, obey: Box::new(obey), questions };
     let cancel = cancelled_by_ctrl_c()?;
     let url = format!("http://{host}/?key={key}");
     ui::line(&url);
     ui::say("Anyone with this address can use the console. Press Ctrl-C to stop it.");
-    open(&url).await;
     tokio::select! {
         served = axum::serve(listener, router(console)) => served.or_exit(Exit::Internal)?,
         // This ends after Ctrl-C, once the current action has finished.
         () = orders::carry_out(global, ordered, &shown, &cancel) => {}
-        () = servers::keep_looking(&session, &shown) => {}
-        () = metrics::keep_asking(&session, &shown) => {}
-        () = data::keep_asking(&session, &shown) => {}
+        // Some browsers do not return until they are closed.
+        _ = futures::future::join(open(&url), observe(global, session, &shown, asked)) => {}
     }
     Ok(Exit::Done)
+}
+
+/// Keeps the pages up to date, and starts over when the spec changes. Never returns.
+async fn observe(
+    global: &Global,
+    mut session: Session,
+    shown: &Shown,
+    mut asked: mpsc::UnboundedReceiver<Question>,
+) {
+    loop {
+        change(shown, |model| {
+            model.platform = servers::from_spec(session.spec());
+            model.trial.is_allowed = session.spec().drills;
+        });
+        let changed = tokio::select! {
+            changed = changed_spec(global, session.spec_sha256()) => changed,
+            () = servers::keep_looking(&session, shown) => return,
+            () = metrics::keep_asking(&session, shown) => return,
+            () = data::keep_asking(&session, shown) => return,
+            () = boards::keep_answering(&session, &mut asked) => return,
+        };
+        session = changed;
+    }
+}
+
+/// Waits until the spec has another text, without errors.
+async fn changed_spec(global: &Global, sha256: &str) -> Session {
+    let mut last = sha256.to_owned();
+    loop {
+        clock::pause_for(Duration::from_secs(1)).await;
+        let Ok(Some(text)) = files::read_text(&global.spec) else { continue };
+        if std::mem::replace(&mut last, sha256_hex(text)) != last {
+            match Session::open(global).await {
+                Ok(session) => return session,
+                Err(error) => {
+                    ui::say(format!("The console keeps the previous spec: {}", error.message));
+                }
+            }
+        }
+    }
 }
 
 /// Opens the browser. The key is in a file that only this account can read, because other accounts can see the

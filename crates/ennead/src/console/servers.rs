@@ -1,13 +1,15 @@
 //! Data for the "Platform" page, as in `ennead status`. It is updated while a page is open.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_console::view::{Platform, Reserve, Server, Site, Tier, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::{
-    CloudInventory, Inventory, Known, Node, ServerFacts, Site as SpecSite, SiteName, TierName,
+    Inventory, Known, Node, NodeName, ServerFacts, Site as SpecSite, SiteName, TierName,
 };
 use ennead_spec::Spec;
+use futures::StreamExt as _;
 
 use super::data::databases;
 use super::duties::duties;
@@ -27,24 +29,20 @@ const NOTICE: Duration = Duration::from_millis(200);
 
 /// Returns the platform in the spec, before it was observed.
 pub(super) fn from_spec(spec: &Spec) -> Platform {
-    let mut sites = sites(spec, &status_of(spec, "", &Inventory::empty()), &[]);
-    let tiers = sites.iter_mut().flat_map(|site| &mut site.tiers);
-    for server in tiers.flat_map(|tier| &mut tier.servers) {
-        (server.tone, server.state) = (Tone::Unknown, String::new());
-        server.problems.clear();
-    }
+    let pending = spec.fleet.nodes.keys().map(NodeName::as_str).collect();
+    let sites = sites(spec, &status_of(spec, "", &Inventory::empty()), &[], &pending);
     Platform { name: spec.platform.clone(), sites, ..Platform::default() }
 }
 
 /// Observes all servers once, and then again and again while a page is open. Never returns.
 pub(super) async fn keep_looking(session: &Session, shown: &Shown) {
+    let mut known = Inventory::empty();
     loop {
         let is_trial = shown.borrow().trial.is_running();
-        match look(session, is_trial).await {
-            Ok((status, cloud)) => show(session, shown, &status, &cloud),
-            Err(error) => change(shown, |model| {
+        if let Err(error) = look(session, shown, &mut known, is_trial).await {
+            change(shown, |model| {
                 model.platform.error = Some(format!("This may be out of date: {}", error.message));
-            }),
+            });
         }
         let (left, hourly) = session.client().requests_left();
         let is_scarce = left < hourly / 2 && !is_trial;
@@ -67,22 +65,51 @@ pub(super) async fn wait_for_visitors(shown: &Shown) {
     }
 }
 
-async fn look(session: &Session, is_trial: bool) -> Result<(Status, CloudInventory), CommandError> {
+/// Updates what is known, and shows each server as soon as it has answered.
+async fn look(
+    session: &Session,
+    shown: &Shown,
+    known: &mut Inventory,
+    is_trial: bool,
+) -> Result<(), CommandError> {
     // During a power loss, cached states would be wrong.
     let seen = if is_trial { session.observe_cloud().await } else { session.find_nodes().await };
-    let seen = session.ask_nodes(seen?).await;
-    if seen.nodes.values().any(|facts| matches!(facts, Known::Unknown { .. })) {
-        session.forget_nodes();
+    known.cloud = seen?.cloud;
+    let (mut asked, cloud) = (Vec::new(), known.cloud.clone());
+    for node in session.spec().fleet.nodes.keys() {
+        if cloud.servers.get(node.as_str()).is_some_and(ServerFacts::is_running) {
+            asked.push(async move { (node, session.pool().observe(node).await) });
+        } else {
+            known.nodes.insert(node.clone(), Known::unknown("its server does not run"));
+        }
     }
-    Ok((status_of(session.spec(), session.endpoint(), &seen), seen.cloud))
+    let mut answers = futures::stream::iter(asked).buffer_unordered(session.nodes_at_once());
+    show(session, shown, known);
+    while let Some((node, facts)) = answers.next().await {
+        if facts.known().is_none() {
+            session.forget_nodes();
+        }
+        known.nodes.insert(node.clone(), facts);
+        show(session, shown, known);
+    }
+    Ok(())
 }
 
-fn show(session: &Session, shown: &Shown, status: &Status, cloud: &CloudInventory) {
-    let spec = session.spec();
+fn show(session: &Session, shown: &Shown, known: &Inventory) {
+    let (spec, cloud) = (session.spec(), &known.cloud);
+    let status = &status_of(spec, session.endpoint(), known);
+    let pending: BTreeSet<&str> = spec
+        .fleet
+        .nodes
+        .keys()
+        .filter(|it| !known.nodes.contains_key(*it))
+        .map(NodeName::as_str)
+        .collect();
     let is_lost = |node: &&NodeStatus| node.server != "running" || node.unknown.is_some();
     let lost = status.nodes.iter().filter(is_lost);
     let lost: Vec<&str> = lost.map(|node| node.name.as_str()).collect();
     let reserve = match needed(spec, &lost) {
+        _ if !pending.is_empty() => Reserve::Unknown,
         Ok(needed) if needed.is_empty() && lost.len() < status.nodes.len() => Reserve::Any,
         Ok(needed) => Reserve::Without(needed),
         Err(_) => Reserve::Unknown,
@@ -97,7 +124,7 @@ fn show(session: &Session, shown: &Shown, status: &Status, cloud: &CloudInventor
             Some((holder.to_owned(), facts.ip.to_string()))
         })
         .collect();
-    let (sites, databases) = (sites(spec, status, &addresses), databases(status));
+    let (sites, databases) = (sites(spec, status, &addresses, &pending), databases(status));
     let error = cloud.servers.is_empty().then(|| "Create the servers with `ennead up`.".to_owned());
     change(shown, |model| {
         model.data.databases = databases;
@@ -119,8 +146,13 @@ fn elected<'s>(status: &'s Status, site: &str) -> Option<&'s str> {
 }
 
 /// Arranges the platform like the picture in the README: sites next to each other, with their tiers from top to bottom.
-/// `addresses` are pairs of a server and the public address that it holds.
-fn sites(spec: &Spec, status: &Status, addresses: &[(String, String)]) -> Vec<Site> {
+/// `addresses` are pairs of a server and the public address that it holds. `pending` have not been asked yet.
+fn sites(
+    spec: &Spec,
+    status: &Status,
+    addresses: &[(String, String)],
+    pending: &BTreeSet<&str>,
+) -> Vec<Site> {
     let fleet = &spec.fleet;
     // Sort tiers by address, because people usually number them from top to bottom.
     let mut tiers: Vec<&TierName> = fleet.tiers.keys().collect();
@@ -132,7 +164,13 @@ fn sites(spec: &Spec, status: &Status, addresses: &[(String, String)]) -> Vec<Si
     let servers = |site: &SiteName, tier: &TierName| {
         let here = status.nodes.iter();
         let here = here.filter(|node| node.site == site.as_str() && node.tier == tier.as_str());
-        here.map(|node| server(node, addresses)).collect()
+        let shown = |node: &NodeStatus| match server(node, addresses) {
+            it if pending.contains(&*node.name) => {
+                Server { tone: Tone::Unknown, state: String::new(), problems: Vec::new(), ..it }
+            }
+            it => it,
+        };
+        here.map(shown).collect()
     };
     let of_site = |site: &SpecSite| Site {
         name: site.name.to_string(),

@@ -30,15 +30,18 @@ pub(crate) struct Alert {
     pub(crate) runbook: String,
     /// The affected node; empty for the whole platform.
     pub(crate) node: String,
+    /// The affected application, if any.
+    pub(crate) app: String,
 }
 
 impl From<ActiveAlert> for Alert {
     fn from(mut alert: ActiveAlert) -> Self {
         let mut label = |name| alert.labels.remove(name).unwrap_or_default();
         let (severity, name, node) = (label("severity"), label("alertname"), label("instance"));
+        let app = label("app");
         let mut note = |name| alert.annotations.remove(name).unwrap_or_default();
         let (summary, runbook) = (note("summary"), note("runbook"));
-        Self { severity, since: alert.starts_at, name, summary, runbook, node }
+        Self { severity, since: alert.starts_at, name, summary, runbook, node, app }
     }
 }
 

@@ -15,6 +15,7 @@ use serde::Serialize;
 
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 
 /// Returns the nodes that keep a backup repository on their disk.
@@ -35,6 +36,42 @@ pub(crate) fn repositories(spec: &Spec) -> Result<Vec<Repository<'_>>, CommandEr
 
 pub(crate) async fn host(pool: &NodePool, node: &NodeName) -> Result<SshHost, String> {
     pool.host(node).await.map_err(|error| chain(&error))
+}
+
+/// Backs up to one repository after another, because only one backup can run at a time.
+pub(crate) async fn back_up(
+    session: &Session,
+    repositories: &[Repository<'_>],
+    full: bool,
+) -> Result<Exit, CommandError> {
+    let stanza = &session.spec().platform;
+    let mut failed = Vec::new();
+    for Repository { name, node, store, .. } in repositories {
+        say_with_time(&format!("backing up to {name}"));
+        let done = match host(session.pool(), &node.name).await {
+            Ok(host) => back_up_to(&host, stanza, *store, full).await,
+            Err(error) => Err(error),
+        };
+        failed.extend(done.err());
+    }
+    if failed.is_empty() {
+        say_with_time("done; `ennead backup list` shows it");
+        return Ok(Exit::Done);
+    }
+    Err(CommandError::new(Exit::ApplyFailed, failed.join("; ")).hint(format!(
+        "{} of {} repositories have a new backup",
+        repositories.len() - failed.len(),
+        repositories.len()
+    )))
+}
+
+async fn back_up_to(host: &SshHost, stanza: &str, store: Store, full: bool) -> Result<(), String> {
+    let silent = repository::leave_out_silent(host, store).await.map_err(|error| chain(&error))?;
+    if !silent.is_empty() {
+        say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
+    }
+    let made = repository::back_up(host, stanza, store, full);
+    tell_while("making the backup", made).await.map_err(|error| chain(&error))
 }
 
 /// A repository in the output of `--json`.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_audit::{
-    AuditLog, Event, LogError, Outdated, Tally, Verdict, Who, keepers, outdated, runs,
+    AuditLog, Event, LogError, Outdated, Run, Tally, Verdict, Who, keepers, outdated, runs,
 };
 use ennead_executor::audit::Recorder;
 use ennead_executor::walk::WalkReport;
@@ -14,11 +14,14 @@ use serde_json::{Value, json};
 
 use super::{Purpose, Session};
 use crate::cli::Global;
+use crate::deploy_keys::uses::Use;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::{paths, ui};
 
 const TELL_MAX: Duration = Duration::from_secs(5);
+/// How long a shell waits until the nodes have its record. Otherwise, they get it with the next run.
+const ACCESS_MAX: Duration = Duration::from_secs(2);
 
 /// A run in progress.
 pub(crate) struct AuditRun<'a> {
@@ -91,6 +94,59 @@ impl Session {
         done.and_then(|value| ended.map(|()| value))
     }
 
+    /// Records that the operator opens a shell or a console. Neither the log nor a silent node may keep them from it:
+    /// it may be how they repair both.
+    pub(crate) async fn note_access(&self, command: &str) {
+        let noted = async {
+            let (recorder, pool, at) = (self.recorder()?, self.pool.as_ref(), clock::now());
+            let event = |_| Event::Accessed { command: command.to_owned() };
+            self.find_nodes().await?;
+            let copied =
+                clock::timeout(ACCESS_MAX, recorder.record(pool, &recorder.keepers, at, event));
+            if let Some(copied) = Box::pin(copied).await {
+                return copied.map(drop).or_exit(Exit::Internal);
+            }
+            if recorder.log.examine().or_exit(Exit::Internal)?.0.iter().all(|it| it.at != at) {
+                recorder.record(pool, &[], at, event).await.or_exit(Exit::Internal)?;
+            }
+            Ok(())
+        };
+        if let Err(CommandError { message, .. }) = Box::pin(noted).await {
+            ui::say(format!("audit: this is not recorded: {message}"));
+        }
+    }
+
+    /// Adds what a deploy key has done to the log, unless it is there already.
+    pub(crate) async fn note_use_of_key(&self, used: &Use) -> Result<(), CommandError> {
+        let who = Who { name: used.who.clone(), key: None };
+        let (recorder, pool) = (Recorder { who, ..self.recorder()? }, self.pool.as_ref());
+        let known =
+            recorder.catch_up(pool, &recorder.keepers, used.began).await.or_exit(Exit::Internal)?;
+        if known.iter().any(|it| it.at == used.began && it.who == recorder.who) {
+            return Ok(());
+        }
+        let (command, spec_sha256) = (used.command.clone(), Digest(String::new()));
+        let first = match used.ended {
+            None => Event::Accessed { command },
+            Some(_) => Event::Began {
+                command,
+                spec_sha256,
+                secrets_revision: None,
+                plan_sha256: None,
+                copies_seen: 0,
+            },
+        };
+        let first = recorder.record(pool, &recorder.keepers, used.began, |_| first).await;
+        if let Some((run, (at, verdict))) = first.or_exit(Exit::Internal)?.hash.zip(used.ended) {
+            let failed = u64::from(verdict != Verdict::Done);
+            let tally = Tally { verdict, steps: 1, changed: 1 - failed, failed, not_started: 0 };
+            let ended =
+                recorder.record(pool, &recorder.keepers, at, |_| Event::Ended { run, tally });
+            ended.await.or_exit(Exit::Internal)?;
+        }
+        Ok(())
+    }
+
     /// Refuses secrets or a spec that are older than those on the platform, unless the operator agrees.
     ///
     /// # Errors
@@ -99,6 +155,13 @@ impl Session {
         self.refuse_older(true).await?;
         self.allow_older();
         Ok(())
+    }
+
+    /// Returns the runs of all operators.
+    pub(crate) async fn audited_runs(&self) -> Result<Vec<Run>, CommandError> {
+        let recorder = self.recorder()?;
+        let records = recorder.catch_up(self.pool.as_ref(), &recorder.keepers, clock::now()).await;
+        Ok(runs(&records.or_exit(Exit::Internal)?))
     }
 
     /// Lets the session send secrets that are older than those on the platform.

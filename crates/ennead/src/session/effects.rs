@@ -5,11 +5,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ennead_components::{COPY_DEADLINE_S, PROGRESS_FOLDER};
 use ennead_executor::cloud::apply_cloud;
 use ennead_executor::nodes::{NodeError, NodePool, Reached};
 use ennead_executor::walk::{EffectError, Effects};
 use ennead_hcloud::Client;
 use ennead_host::clock::Stopwatch;
+use ennead_host::{Command, Host as _};
 use ennead_model::RefResolver as _;
 use ennead_model::{
     CloudAction, Condition, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, RefKind,
@@ -26,7 +28,7 @@ use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
 
 /// The node limits each action of an order. This only ends an order whose node hangs, but keeps its connection.
-const ORDER_MAX: Duration = Duration::from_hours(7);
+const ORDER_MAX: Duration = Duration::from_secs(2 * COPY_DEADLINE_S as u64);
 
 /// Timeout for connecting to a node that has just answered.
 const RECONNECT: Duration = Duration::from_secs(30);
@@ -189,6 +191,13 @@ impl Effects for RealEffects<'_> {
             Ok(tested) => (tested.holds, tested.seen),
             Err(error) => (false, chain(&error)),
         }
+    }
+
+    async fn progress(&self, order: &NodeOrder) -> Option<String> {
+        // Removed, so that the line of an earlier copy is not shown again.
+        let take = Command::new("sh").args(["-c", r#"cat "$0" && rm "$0""#]);
+        let take = take.arg(format!("{PROGRESS_FOLDER}/{}", order.component));
+        Some(self.session.host(&order.node).run_ok(&take).await.ok()?.stdout_text())
     }
 
     async fn last_seen(&self, node: &NodeName) -> Option<String> {

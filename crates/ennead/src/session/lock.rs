@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use ennead_components::kubernetes;
 use ennead_host::clock::wait_until;
 use ennead_host::files::FileLock;
 use ennead_host::ssh::Conversation;
@@ -29,6 +30,8 @@ const NODES: usize = 3;
 const HOLD: &str = r#"exec 9>>/run/lock/ennead-change
 if flock -n 9; then printf %s "$1" > /run/ennead-change; echo held; exec cat > /dev/null
 else cat /run/ennead-change; echo; fi"#;
+/// The files of that script: the lock, and who holds it.
+pub(crate) const LOCK_ON_NODE: [&str; 2] = ["/run/lock/ennead-change", "/run/ennead-change"];
 const HELD: &str = "held\n";
 
 /// Prevents other changes of the platform until it is dropped.
@@ -86,8 +89,12 @@ impl Session {
     ) -> Result<Result<Vec<Conversation>, String>, CommandError> {
         let servers = self.observe_cloud().await?.cloud.servers;
         let running = servers.into_iter().filter(|(_, server)| server.is_running());
-        let nodes = running.filter_map(|(name, _)| NodeName::new(name).ok()).take(NODES);
-        let nodes: Vec<NodeName> = nodes.collect();
+        let nodes = running.filter_map(|(name, _)| NodeName::new(name).ok()).enumerate();
+        // Deploy keys take the lock of the control plane on which they run.
+        let has_keys =
+            |node: &NodeName| self.spec.fleet.running(kubernetes::NAME).any(|it| it.name == *node);
+        let nodes = nodes.filter(|(at, node)| *at < NODES || has_keys(node));
+        let nodes: Vec<NodeName> = nodes.map(|(_, node)| node).collect();
         // Connect in parallel, because a node that does not answer takes long.
         let hosts = join_all(nodes.iter().map(|node| self.pool.host(node))).await;
         let hold = Command::new("sh").args(["-c", HOLD, "sh", who]);

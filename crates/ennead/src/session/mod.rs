@@ -35,7 +35,7 @@ use ennead_spec::Spec;
 use ennead_spec::people::People;
 use ennead_spec::vault::{Resolver, Vault};
 use futures::StreamExt as _;
-pub(crate) use lock::ChangeLock;
+pub(crate) use lock::{ChangeLock, LOCK_ON_NODE};
 use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
 pub(crate) use spec::{Checked, check_spec, cloud_access};
@@ -174,6 +174,10 @@ impl Session {
 
     pub(crate) fn spec(&self) -> &Spec {
         &self.spec
+    }
+
+    pub(crate) fn spec_path(&self) -> &camino::Utf8Path {
+        &self.global.spec
     }
 
     pub(crate) fn spec_sha256(&self) -> &str {
@@ -400,7 +404,7 @@ impl Session {
 
     /// Executes a plan and shows its progress. Cancelling the token stops it after the steps in progress.
     pub(crate) async fn walk(&self, plan: &Plan, cancel: &CancellationToken) -> Walked {
-        let view = WalkView::new(plan.steps.len());
+        let view = WalkView::new(&plan.steps, self.global.verbose > 0);
         let effects = RealEffects::new(self);
         let mut limits = Limits::default();
         if self.is_lab() {
@@ -426,24 +430,28 @@ impl Session {
         command: &[String],
     ) -> Result<u8, CommandError> {
         self.find_nodes().await?;
-        let address = self.resolver.public_ip(node.as_str()).ok_or_else(|| {
-            CommandError::new(Exit::Usage, format!("{node} has no server"))
-                .hint("see `ennead status`")
-        })?;
-        let target = SshTarget {
-            name: node.to_string(),
-            address: address.to_string(),
-            port: SSH_PORT,
-            user: "root".to_owned(),
-            host_public_key: self.host_public_key(node),
-        };
-        let status = open_shell(&target, &self.identity, command).await;
+        let status = open_shell(&self.target(node)?, &self.identity, command).await;
         if status.is_err() {
             self.forget_nodes();
         }
         let status = status.or_exit(Exit::ApplyFailed);
         let status = status.map_err(|error| error.hint("`ennead status` shows every node"))?;
         Ok(u8::try_from(status).unwrap_or(u8::MAX))
+    }
+
+    /// Returns how to reach a node whose address is known.
+    pub(crate) fn target(&self, node: &NodeName) -> Result<SshTarget, CommandError> {
+        let address = self.resolver.public_ip(node.as_str()).ok_or_else(|| {
+            CommandError::new(Exit::Usage, format!("{node} has no server"))
+                .hint("see `ennead status`")
+        })?;
+        Ok(SshTarget {
+            name: node.to_string(),
+            address: address.to_string(),
+            port: SSH_PORT,
+            user: "root".to_owned(),
+            host_public_key: self.host_public_key(node),
+        })
     }
 
     /// Closes all connections to nodes.

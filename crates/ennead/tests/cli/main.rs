@@ -6,5 +6,6 @@ mod support;
 mod audit;
 mod check;
 mod general;
+mod import;
 mod trust;
 mod vpn;

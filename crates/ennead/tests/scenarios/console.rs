@@ -10,29 +10,36 @@ use super::lab::{TestLab, require_packages, wait_until};
 use crate::support::command_output;
 
 impl TestLab {
-    /// Needs an application whose source folder has the application's name.
+    /// Runs a script of `tests/console` with the address of a console and an application's name.
     #[track_caller]
-    pub(super) fn expect_console(&self, app: &str) {
+    pub(super) fn in_a_browser(&self, script: &str, app: &str) {
         require_packages(&["chromium"]);
         let judge = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console");
         let installed = Command::new("npm").args(["ci", "--silent"]).current_dir(&judge).output();
         assert!(installed.as_ref().is_ok_and(|it| it.status.success()), "{installed:?}");
-
-        // Creates a version to return to.
-        self.place.put(&format!("{app}/index.html"), "the last version");
-        self.place.ennead(&["deploy", app]).expect_code(0);
         let output_path = self.place.path().join("address-of-console");
         let output = File::create(&output_path).unwrap();
         let mut console = self.place.command(&["console"]).stdout(output).spawn().unwrap();
         let address = || std::fs::read_to_string(&output_path).unwrap();
         wait_until("the console has an address", || address().ends_with('\n'));
-        let judged = Command::new("node")
-            .arg(judge.join("suite.mjs"))
+        let mut node = Command::new("node");
+        let judged = node
+            .arg(judge.join(script))
             .args([address().trim(), app])
+            .current_dir(self.place.path())
             .output();
         command_output("kill", &["-INT", &console.id().to_string()]);
         assert!(judged.as_ref().is_ok_and(|it| it.status.success()), "{judged:#?}");
         assert!(console.wait().unwrap().success(), "Ctrl-C ends the console");
+    }
+
+    /// Needs an application whose source folder has the application's name.
+    #[track_caller]
+    pub(super) fn expect_console(&self, app: &str) {
+        // Creates a version to return to.
+        self.place.put(&format!("{app}/index.html"), "the last version");
+        self.place.ennead(&["deploy", app]).expect_code(0);
+        self.in_a_browser("suite.mjs", app);
 
         // Whether the drill kept its time limits depends on the machine. Whether writes were lost does not.
         let drills = std::fs::read_dir(self.place.path().join("evidence")).unwrap();
@@ -45,7 +52,7 @@ impl TestLab {
             let size = std::fs::metadata(evidence.join(file)).unwrap().len();
             assert!(size > 100, "{file} has {size} bytes");
         }
-        let changes = self.place.ennead(&["audit", "show"]).expect_code(0).out;
+        let changes = self.place.ennead(&["audit", "show", "-n", "10000"]).expect_code(0).out;
         for change in ["drill power-loss", &format!("rollback {app}")] {
             assert!(changes.contains(change), "{change} is not in the audit log: {changes}");
         }

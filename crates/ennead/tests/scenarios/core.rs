@@ -5,7 +5,7 @@ use std::process::{Command, ExitCode};
 use super::checks::Checks;
 use super::lab::{TestLab, in_repository, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::command_output;
+use crate::support::{Place, command_output};
 
 const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
@@ -33,15 +33,19 @@ pub(super) fn run() -> ExitCode {
     checks.finish()
 }
 
-/// Compiles the example outside its image, where Go has its cache and no base image is needed.
 pub(super) fn deploy(lab: &TestLab) {
+    build(&lab.place);
+    lab.place.ennead(&["deploy"]).expect_code(0);
+}
+
+/// Compiles the example outside its image, where Go has its cache and no base image is needed.
+pub(super) fn build(place: &Place) {
     let mut go = Command::new("go");
     go.current_dir(in_repository("examples/apps/visits")).env("CGO_ENABLED", "0");
     go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]);
-    let built = go.arg(lab.place.path().join("visits/visits")).output().unwrap();
+    let built = go.arg(place.path().join("visits/visits")).output().unwrap();
     assert!(built.status.success(), "{built:?}");
-    lab.place.put("visits/Dockerfile", DOCKERFILE);
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    place.put("visits/Dockerfile", DOCKERFILE);
 }
 
 fn visit(lab: &TestLab) -> String {

@@ -19,6 +19,7 @@ mod checks;
 mod console;
 mod core;
 mod deploy;
+mod disks;
 mod doors;
 mod examples;
 mod harm;
@@ -26,6 +27,7 @@ mod intruder;
 mod lab;
 mod logs;
 mod move_in;
+mod quiet;
 mod recover;
 mod routine;
 mod secrets;
@@ -33,6 +35,7 @@ mod stock_debian;
 mod story;
 mod switchover;
 mod system;
+mod team;
 mod update;
 
 use std::process::ExitCode;
@@ -44,12 +47,15 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("story", story::run),
     ("backups", backups::run),
     ("changes", changes::run),
+    ("disks", disks::run),
     ("examples", examples::run),
     ("harm", harm::run),
     ("intruder", intruder::run),
     ("move-in", move_in::run),
+    ("quiet", quiet::run),
     ("routine", routine::run),
     ("switchover", switchover::run),
+    ("team", team::run),
     ("update", update::run),
     ("stock-debian", stock_debian::run),
 ];

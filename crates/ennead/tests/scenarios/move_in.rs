@@ -43,6 +43,7 @@ pub(super) fn run() -> ExitCode {
             .expect_hint("public.visits has no primary key");
     });
     checks.run("dumps and a URL are imported", import_at_once);
+    checks.run("a cut-off dump, hidden rows and a second import are refused", refusals);
     let followed = checks.run("a source is followed through a power loss", follow);
     let deployed = checks.after(&followed, "the application works with its tables", |lab| {
         deploy(lab);
@@ -119,6 +120,28 @@ fn import_at_once(lab: &TestLab) {
     assert_eq!(lab.place.ennead(&["database", "list"]).expect_code(0).out.lines().count(), 2);
 }
 
+fn refusals(lab: &TestLab) {
+    let whole = std::fs::read_to_string(lab.place.path().join("plain")).unwrap();
+    std::fs::write(lab.place.path().join("cut"), whole.split_once("\tZoe").unwrap().0).unwrap();
+    lab.place.ennead(&["database", "import", "cut", "cut"]).expect_code(2).expect_error("cut off");
+
+    in_source(
+        lab,
+        "CREATE ROLE clerk LOGIN PASSWORD 'p@ss+word'; ALTER TABLE people ENABLE ROW LEVEL SECURITY",
+    );
+    let clerk = URL.replace("admin", "clerk");
+    lab.place
+        .ennead_with_input(&["database", "import", "hidden"], &clerk)
+        .expect_code(4)
+        .expect_hint("hides rows of public.people");
+    in_source(lab, "ALTER TABLE people DISABLE ROW LEVEL SECURITY");
+
+    for node in ["core-1", "core-2", "core-3"] {
+        lab.on_ok(node, "systemd-run --quiet flock /run/ennead-import-twice.lock sleep 120");
+    }
+    import(lab, &["twice"]).expect_code(4).expect_error("another command is importing");
+}
+
 fn follow(lab: &TestLab) {
     in_source(lab, "ALTER TABLE visits REPLICA IDENTITY FULL");
     let write = format!(
@@ -132,8 +155,17 @@ fn follow(lab: &TestLab) {
         lab.place.ennead(&["status"]).out.contains("visits follows its source")
     });
     lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
-    let finished = import(lab, &["visits", "--finish", "--yes"]).expect_code(0);
-    println!("{}", finished.err);
+    // Filling this view fails after the writes have moved, so a second `--finish` has to do the rest.
+    sql(
+        lab,
+        "CREATE MATERIALIZED VIEW broken AS SELECT 1 / (count(*) - 5) FROM people WITH NO DATA",
+    );
+    let finish = || import(lab, &["visits", "--finish", "--yes"]);
+    let interrupted = finish().expect_error("division by zero").expect_hint("read-only");
+    println!("{}", interrupted.err);
+    assert!(interrupted.err.contains("tables have the same rows"));
+    sql(lab, "DROP MATERIALIZED VIEW broken");
+    assert!(finish().expect_code(0).err.contains("backing up"));
     lab.on_ok(OUTSIDE, "systemctl stop writer");
     let here = sql(lab, "SELECT id FROM orders");
     let acknowledged = lab.on_ok(OUTSIDE, "cat /root/acknowledged");

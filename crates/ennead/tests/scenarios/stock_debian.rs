@@ -123,4 +123,8 @@ fn cut_the_power(lab: &TestLab) {
     wait_until("the server has booted", || ![before.as_str(), ""].contains(&boot().as_str()));
     lab.primary();
     assert_eq!(lab.sql_on(DATABASE, "SELECT count(*) FROM orders"), "5000\n");
+    lab.on_ok(
+        DATABASE,
+        "lsattr -d /var/lib/postgresql /var/log/journal | grep -c ^[^/]*E | grep -x 2",
+    );
 }

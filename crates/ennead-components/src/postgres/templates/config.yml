@@ -60,6 +60,7 @@ postgresql:
     on_role_change: {{ role_changed }}
   basebackup:
     - checkpoint: fast
+    - progress
   authentication:
     superuser:
       username: postgres

@@ -52,7 +52,7 @@ scrape_configs:
 {%- endfor %}
     relabel_configs:
       - { source_labels: [__address__], target_label: instance }
-      - { source_labels: [__address__], target_label: __param_target, replacement: 'https://$1/' }
+      - { source_labels: [__address__], target_label: __param_target, replacement: 'https://$1/.well-known/ennead' }
       - { target_label: __address__, replacement: '127.0.0.1:{{ probe_port }}' }
 {%- endif %}
 {%- if !api_servers.is_empty() %}

@@ -11,7 +11,6 @@ use ennead_components::backup::prove::{Outcome, Proof, prove_now};
 use ennead_components::backup::repository::{self};
 use ennead_components::backup::{Repository, Store};
 use ennead_host::clock;
-use ennead_host::ssh::SshHost;
 use ennead_model::NodeName;
 use ennead_terminal::units::{ago, size};
 use futures::future::join_all;
@@ -21,9 +20,9 @@ use crate::cli::Global;
 use crate::cli::backup::{BackupArgs, BackupCommand};
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
-use crate::platform::backups::{Listed, host, look, repositories, repository_names};
+use crate::platform::backups::{Listed, back_up, host, look, repositories, repository_names};
 use crate::platform::restore_target::parse_time;
-use crate::progress::{say_with_time, tell_while};
+use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
@@ -45,42 +44,6 @@ pub(crate) async fn run(global: &Global, args: &BackupArgs) -> Result<Exit, Comm
         }
         Some(BackupCommand::Prove) => prove(&session, &repository_names(session.spec())?).await,
     }
-}
-
-/// Backs up to one repository after another, because only one backup can run at a time.
-async fn back_up(
-    session: &Session,
-    repositories: &[Repository<'_>],
-    full: bool,
-) -> Result<Exit, CommandError> {
-    let stanza = &session.spec().platform;
-    let mut failed = Vec::new();
-    for Repository { name, node, store, .. } in repositories {
-        say_with_time(&format!("backing up to {name}"));
-        let done = match host(session.pool(), &node.name).await {
-            Ok(host) => back_up_to(&host, stanza, *store, full).await,
-            Err(error) => Err(error),
-        };
-        failed.extend(done.err());
-    }
-    if failed.is_empty() {
-        say_with_time("done; `ennead backup list` shows it");
-        return Ok(Exit::Done);
-    }
-    Err(CommandError::new(Exit::ApplyFailed, failed.join("; ")).hint(format!(
-        "{} of {} repositories have a new backup",
-        repositories.len() - failed.len(),
-        repositories.len()
-    )))
-}
-
-async fn back_up_to(host: &SshHost, stanza: &str, store: Store, full: bool) -> Result<(), String> {
-    let silent = repository::leave_out_silent(host, store).await.map_err(|error| chain(&error))?;
-    if !silent.is_empty() {
-        say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
-    }
-    let made = repository::back_up(host, stanza, store, full);
-    tell_while("making the backup", made).await.map_err(|error| chain(&error))
 }
 
 async fn list(

@@ -1,79 +1,130 @@
 //! `ennead database import`.
 
+use std::time::Duration;
+
 use ennead_host::terminal;
 use ennead_terminal::units::size;
+use futures::future::join_all;
 use secrecy::ExposeSecret as _;
+use tokio::time::timeout;
 
 use crate::cli::database::ImportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
+use crate::platform::backups::{back_up, repositories};
 use crate::platform::database::{primary, query};
 use crate::platform::import::{self, Job, Mode, Source, State};
 use crate::platform::operation::confirm;
 use crate::session::Session;
 use crate::ui;
 
+/// How long to wait for a former primary to stop its job.
+const STOP_MAX: Duration = Duration::from_secs(15);
+
 pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, CommandError> {
     let name = args.name.as_str();
     let node = &primary(session).await?;
     let job = Job { session, node, name };
+    let _lock = job.lock().await?;
     let state = import::state(session, node, name).await?;
-    let is_running = state != State::Missing && job.exists().await?;
-    let refuse =
-        |message: String, hint: String| Err(CommandError::new(Exit::Blocked, message).hint(hint));
-    match state {
-        _ if is_running && args.dry_run => {
-            return refuse(
-                format!("{name} is being imported"),
-                "without --dry-run, this shows the progress".into(),
-            );
-        }
-        _ if is_running => ui::say(format!("The import of {name} has already begun.")),
-        State::Following if args.finish => {}
-        _ if args.finish => {
-            return refuse(format!("{name} follows no source"), "begin with --follow".into());
-        }
-        State::Following => {
-            return refuse(
-                format!("{name} already follows a source"),
-                "end that with --finish".into(),
-            );
-        }
-        State::InUse => {
-            return refuse(
-                format!("the database {name} has tables"),
-                format!("choose another name, or run `ennead database drop {name}`"),
-            );
-        }
-        State::Missing | State::Empty | State::Unfinished => {}
-    }
-    let work = async {
-        if args.finish && !is_running {
-            begin_finish(&job, args.yes).await?;
-        } else if !is_running {
-            let begun = begin(&job, state, args).await;
-            if begun.is_err() || args.dry_run {
-                job.clear().await?;
-                return begun;
-            }
-        }
-        job.watch().await?;
-        if import::state(session, node, name).await? == State::Following {
-            ui::say(format!(
-                "{name} follows its source; see `ennead status`. Next: ennead database import {name} --finish"
-            ));
-        } else {
-            import::conclude(session, node, name).await?;
-            ui::say(format!("{name} is imported. Next: `ennead deploy`, and `ennead backup`."));
-        }
-        job.clear().await
-    };
+    let is_running =
+        !matches!(state, State::Missing | State::Empty | State::InUse) && job.exists().await?;
+    check(args, state, is_running)?;
+    let work = Box::pin(carry_out(&job, args, state, is_running));
     if args.dry_run {
-        Box::pin(work).await?;
-    } else {
-        session.audited(&format!("database import {name}"), 1, Box::pin(work)).await?;
+        work.await?;
+        return Ok(Exit::Done);
+    }
+    session.audited(&format!("database import {name}"), 1, work).await?;
+    // A platform may have no repository.
+    if let (true, Ok(all)) = (args.finish, repositories(session.spec())) {
+        let backup = session.audited("backup", 1, Box::pin(back_up(session, &all, false))).await;
+        backup
+            .map_err(|error| error.hint(format!("{name} is imported; only run `ennead backup`")))?;
     }
     Ok(Exit::Done)
+}
+
+/// Refuses what does not go with the state of the database.
+fn check(args: &ImportArgs, state: State, is_running: bool) -> Result<(), CommandError> {
+    let name = &args.name;
+    let refuse = |message: String, hint: &str| -> Result<(), CommandError> {
+        Err(CommandError::new(Exit::Blocked, message).hint(hint))
+    };
+    let has_begun = is_running || state == State::Loaded;
+    match state {
+        _ if has_begun && args.dry_run => refuse(
+            format!("{name} is being imported"),
+            "without --dry-run, this shows the progress",
+        ),
+        _ if has_begun => Ok(()),
+        State::Following | State::Finishing if args.finish => Ok(()),
+        _ if args.finish => refuse(format!("{name} follows no source"), "begin with --follow"),
+        State::Following => {
+            refuse(format!("{name} already follows a source"), "end that with --finish")
+        }
+        State::Finishing => {
+            refuse(format!("the import of {name} was interrupted"), "end it with --finish")
+        }
+        State::Loaded | State::InUse => refuse(
+            format!("the database {name} has tables"),
+            &format!("choose another name, or run `ennead database drop {name}`"),
+        ),
+        State::Missing | State::Empty | State::Unfinished => Ok(()),
+    }
+}
+
+async fn carry_out(
+    job: &Job<'_>,
+    args: &ImportArgs,
+    state: State,
+    is_running: bool,
+) -> Result<(), CommandError> {
+    let Job { session, node, name } = *job;
+    let explain = |error: CommandError| if args.finish { about_source(error) } else { error };
+    if is_running {
+        ui::say(format!("The import of {name} has already begun."));
+        job.watch().await.map_err(explain)?;
+    } else if matches!(state, State::Missing | State::Empty | State::Unfinished) {
+        let begun = begin(job, state, args).await;
+        if begun.is_err() || args.dry_run {
+            job.clear().await?;
+            return begun;
+        }
+        job.watch().await?;
+    }
+    let mut state = import::state(session, node, name).await?;
+    if args.finish && matches!(state, State::Following | State::Finishing) {
+        begin_finish(job, args.yes || state == State::Finishing).await?;
+        job.watch().await.map_err(about_source)?;
+        state = import::state(session, node, name).await?;
+    }
+    // The unit's end proves nothing: only the database knows whether it is complete.
+    match state {
+        State::Following if !args.finish => ui::say(format!(
+            "{name} follows its source; see `ennead status`. Next: ennead database import {name} --finish"
+        )),
+        State::Loaded => {
+            import::conclude(session, node, name).await?;
+            let backup = if args.finish { "" } else { ", and `ennead backup`" };
+            ui::say(format!("{name} is imported. Next: `ennead deploy`{backup}."));
+        }
+        _ => {
+            let message =
+                format!("the import of {name} on {node} has ended before it was complete");
+            let error = CommandError::new(Exit::ApplyFailed, message);
+            return Err(explain(error.hint("run the same command again")));
+        }
+    }
+    Ok(())
+}
+
+/// A job that is killed cannot open the source again, or say that it has not.
+fn about_source(error: CommandError) -> CommandError {
+    error.hint(
+        "the source may be read-only until you finish. To go back to it instead, run there: \
+         BEGIN READ WRITE; ALTER DATABASE ... RESET default_transaction_read_only; COMMIT",
+    )
 }
 
 async fn begin(job: &Job<'_>, state: State, args: &ImportArgs) -> Result<(), CommandError> {
@@ -110,9 +161,9 @@ async fn begin(job: &Job<'_>, state: State, args: &ImportArgs) -> Result<(), Com
     if args.dry_run {
         return Ok(());
     }
-    import::prepare(session, node, name, state, &facts).await?;
     let schemas: Vec<&str> = facts.extensions.iter().map(|(_, schema)| schema.as_str()).collect();
     let mode = if args.follow { Mode::Follow } else { Mode::Load };
+    import::prepare(job, state, mode, &facts).await?;
     job.start(mode, &import::admit(session, node, name).await?, &schemas).await
 }
 
@@ -122,8 +173,14 @@ async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {
         ui::say("This makes the source read-only for good, and disconnects its clients.");
         confirm(name)?;
     }
+    // A job on a former primary would fail later, and then open the source for writes again.
+    let others = session.spec().fleet.running("postgres").filter(|it| it.name != *node);
+    let others: Vec<Job<'_>> = others.map(|it| Job { session, node: &it.name, name }).collect();
+    drop(timeout(STOP_MAX, join_all(others.iter().map(Job::clear))).await);
     let sql = format!(
-        "SELECT subconninfo FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = '{name}'"
+        "SELECT subconninfo FROM pg_subscription JOIN pg_database d ON d.oid = subdbid \
+         WHERE datname = '{name}' AND pg_get_userbyid(subowner) = '{}'",
+        import::loader(name)
     );
     let source = Source::from_connection_string(&query(session, node, "postgres", &sql).await?);
     job.begin(Some(&source)).await?;

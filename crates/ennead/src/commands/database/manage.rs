@@ -11,7 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::platform::database::{limits, primary, query, role_of, run_script};
-use crate::platform::import::{Job, loader};
+use crate::platform::import::{Job, UNSUBSCRIBE, loader};
 use crate::platform::operation::confirm;
 use crate::session::Session;
 use crate::ui;
@@ -86,9 +86,9 @@ pub(super) async fn drop_database(
     }
     let run = async {
         Job { session, node: &node, name }.clear().await?;
-        let sql = "SELECT subslotname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()";
+        let sql = "SELECT subslotname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database() AND subslotname IS NOT NULL";
         let slot = query(session, &node, name, sql).await.unwrap_or_default();
-        let script = [include_str!("drop.sql"), &limits(session)].concat();
+        let script = [UNSUBSCRIBE, include_str!("drop.sql"), &limits(session)].concat();
         run_script(session, &node, &[("name", name), ("loader", &loader(name))], &script).await?;
         for slot in slot.lines() {
             ui::say(format!(

@@ -43,6 +43,9 @@ pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCod
     let Command { program, args: own, user, .. } = psql;
     let user = ["runuser", "-u", user.as_deref().unwrap_or("root"), "--"].map(str::to_owned);
     let command = [user.to_vec(), vec![program], own, args.arguments.clone()].concat();
+    session
+        .note_access(&format!("psql {name}{}", if role.is_none() { " as superuser" } else { "" }))
+        .await;
     session.shell(&node, &command).await.map(ExitCode::from)
 }
 

@@ -7,15 +7,13 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use ennead_components::kubernetes::kubectl;
 use ennead_components::logs::{self, Line, Search};
-use ennead_host::Command;
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::{AppName, NodeName};
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use crate::apps::cluster::server;
+use crate::apps::cluster::{logs_command, server};
 use crate::cli::Global;
 use crate::cli::logs::LogsArgs;
 use crate::error::CommandError;
@@ -102,17 +100,8 @@ async fn from_kubernetes(
             .hint("add `logs` to the components of two nodes, then run `ennead up`")
             .hint("`ennead logs APP` prints an application's lines without it"));
     };
-    let lines = args.lines.unwrap_or(USUAL);
-    let mut arguments = vec!["logs".to_owned(), format!("--selector=app={app}")];
-    arguments.extend([format!("--tail={lines}"), "--prefix".to_owned()]);
-    arguments.push("--max-log-requests=1000".to_owned());
-    arguments.extend(args.follow.then(|| "--follow".to_owned()));
-    // Pods must not control the terminal.
-    let filter =
-        r#"set -o pipefail; "$@" | LC_ALL=C.UTF-8 sed -u 's/\t/    /g; s/[[:cntrl:]]/?/g'"#;
-    let Command { program, args, .. } = kubectl().args(arguments);
-    let shell = ["bash", "-c", filter, "bash", &program].map(str::to_owned).to_vec();
-    session.shell(&server(session).await?.name, &[shell, args].concat()).await.map(ExitCode::from)
+    let command = logs_command(app, args.lines.unwrap_or(USUAL), args.follow);
+    session.shell(&server(session).await?.name, &command).await.map(ExitCode::from)
 }
 
 /// Prints new lines of a store until Ctrl-C, even if it is temporarily unavailable.

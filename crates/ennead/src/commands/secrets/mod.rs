@@ -1,6 +1,7 @@
 //! `ennead secrets`: lists secrets without their values, and changes them.
 
 pub(crate) mod certs;
+mod import;
 mod recipients;
 mod rotate;
 
@@ -42,6 +43,7 @@ pub(crate) async fn run(global: &Global, command: &SecretsCommand) -> Result<Exi
     match command {
         SecretsCommand::List { json } => list(&vault.open(false)?, *json),
         SecretsCommand::Set { name } => set(&mut vault, name).await?,
+        SecretsCommand::Import { app } => import::run(global, &mut vault, app)?,
         SecretsCommand::Edit => edit(&mut vault).await?,
         SecretsCommand::Rotate { name: None, .. } => rotate::run(&mut vault)?,
         SecretsCommand::Rotate { name: Some(name), .. } => {

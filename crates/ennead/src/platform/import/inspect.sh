@@ -17,6 +17,10 @@ SELECT 'keyless', oid::regclass FROM pg_class c
 WHERE relkind = 'r' AND relpersistence = 'p' AND oid >= 16384 AND relreplident NOT IN ('f', 'i')
     AND NOT (relreplident = 'd' AND EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate))
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e');
+-- A subscription would copy only the rows that the user sees, without an error.
+SELECT CASE WHEN row_security_active(oid) THEN 'hidden' ELSE 'forced' END, oid::regclass FROM pg_class c
+WHERE relkind = 'r' AND relrowsecurity AND (relforcerowsecurity OR row_security_active(oid))
+    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e');
 SELECT 'no-follow', 'its wal_level is not logical' WHERE current_setting('wal_level') <> 'logical';
 SELECT 'no-follow', 'the user may not replicate' FROM pg_roles WHERE rolname = current_user AND NOT rolsuper AND NOT rolreplication
     AND NOT coalesce(pg_has_role(to_regrole('rds_replication'), 'member'), false);
@@ -26,6 +30,11 @@ printf 'bytes\t%s\n' "$(stat -c %s "$dump")"
 if [ "$(head -c 5 "$dump" | tr -d '\0')" = PGDMP ]; then
     pg_restore --create --schema-only --file - "$dump"
 elif head -c 200 "$dump" | grep -q 'PostgreSQL database dump'; then
+    # psql loads a part of a plain dump without an error. pg_restore notices the early end of a custom one.
+    if [ "$(tail -c 300 "$dump" | grep -ac '^-- PostgreSQL database dump complete')" = 0 ]; then
+        echo "the dump is cut off: it does not end with 'PostgreSQL database dump complete'; run pg_dump again" >&2
+        exit 1
+    fi
     cat "$dump"
 else
     echo "the file is neither a plain nor a custom dump of pg_dump; unpack it if it is compressed" >&2

@@ -5,9 +5,10 @@ use std::time::Duration;
 use camino::Utf8Path;
 use ennead_components::postgres::{IMPORTER, SOCKET_DIRECTORY};
 use ennead_host::clock::{Stopwatch, pause_for};
+use ennead_host::ssh::Conversation;
 use ennead_host::{Command, files};
 use ennead_model::NodeName;
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::{Facts, Source, loader};
 use crate::error::{CommandError, OrExit as _};
@@ -21,6 +22,10 @@ const PAUSE: Duration = Duration::from_millis(500);
 const QUIET: Duration = Duration::from_secs(15);
 /// Timeout for reading through a dump.
 const INSPECT_MAX: Duration = Duration::from_hours(6);
+/// Prints `y` and holds a lock until its standard input closes, or prints `n`. It waits a little, because the lock of a
+/// command that has just ended may not be released yet. The dots make the node notice a dead connection.
+const HOLD: &str = r#"exec 9>> "$1.lock"; flock -w 3 9 || { printf n; exit; }
+printf y; while read -rt 10 || [ $? -gt 128 ]; do printf .; done"#;
 
 /// What a job does: the functions of `import.sh`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,9 +47,9 @@ impl Job<'_> {
         format!("ennead-import-{}", self.name)
     }
 
-    /// The folder for dumps.
+    /// The folder for dumps. The one above it belongs to root, so the importer cannot put a link in its place.
     fn folder(&self) -> String {
-        format!("/var/lib/{}", self.unit())
+        format!("/var/lib/ennead-import/{}", self.name)
     }
 
     /// The folder for passwords, which is in memory.
@@ -57,6 +62,31 @@ impl Job<'_> {
         let arguments = [self.unit(), self.folder(), self.secrets(), IMPORTER.to_owned()];
         let command = Command::new("sh").args(["-ec", script, "sh"]).args(arguments);
         self.session.run_on(self.node, command.stdin(input)).await
+    }
+
+    /// Keeps other commands from importing this database until the result is dropped.
+    pub(crate) async fn lock(&self) -> Result<Conversation, CommandError> {
+        let Self { session, node, name } = *self;
+        let host = session.pool().host(node).await.or_exit(Exit::ApplyFailed)?;
+        let hold = Command::new("bash").args(["-ec", HOLD, "bash"]).arg(self.secrets());
+        let mut talk = host.spawn(&hold).await.or_exit(Exit::ApplyFailed)?;
+        let answer = match talk.stdout.as_mut() {
+            Some(output) => output.read_u8().await.ok(),
+            None => None,
+        };
+        match answer {
+            Some(b'y') => Ok(talk),
+            Some(_) => Err(CommandError::new(
+                Exit::Blocked,
+                format!("another command is importing {name}"),
+            )
+            .hint("wait until it ends; if it has lost its connection, try again in a few minutes")),
+            None => Err(CommandError::new(
+                Exit::ApplyFailed,
+                format!("cannot lock the import of {name} on {node}"),
+            )
+            .hint("see `ennead status`, and run the same command again")),
+        }
     }
 
     /// Returns whether the unit runs, or has ended well without anybody having seen it.
@@ -74,7 +104,8 @@ impl Job<'_> {
     /// Creates empty folders, with the source's address if there is one.
     pub(crate) async fn begin(&self, source: Option<&Source>) -> Result<(), CommandError> {
         self.clear().await?;
-        self.script(r#"install -d -o "$4" -m 700 "$2" "$3""#, "").await?;
+        self.script(r#"install -d -m 755 "${2%/*}"; install -d -o "$4" -m 700 "$2" "$3""#, "")
+            .await?;
         let Some(source) = source else { return Ok(()) };
         self.append("source", &source.connection_string()).await?;
         self.append("services", &source.service()).await
@@ -133,11 +164,18 @@ impl Job<'_> {
             .confined(&options, include_str!("inspect.sh"))
             .arg(self.folder())
             .deadline(INSPECT_MAX);
-        let seen = tell_while("reading the source", self.session.run_on(self.node, inspect)).await;
-        let unreadable = |error: CommandError| {
-            CommandError::new(Exit::Usage, format!("cannot read the source: {}", error.message))
-        };
-        Ok(Facts::read(&seen.map_err(unreadable)?))
+        // `run_on` would replace the deadline with a short one.
+        let seen =
+            tell_while("reading the source", self.session.pool().run(self.node, &inspect)).await;
+        let seen = seen.or_exit(Exit::ApplyFailed)?;
+        if !seen.success() {
+            let why = seen.stderr_tail().replace('\n', "; ");
+            return Err(CommandError::new(
+                Exit::Usage,
+                format!("cannot read the source on {}: {why}", self.node),
+            ));
+        }
+        Ok(Facts::read(&seen.stdout_text()))
     }
 
     /// Starts the unit. `schemas` exist already.
@@ -166,7 +204,7 @@ impl Job<'_> {
         self.session.run_on(self.node, start).await.map(drop)
     }
 
-    /// Shows the unit's output until it ends.
+    /// Shows the unit's output until it ends, and removes it.
     pub(crate) async fn watch(&self) -> Result<(), CommandError> {
         let (mut shown, mut quiet) = (0, Stopwatch::start());
         loop {
@@ -181,7 +219,7 @@ impl Job<'_> {
                 (shown, quiet) = (shown + 1, Stopwatch::start());
             }
             match lines.first().copied() {
-                Some("exited") => return Ok(()),
+                Some("exited") => return self.clear().await,
                 Some("failed" | "dead") => {
                     self.clear().await?;
                     let message = format!(

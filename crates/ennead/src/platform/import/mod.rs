@@ -17,15 +17,22 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::session::Session;
 
+/// A script that removes the subscriptions of the database in the variable `name`, so that it can be dropped.
+pub(crate) const UNSUBSCRIBE: &str = include_str!("unsubscribe.sql");
+
 /// The state of a database, as far as an import cares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
     Missing,
     Empty,
-    /// An import is loading it, or has failed.
+    /// An import is loading it, has failed, or was ended by a restore.
     Unfinished,
     /// It follows a source.
     Following,
+    /// It takes writes, but `--finish` has not ended.
+    Finishing,
+    /// It is complete, but the role that has loaded it is still there.
+    Loaded,
     InUse,
 }
 
@@ -40,15 +47,20 @@ pub(crate) async fn state(
     name: &str,
 ) -> Result<State, CommandError> {
     let sql = format!(
-        "SELECT EXISTS (SELECT FROM pg_subscription WHERE subdbid = d.oid AND pg_get_userbyid(subowner) = '{0}'), \
-         EXISTS (SELECT FROM pg_roles WHERE rolname = '{0}' AND NOT 'application_name=complete' = ANY (rolconfig)) \
-         FROM pg_database d WHERE datname = '{name}'",
+        "SELECT CASE WHEN NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setdatabase = d.oid AND setrole = r.oid) THEN 'other' \
+         WHEN follows THEN 'following' WHEN ('application_name=complete' = ANY (rolconfig)) IS NOT TRUE THEN 'unfinished' \
+         WHEN NOT follows THEN 'finishing' ELSE 'loaded' END \
+         FROM pg_database d LEFT JOIN pg_roles r ON rolname = '{}', \
+         LATERAL (SELECT bool_or(subenabled) AS follows FROM pg_subscription WHERE subdbid = d.oid AND subowner = r.oid) s \
+         WHERE datname = '{name}'",
         loader(name)
     );
     Ok(match query(session, primary, "postgres", &sql).await?.trim() {
         "" => State::Missing,
-        "t|t" | "t|f" => State::Following,
-        "f|t" => State::Unfinished,
+        "following" => State::Following,
+        "unfinished" => State::Unfinished,
+        "finishing" => State::Finishing,
+        "loaded" => State::Loaded,
         _ => {
             let sql = "SELECT FROM pg_class c WHERE oid >= 16384 AND relkind IN ('r', 'p', 'f', 'm') AND NOT EXISTS \
                        (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')";
@@ -94,6 +106,11 @@ pub(crate) async fn obstacles(
     }) {
         found.push(format!("a policy names the role {role}: create it with `ennead psql`"));
     }
+    for table in &facts.hidden {
+        found.push(format!(
+            "row-level security hides rows of {table} from the source's user: use one with BYPASSRLS"
+        ));
+    }
     if facts.version > spec.options.postgres.version {
         found.push(format!(
             "the source runs PostgreSQL {}, which is newer than the platform's",
@@ -103,18 +120,36 @@ pub(crate) async fn obstacles(
     Ok(found)
 }
 
-/// Creates the database anew, with the source's sort order and extensions.
+/// Creates the database anew, with the source's sort order and extensions, if it is still in the state `seen`.
 pub(crate) async fn prepare(
-    session: &Session,
-    primary: &NodeName,
-    name: &str,
-    state: State,
+    job: &Job<'_>,
+    seen: State,
+    mode: Mode,
     facts: &Facts,
 ) -> Result<(), CommandError> {
-    let variables = [("name", name), ("loader", &loader(name)), ("order", &facts.order)];
-    let check = if state == State::Missing { NO_ADOPTION } else { "" };
+    let Job { session, node: primary, name } = *job;
+    // An upload can take hours, in which an application may have been deployed.
+    if state(session, primary, name).await? != seen {
+        let message =
+            format!("the database {name} has changed since the import began, and is kept");
+        return Err(CommandError::new(Exit::Blocked, message)
+            .hint("find out who uses it, then run the same command again"));
+    }
+    let role = loader(name);
+    let follows = if mode == Mode::Follow { "on" } else { "off" };
+    let variables = [
+        ("name", name),
+        ("loader", role.as_str()),
+        ("order", facts.order.as_str()),
+        ("follows", follows),
+    ];
+    let first = match seen {
+        State::Missing => NO_ADOPTION,
+        State::Unfinished => UNSUBSCRIBE,
+        _ => "",
+    };
     let script =
-        [check, include_str!("prepare.sql"), "\\connect postgres\n", &limits(session)].concat();
+        [first, include_str!("prepare.sql"), "\\connect postgres\n", &limits(session)].concat();
     run_script(session, primary, &variables, &script).await?;
     let extensions =
         facts.extensions.iter().map(|(extension, schema)| (extension.as_str(), schema.as_str()));
@@ -152,7 +187,9 @@ pub(crate) async fn refuse_unfinished(
 ) -> Result<(), CommandError> {
     let hint = match state(session, primary, name).await? {
         State::Following => format!("`ennead database import {name} --finish` finishes it"),
-        State::Missing | State::Empty | State::InUse => return Ok(()),
+        State::Missing | State::Empty | State::Finishing | State::Loaded | State::InUse => {
+            return Ok(());
+        }
         State::Unfinished => format!(
             "run `ennead database import {name}` again, or give it up with `ennead database drop {name}`"
         ),

@@ -97,6 +97,8 @@ pub(crate) struct Facts {
     pub(super) locales: BTreeSet<String>,
     /// The roles that its policies name.
     pub(super) roles: Vec<String>,
+    /// The tables in which row-level security hides rows from its user.
+    pub(super) hidden: Vec<String>,
     /// Why it cannot be followed.
     pub(crate) no_follow: Vec<String>,
 }
@@ -112,6 +114,10 @@ impl Facts {
                 ["locale", name] => drop(facts.locale(name)),
                 ["role", role] => facts.roles.push(role.to_owned()),
                 ["no-follow", why] => facts.no_follow.push(why.to_owned()),
+                ["hidden", table] => facts.hidden.push(table.to_owned()),
+                ["forced", table] => facts.no_follow.push(format!(
+                    "{table} forces row-level security on its owner; run `ALTER TABLE {table} NO FORCE ROW LEVEL SECURITY` in the source"
+                )),
                 ["keyless", table] => facts.no_follow.push(format!(
                     "{table} has no primary key; add one, or run `ALTER TABLE {table} REPLICA IDENTITY FULL` in the source"
                 )),

@@ -1,0 +1,141 @@
+//! Moves the folders of a component to where they belong: into the encrypted folder, or onto the volume.
+//!
+//! The moves are part of the component's own order. So members of a cluster move one at a time, the leader last.
+
+use std::collections::BTreeSet;
+
+use camino::Utf8Path;
+use ennead_model::{Condition, Node, NodeAction};
+
+use super::{NAME, PROGRAM, UNIT};
+use crate::action::{directory, file, succeeds};
+use crate::{COPY_DEADLINE_S, Component, Context, Declaration, postgres};
+
+/// Folders with keys that stay readable: a node needs them to unlock, or to report that it cannot.
+const OPEN_FOLDERS: [&str; 3] = ["/etc/ssh", "/etc/wireguard", "/etc/ennead/metrics"];
+/// It reports that the node is locked.
+const REPORTER: &str = "prometheus-node-exporter.service";
+
+/// The actions that move a component's folders.
+#[derive(Debug, Default)]
+pub(crate) struct Moves {
+    /// For the folders with keys, before any key is written.
+    pub(crate) keys: Vec<NodeAction>,
+    /// For the folders with data, before the units start.
+    pub(crate) data: Vec<NodeAction>,
+}
+
+pub(crate) fn moves(
+    component: &Component,
+    context: &Context<'_>,
+    node: &Node,
+    declaration: &Declaration,
+) -> Moves {
+    let encrypted = context.options.disks.encrypted;
+    let has_volume =
+        component.name == postgres::NAME && postgres::volume_of(context, node).is_some();
+    if component.name == NAME || !(encrypted || has_volume) {
+        return Moves::default();
+    }
+    let keys = if encrypted { key_folders(declaration) } else { Vec::new() };
+    // Only the first folder goes to the volume.
+    let data = declaration.data.iter().take(if encrypted { usize::MAX } else { 1 });
+    let data: Vec<String> = data.cloned().collect();
+    let mut moves = Moves {
+        keys: move_folders(&keys).into_iter().collect(),
+        data: move_folders(&data).into_iter().collect(),
+    };
+    let folders = [keys, data].concat();
+    if folders.is_empty() {
+        return moves;
+    }
+    let asserts: Vec<String> =
+        folders.iter().map(|it| format!("AssertPathIsMountPoint={it}\n")).collect();
+    let settings = format!(
+        "# Written by ennead. Without its folders, the program would start empty.\n[Unit]\nAfter={UNIT}\n{}",
+        asserts.concat()
+    );
+    for service in declaration.units.iter().filter_map(service) {
+        let folder = format!("/etc/systemd/system/{service}.d");
+        moves.data.push(directory(&folder, "root", "root", 0o755));
+        moves.data.push(file(&format!("{folder}/ennead-disks-{}.conf", component.name), &settings));
+    }
+    moves
+}
+
+/// Returns a condition that holds unless these folders are about to move.
+pub(crate) fn data_stays(folders: &[String]) -> Condition {
+    succeeds(&command("at-home", folders))
+}
+
+fn command<'a>(verb: &'a str, folders: &'a [String]) -> Vec<&'a str> {
+    [PROGRAM, verb].into_iter().chain(folders.iter().map(String::as_str)).collect()
+}
+
+fn move_folders(folders: &[String]) -> Option<NodeAction> {
+    (!folders.is_empty()).then(|| NodeAction::Command {
+        argv: command("move", folders).into_iter().map(str::to_owned).collect(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: Some(data_stays(folders)),
+        deadline_s: COPY_DEADLINE_S,
+    })
+}
+
+fn service(unit: &NodeAction) -> Option<&str> {
+    let NodeAction::Unit { name, running: true, .. } = unit else { return None };
+    (name.ends_with(".service") && name != REPORTER).then_some(name)
+}
+
+/// Returns the folders directly below `/etc` or `/etc/ennead` that have the component's passwords and private keys.
+fn key_folders(declaration: &Declaration) -> Vec<String> {
+    let files = declaration.files.iter().filter_map(|file| match file {
+        NodeAction::File { path, secret: true, .. } => Some(path.as_path()),
+        _ => None,
+    });
+    let keys = declaration.certificates.iter().map(|it| it.key_path.as_path());
+    let is_top = |it: &&Utf8Path| it.parent().is_some_and(|it| it == "/etc" || it == "/etc/ennead");
+    let folders = files.chain(keys).filter_map(|path| path.ancestors().skip(1).find(is_top));
+    let folders: BTreeSet<&str> = folders.map(Utf8Path::as_str).collect();
+    folders.into_iter().filter(|it| !OPEN_FOLDERS.contains(it)).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::Inventory;
+
+    use super::*;
+    use crate::kubernetes::Distribution;
+    use crate::orders::{everything, order_for};
+    use crate::{ALL, Options};
+
+    #[test]
+    fn no_secret_is_written_before_its_folder_is_encrypted() {
+        let (fleet, mut options, inventory) =
+            (everything(), Options::default(), Inventory::empty());
+        options.disks.encrypted = true;
+        let shared = ["/etc/ennead", "/etc/default", "/etc/systemd"];
+        for distribution in [Distribution::Kube, Distribution::K3s] {
+            options.kubernetes.distribution = distribution;
+            let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+            let node = fleet.nodes.values().next().unwrap();
+            for component in ALL {
+                let mut safe = OPEN_FOLDERS.map(str::to_owned).to_vec();
+                for action in order_for(component, &context, node).actions {
+                    match action {
+                        NodeAction::Command { argv, .. }
+                            if argv.starts_with(&[PROGRAM.into(), "move".into()]) =>
+                        {
+                            assert!(!argv.iter().any(|it| shared.contains(&&**it)), "{argv:?}");
+                            safe.extend(argv);
+                        }
+                        NodeAction::File { path, secret: true, .. } => {
+                            assert!(safe.iter().any(|it| path.starts_with(it)), "{path}");
+                        }
+                        _ => {}
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! What a control plane node needs to serve deploy keys. The program does the rest: see its `deploy_keys/`.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use ennead_model::{Node, NodeAction};
+use serde::{Deserialize, Serialize};
+
+use crate::action::file;
+use crate::{Context, registry};
+
+/// The file with the node's [`Gateway`].
+pub const GATEWAY_PATH: &str = "/etc/ennead/deploy-keys.json";
+pub(crate) const SSHD_PATH: &str = "/etc/ssh/sshd_config.d/ennead-deploy-keys.conf";
+
+/// What the node must know of the platform.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Gateway {
+    /// Its name and address; its size and components are left out, so that the file rarely changes.
+    pub node: Node,
+    pub registries: Vec<Ipv4Addr>,
+}
+
+pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 2] {
+    let (server_type, components) = (String::new(), BTreeSet::new());
+    let node = Node { server_type, components, memory_bytes: 0, cores: 0, ..node.clone() };
+    let registries = context.fleet.running(registry::NAME).map(|it| it.address).collect();
+    let sshd = "# Written by ennead. Asks Kubernetes about keys that are in no file.\n\
+                AuthorizedKeysCommand /usr/local/bin/ennead node authorize-key %u %k\nAuthorizedKeysCommandUser root\n";
+    [
+        file(GATEWAY_PATH, serde_json::json!(Gateway { node, registries }).to_string()),
+        file(SSHD_PATH, sshd),
+    ]
+}

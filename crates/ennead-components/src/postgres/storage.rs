@@ -1,0 +1,103 @@
+//! Room for the data: a volume for each instance, and whether the expected size fits.
+
+use ennead_model::entry::VOLUME_GB;
+use ennead_model::{Catalogue, Finding, Fleet, Node, Volume, VolumeName};
+
+use super::{NAME, Options};
+use crate::Context;
+use crate::backup::repository_nodes;
+
+const VOLUME_PLACE: &str = "components.postgres.volume_gb";
+const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
+/// What the system, WAL and logs need of a server's own disk, in GB.
+const SYSTEM_GB: u64 = 20;
+
+/// Returns the volumes that `volume_gb` asks for.
+pub fn volumes(fleet: &Fleet, options: &Options) -> Vec<Volume> {
+    let size_gb = options.volume_gb;
+    let volume = |node: &Node| Some(Volume { name: name(node)?, node: node.name.clone(), size_gb });
+    fleet.running(NAME).filter(|_| VOLUME_GB.contains(&size_gb)).filter_map(volume).collect()
+}
+
+fn name(node: &Node) -> Option<VolumeName> {
+    VolumeName::new(format!("{}-data", node.name)).ok()
+}
+
+pub(crate) fn volume_of<'a>(context: &Context<'a>, node: &Node) -> Option<&'a Volume> {
+    context.fleet.volumes.get(&name(node)?).filter(|_| context.options.postgres.volume_gb > 0)
+}
+
+pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let size = context.options.postgres.volume_gb;
+    if size > 0 && !VOLUME_GB.contains(&size) {
+        let message = format!("{size} is not from {} to {}", VOLUME_GB.start(), VOLUME_GB.end());
+        return vec![Finding::error("out-of-range", VOLUME_PLACE, message)];
+    }
+    if size > 0 {
+        let message = "volumes are reached over the network, so commits are slower than on the server's own disk";
+        findings.push(Finding::note("postgres-volume", VOLUME_PLACE, message));
+    }
+    for node in context.fleet.running(NAME).filter(|_| size > 0) {
+        let attached = context.fleet.volumes.values().filter(|it| it.node == node.name);
+        if attached.count() != 1 || volume_of(context, node).is_none() {
+            let message = format!("{} cannot have the database's volume", node.name);
+            let hint = "give it no other volume, and a name of at most 58 characters";
+            findings
+                .push(Finding::error("postgres-volume-taken", VOLUME_PLACE, message).hint(hint));
+        }
+    }
+    findings.extend(expected(context));
+    findings
+}
+
+fn expected(context: &Context<'_>) -> Vec<Finding> {
+    let expected = u64::from(context.options.postgres.expected_gb);
+    let disk = |node: &Node| {
+        let server = Catalogue::embedded().server_type(&node.server_type);
+        server.map_or(0, |server| server.disk_gb.saturating_sub(SYSTEM_GB))
+    };
+    let mut findings = Vec::new();
+    let room =
+        |node: &Node| volume_of(context, node).map_or_else(|| disk(node), |it| it.size_gb.into());
+    if let Some(node) = context.fleet.running(NAME).min_by_key(|node| room(node)) {
+        let (has, hint) = (
+            format!("{} has room for {} GB", node.name, room(node)),
+            format!("set volume_gb = {}", 2 * expected),
+        );
+        if room(node) < expected {
+            findings.push(Finding::error("postgres-too-large", EXPECTED_PLACE, has).hint(hint));
+        } else if room(node) < 2 * expected {
+            let message =
+                format!("{has}, but `ennead restore` keeps the old data beside the restored one");
+            findings
+                .push(Finding::warning("postgres-no-restore", EXPECTED_PLACE, message).hint(hint));
+        }
+    }
+    // Full backups are weekly, and a repository holds one more than the retention needs.
+    let fulls = u64::from(context.options.backup.retention_days.div_ceil(7)) + 1;
+    for node in repository_nodes(context.fleet) {
+        let volume = context.fleet.volumes.values().find(|it| it.node == node.name);
+        let has = volume.map_or_else(|| disk(node), |it| it.size_gb.into());
+        if has < fulls * expected / 2 {
+            let message = format!(
+                "{} has room for {has} GB of backups, but {fulls} full ones need {} GB if they compress by half",
+                node.name,
+                fulls * expected / 2
+            );
+            let hint = "give it a volume in [volumes], or a larger one";
+            findings.push(Finding::warning("backup-too-large", EXPECTED_PLACE, message).hint(hint));
+        }
+        if disk(node) < expected {
+            let message = format!(
+                "the weekly restore test cannot run on {}, whose own disk has room for {} GB",
+                node.name,
+                disk(node)
+            );
+            let hint =
+                "choose a server type with a larger disk, or rehearse `ennead restore` yourself";
+            findings.push(Finding::warning("backup-untested", EXPECTED_PLACE, message).hint(hint));
+        }
+    }
+    findings
+}

@@ -1,0 +1,64 @@
+//! Helps other nodes to unlock their disks. See `README.md`.
+
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+
+pub use crate::NoOptions as Options;
+use crate::action::{file, script, succeeds, tcp, unit, unit_off};
+use crate::{Component, Context, Declaration, Peers};
+
+const NAME: &str = "tang";
+pub(crate) const PORT: u16 = 7500;
+const SOCKET: &str = "ennead-tang.socket";
+const SOCKET_PATH: &str = "/etc/systemd/system/ennead-tang.socket";
+const SERVICE_PATH: &str = "/etc/systemd/system/ennead-tang@.service";
+const RENEW_PATH: &str = "/etc/ennead/renew-tang";
+const GENERATION_PATH: &str = "/etc/ennead/tang-generation";
+/// A copy of that file from when the keys were made.
+const RENEWED_PATH: &str = "/var/lib/tang/generation";
+const DEADLINE_S: u32 = 30;
+
+pub static COMPONENT: Component = Component {
+    after: &["base", "firewall", "wireguard"],
+    everywhere: |context| context.options.disks.encrypted,
+    can_leave: false,
+    ..Component::new(NAME, &declare)
+};
+
+/// Returns a text that changes whenever the node gets new keys: with a new server, and with `secrets rotate --all`.
+pub(crate) fn generation(node: &Node) -> String {
+    let of_node = |kind| Ref::new(kind, &node.name);
+    format!("{} {}", of_node(RefKind::ServerId), of_node(RefKind::HostPublicKey))
+}
+
+fn declare(_: &Context<'_>, node: &Node) -> Declaration {
+    let address = format!("{}:{PORT}", node.address);
+    let socket = format!(
+        "# Written by ennead.\n[Socket]\nListenStream={address}\nFreeBind=true\nAccept=true\n\n\
+         [Install]\nWantedBy=sockets.target\n"
+    );
+    Declaration {
+        packages: vec![NAME.to_owned()],
+        files: vec![
+            file(SOCKET_PATH, socket),
+            file(SERVICE_PATH, include_str!("templates/ennead-tang@.service")),
+            file(GENERATION_PATH, generation(node)),
+            script(RENEW_PATH, include_str!("templates/renew-tang")),
+        ],
+        prepare: vec![NodeAction::Command {
+            argv: [RENEW_PATH, GENERATION_PATH, RENEWED_PATH].map(str::to_owned).to_vec(),
+            stdin: None,
+            user: "root".to_owned(),
+            unless: Some(succeeds(&["cmp", "--quiet", GENERATION_PATH, RENEWED_PATH])),
+            deadline_s: DEADLINE_S,
+        }],
+        // Debian's own socket would take port 80.
+        units: vec![
+            unit_off("tangd.socket"),
+            unit(SOCKET, OnChange::Restart, &[SOCKET_PATH.into()]),
+        ],
+        ports: vec![tcp(PORT, Peers::Fleet, "unlocking the disks of other nodes")],
+        health: Some(Condition::UnitActive { unit: SOCKET.to_owned() }),
+        health_deadline_s: DEADLINE_S,
+        ..Declaration::default()
+    }
+}

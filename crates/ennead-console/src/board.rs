@@ -1,0 +1,156 @@
+//! Pages that are fetched when somebody opens them: dashboards, an application, log lines.
+
+use askama::Template;
+use jiff::Timestamp;
+
+use crate::chart;
+use crate::units::{round_up, shown};
+use crate::view::{App, Tone};
+
+/// The periods that people can choose, with their seconds.
+pub const RANGES: [(&str, i64); 6] = [
+    ("15m", 900),
+    ("1h", 3600),
+    ("6h", 21_600),
+    ("24h", 86_400),
+    ("7d", 604_800),
+    ("30d", 2_592_000),
+];
+
+/// What somebody wants to see.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Subject {
+    /// A dashboard by its `uid`; the first one if there is none of that name.
+    Dashboard(String),
+    App(String),
+    /// The lines of a node or an application; otherwise, warnings and errors of all.
+    Logs(String),
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Board {
+    pub title: String,
+    /// Why something is missing.
+    pub error: Option<String>,
+    /// The `uid` and title of every dashboard, if this is one.
+    pub tabs: Vec<(String, String)>,
+    pub app: Option<App>,
+    pub panels: Vec<Panel>,
+    /// Deploys, failovers and other changes: seconds since 1970, and what happened.
+    pub marks: Vec<(f64, String)>,
+    /// Scheduled runs, newest first: when each began, and its result.
+    pub runs: Vec<(String, Tone, &'static str)>,
+    /// Log lines, oldest first: time, origin, text. `None` if the page has none.
+    pub lines: Option<Vec<[String; 3]>>,
+}
+
+/// A panel of a dashboard, as Grafana describes them.
+#[derive(Debug, Clone, Default)]
+pub struct Panel {
+    pub title: String,
+    pub description: String,
+    /// Whether it shows single figures instead of a chart.
+    pub is_figure: bool,
+    /// Whether it shows the names of its series instead of their values.
+    pub shows_names: bool,
+    /// Grafana's ID of the unit.
+    pub unit: String,
+    pub decimals: Option<usize>,
+    /// The top of the chart, if it is fixed.
+    pub max: Option<f64>,
+    /// Values from which a figure has a tone, rising.
+    pub thresholds: Vec<(f64, Tone)>,
+    pub series: Vec<Series>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Series {
+    pub name: String,
+    /// Pairs of time, in seconds since 1970, and a finite value.
+    pub points: Vec<(f64, f64)>,
+}
+
+impl Panel {
+    fn text(&self, value: f64) -> String {
+        shown(value, &self.unit, self.decimals)
+    }
+
+    fn last(&self, series: &Series) -> String {
+        series.points.last().map(|point| self.text(point.1)).unwrap_or_default()
+    }
+
+    fn tone(&self, series: &Series) -> &'static str {
+        let reached = |it: &&(f64, Tone)| series.points.last().is_some_and(|point| point.1 >= it.0);
+        self.thresholds.iter().rfind(reached).map_or("", |it| it.1.class())
+    }
+
+    fn top(&self) -> f64 {
+        let values = self.series.iter().flat_map(|it| &it.points).map(|point| point.1);
+        self.max.unwrap_or_else(|| round_up(values.fold(0.0, f64::max), &self.unit))
+    }
+
+    /// Returns the labels of the vertical axis, from the top.
+    fn scale(&self) -> [String; 3] {
+        [1.0, 0.5, 0.0].map(|part| self.text(part * self.top()))
+    }
+
+    /// Returns the times and texts of each series, for the values under the pointer.
+    fn values(&self) -> String {
+        let texts = |it: &Series| {
+            it.points.iter().map(|point| (point.0, self.text(point.1))).collect::<Vec<_>>()
+        };
+        serde_json::json!(self.series.iter().map(texts).collect::<Vec<_>>()).to_string()
+    }
+}
+
+#[derive(Template)]
+#[template(path = "board.html")]
+pub(crate) struct BoardPage<'a> {
+    it: &'a Board,
+    range: &'a str,
+    /// Where the data begins and ends. All charts share it.
+    span: (f64, f64),
+}
+
+impl<'a> BoardPage<'a> {
+    pub(crate) fn new(it: &'a Board, range: &'a str) -> Self {
+        let charts = it.panels.iter().filter(|panel| !panel.is_figure);
+        let times =
+            charts.flat_map(|panel| &panel.series).flat_map(|it| &it.points).map(|point| point.0);
+        let (from, to) =
+            times.fold((f64::MAX, 0.0_f64), |(from, to), time| (from.min(time), to.max(time)));
+        Self { it, range, span: (from.min(to - 1.0), to) }
+    }
+
+    fn marks(&self) -> Vec<&(f64, String)> {
+        self.it.marks.iter().filter(|mark| (self.span.0..=self.span.1).contains(&mark.0)).collect()
+    }
+
+    fn last_marks(&self) -> Vec<&(f64, String)> {
+        self.marks().into_iter().rev().take(8).rev().collect()
+    }
+
+    /// Returns the value of a series at the right edge; nothing if it ended before.
+    fn latest(&self, panel: &Panel, series: &Series) -> String {
+        let goes_on = series.points.last().is_some_and(|point| point.0 >= self.span.1);
+        if goes_on { panel.last(series) } else { String::new() }
+    }
+
+    fn chart(&self, panel: &Panel) -> String {
+        let marks: Vec<f64> = self.marks().iter().map(|mark| mark.0).collect();
+        chart::panel(&panel.series, self.span, panel.top(), &marks, &panel.title)
+    }
+
+    /// Returns a time in UTC, with its day if the charts span more than one.
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "templates pass references")]
+    fn time(&self, seconds: &f64) -> String {
+        #[expect(clippy::cast_possible_truncation, reason = "seconds since 1970")]
+        let time = Timestamp::from_second(*seconds as i64).unwrap_or_default();
+        time.strftime(if self.span.1 - self.span.0 > 86_400.0 { "%b %-d %H:%M" } else { "%H:%M" })
+            .to_string()
+    }
+
+    fn times(&self) -> [String; 3] {
+        [self.span.0, self.span.0.midpoint(self.span.1), self.span.1].map(|it| self.time(&it))
+    }
+}

@@ -1,0 +1,148 @@
+//! Runs a command in a container of its own, with the image and settings of an application's current version.
+
+use std::time::Duration;
+
+use ennead_components::kubernetes::apps::verbatim;
+use ennead_components::kubernetes::{kubectl, shell};
+use ennead_host::{Command, clock};
+use ennead_model::{PersonName, sha256_hex};
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, Failure};
+use super::objects::{Kind, Objects, Phase, Template};
+use super::rollout::{Rollout, of_job};
+use crate::cli::apps::RunArgs;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::ui;
+
+/// The labels of a run: its application, and the deploy key that started it.
+pub(crate) const APP: &str = "ennead/run";
+pub(crate) const KEY: &str = "ennead/run-by";
+/// How long a command may run, and how long Kubernetes keeps its log afterwards.
+const DAY: Duration = Duration::from_hours(24);
+const START_MAX: Duration = Duration::from_mins(10);
+/// Runs kubectl with its arguments, then deletes the job. The first three arguments start kubectl.
+const ATTACH: &str = r#"trap '"$1" "$2" "$3" delete job "$0" --wait=false > /dev/null' EXIT; "$@""#;
+
+/// Starts the container. Returns the command for a control plane node that runs the user's command in it and ends it,
+/// unless it runs by itself.
+pub(crate) async fn start(
+    cluster: &Cluster,
+    args: &RunArgs,
+    has_terminal: bool,
+    key: Option<&PersonName>,
+) -> Result<Option<Vec<String>>, CommandError> {
+    let app = &args.app;
+    let seen =
+        cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Job], &format!("app={app}")).await?;
+    let name = format!("{:.40}-run-{:.6}", app.as_str(), sha256_hex(clock::now().to_string()));
+    let scheduled = seen.cron_jobs.first().map(|it| &it.spec.job_template.spec.template);
+    if scheduled.is_some() && args.command.is_empty() && args.memory_mib.is_none() {
+        return start_scheduled(cluster, args, &seen, &name).await.map(|()| None);
+    }
+    let Some(template) = seen.deployments.first().map(|it| &it.spec.template).or(scheduled) else {
+        return Err(CommandError::new(Exit::Usage, format!("{app} is not deployed"))
+            .hint(format!("run `ennead deploy {app}`")));
+    };
+    if args.detach && args.command.is_empty() {
+        return Err(CommandError::new(Exit::Usage, "--detach needs a command")
+            .hint(format!("ennead run {app} --detach -- COMMAND")));
+    }
+    cluster.send("create", &job(&name, template, args, key)).await?;
+    let has_started = |seen: &Objects| match seen.pods.first() {
+        Some(pod) if pod.status.phase == Phase::Running => Rollout::Done,
+        _ => of_job(seen),
+    };
+    let (kinds, selector) = ([Kind::Job, Kind::Pod], format!("job-name={name}"));
+    if let Err(failure) = cluster.follow(app, &kinds, &selector, START_MAX, has_started).await {
+        cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await?;
+        return Err(failed(args, &failure));
+    }
+    if args.detach {
+        ui::say(format!("It runs as the job {name}; `ennead logs {app}` has its output."));
+        return Ok(None);
+    }
+    let shell = || shell::run("exec sh").map(str::to_owned).to_vec();
+    let command = if args.command.is_empty() { shell() } else { args.command.clone() };
+    let exec = kubectl().args([
+        "exec",
+        "--quiet",
+        "--stdin",
+        &format!("--tty={has_terminal}"),
+        &format!("job/{name}"),
+        "--",
+    ]);
+    let Command { program, args, .. } = exec.args(command);
+    Ok(Some([["bash", "-c", ATTACH, &name, &program].map(str::to_owned).to_vec(), args].concat()))
+}
+
+/// Ends the runs with a label.
+pub(crate) async fn end(cluster: &Cluster, label: &str, value: &str) -> Result<(), CommandError> {
+    cluster
+        .kubectl(&["delete", "job", "--wait=false", &format!("--selector={label}={value}")])
+        .await
+        .map(drop)
+}
+
+async fn start_scheduled(
+    cluster: &Cluster,
+    args: &RunArgs,
+    seen: &Objects,
+    name: &str,
+) -> Result<(), CommandError> {
+    let app = &args.app;
+    if seen.jobs.iter().any(|job| job.status.active.as_u64() > Some(0)) {
+        return Err(CommandError::new(Exit::Blocked, format!("{app} is running already"))
+            .hint(format!("see `ennead logs {app}`")));
+    }
+    cluster.kubectl(&["create", "job", name, &format!("--from=cronjob/{app}")]).await?;
+    if args.detach {
+        ui::say(format!("{app} has started; `ennead logs {app}` has its output."));
+        return Ok(());
+    }
+    let selector = format!("job-name={name}");
+    let ended = cluster.follow(app, &[Kind::Job, Kind::Pod], &selector, DAY, of_job).await;
+    let log = cluster.kubectl(&["logs", "--selector", &selector, "--tail=1000"]).await;
+    log.unwrap_or_default().lines().for_each(ui::line);
+    ended.map_err(|failure| failed(args, &failure))
+}
+
+fn failed(args: &RunArgs, failure: &Failure) -> CommandError {
+    CommandError::new(Exit::ApplyFailed, format!("the run of {} failed: {}", args.app, failure.why))
+}
+
+fn job(name: &str, template: &Template, args: &RunArgs, key: Option<&PersonName>) -> Value {
+    let mut pod = template.spec.clone();
+    let container = &mut pod["containers"][0];
+    if let Some(fields) = container.as_object_mut() {
+        fields.retain(|key, _| !key.ends_with("Probe") && key != "lifecycle" && key != "ports");
+    }
+    if let Some(mib) = args.memory_mib {
+        for kind in ["requests", "limits"] {
+            container["resources"][kind]["memory"] = format!("{mib}Mi").into();
+        }
+    }
+    // Attaching to the command itself could miss its first lines, so the container only waits.
+    container["command"] = if args.detach {
+        args.command.iter().map(|word| verbatim(word)).collect()
+    } else {
+        json!([shell::IN_CONTAINER, "sleep", DAY.as_secs().to_string()])
+    };
+    pod["restartPolicy"] = "Never".into();
+    pod["terminationGracePeriodSeconds"] = 1.into();
+    pod["topologySpreadConstraints"] = Value::Null;
+    // With the label `app`, it would get requests and count as a replica.
+    let mut labels = template.metadata.labels.clone();
+    labels.remove("app");
+    labels.insert(APP.to_owned(), args.app.to_string());
+    labels.extend(key.map(|key| (KEY.to_owned(), key.to_string())));
+    json!({
+        "apiVersion": "batch/v1", "kind": "Job",
+        "metadata": { "name": name, "labels": labels },
+        "spec": {
+            "backoffLimit": 0, "activeDeadlineSeconds": DAY.as_secs(), "ttlSecondsAfterFinished": DAY.as_secs(),
+            "template": { "metadata": { "labels": labels }, "spec": pod },
+        },
+    })
+}

@@ -1,0 +1,82 @@
+//! Everything about a version but its image. An operator's deploy leaves it in Kubernetes, for deploy keys.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ennead_components::kubernetes::apps::{Origin, Release};
+use ennead_host::clock;
+use ennead_model::{App, AppName};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::cluster::Cluster;
+use super::objects::Kind;
+use super::release::roll_out;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+
+const KEY: &str = "settings";
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(crate) app: App,
+    pub(crate) host: String,
+    pub(crate) secrets: BTreeMap<String, String>,
+}
+
+impl Settings {
+    /// Replaces the running version with an image from the registries.
+    pub(crate) async fn roll_out(
+        &self,
+        cluster: &Cluster,
+        image: &str,
+        origin: Origin,
+    ) -> Result<(), CommandError> {
+        let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
+        let (host, secrets) = (self.host.clone(), self.secrets.clone());
+        roll_out(cluster, &Release { app: &self.app, image, version, origin, host, secrets }).await
+    }
+
+    pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {
+        let name = &self.app.name;
+        // No application has a dot in its name.
+        let metadata = json!({ "name": format!("{name}.{KEY}"), "labels": { "app": name } });
+        let data = json!({ KEY: STANDARD.encode(json!(self).to_string()) });
+        let secret =
+            json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
+        cluster.send("apply", &secret).await
+    }
+
+    pub(crate) async fn load(cluster: &Cluster, app: &AppName) -> Result<Self, CommandError> {
+        let secrets = cluster.get(&[Kind::Secret], &format!("app={app}")).await?.secrets;
+        let stored = secrets.iter().find(|it| it.metadata.name == format!("{app}.{KEY}"));
+        let stored = stored.and_then(|it| STANDARD.decode(it.data.get(KEY)?).ok());
+        stored.and_then(|it| serde_json::from_slice(&it).ok()).ok_or_else(|| {
+            CommandError::new(
+                Exit::Blocked,
+                format!("no operator has deployed {app} with this version of ennead"),
+            )
+            .hint(format!("an operator has to run `ennead deploy {app}` once"))
+        })
+    }
+
+    /// Fails if an application in a spec has other settings. How its image is made may differ.
+    pub(crate) fn require_same(&self, wanted: &App) -> Result<(), CommandError> {
+        let (stored, name) = (json!(self.app), &wanted.name);
+        let wanted = json!(wanted);
+        let fields = wanted.as_object().into_iter().flatten();
+        let others = fields.filter(|(key, value)| *key != "source" && stored[key] != **value);
+        let others: Vec<&str> = others.map(|(key, _)| key.trim_end_matches("_millis")).collect();
+        if others.is_empty() {
+            return Ok(());
+        }
+        let message = format!(
+            "a deploy key cannot change settings, but [apps.{name}] differs in: {}",
+            others.join(", ")
+        );
+        Err(CommandError::new(Exit::Blocked, message).hint(format!(
+            "an operator has to run `ennead deploy {name}` with this spec; nothing was changed"
+        )))
+    }
+}

@@ -1,0 +1,103 @@
+//! `ennead deploy-keys`: who may deploy without the vault.
+
+use ennead_components::kubernetes;
+use ennead_host::{clock, environment};
+use ennead_model::{AppName, PersonName};
+use ennead_spec::people::parse_expires;
+use ennead_spec::vault::new_ssh_key;
+
+use crate::apps::cluster::Cluster;
+use crate::apps::{find, one_off};
+use crate::cli::Global;
+use crate::cli::apps::DeployKeysCommand;
+use crate::deploy_keys::{Grant, TOKEN, Token, VARIABLE, encode, id, uses};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::session::Session;
+use crate::ui::{self, Cell, Tone};
+
+pub(crate) async fn run(
+    global: &Global,
+    command: &DeployKeysCommand,
+) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    let cluster = Cluster::open(&session).await?;
+    let grants = Grant::find(&cluster, None).await?;
+    let exists = |name: &PersonName| grants.iter().any(|it| it.name == *name);
+    match command {
+        DeployKeysCommand::List { json: true } => ui::json(&grants),
+        DeployKeysCommand::List { .. } => list(&grants),
+        DeployKeysCommand::Add { name, .. } if exists(name) => {
+            return Err(CommandError::new(
+                Exit::Usage,
+                format!("the deploy key {name} exists already"),
+            )
+            .hint("choose another name, and remove the old key when nothing uses it any more"));
+        }
+        DeployKeysCommand::Add { name, apps, expires } => {
+            add(&session, &cluster, name, apps, expires).await?;
+        }
+        DeployKeysCommand::Remove { name } if exists(name) => {
+            let remove = ["delete", "configmap", &Grant::object(name)];
+            session
+                .audited(&format!("deploy-keys remove {name}"), 1, cluster.kubectl(&remove))
+                .await?;
+            one_off::end(&cluster, one_off::KEY, name.as_str()).await?;
+            ui::say(format!(
+                "{name} is removed. Its holder could read the secrets of its applications: rotate those if it leaked."
+            ));
+        }
+        DeployKeysCommand::Remove { name } => {
+            return Err(CommandError::new(Exit::Usage, format!("there is no deploy key {name}"))
+                .hint("see `ennead deploy-keys list`"));
+        }
+    }
+    uses::collect(&session, &cluster).await.map(|()| Exit::Done)
+}
+
+async fn add(
+    session: &Session,
+    cluster: &Cluster,
+    name: &PersonName,
+    apps: &[AppName],
+    expires: &str,
+) -> Result<(), CommandError> {
+    let added = clock::now();
+    let expires = parse_expires(expires, added)
+        .map_err(|it| CommandError::from_error(Exit::Usage, &it).hint(it.hint()))?;
+    for app in apps {
+        find(session.spec(), app)?;
+    }
+    let (private_key, public_key) = new_ssh_key().or_exit(Exit::Internal)?;
+    let nodes = session.spec().fleet.running(kubernetes::NAME).map(|it| session.target(&it.name));
+    let (platform, nodes) = (session.spec().platform.clone(), nodes.collect::<Result<_, _>>()?);
+    let token = Token { platform, apps: apps.to_vec(), private_key, nodes };
+    let grant = Grant {
+        name: name.clone(),
+        apps: apps.to_vec(),
+        expires,
+        added,
+        added_by: environment::person(),
+    };
+    let id = id(public_key.split(' ').nth(1).unwrap_or_default());
+    session.audited(&format!("deploy-keys add {name}"), 1, grant.store(cluster, &id)).await?;
+    ui::say(format!("Put this into {VARIABLE}. It is shown only once."));
+    ui::line(encode(TOKEN, &token));
+    Ok(())
+}
+
+fn list(grants: &[Grant]) {
+    let row = |it: &Grant| {
+        let apps: Vec<&str> = it.apps.iter().map(AppName::as_str).collect();
+        let expires = it
+            .expires
+            .map_or_else(|| "never".to_owned(), |at| at.strftime("%Y-%m-%d %H:%M UTC").to_string());
+        let expires = if it.is_current(clock::now()) {
+            expires.into()
+        } else {
+            Cell(format!("expired {expires}"), Tone::Warn)
+        };
+        vec![it.name.as_str().into(), apps.join(", ").into(), expires, it.added_by.as_str().into()]
+    };
+    ui::table(&["KEY", "APPLICATIONS", "EXPIRES", "ADDED BY"], grants.iter().map(row).collect());
+}

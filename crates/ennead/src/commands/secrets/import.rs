@@ -1,0 +1,66 @@
+//! `ennead secrets import`: sets the secrets of an application from an `.env` file.
+
+use ennead_host::{clock, terminal};
+use ennead_model::AppName;
+use ennead_spec::import::{read_env, shared_secret};
+use secrecy::ExposeSecret as _;
+
+use crate::apps::find;
+use crate::cli::Global;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::session::{OperatorVault, check_spec};
+use crate::ui;
+
+pub(super) fn run(
+    global: &Global,
+    vault: &mut OperatorVault,
+    name: &AppName,
+) -> Result<(), CommandError> {
+    let (spec, _) = check_spec(&global.spec)?.accepted()?;
+    let app = find(&spec, name)?;
+    let usage = format!("ennead secrets import {name} < .env");
+    if terminal::is_typed() {
+        return Err(
+            CommandError::new(Exit::Usage, "the file must come on standard input").hint(usage)
+        );
+    }
+    let text = terminal::read_piped().or_exit(Exit::Usage)?;
+    let variables = read_env(text.expose_secret())
+        .map_err(|why| CommandError::new(Exit::Usage, why).hint("nothing was changed"))?;
+    let secret_of = |variable: &str| {
+        let (shared, is_own) =
+            (shared_secret(variable), app.secrets.iter().any(|it| it == variable));
+        let is_shared =
+            app.environment.values().any(|it| it.contains(&format!("@{{secret:{shared}}}")));
+        is_own.then(|| app.secret_name(variable)).or(is_shared.then_some(shared))
+    };
+    let (mut set, mut left) = (Vec::new(), Vec::new());
+    vault.change(|vault, _| {
+        for (variable, value) in &variables {
+            match secret_of(variable) {
+                Some(secret) => {
+                    vault.set_secret(&secret, &value.clone().into(), clock::now())?;
+                    set.push(variable.as_str());
+                }
+                None => left.push(variable.as_str()),
+            }
+        }
+        Ok(())
+    })?;
+    if !set.is_empty() {
+        ui::say(format!("Set: {}. Run `ennead deploy {name}` next.", set.join(", ")));
+    }
+    if !left.is_empty() {
+        ui::say(format!(
+            "Left out, because they are not in `secrets` of [apps.{name}]: {}.",
+            left.join(", ")
+        ));
+    }
+    let lacking: Vec<&str> =
+        app.secrets.iter().map(String::as_str).filter(|it| !set.contains(it)).collect();
+    if !lacking.is_empty() {
+        ui::say(format!("Not in the file, and unchanged: {}.", lacking.join(", ")));
+    }
+    Ok(())
+}

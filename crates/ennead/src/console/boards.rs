@@ -1,0 +1,142 @@
+//! Answers the requests for dashboards, for the page of an application, and for log lines.
+
+use ennead_components::logs::{self, Search};
+use ennead_console::Question;
+use ennead_console::board::{Board, Subject};
+use ennead_console::view::Tone;
+use ennead_model::{App, NodeName};
+use futures::StreamExt as _;
+use serde_json::{Value, json};
+use tokio::sync::mpsc::UnboundedReceiver;
+
+use super::apps::{OBJECTS, app};
+use super::orders::in_words;
+use super::panels::{dashboards, fill};
+use crate::apps::cluster::Cluster;
+use crate::apps::listing::listed;
+use crate::apps::objects::{Kind, Workload};
+use crate::apps::traffic::slowest;
+use crate::apps::versions::kept;
+use crate::cli::logs::Level;
+use crate::error::CommandError;
+use crate::platform::logs::newest;
+use crate::session::Session;
+
+/// How many pages are fetched at a time. A node allows ten SSH sessions.
+const PARALLEL: usize = 2;
+/// Number of log lines: on the page of an application, and on their own.
+const LINES: [u32; 2] = [20, 200];
+
+pub(super) async fn keep_answering(session: &Session, asked: &mut UnboundedReceiver<Question>) {
+    let asked = futures::stream::poll_fn(|context| asked.poll_recv(context));
+    let answer = async |Question { subject, range, answer }| {
+        let mut board = Board::default();
+        if let Err(error) = Box::pin(look(session, &mut board, subject, range)).await {
+            board.error = Some(in_words(&error));
+        }
+        // The browser may have left.
+        drop(answer.send(board));
+    };
+    asked.for_each_concurrent(PARALLEL, answer).await;
+}
+
+async fn look(
+    session: &Session,
+    board: &mut Board,
+    subject: Subject,
+    (since, seconds): (&str, i64),
+) -> Result<(), CommandError> {
+    let fleet = &session.spec().fleet;
+    let search = Search { since: Some(since.to_owned()), ..Search::default() };
+    "Nothing to show".clone_into(&mut board.title);
+    session.find_nodes().await?;
+    match subject {
+        Subject::Dashboard(uid) => {
+            let all = dashboards(session);
+            let text = |it: &Value, key: &str| it[key].as_str().unwrap_or("Dashboard").to_owned();
+            board.tabs = all.iter().map(|it| (text(it, "uid"), text(it, "title"))).collect();
+            let dashboard =
+                all.iter().find(|it| it["uid"] == *uid).or(all.first()).unwrap_or(&Value::Null);
+            board.title = text(dashboard, "title");
+            fill(session, board, dashboard, seconds).await;
+        }
+        Subject::App(name) => {
+            let Some(it) = fleet.apps.get(name.as_str()) else {
+                board.error = Some(format!("The spec has no application {name}."));
+                return Ok(());
+            };
+            board.title = name;
+            let (dashboard, search) =
+                (dashboard_of(it), Search { app: Some(it.name.clone()), ..search });
+            let ((), lines) = tokio::join!(
+                fill(session, board, &dashboard, seconds),
+                lines(session, &search, LINES[0])
+            );
+            let kinds = [OBJECTS, &[Kind::Job]].concat();
+            let seen =
+                Cluster::open(session).await?.get(&kinds, &format!("app={}", it.name)).await?;
+            board.app = Some(app(&kept(&seen, it.name.as_str()), listed(it, &seen, None)));
+            board.runs = seen.jobs.iter().map(run).collect();
+            board.runs.sort_by(|one, other| other.0.cmp(&one.0));
+            board.lines = lines?;
+        }
+        Subject::Logs(name) => {
+            let app = fleet.apps.get(name.as_str()).map(|it| it.name.clone());
+            let node = fleet.node(&name).map(|it| it.name.clone());
+            let levels = app.is_none().then(|| Level::Warning.names());
+            board.title = match (&app, &node) {
+                (Some(app), _) => format!("Logs of {app}"),
+                (None, Some(node)) => format!("Warnings and errors on {node}"),
+                (None, None) => "Warnings and errors".to_owned(),
+            };
+            board.lines = lines(session, &Search { app, node, levels, ..search }, LINES[1]).await?;
+            board.error =
+                board.lines.is_none().then(|| "No node has the component `logs`.".to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Returns the panels that apply to an application.
+fn dashboard_of(app: &App) -> Value {
+    let text = include_str!("app.json")
+        .replace("$app", app.name.as_str())
+        .replace("$memory", &app.memory_mib.to_string());
+    let text = text.replace(r#""$slowest""#, &json!(slowest(app)).to_string());
+    let mut dashboard: Value = serde_json::from_str(&text).unwrap_or_default();
+    if let Some(panels) = dashboard["panels"].as_array_mut() {
+        panels.retain(|it| {
+            (it["needs"] != "route" || app.route.is_some())
+                && (it["needs"] != "metrics" || app.metrics.is_some())
+        });
+    }
+    dashboard
+}
+
+fn run(job: &Workload) -> (String, Tone, &'static str) {
+    let began =
+        job.status.start_time.clone().unwrap_or_default().replace('T', " ").replace('Z', " UTC");
+    match (job.status.succeeded, job.status.active.as_u64()) {
+        (1.., _) => (began, Tone::Good, "succeeded"),
+        (_, Some(1..)) => (began, Tone::Unknown, "is running"),
+        _ => (began, Tone::Bad, "failed"),
+    }
+}
+
+async fn lines(
+    session: &Session,
+    search: &Search,
+    count: u32,
+) -> Result<Option<Vec<[String; 3]>>, CommandError> {
+    let stores: Vec<&NodeName> =
+        session.spec().fleet.running(logs::NAME).map(|it| &it.name).collect();
+    if stores.is_empty() {
+        return Ok(None);
+    }
+    let line = |it: logs::Line| {
+        let origin =
+            if search.app.is_some() { it.node } else { format!("{} {}", it.node, it.program) };
+        [it.time.strftime("%b %-d %H:%M:%S").to_string(), origin, format!("{:.1000}", it.text)]
+    };
+    Ok(Some(newest(session, &stores, search, count).await?.into_iter().map(line).collect()))
+}

@@ -1,0 +1,140 @@
+//! Reads Grafana's dashboards, and fills their panels from Prometheus.
+
+use ennead_components::{Context, prometheus};
+use ennead_console::board::{Board, Panel, Series};
+use ennead_console::view::Tone;
+use ennead_host::{clock, files};
+use ennead_model::{AppSource, Inventory};
+use serde_json::Value;
+
+use super::metrics::points;
+use crate::apps::traffic::ask_many;
+use crate::session::Session;
+
+/// Points of a chart, at most.
+const POINTS: i64 = 240;
+/// Prometheus reads its targets this often, in seconds.
+const STEP_LEAST: i64 = 15;
+const CHANGES: &str = "max by (command, who) (ennead_change_time_seconds)";
+const FAILOVERS: &str = r#"max by (instance) (ALERTS{alertname="DatabaseSwitched"})"#;
+
+/// Returns the dashboards of the components, the overview first, then those in the source folders of applications.
+pub(super) fn dashboards(session: &Session) -> Vec<Value> {
+    let (spec, inventory) = (session.spec(), Inventory::empty());
+    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let mut texts: Vec<_> = prometheus::dashboards(&context).into_iter().collect();
+    texts.sort_by_key(|(name, _)| *name != prometheus::NAME);
+    let of_apps = spec.fleet.apps.values().filter_map(|app| {
+        let AppSource::Build(source) = &app.source else { return None };
+        let folder = session.spec_path().with_file_name(&source.folder);
+        files::read_text(&folder.join("dashboard.json")).ok()?
+    });
+    let mut all: Vec<Value> = Vec::new();
+    for text in texts.into_iter().map(|it| it.1).chain(of_apps) {
+        let read = serde_json::from_str::<Value>(&text).ok().filter(|it| it["uid"].is_string());
+        all.extend(read.filter(|it| all.iter().all(|known| known["uid"] != it["uid"])));
+    }
+    all
+}
+
+/// Adds a dashboard's panels to a page, with the data of the last `seconds`.
+pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value, seconds: i64) {
+    let (now, step) = (clock::now().as_second(), STEP_LEAST.max(seconds / POINTS));
+    let (period, moment) = ([now - seconds, now, step], [now, now, step]);
+    let all = dashboard["panels"].as_array().into_iter().flatten();
+    let panels: Vec<&Value> =
+        all.filter(|it| it["type"] == "stat" || it["type"] == "timeseries").collect();
+    let mut questions = vec![(CHANGES, period), (FAILOVERS, period)];
+    for panel in &panels {
+        let times = if panel["type"] == "stat" { moment } else { period };
+        questions.extend(targets(panel).map(|it| (text(&it["expr"]), times)));
+    }
+    let Some(answers) = ask_many(session, &questions).await else {
+        board.error = Some("No Prometheus answers; see `ennead status`.".to_owned());
+        return;
+    };
+    let mut answers = answers.into_iter();
+    board.marks = marks(&answers.next().unwrap_or_default(), &answers.next().unwrap_or_default());
+    for panel in panels {
+        let mut shown = describe(panel);
+        for (target, answer) in targets(panel).zip(&mut answers) {
+            if let Some(error) = answer["error"].as_str() {
+                shown.description = format!("Its query is wrong: {error}");
+            }
+            let series = |it: &Value| Series {
+                name: legend(text(&target["legendFormat"]), &it["metric"]),
+                points: points(&it["values"]),
+            };
+            shown.series.extend(results(&answer).map(series).filter(|it| !it.points.is_empty()));
+        }
+        board.panels.push(shown);
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn targets(panel: &Value) -> impl Iterator<Item = &Value> {
+    panel["targets"].as_array().into_iter().flatten()
+}
+
+fn results(answer: &Value) -> impl Iterator<Item = &Value> {
+    answer["data"]["result"].as_array().into_iter().flatten()
+}
+
+fn describe(panel: &Value) -> Panel {
+    let field = &panel["fieldConfig"]["defaults"];
+    let threshold = |step: &Value| {
+        let tone = match text(&step["color"]) {
+            "red" => Tone::Bad,
+            "orange" | "yellow" => Tone::Warn,
+            _ => Tone::Good,
+        };
+        (step["value"].as_f64().unwrap_or(f64::MIN), tone)
+    };
+    Panel {
+        title: text(&panel["title"]).to_owned(),
+        description: text(&panel["description"]).to_owned(),
+        is_figure: panel["type"] == "stat",
+        shows_names: panel["options"]["textMode"] == "name",
+        unit: text(&field["unit"]).to_owned(),
+        decimals: field["decimals"].as_u64().and_then(|it| usize::try_from(it.min(9)).ok()),
+        max: field["max"].as_f64(),
+        thresholds: field["thresholds"]["steps"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(threshold)
+            .collect(),
+        series: Vec::new(),
+    }
+}
+
+/// Replaces `{{LABEL}}` with the label's value.
+fn legend(format: &str, labels: &Value) -> String {
+    let part = |part: &str| match part.split_once("}}") {
+        Some((label, rest)) => format!("{}{rest}", text(&labels[label.trim()])),
+        None => part.to_owned(),
+    };
+    format.split("{{").map(part).collect()
+}
+
+fn marks(changes: &Value, failovers: &Value) -> Vec<(f64, String)> {
+    let mut marks = Vec::new();
+    for change in results(changes) {
+        let what = legend("{{command}} by {{who}}", &change["metric"]);
+        marks.extend(points(&change["values"]).into_iter().map(|(_, time)| (time, what.clone())));
+    }
+    for failover in results(failovers) {
+        // The alert fires for two minutes.
+        let times = points(&failover["values"]);
+        let starts = times.chunk_by(|one, next| next.0 - one.0 < 120.0).filter_map(<[_]>::first);
+        marks.extend(
+            starts.map(|it| (it.0, legend("{{instance}} became the primary", &failover["metric"]))),
+        );
+    }
+    marks.sort_by(|one, other| one.0.total_cmp(&other.0));
+    marks.dedup();
+    marks
+}

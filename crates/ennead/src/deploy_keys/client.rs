@@ -1,0 +1,213 @@
+//! Runs commands with a deploy key: builds images here, and leaves the rest to a node's gateway.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_host::ssh::{control_directory, open_shell};
+use ennead_host::{
+    Command, Host as _, Identity, LocalHost, SshHost, SshTarget, environment, files,
+};
+use ennead_model::{App, AppName};
+use serde_json::Value;
+use tokio::io::AsyncReadExt as _;
+
+use super::{REQUEST, Request, TOKEN, Token, VARIABLE, decode, encode};
+use crate::apps::{find, image, origin};
+use crate::cli::apps::DeployArgs;
+use crate::cli::logs::LogsArgs;
+use crate::cli::{self, Global};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::check_spec;
+use crate::ui;
+
+const EXPORT_MAX: Duration = Duration::from_mins(30);
+const LINES: u32 = 50;
+
+/// Runs a command with the deploy key. Returns `None` if there is none, or the command is not one for keys.
+pub(crate) async fn run(
+    global: &Global,
+    command: &cli::Command,
+) -> Result<Option<ExitCode>, CommandError> {
+    let Some(text) = environment::read(VARIABLE) else { return Ok(None) };
+    let request = match command {
+        cli::Command::Deploy(args) if !args.build_only => {
+            return Box::pin(deploy(global, args, &Client::connect(&text).await?))
+                .await
+                .map(|it| Some(it.into()));
+        }
+        cli::Command::Rollback(args) => {
+            Request::Rollback { app: args.app.clone(), version: args.version.clone() }
+        }
+        cli::Command::Apps(args) => Request::Apps { app: args.app.clone(), json: args.json },
+        cli::Command::Logs(args) => logs(args)?,
+        cli::Command::Run(args) => Request::Run(args.clone()),
+        _ => return Ok(None),
+    };
+    let status = Client::connect(&text).await?.ask(&request).await?;
+    if let (Request::Rollback { app, .. }, 0) = (&request, status) {
+        ui::say(format!("{app} is rolled back."));
+    }
+    Ok(Some(status.into()))
+}
+
+fn logs(args: &LogsArgs) -> Result<Request, CommandError> {
+    let is_plain = args.node.is_none() && args.level.is_none() && args.since.is_none() && !args.web;
+    match args.words.as_slice() {
+        [app] if is_plain => {
+            let app = app.parse().or_exit(Exit::Usage)?;
+            Ok(Request::Logs { app, lines: args.lines.unwrap_or(LINES), follow: args.follow })
+        }
+        _ => Err(CommandError::new(
+            Exit::Usage,
+            "a deploy key reads only the lines of an application's running replicas",
+        )
+        .hint("ennead logs APP [--lines COUNT] [--follow]")),
+    }
+}
+
+async fn deploy(global: &Global, args: &DeployArgs, client: &Client) -> Result<u8, CommandError> {
+    let (spec, _) = check_spec(&global.spec)?.accepted()?;
+    if args.prune || spec.platform != client.token.platform {
+        let message =
+            format!("this key only deploys applications of the platform {}", client.token.platform);
+        return Err(CommandError::new(Exit::Usage, message));
+    }
+    let names = if args.apps.is_empty() { &client.token.apps } else { &args.apps };
+    let mut apps: Vec<&App> =
+        names.iter().map(|name| find(&spec, name)).collect::<Result<_, _>>()?;
+    apps.sort_by_key(|app| app.migrate.is_none());
+    let status =
+        client.ask(&Request::Check { apps: apps.iter().copied().cloned().collect() }).await?;
+    if status != 0 {
+        return Ok(status);
+    }
+    let images = image::make_all(global, &spec, &apps).await?;
+    for (app, image) in apps.into_iter().zip(images) {
+        say_with_time(&format!("{}: pushing", app.name));
+        let folder = environment::state_directory().join(format!("push-{}", std::process::id()));
+        let pushed =
+            tell_while(&format!("pushing {}", app.name), client.push(&app.name, &image, &folder))
+                .await;
+        files::remove_all(&folder).or_exit(Exit::Internal)?;
+        let origin = origin::of(&global.spec, app).await;
+        match client
+            .ask(&Request::Deploy { app: Box::new(app.clone()), digest: pushed?, origin })
+            .await?
+        {
+            0 => ui::line(format!("{} is deployed", app.name)),
+            status => return Ok(status),
+        }
+    }
+    Ok(0)
+}
+
+struct Client {
+    token: Token,
+    identity: Identity,
+    target: SshTarget,
+    host: SshHost,
+}
+
+impl Client {
+    /// Connects to the first node that accepts the key. All clients try them in the same order, so they meet at its lock.
+    async fn connect(text: &str) -> Result<Self, CommandError> {
+        let token: Token = decode(TOKEN, text.trim()).ok_or_else(|| {
+            CommandError::new(Exit::Usage, format!("{VARIABLE} is not a deploy key"))
+                .hint("set it to the whole line that `ennead deploy-keys add` printed")
+        })?;
+        let identity = Identity::new(&token.private_key.clone().into()).or_exit(Exit::Internal)?;
+        let mut problems = Vec::new();
+        for target in token.nodes.clone() {
+            match SshHost::connect(&control_directory(), &target, &identity).await {
+                Ok(host) => return Ok(Self { token, identity, target, host }),
+                Err(error) => problems.push(error.to_string()),
+            }
+        }
+        Err(CommandError::new(Exit::Usage, format!("no node accepts the deploy key: {}", problems.join("; ")))
+            .hint("it may have expired or been removed, or the nodes have new servers or keys: an operator makes a new one with `ennead deploy-keys add`")
+            .hint("if the spec has `ssh_from`, it must include this machine"))
+    }
+
+    /// Sends a request, whose output goes to this terminal. Returns its exit status.
+    async fn ask(&self, request: &Request) -> Result<u8, CommandError> {
+        let status = open_shell(&self.target, &self.identity, &[encode(REQUEST, request)]).await;
+        Ok(u8::try_from(status.or_exit(Exit::ApplyFailed)?).unwrap_or(u8::MAX))
+    }
+
+    /// Sends an image to every registry that answers, and returns its digest.
+    async fn push(
+        &self,
+        app: &AppName,
+        image: &str,
+        folder: &Utf8Path,
+    ) -> Result<String, CommandError> {
+        files::make_private_directory(folder).or_exit(Exit::Internal)?;
+        let export = Command::new("buildah").args([
+            "push",
+            "--format=oci",
+            "--disable-compression=false",
+            image,
+        ]);
+        let export = export.arg(format!("oci:{folder}")).deadline(EXPORT_MAX);
+        LocalHost::new("this machine").run_ok(&export).await.or_exit(Exit::ApplyFailed)?;
+        let index = files::read(&folder.join("index.json")).or_exit(Exit::Internal)?;
+        let index: Value =
+            serde_json::from_slice(&index.unwrap_or_default()).or_exit(Exit::Internal)?;
+        let manifest = index["manifests"][0]["digest"].as_str().unwrap_or_default().to_owned();
+        let blobs = files::list(&folder.join("blobs/sha256")).or_exit(Exit::Internal)?;
+        let digests =
+            blobs.iter().map(|it| format!("sha256:{it}")).filter(|it| *it != manifest).collect();
+        let lacks = Command::new(encode(REQUEST, &Request::Lacks { app: app.clone(), digests }));
+        let lacks = self.host.run(&lacks).await.or_exit(Exit::ApplyFailed)?;
+        let mut problem = format!("no registry answers. {}", lacks.stderr_tail());
+        let lacks: Vec<Option<Vec<String>>> =
+            serde_json::from_slice(&lacks.stdout).unwrap_or_default();
+        let mut is_pushed = false;
+        for (registry, blobs) in
+            lacks.into_iter().enumerate().filter_map(|(at, it)| Some((at, it?)))
+        {
+            let put = async {
+                for blob in blobs.into_iter().map(Some).chain([None]) {
+                    let path = folder
+                        .join("blobs")
+                        .join(blob.as_ref().unwrap_or(&manifest).replace(':', "/"));
+                    self.send(&Request::Put { app: app.clone(), registry, blob }, &path).await?;
+                }
+                Ok::<(), CommandError>(())
+            };
+            match put.await {
+                Ok(()) => is_pushed = true,
+                Err(error) => problem = error.message,
+            }
+        }
+        let failed = || {
+            CommandError::new(
+                Exit::ApplyFailed,
+                format!("{app}: the image was not pushed: {problem}"),
+            )
+        };
+        is_pushed.then_some(manifest).ok_or_else(failed)
+    }
+
+    /// Sends a request with a file as its input.
+    async fn send(&self, request: &Request, path: &Utf8Path) -> Result<(), CommandError> {
+        let mut file = files::open_to_stream(path).await.or_exit(Exit::Internal)?;
+        let mut talk = self
+            .host
+            .spawn(&Command::new(encode(REQUEST, request)))
+            .await
+            .or_exit(Exit::ApplyFailed)?;
+        let mut why = String::new();
+        // If either fails, the status says so.
+        if let Some(mut stdin) = talk.stdin.take() {
+            drop(tokio::io::copy_buf(&mut file, &mut stdin).await);
+        }
+        if let Some(stderr) = &mut talk.stderr {
+            drop(stderr.read_to_string(&mut why).await);
+        }
+        if talk.wait().await == 0 { Ok(()) } else { Err(CommandError::new(Exit::ApplyFailed, why)) }
+    }
+}

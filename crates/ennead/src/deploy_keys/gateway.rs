@@ -1,0 +1,236 @@
+//! Carries out the requests of deploy keys, on a node of the control plane.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use ennead_audit::Verdict;
+use ennead_components::kubernetes::apps::Origin;
+use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
+use ennead_components::registry;
+use ennead_host::clock::{self, pause_for, wait_until};
+use ennead_host::{Command, Host as _, LocalHost, environment, files, terminal};
+use ennead_model::{App, AppName};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::uses::Use;
+use super::{Grant, REQUEST, Request, decode, id, images};
+use crate::apps::cluster::{Cluster, logs_command};
+use crate::apps::objects::Kind;
+use crate::apps::settings::Settings;
+use crate::apps::versions::Versions;
+use crate::apps::{listing, one_off};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::tell_while;
+use crate::session::LOCK_ON_NODE;
+use crate::ui;
+
+/// How often a running request checks that its key is still valid.
+const RECHECK: Duration = Duration::from_secs(10);
+const LOCK_MAX: Duration = Duration::from_hours(2);
+
+fn open() -> Result<(Gateway, Cluster), CommandError> {
+    let text = files::read_text(GATEWAY_PATH.into()).or_exit(Exit::Internal)?;
+    let gateway: Gateway =
+        serde_json::from_str(&text.unwrap_or_default()).or_exit(Exit::Internal)?;
+    let cluster = Cluster::here(gateway.node.clone());
+    Ok((gateway, cluster))
+}
+
+async fn current(cluster: &Cluster, id: &str) -> Result<Option<Grant>, CommandError> {
+    Ok(Grant::find(cluster, Some(id)).await?.pop().filter(|it| it.is_current(clock::now())))
+}
+
+fn ended() -> CommandError {
+    CommandError::new(Exit::Usage, "this deploy key has expired or was removed")
+        .hint("an operator makes a new one with `ennead deploy-keys add`")
+}
+
+/// Prints the line of `authorized_keys` for a public key, if it is a deploy key.
+pub(crate) async fn authorize(user: &str, key: &str) -> Result<(), CommandError> {
+    let id = id(key);
+    if user == "root" && current(&open()?.1, &id).await?.is_some() {
+        ui::line(format!(
+            r#"restrict,pty,command="/usr/local/bin/ennead node serve-key {id}" ssh-ed25519 {key}"#
+        ));
+    }
+    Ok(())
+}
+
+/// Carries out the request that the SSH server has received, for as long as its key is valid.
+pub(crate) async fn serve(id: &str) -> Result<ExitCode, CommandError> {
+    let line = environment::read("SSH_ORIGINAL_COMMAND").unwrap_or_default();
+    // Clients test their connection with this.
+    if line == "true" {
+        return Ok(Exit::Done.into());
+    }
+    let Some(request) = line.split([' ', ';']).find_map(|word| decode(REQUEST, word)) else {
+        return Err(CommandError::new(
+            Exit::Usage,
+            "a deploy key opens no shell, and this is no request that the node knows",
+        )
+        .hint("use the version of ennead that the platform runs"));
+    };
+    let (gateway, cluster) = open()?;
+    let grant = current(&cluster, id).await?.ok_or_else(ended)?;
+    // A task of its own, because the holder can block this one by not reading its output.
+    let (watched, id) = (open()?.1, id.to_owned());
+    tokio::spawn(async move {
+        while !matches!(current(&watched, &id).await, Ok(None)) {
+            pause_for(RECHECK).await;
+        }
+        // This program leads its process group.
+        let end = Command::new("sh").args(["-c", &format!("kill -TERM -{}", std::process::id())]);
+        drop(LocalHost::new("this node").run(&end).await);
+    });
+    let holder = Holder { gateway: &gateway, cluster: &cluster, grant };
+    Box::pin(holder.carry_out(request)).await.map(ExitCode::from)
+}
+
+struct Holder<'a> {
+    gateway: &'a Gateway,
+    cluster: &'a Cluster,
+    grant: Grant,
+}
+
+impl Holder<'_> {
+    async fn carry_out(&self, request: Request) -> Result<u8, CommandError> {
+        let cluster = self.cluster;
+        let hand_over =
+            async |argv: Vec<String>| terminal::hand_over(&argv).await.or_exit(Exit::Internal);
+        match request {
+            Request::Check { apps } => {
+                for app in &apps {
+                    self.settings(&app.name).await?.require_same(app)?;
+                }
+            }
+            Request::Lacks { app, digests } => {
+                ui::json(&images::lacks(self.gateway, self.own(&app)?, &digests).await?);
+            }
+            Request::Put { app, registry, blob } => {
+                let put = images::put(self.gateway, self.own(&app)?, registry, blob.as_deref())?;
+                return hand_over(put).await;
+            }
+            Request::Deploy { app, digest, origin } => self.deploy(&app, &digest, origin).await?,
+            Request::Rollback { app, version } => {
+                let versions = Versions::of(cluster, self.own(&app)?).keeping_settings();
+                let change = async {
+                    versions.return_to(version.as_deref()).await?;
+                    versions.settle().await
+                };
+                self.change(format!("rollback {app}"), change).await?;
+            }
+            Request::Apps { app: Some(app), json } => {
+                listing::print_versions(
+                    &Versions::of(cluster, self.own(&app)?).list().await?,
+                    json,
+                );
+            }
+            Request::Apps { app: None, json } => {
+                let seen =
+                    cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Pod], "app").await?;
+                let mut listed = Vec::new();
+                for app in &self.grant.apps {
+                    listed.push(listing::listed(&self.settings(app).await?.app, &seen, None));
+                }
+                listing::print(&listed, json);
+            }
+            Request::Logs { app, lines, follow } => {
+                let (runs, tail) = (
+                    format!("--selector={}={}", one_off::APP, self.own(&app)?),
+                    format!("--tail={lines}"),
+                );
+                cluster
+                    .kubectl(&["logs", "--prefix", &runs, &tail])
+                    .await
+                    .unwrap_or_default()
+                    .lines()
+                    .for_each(ui::line);
+                return hand_over(logs_command(&app, lines, follow)).await;
+            }
+            Request::Run(args) => {
+                self.use_for(format!("run {}", self.own(&args.app)?), false).store(cluster).await?;
+                if let Some(attach) =
+                    one_off::start(cluster, &args, terminal::is_typed(), Some(&self.grant.name))
+                        .await?
+                {
+                    return hand_over(attach).await;
+                }
+            }
+        }
+        Ok(0)
+    }
+
+    /// Fails unless the key is for this application.
+    fn own<'a>(&self, app: &'a AppName) -> Result<&'a AppName, CommandError> {
+        if self.grant.apps.contains(app) {
+            return Ok(app);
+        }
+        let own: Vec<&str> = self.grant.apps.iter().map(AppName::as_str).collect();
+        Err(CommandError::new(
+            Exit::Usage,
+            format!("the deploy key {} is not for {app}", self.grant.name),
+        )
+        .hint(format!("it is for: {}", own.join(", "))))
+    }
+
+    async fn settings(&self, app: &AppName) -> Result<Settings, CommandError> {
+        Settings::load(self.cluster, self.own(app)?).await
+    }
+
+    async fn deploy(&self, app: &App, digest: &str, origin: Origin) -> Result<(), CommandError> {
+        let name = self.own(&app.name)?;
+        let image = format!("{}/{name}@{}", registry::HOST, images::digest(digest)?);
+        let commit = origin.commit.chars().filter(char::is_ascii_hexdigit).take(40).collect();
+        let subject = origin.subject.chars().filter(|it| !it.is_control()).take(200).collect();
+        let origin = Origin { commit, subject, by: self.who(), ..origin };
+        let command = format!("deploy {name} {}", origin.revision()).trim_end().to_owned();
+        let change = async {
+            // Read under the lock: an operator may just have changed them.
+            let settings = self.settings(name).await?;
+            settings.require_same(app)?;
+            settings.roll_out(self.cluster, &image, origin).await
+        };
+        self.change(command, Box::pin(change)).await
+    }
+
+    fn who(&self) -> String {
+        self.grant.who()
+    }
+
+    fn use_for(&self, command: String, will_end: bool) -> Use {
+        Use { who: self.who(), command, began: clock::now(), will_end, ended: None }
+    }
+
+    /// Makes a change under the platform's lock, and records it.
+    async fn change(
+        &self,
+        command: String,
+        change: impl Future<Output = Result<(), CommandError>>,
+    ) -> Result<(), CommandError> {
+        let [lock, holder] = LOCK_ON_NODE;
+        let taken = wait_until(LOCK_MAX, Duration::from_millis(250), || async {
+            let held = || files::read_text(holder.into()).ok().flatten().unwrap_or_default();
+            files::try_lock(lock.into()).ok().flatten().ok_or_else(held)
+        });
+        let _lock =
+            tell_while("waiting for another change to end", taken).await.or_exit(Exit::Blocked)?;
+        // A change that stopped halfway would be neither finished nor rolled back.
+        let _ignored = [SignalKind::interrupt(), SignalKind::hangup()].map(signal);
+        let mut used = self.use_for(command, true);
+        let since = used.began.strftime("%Y-%m-%d %H:%M:%S UTC");
+        files::write(
+            holder.into(),
+            format!("`ennead {}` by {} since {since}", used.command, used.who),
+        )
+        .or_exit(Exit::Internal)?;
+        used.store(self.cluster).await?;
+        let done = change.await;
+        used.ended =
+            Some((clock::now(), if done.is_ok() { Verdict::Done } else { Verdict::Failed }));
+        if let Err(error) = used.store(self.cluster).await {
+            ui::say(format!("audit: the result is not recorded: {}", error.message));
+        }
+        done
+    }
+}

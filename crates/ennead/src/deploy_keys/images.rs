@@ -1,0 +1,80 @@
+//! The gateway's requests to the registries. It passes images on without reading them, and only into the repository of
+//! their application.
+
+use ennead_components::kubernetes::ADMIN;
+use ennead_components::kubernetes::deploy_keys::Gateway;
+use ennead_components::leaf::CA_PATH;
+use ennead_components::registry::PORT;
+use ennead_host::{Command, Host as _, LocalHost, clock};
+use ennead_model::AppName;
+use futures::future::join_all;
+
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+
+/// Sends its input to a registry: as the blob with a digest, or else as the manifest with a tag.
+const PUT: &str = r#"set -eu; registry=$0 app=$1 digest=$2 tag=$3; shift 3
+if [ "$digest" ]; then
+    upload=$("$@" --fail -X POST -w '%header{location}' "$registry/v2/$app/blobs/uploads/" < /dev/null)
+    exec "$@" --fail -T - "$registry$upload&digest=$digest"
+fi
+head -c 4M | "$@" --fail -X PUT -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' --data-binary @- "$registry/v2/$app/manifests/$tag""#;
+
+fn curl() -> Command {
+    Command::new("curl")
+        .args(["--silent", "--show-error", "--connect-timeout", "5", "--cacert", CA_PATH])
+        .args(["--cert", ADMIN.cert_path().as_str(), "--key", ADMIN.key_path().as_str()])
+}
+
+/// Fails unless the text is a digest, and so cannot lead to another address.
+pub(super) fn digest(text: &str) -> Result<&str, CommandError> {
+    let is_hash = |hash: &str| hash.len() == 64 && hash.chars().all(|it| it.is_ascii_hexdigit());
+    let wrong = || CommandError::new(Exit::Usage, format!("{text:.80?} is not a digest"));
+    text.strip_prefix("sha256:").is_some_and(is_hash).then_some(text).ok_or_else(wrong)
+}
+
+/// Returns for each registry the blobs that it lacks; `None` if it does not answer.
+pub(super) async fn lacks<'a>(
+    gateway: &Gateway,
+    app: &AppName,
+    digests: &'a [String],
+) -> Result<Vec<Option<Vec<&'a str>>>, CommandError> {
+    let digests: Vec<&str> = digests.iter().map(|it| digest(it)).collect::<Result<_, _>>()?;
+    let ask = async |registry| {
+        let urls =
+            digests.iter().map(|it| format!("https://{registry}:{PORT}/v2/{app}/blobs/{it}"));
+        let head = curl().args(["--head", "--fail-early"]).args(urls);
+        let text = LocalHost::new("this node").run_ok(&head).await.ok()?.stdout_text();
+        let statuses = text.lines().filter(|line| line.starts_with("HTTP/"));
+        Some(
+            digests
+                .iter()
+                .zip(statuses)
+                .filter(|(_, it)| !it.contains(" 200"))
+                .map(|(it, _)| *it)
+                .collect(),
+        )
+    };
+    Ok(join_all(gateway.registries.iter().map(ask)).await)
+}
+
+/// Returns the command that sends its input to a registry.
+pub(super) fn put(
+    gateway: &Gateway,
+    app: &AppName,
+    registry: usize,
+    blob: Option<&str>,
+) -> Result<Vec<String>, CommandError> {
+    let address = gateway.registries.get(registry);
+    let address =
+        address.ok_or_else(|| CommandError::new(Exit::Usage, "there is no such registry"))?;
+    let (url, blob) =
+        (format!("https://{address}:{PORT}"), blob.map(digest).transpose()?.unwrap_or_default());
+    let tag = clock::now().strftime("%Y%m%d-%H%M%S").to_string();
+    let Command { program, args, .. } = curl();
+    Ok([
+        ["bash", "-c", PUT, &url, app.as_str(), blob, &tag, &program].map(str::to_owned).to_vec(),
+        args,
+    ]
+    .concat())
+}

@@ -1,0 +1,151 @@
+//! Deploy keys: the right to deploy some applications, without the vault.
+//!
+//! A key is an SSH key for the nodes of the control plane. Their SSH servers look it up in Kubernetes, and let it run only
+//! `gateway.rs`, which carries out one [`Request`]. Everything in a request is hostile.
+
+pub(crate) mod client;
+pub(crate) mod gateway;
+mod images;
+pub(crate) mod uses;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ennead_components::kubernetes::apps::Origin;
+use ennead_host::SshTarget;
+use ennead_model::{App, AppName, PersonName, sha256_hex};
+use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::apps::cluster::Cluster;
+use crate::apps::objects::Kind;
+use crate::cli::apps::RunArgs;
+use crate::error::CommandError;
+
+/// The environment variable with a [`Token`].
+pub(crate) const VARIABLE: &str = "ENNEAD_DEPLOY_KEY";
+/// The label of a [`Grant`] in Kubernetes. Its value is the key's [`id`].
+const LABEL: &str = "ennead/deploy-key";
+/// The beginning of a token, by which scanners for secrets can find it.
+pub(crate) const TOKEN: &str = "ennead-deploy-key-";
+/// The beginning of a request.
+const REQUEST: &str = "request-";
+
+/// What a key may do. Kubernetes keeps it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Grant {
+    pub(crate) name: PersonName,
+    pub(crate) apps: Vec<AppName>,
+    /// Null if never.
+    pub(crate) expires: Option<Timestamp>,
+    pub(crate) added: Timestamp,
+    pub(crate) added_by: String,
+}
+
+/// What the holder of a key has.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Token {
+    pub(crate) platform: String,
+    /// Only a default: the grant decides.
+    pub(crate) apps: Vec<AppName>,
+    pub(crate) private_key: String,
+    pub(crate) nodes: Vec<SshTarget>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+enum Request {
+    /// Fails unless these applications could be deployed.
+    Check {
+        apps: Vec<App>,
+    },
+    /// Prints which of these blobs each registry lacks, as JSON; null for one that does not answer.
+    Lacks {
+        app: AppName,
+        digests: Vec<String>,
+    },
+    /// Sends the input to a registry, by its position in that list: a blob, or else a manifest.
+    Put {
+        app: AppName,
+        registry: usize,
+        blob: Option<String>,
+    },
+    Deploy {
+        app: Box<App>,
+        digest: String,
+        origin: Origin,
+    },
+    Rollback {
+        app: AppName,
+        version: Option<String>,
+    },
+    Apps {
+        app: Option<AppName>,
+        json: bool,
+    },
+    Logs {
+        app: AppName,
+        lines: u32,
+        follow: bool,
+    },
+    Run(RunArgs),
+}
+
+/// Returns a value as one word that needs no quoting.
+pub(crate) fn encode(prefix: &str, value: &impl Serialize) -> String {
+    format!("{prefix}{}", URL_SAFE_NO_PAD.encode(json!(value).to_string()))
+}
+
+fn decode<T: DeserializeOwned>(prefix: &str, word: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(word.strip_prefix(prefix)?).ok()?).ok()
+}
+
+/// Returns the ID of a public key, from its part in base64.
+pub(crate) fn id(public_key: &str) -> String {
+    format!("{:.60}", sha256_hex(public_key))
+}
+
+impl Grant {
+    pub(crate) fn object(name: &PersonName) -> String {
+        format!("deploy-key.{name}")
+    }
+
+    /// Returns its name in versions and in the audit log.
+    pub(crate) fn who(&self) -> String {
+        format!("deploy key {}", self.name)
+    }
+
+    /// Takes an application from all keys, so that none gets a later one of the same name.
+    pub(crate) async fn withdraw(cluster: &Cluster, app: &AppName) -> Result<(), CommandError> {
+        for mut grant in
+            Self::find(cluster, None).await?.into_iter().filter(|it| it.apps.contains(app))
+        {
+            grant.apps.retain(|it| it != app);
+            let patch = json!([{ "op": "replace", "path": "/data/grant", "value": json!(grant).to_string() }]);
+            cluster.patch(&format!("configmap/{}", Self::object(&grant.name)), &patch).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_current(&self, now: Timestamp) -> bool {
+        self.expires.is_none_or(|expires| now < expires)
+    }
+
+    pub(crate) async fn store(&self, cluster: &Cluster, id: &str) -> Result<(), CommandError> {
+        let metadata = json!({ "name": Self::object(&self.name), "labels": { LABEL: id } });
+        let data = json!({ "grant": json!(self).to_string() });
+        let object =
+            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data });
+        cluster.send("create", &object).await
+    }
+
+    /// Returns the grant of one key, or of all.
+    pub(crate) async fn find(
+        cluster: &Cluster,
+        id: Option<&str>,
+    ) -> Result<Vec<Self>, CommandError> {
+        let selector = id.map_or_else(|| LABEL.to_owned(), |id| format!("{LABEL}={id}"));
+        let found = cluster.get(&[Kind::ConfigMap], &selector).await?.config_maps;
+        Ok(found.iter().filter_map(|it| serde_json::from_str(it.data.get("grant")?).ok()).collect())
+    }
+}

@@ -1,0 +1,97 @@
+//! What keys have done. They cannot write the audit log, so it waits in Kubernetes until an operator copies it there.
+
+use std::time::Duration;
+
+use ennead_audit::Verdict;
+use ennead_components::kubernetes;
+use ennead_host::{Command, Host as _, LocalHost, clock};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::apps::cluster::Cluster;
+use crate::apps::objects::Kind;
+use crate::cli::Global;
+use crate::error::CommandError;
+use crate::progress::tell_while;
+use crate::session::{OperatorVault, Session};
+use crate::ui;
+
+const LABEL: &str = "ennead/key-use";
+const CONNECT_MAX: Duration = Duration::from_secs(15);
+/// After this time, a change without an end is taken to be interrupted.
+const CHANGE_MAX: jiff::SignedDuration = jiff::SignedDuration::from_hours(6);
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Use {
+    pub(crate) who: String,
+    pub(crate) command: String,
+    pub(crate) began: Timestamp,
+    /// Whether an end is going to be recorded.
+    pub(super) will_end: bool,
+    pub(crate) ended: Option<(Timestamp, Verdict)>,
+}
+
+impl Use {
+    pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {
+        let name = format!("key-use.{}", self.began.as_nanosecond());
+        let (metadata, data) = (
+            json!({ "name": name, "labels": { LABEL: "true" } }),
+            json!({ "use": json!(self).to_string() }),
+        );
+        let run = self.ended.map_or_else(|| json!("began"), |(_, verdict)| json!(verdict));
+        let line = json!({ "who": self.who, "command": self.command, "run": run });
+        let logger = Command::new("logger").args(["--tag", "ennead-audit"]).stdin(line.to_string());
+        drop(LocalHost::new("this node").run(&logger).await);
+        let object =
+            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data });
+        cluster.send("apply", &object).await
+    }
+}
+
+/// Moves the uses of all keys into the audit log.
+pub(crate) async fn collect(session: &Session, cluster: &Cluster) -> Result<(), CommandError> {
+    let mut done = vec!["delete", "configmap", "--ignore-not-found", "--wait=false"];
+    let (options, found) = (done.len(), cluster.get(&[Kind::ConfigMap], LABEL).await?.config_maps);
+    let grants = super::Grant::find(cluster, None).await?;
+    for object in &found {
+        let used = object.data.get("use").and_then(|it| serde_json::from_str::<Use>(it).ok());
+        let is_over = |it: &Use| {
+            let has_key =
+                grants.iter().any(|key| key.who() == it.who && key.is_current(clock::now()));
+            !has_key
+                || !it.will_end
+                || it.ended.is_some()
+                || clock::now().duration_since(it.began) > CHANGE_MAX
+        };
+        if let Some(used) = used.filter(is_over) {
+            tell_while("copying what deploy keys did", Box::pin(session.note_use_of_key(&used)))
+                .await?;
+            done.push(&object.metadata.name);
+        }
+    }
+    if done.len() > options {
+        cluster.kubectl(&done).await?;
+    }
+    Ok(())
+}
+
+/// Like [`collect`], for commands that also work without the platform.
+pub(crate) async fn collect_if_possible(global: &Global) {
+    if !OperatorVault::of_spec(global).and_then(|vault| vault.exists()).unwrap_or(false) {
+        return;
+    }
+    let collected = async {
+        let session = Session::open(global).await?;
+        if session.spec().fleet.running(kubernetes::NAME).next().is_none() {
+            return Ok(true);
+        }
+        let Some(cluster) = clock::timeout(CONNECT_MAX, Cluster::open(&session)).await else {
+            return Ok(false);
+        };
+        collect(&session, &cluster?).await.map(|()| true)
+    };
+    if !Box::pin(collected).await.unwrap_or(false) {
+        ui::say("Kubernetes does not answer, so what deploy keys did lately may be missing.");
+    }
+}

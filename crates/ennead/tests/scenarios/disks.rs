@@ -1,0 +1,127 @@
+//! A running platform moves to volumes and is encrypted. Then a thief gets its disks, and its servers lose power.
+
+use std::process::{Command, ExitCode};
+
+use super::checks::Checks;
+use super::core::{deploy, sql, visit_at};
+use super::lab::{TestLab, wait_until};
+use crate::support::command_output;
+
+const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
+const ENCRYPTED: &str = "[components.disks]\nencrypted = true\n\n[components.guard]";
+const VOLUMES: &str = "[components.postgres]\nvolume_gb = 10\n\n[components.guard]";
+
+pub(super) fn run() -> ExitCode {
+    let spec = include_str!("core.toml");
+    let mut checks = Checks::new(TestLab::with_options("disks", spec, &["--own-disks"]));
+    checks.require("the platform comes up", |lab| {
+        lab.expect_up();
+        deploy(lab);
+    });
+    checks.run("a thief reads a table, the cache, a log line and a key", |lab| {
+        assert_eq!(stolen(lab, "plain"), ["cache", "key", "log", "table"]);
+    });
+    checks.require(
+        "`up` encrypts it and moves the database to volumes, with one switchover",
+        |lab| {
+            let timeline =
+                || sql(lab, "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int");
+            let before: u32 = timeline().trim().parse().unwrap();
+            lab.place.edit_spec("[components.guard]", ENCRYPTED);
+            lab.place.edit_spec("[components.guard]", VOLUMES);
+            lab.expect_up();
+            assert_eq!(timeline(), format!("{}\n", before + 1));
+            assert_eq!(sql(lab, "SELECT count(*) FROM marks"), "1\n");
+            lab.expect_settled();
+        },
+    );
+    checks.run("a thief reads nothing", |lab| assert_eq!(stolen(lab, "sealed"), [""; 0]));
+    checks.run("a stolen tunnel key is of no use at another address", |lab| {
+        let rules = lab.on_ok("core-4", "nft list table inet ennead-tunnels");
+        assert!(rules.contains("udp dport 51820 drop"), "{rules}");
+    });
+    checks.run("volumes grow and keys are rotated, and PostgreSQL keeps running", |lab| {
+        let started = || sql(lab, "SELECT pg_postmaster_start_time()");
+        let seals = || lab.on_ok("core-1", "ls /var/lib/ennead-disk/seals | grep -v recovery");
+        let (before, old) = (started(), seals());
+        lab.place.edit_spec("volume_gb = 10", "volume_gb = 20");
+        lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+        lab.expect_up();
+        let size = lab.on_ok("core-2", "blockdev --getsize64 /dev/disk/by-id/scsi-0HC_Volume_*");
+        assert_eq!(size.trim(), (20_u64 << 30).to_string());
+        assert!(seals().lines().all(|seal| !old.contains(seal)));
+        assert_eq!(started(), before);
+    });
+    checks.run("a power loss of the primary loses no write", |lab| {
+        lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
+    });
+    checks.run("after all servers were off, everything comes back", |lab| {
+        power(lab, &NODES, "poweroff", "off");
+        power(lab, &NODES, "poweron", "running");
+        wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+        wait_until("visitors are counted", || {
+            visit_at(lab.addresses()[0], 10).ends_with(" visits\n")
+        });
+    });
+    checks.run("a node that cannot unlock says so, and the recovery key opens it", stay_locked);
+    checks.run("a new server takes over the volume", |lab| {
+        lab.place.ennead(&["replace", "core-2", "--yes"]).expect_code(0);
+        assert_eq!(lab.status()["healthy"], true);
+    });
+    checks.run("encryption cannot be switched off", |lab| {
+        lab.place.edit_spec("encrypted = true", "encrypted = false");
+        let refused = lab.place.ennead(&["up"]);
+        assert!(
+            refused.code != 0 && format!("{refused:?}").contains("cannot be removed"),
+            "{refused:?}"
+        );
+    });
+    checks.finish()
+}
+
+/// Leaves marks with this word, and returns the kinds that are found in copies of all disks and volumes.
+fn stolen(lab: &TestLab, word: &str) -> Vec<String> {
+    let mark = |kind: &str| format!("mark-{word}-{kind}");
+    sql(
+        lab,
+        &format!(
+            "CREATE TABLE IF NOT EXISTS marks (it text); INSERT INTO marks VALUES ('{}')",
+            mark("table")
+        ),
+    );
+    lab.place.ennead(&["redis-cli", "--", "set", &mark("cache"), "1"]).expect_code(0);
+    lab.place.ennead(&["redis-cli", "--", "save"]).expect_code(0);
+    for node in NODES {
+        let key =
+            format!("[ ! -e /etc/patroni/config.yml ] || echo {} > /etc/patroni/mark", mark("key"));
+        lab.on_ok(node, &format!("logger {}; {key}; journalctl --sync; sync", mark("log")));
+    }
+    let mut search = Command::new("python3");
+    search.args(["-c", include_str!("stolen.py"), &mark("")]).arg(lab.place.lab_folder());
+    let found = search.output().unwrap();
+    assert!(found.status.success(), "{found:?}");
+    String::from_utf8(found.stdout).unwrap().lines().map(str::to_owned).collect()
+}
+
+fn stay_locked(lab: &TestLab) {
+    let node = NODES.into_iter().find(|node| *node != lab.primary()).unwrap();
+    let others = || NODES.into_iter().filter(|other| *other != node);
+    others().for_each(|it| drop(lab.on_ok(it, "systemctl stop ennead-tang.socket")));
+    power(lab, &[node], "poweroff", "off");
+    power(lab, &[node], "poweron", "running");
+    wait_until("`status` says so", || lab.place.ennead(&["status"]).out.contains("is locked"));
+    wait_until("an alert says so", || lab.place.ennead(&["alerts"]).out.contains("cannot unlock"));
+    assert_eq!(lab.on_ok(node, "ls -A /var/lib/postgresql; pgrep -x postgres || true"), "");
+    // With its seals lost, only the recovery key is left.
+    lab.on_ok(node, "rm /var/lib/ennead-disk/seals/10.* /mnt/ennead-postgres/seals/10.*");
+    lab.expect_up();
+}
+
+fn power(lab: &TestLab, nodes: &[&str], action: &str, state: &str) {
+    let servers = || lab.place.servers().into_iter().filter(|it| nodes.contains(&it.1.as_str()));
+    for (id, ..) in servers() {
+        let url = format!("{}/servers/{id}/actions/{action}", lab.place.endpoint());
+        command_output("curl", &["-sfX", "POST", "--oauth2-bearer", &lab.place.token(), &url]);
+    }
+    wait_until(action, || servers().all(|it| it.2 == state));
+}

@@ -1,0 +1,104 @@
+//! Ordinary work wakes nobody, and operators see what happens.
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::checks::Checks;
+use super::core::{build, visit_at};
+use super::lab::{TestLab, wait_until};
+use crate::support::preset;
+
+const APPS: &str = "[apps.visits]\nsource = \"visits\"\nport = 8080\npath = \"/visits\"\ndatabase = \"visits\"\n\
+    migrate = \"/visits migrate\"\n";
+const NEVER_DEPLOYED: &str = "[apps.frontend]\nimage = \"frontend\"\nport = 80\npath = \"/\"\n";
+const DASHBOARD: &str = r#"{"uid": "visits", "title": "Visits", "panels": [{"type": "stat", "title": "Rows",
+    "targets": [{"expr": "sum(pg_stat_database_tup_inserted{datname='visits'})"}]}]}"#;
+
+pub(super) fn run() -> ExitCode {
+    let mut checks =
+        Checks::new(TestLab::new("quiet", &[preset("compact"), APPS, NEVER_DEPLOYED].concat()));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.run("no alert fires in two deploys, a switchover and an update", |lab| {
+        let fired = alerts_during(lab, || {
+            (0..20).for_each(|_| drop(visit_at(lab.addresses()[0], 10)));
+            build(&lab.place);
+            for command in
+                [&["deploy", "visits"][..], &["deploy", "visits"], &["database", "switchover"]]
+            {
+                lab.place.ennead(command).expect_code(0);
+            }
+            lab.on_ok(&lab.primary(), "touch /run/reboot-required");
+            for (_, node, _) in lab.place.servers() {
+                lab.on_ok(&node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list");
+            }
+            lab.place.ennead(&["update"]).expect_code(0);
+        });
+        assert_eq!(fired, BTreeSet::new());
+    });
+    checks.run("`status` fits into 100 columns", |lab| {
+        wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+        let status = lab.place.ennead(&["status"]).out;
+        assert!(
+            status.lines().all(|it| it.len() <= 100) && status.contains("postgres:primary"),
+            "{status}"
+        );
+    });
+    checks.run("the report has what was recorded, and says what was not", |lab| {
+        lab.place.ennead(&["report"]).expect_code(0);
+        let page = lab.place.get("report.html");
+        for part in [
+            "<td>Public address",
+            "<td>deploy visits",
+            "<td>update",
+            "/var/lib/postgresql",
+            "There is no record",
+        ] {
+            assert!(page.contains(part), "no {part} in {page}");
+        }
+    });
+    checks.run("every panel of every dashboard has data", |lab| {
+        lab.place.put("visits/dashboard.json", DASHBOARD);
+        let _load =
+            lab.place.start(&["drill", "load", "/visits", "--rate", "600", "--seconds", "600"]);
+        let _cache = lab.place.start(&["redis-cli", "-r", "600", "-i", "1", "get", "something"]);
+        lab.in_a_browser("dashboards.mjs", "visits");
+        let fired = alerts_during(lab, || ());
+        assert_eq!(fired, BTreeSet::new());
+    });
+    checks.finish()
+}
+
+/// Returns the alerts above `info` that would have notified somebody.
+fn alerts_during(lab: &TestLab, work: impl FnOnce()) -> BTreeSet<String> {
+    let (working, ended) = channel::<()>();
+    let watch = move || {
+        let (mut fired, mut answers) = (BTreeSet::new(), 0);
+        loop {
+            let is_last =
+                ended.recv_timeout(Duration::from_secs(5)) != Err(RecvTimeoutError::Timeout);
+            if let Ok(alerts) =
+                serde_json::from_str::<Vec<Value>>(&lab.place.ennead(&["alerts", "--json"]).out)
+            {
+                // All servers of the lab report the processors of this machine, which really are busy.
+                let alerts =
+                    alerts.iter().filter(|it| it["severity"] != "info" && it["name"] != "CpuBusy");
+                fired.extend(alerts.map(|it| it["summary"].to_string()));
+                answers += 1;
+            }
+            if is_last {
+                assert!(answers > 0, "the alerts cannot be read");
+                return fired;
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        let watching = scope.spawn(watch);
+        work();
+        drop(working);
+        watching.join().unwrap()
+    })
+}

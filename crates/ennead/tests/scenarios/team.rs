@@ -1,0 +1,178 @@
+//! An operator imports a Compose file. Then CI, which has neither the vault nor the cloud's token, ships with a key.
+
+use std::process::{Command, ExitCode};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::{Value, json};
+
+use super::checks::Checks;
+use super::core::{build, visit_at};
+use super::lab::{TestLab, wait_until};
+use crate::support::{Answer, Place};
+
+const OTHERS: &str = "[apps.other]\nsource = \"visits\"\nreplicas = 0\n\n\
+    [apps.nightly]\nsource = \"visits\"\nschedule = \"0 3 1 1 *\"\ncommand = \"echo night work\"\n";
+const SHELL: [&str; 4] = ["--", "/ennead/busybox", "sh", "-c"];
+
+/// A checkout, and a key.
+struct Ci {
+    place: Place,
+    key: String,
+}
+
+pub(super) fn run() -> ExitCode {
+    let platform = include_str!("core.toml").split("[apps.").next().unwrap();
+    let mut checks = Checks::new(TestLab::new("team", platform));
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("a Compose file is imported, deployed, and answers", import);
+    let mut ci = None;
+    checks.require("a key is added", |lab| ci = Some(Ci::new(lab, "github")));
+    let ci = || ci.as_ref().unwrap();
+    checks.run("it deploys, and the version says what it is", |_| ship(ci()));
+    checks.run("it runs commands and reads logs", |_| run_commands(ci()));
+    checks.run("it rolls back", |lab| {
+        ci().ennead(&["rollback", "counter"]).expect_code(0);
+        let versions = ci().ennead(&["apps", "counter", "--json"]).expect_code(0).json();
+        assert_eq!(versions[1]["is_current"], true, "{versions}");
+        assert!(visit_at(lab.addresses()[0], 60).ends_with(" visits\n"));
+    });
+    checks.run("it cannot change settings", |_| {
+        ci().place.edit_spec("port = 8080", "port = 8080\nmemory_mib = 300");
+        ci().ennead(&["deploy"])
+            .expect_code(4)
+            .expect_error("memory_mib")
+            .expect_hint("an operator");
+    });
+    checks.run("it opens no other application", |_| {
+        for command in ["deploy", "rollback", "apps", "logs", "run"] {
+            ci().ennead(&[command, "other"]).expect_code(2).expect_error("is not for other");
+        }
+        assert!(!ci().ennead(&["apps"]).expect_code(0).out.contains("other"));
+    });
+    checks.run("it opens no node, and no superuser", |_| break_out(ci()));
+    checks.run("the audit log names the key, and who opened what", |lab| {
+        lab.on_ok("core-1", "true");
+        let runs = lab.place.ennead(&["audit", "show", "-n", "100"]).expect_code(0).out;
+        for (who, what) in [
+            ("deploy key github", "deploy counter"),
+            ("deploy key github", "run counter"),
+            ("@", "ssh core-1"),
+        ] {
+            assert!(runs.lines().any(|it| it.contains(who) && it.contains(what)), "{runs}");
+        }
+        lab.place.ennead(&["audit", "verify", "--nodes"]).expect_code(0);
+    });
+    checks.run("its removal ends it, also in the middle of a command", |lab| {
+        let mut follow = ci().command(&["logs", "counter", "--follow"]).spawn().unwrap();
+        ci().ennead(&["apps"]).expect_code(0);
+        lab.place.ennead(&["deploy-keys", "remove", "github"]).expect_code(0);
+        ci().ennead(&["apps"]).expect_code(2).expect_error("deploy key");
+        wait_until("the command ends", || follow.try_wait().unwrap().is_some());
+    });
+    checks.run("so does its date", |lab| {
+        let late = Ci::new(lab, "late");
+        let mut grant = lab.place.ennead(&["deploy-keys", "list", "--json"]).json()[0].take();
+        grant["expires"] = "2020-01-01T00:00:00Z".into();
+        let patch = json!({ "data": { "grant": grant.to_string() } }).to_string();
+        lab.place
+            .ennead(&["kubectl", "patch", "configmap", "deploy-key.late", "-p", &patch])
+            .expect_code(0);
+        late.ennead(&["apps"]).expect_code(2).expect_error("no node accepts");
+    });
+    checks.finish()
+}
+
+fn import(lab: &TestLab) {
+    let place = &lab.place;
+    build(place);
+    place.put("compose.yaml", include_str!("../compose/env-file.yaml"));
+    place.put("visits.env", include_str!("../compose/visits.env"));
+    let tables = place.ennead(&["import", "compose.yaml"]).expect_code(0).out;
+    place.put("ennead.toml", &format!("{}{tables}\n{OTHERS}", place.spec()));
+    place
+        .ennead_with_input(&["secrets", "import", "counter"], &place.get("visits.env"))
+        .expect_code(0);
+    place.ennead(&["deploy"]).expect_code(0);
+    assert_eq!(visit_at(lab.addresses()[0], 60), "1 visits\n");
+}
+
+fn ship(ci: &Ci) {
+    ci.place
+        .put("visits/Dockerfile", &(ci.place.get("visits/Dockerfile") + "ENV EDITION=second\n"));
+    let commit = "git init -q; git add visits; git -c user.name=a -c user.email=a@example.com commit -qm 'Count faster'";
+    assert!(
+        Command::new("sh")
+            .args(["-c", commit])
+            .current_dir(ci.place.path())
+            .status()
+            .unwrap()
+            .success()
+    );
+    ci.ennead(&["deploy"]).expect_code(0);
+    let version = &ci.ennead(&["apps", "counter", "--json"]).expect_code(0).json()[0];
+    assert_eq!(
+        (&version["subject"], &version["by"]),
+        (&json!("Count faster"), &json!("deploy key github"))
+    );
+    assert_eq!((&version["has_changes"], &version["is_current"]), (&json!(false), &json!(true)));
+}
+
+fn run_commands(ci: &Ci) {
+    let script = r#"echo "$EDITION $API_TOKEN"; exit 7"#;
+    let ran =
+        ci.ennead(&[&["run", "counter", "--memory-mib", "600"], &SHELL[..], &[script]].concat());
+    assert_eq!(ran.expect_code(7).out, "second to$ken from the file\n");
+    ci.ennead(&[&["run", "counter", "--detach"], &SHELL[..], &["true"]].concat()).expect_code(0);
+    assert_eq!(ci.ennead(&["run", "nightly"]).expect_code(0).out, "night work\n");
+    assert!(ci.ennead(&["logs", "nightly"]).expect_code(0).out.contains("night work"));
+}
+
+/// Uses the key with plain `ssh`, as a thief would.
+fn break_out(ci: &Ci) {
+    let token = URL_SAFE_NO_PAD.decode(ci.key.strip_prefix("ennead-deploy-key-").unwrap()).unwrap();
+    let token: Value = serde_json::from_slice(&token).unwrap();
+    ci.place.put("key", token["private_key"].as_str().unwrap());
+    let ssh = |arguments: &str| -> Answer {
+        let options =
+            "-i key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o BatchMode=yes";
+        let line = format!(
+            "chmod 600 key; ssh {options} root@{} {arguments}",
+            token["nodes"][0]["address"]
+        );
+        Command::new("sh").args(["-c", &line]).current_dir(ci.place.path()).output().unwrap().into()
+    };
+    for attempt in ["id", "'true; id'"] {
+        ssh(attempt).expect_code(2).expect_error("opens no shell");
+    }
+    ssh("-s sftp").expect_code(2);
+    assert!(ssh("-W 127.0.0.1:22").err.contains("administratively prohibited"));
+    let put = json!({ "Put": { "app": "counter", "registry": 0, "blob": "../../other/blobs" } });
+    ssh(&format!("request-{}", URL_SAFE_NO_PAD.encode(put.to_string())))
+        .expect_error("is not a digest");
+    for command in
+        [&["ssh", "core-4"][..], &["psql", "--superuser"], &["kubectl", "get", "secrets"]]
+    {
+        assert_ne!(ci.ennead(command).code, 0);
+    }
+}
+
+impl Ci {
+    fn new(lab: &TestLab, name: &str) -> Self {
+        let added =
+            lab.place.ennead(&["deploy-keys", "add", name, "--app", "counter", "--app", "nightly"]);
+        let place = Place::new("ci", &lab.place.spec());
+        build(&place);
+        Self { place, key: added.expect_code(0).out.trim().to_owned() }
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = self.place.command(arguments);
+        command.env("ENNEAD_DEPLOY_KEY", &self.key);
+        command
+    }
+
+    fn ennead(&self, arguments: &[&str]) -> Answer {
+        self.command(arguments).output().unwrap().into()
+    }
+}
