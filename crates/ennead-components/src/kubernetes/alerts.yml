@@ -61,7 +61,8 @@ groups:
           label_replace(sum by (proxy) (rate(haproxy_backend_http_responses_total{proxy=~"route_.*", code="5xx"}[5m])) > 0.02
           and sum by (proxy) (rate(haproxy_backend_http_responses_total{proxy=~"route_.*", code="5xx"}[5m]))
           / sum by (proxy) (rate(haproxy_backend_http_responses_total[5m])) > 0.05
-          and max by (proxy) (max_over_time(haproxy_backend_active_servers[1d] offset 5m)) > 0, "app", "$1", "proxy", "route_(.*)")
+          and on (proxy) (max_over_time(haproxy_backend_active_servers[1d] offset 5m) > 0 or ALERTS{alertname="AppErrors"}
+          or label_replace(ennead_app_replicas offset 15m, "proxy", "route_$1", "app", "(.*)")), "app", "$1", "proxy", "route_(.*)")
         for: 1m
         labels: { severity: critical }
         annotations:

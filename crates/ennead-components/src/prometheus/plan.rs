@@ -387,7 +387,11 @@ pub fn queries<'a>(node: &Node, expressions: impl Iterator<Item = (&'a str, [i64
         )
     };
     // One wrong expression must not hide the answers to the others.
-    curl().args(["--no-fail", "--fail-early", "--write-out", "\\n"]).args(expressions.map(url))
+    let limits = ["--connect-timeout", "3", "--max-time", "20"];
+    curl()
+        .args(limits)
+        .args(["--no-fail", "--fail-early", "--write-out", "\\n"])
+        .args(expressions.map(url))
 }
 
 /// Returns the command that prints the firing alerts, on a node with Alertmanager: the response of `/api/v2/alerts`

@@ -77,16 +77,33 @@ pub(crate) async fn ask_many(
     questions: &[(&str, [i64; 3])],
 ) -> Option<Vec<Value>> {
     for node in session.spec().fleet.running(prometheus::NAME) {
-        let Ok(text) =
-            session.run_on(&node.name, prometheus::queries(node, questions.iter().copied())).await
-        else {
-            continue;
-        };
-        return Some(
-            text.lines().map(|line| serde_json::from_str(line).unwrap_or_default()).collect(),
-        );
+        if let Some(answers) = ask_many_on(session, node, questions).await {
+            return Some(answers);
+        }
     }
     None
+}
+
+/// Like [`ask_many`], for one node. After a query that takes too long, all responses are errors.
+pub(crate) async fn ask_many_on(
+    session: &Session,
+    node: &Node,
+    questions: &[(&str, [i64; 3])],
+) -> Option<Vec<Value>> {
+    let output = session
+        .pool()
+        .run(&node.name, &prometheus::queries(node, questions.iter().copied()))
+        .await
+        .ok()?;
+    // A Prometheus that is starting answers in plain text.
+    let mut answers: Vec<Value> =
+        output.stdout_text().lines().map_while(|line| serde_json::from_str(line).ok()).collect();
+    answers.first()?;
+    answers.resize(
+        questions.len(),
+        serde_json::json!({ "error": "Prometheus did not answer in time" }),
+    );
+    Some(answers)
 }
 
 /// Returns a query for the 99th percentile of the response time. Load balancers report only the mean, so the query uses

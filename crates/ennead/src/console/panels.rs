@@ -13,6 +13,8 @@ use crate::session::Session;
 
 /// Points of a chart, at most.
 const POINTS: i64 = 240;
+/// Lines for one query, at most. Nobody can tell more apart.
+const SERIES_MAX: usize = 100;
 /// Prometheus reads its targets this often, in seconds.
 const STEP_LEAST: i64 = 15;
 const CHANGES: &str = "max by (command, who) (ennead_change_time_seconds)";
@@ -59,13 +61,15 @@ pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value
         let mut shown = describe(panel);
         for (target, answer) in targets(panel).zip(&mut answers) {
             if let Some(error) = answer["error"].as_str() {
-                shown.description = format!("Its query is wrong: {error}");
+                shown.description = format!("Its query failed: {error}");
             }
             let series = |it: &Value| Series {
                 name: legend(text(&target["legendFormat"]), &it["metric"]),
                 points: points(&it["values"]),
             };
-            shown.series.extend(results(&answer).map(series).filter(|it| !it.points.is_empty()));
+            shown.series.extend(
+                results(&answer).take(SERIES_MAX).map(series).filter(|it| !it.points.is_empty()),
+            );
         }
         board.panels.push(shown);
     }

@@ -28,7 +28,7 @@ pub(crate) struct Use {
     pub(crate) command: String,
     pub(crate) began: Timestamp,
     /// Whether an end is going to be recorded.
-    pub(super) will_end: bool,
+    pub(crate) will_end: bool,
     pub(crate) ended: Option<(Timestamp, Verdict)>,
 }
 

@@ -126,15 +126,16 @@ impl Session {
             return Ok(());
         }
         let (command, spec_sha256) = (used.command.clone(), Digest(String::new()));
-        let first = match used.ended {
-            None => Event::Accessed { command },
-            Some(_) => Event::Began {
+        let first = if used.will_end {
+            Event::Began {
                 command,
                 spec_sha256,
                 secrets_revision: None,
                 plan_sha256: None,
                 copies_seen: 0,
-            },
+            }
+        } else {
+            Event::Accessed { command }
         };
         let first = recorder.record(pool, &recorder.keepers, used.began, |_| first).await;
         if let Some((run, (at, verdict))) = first.or_exit(Exit::Internal)?.hash.zip(used.ended) {

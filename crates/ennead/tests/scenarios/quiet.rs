@@ -51,7 +51,9 @@ pub(super) fn run() -> ExitCode {
         lab.place.ennead(&["report"]).expect_code(0);
         let page = lab.place.get("report.html");
         for part in [
-            "<td>Public address",
+            "<td>Load balancers of the entry public",
+            "<td>Application visits",
+            "of the period are recorded",
             "<td>deploy visits",
             "<td>update",
             "/var/lib/postgresql",

@@ -1,0 +1,212 @@
+//! `ennead report`: one page for a manager or an auditor, from what the platform has recorded.
+
+mod availability;
+
+use ennead_audit::{Ending, Run, Verdict};
+use ennead_components::backup::prove::Outcome;
+use ennead_components::kubernetes;
+use ennead_console::report::{Report, Section};
+use ennead_host::{clock, files};
+use ennead_model::{AppName, Inventory};
+use jiff::Timestamp;
+
+use crate::apps::cluster::Cluster;
+use crate::cli::{Global, ReportArgs};
+use crate::deploy_keys::{Grant, uses};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::backups;
+use crate::progress::tell_while;
+use crate::session::Session;
+use crate::ui;
+
+pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    let (now, seconds) = (clock::now(), i64::from(args.since) * 86_400);
+    let since = Timestamp::from_second(now.as_second() - seconds).or_exit(Exit::Usage)?;
+    let sections = async {
+        let seen = session.ask_nodes(session.observe_cloud_or_remember().await?).await;
+        let mut access = access(&session).await;
+        let runs = session.audited_runs().await?;
+        let applied = runs.iter().rfind(|it| it.command.split(' ').next() == Some("up") && matches!(&it.ending, Ending::Ended { tally, .. } if tally.verdict == Verdict::Done));
+        if applied.is_none_or(|it| it.spec_sha256.0 != session.spec_sha256()) {
+            access.gaps.push("The last successful `ennead up` had another spec, so the servers may let others in.".to_owned());
+        }
+        let listed = |title, about: &str, commands: &[&str]| {
+            changes(title, about, runs.iter().filter(|it| it.at >= since), commands)
+        };
+        Ok::<_, CommandError>(vec![
+            availability::section(&session, seconds).await,
+            listed(
+                "Drills",
+                "Failures that were caused on purpose. The folder `evidence` has their measurements.",
+                &["drill"],
+            ),
+            restore_tests(&session).await,
+            listed("Restores", "Restores that operators started.", &["restore"]),
+            listed(
+                "Updates",
+                "Updates of the operating system, and replaced servers.",
+                &["update", "replace"],
+            ),
+            listed(
+                "Deploys",
+                "New versions of applications, and rollbacks.",
+                &["deploy", "rollback"],
+            ),
+            access,
+            opened(runs.iter().filter(|it| it.at >= since && it.ending == Ending::Access)),
+            encryption(&session, &seen),
+        ])
+    };
+    let sections = tell_while("collecting the records", Box::pin(sections)).await?;
+    let period = format!("From {} to {}", time(since), time(now));
+    let page = Report { platform: session.spec().platform.clone(), period, sections }.html();
+    files::write(&args.out, page.or_exit(Exit::Internal)?).or_exit(Exit::Usage)?;
+    ui::say(format!("The report is in {}.", args.out));
+    Ok(Exit::Done)
+}
+
+fn time(at: Timestamp) -> String {
+    at.strftime("%Y-%m-%d %H:%M UTC").to_string()
+}
+
+fn changes<'a>(
+    title: &'static str,
+    about: &str,
+    runs: impl Iterator<Item = &'a Run>,
+    commands: &[&str],
+) -> Section {
+    let row = |run: &Run| {
+        let result = match &run.ending {
+            Ending::Ended { tally, .. } => tally.verdict.to_string(),
+            _ => "no end is recorded".to_owned(),
+        };
+        vec![time(run.at), run.command.clone(), run.who.name.clone(), result]
+    };
+    let rows = runs
+        .filter(|run| run.command.split(' ').next().is_some_and(|it| commands.contains(&it)))
+        .map(row);
+    Section {
+        title,
+        about: about.to_owned(),
+        header: &["When", "What", "Who", "Result"],
+        rows: rows.collect(),
+        gaps: Vec::new(),
+    }
+}
+
+fn opened<'a>(runs: impl Iterator<Item = &'a Run>) -> Section {
+    let mut counts = std::collections::BTreeMap::new();
+    for run in runs {
+        let entry =
+            counts.entry((run.who.name.clone(), run.command.clone())).or_insert((0_u32, run.at));
+        *entry = (entry.0 + 1, run.at);
+    }
+    let rows = counts
+        .into_iter()
+        .map(|((who, what), (count, last))| vec![who, what, count.to_string(), time(last)]);
+    let about =
+        "Shells and consoles that were opened. What was done in them is not recorded.".to_owned();
+    Section {
+        title: "Direct access",
+        about,
+        header: &["Who", "What", "Times", "Last"],
+        rows: rows.collect(),
+        gaps: Vec::new(),
+    }
+}
+
+async fn restore_tests(session: &Session) -> Section {
+    let about = "Each week, the newest backup is restored and every table is checked. Only the last result is kept.".to_owned();
+    let mut section = Section {
+        title: "Restore tests",
+        about,
+        header: &["Backups on", "When", "Result"],
+        ..Section::default()
+    };
+    for it in
+        backups::look(session, &backups::repositories(session.spec()).unwrap_or_default()).await
+    {
+        let Some(proof) = it.last_proof else {
+            let why = it.error.unwrap_or_else(|| "they have not been tested yet".to_owned());
+            section.gaps.push(format!("Backups on {}: {why}.", it.repository));
+            continue;
+        };
+        let result = match proof.outcome {
+            Outcome::Whole { tables, rows, .. } => format!("passed: {tables} tables, {rows} rows"),
+            Outcome::Failed { why } => format!("failed: {why}"),
+        };
+        section.rows.push(vec![it.repository.to_owned(), time(proof.at), result]);
+    }
+    section
+}
+
+async fn access(session: &Session) -> Section {
+    let about = "According to the files of whoever wrote this report; deploy keys as the platform has them now. Whoever can open the cloud's project has all rights too; ennead has no record of that.".to_owned();
+    let mut section = Section {
+        title: "Who has access",
+        about,
+        header: &["Who", "To what", "Until"],
+        ..Section::default()
+    };
+    let until = |at: Option<Timestamp>| at.map_or_else(|| "no end date".to_owned(), time);
+    let mut add = |who: &str, what: &str, at| {
+        section.rows.push(vec![who.to_owned(), what.to_owned(), until(at)]);
+    };
+    let people: Vec<&str> = session.vault().recipients().map(|it| it.0).collect();
+    for name in if people.is_empty() { vec!["whoever created the platform"] } else { people } {
+        add(name, "everything: the secrets", None);
+    }
+    for key in &session.spec().operator.ssh_public_keys {
+        add(
+            key.splitn(3, ' ').nth(2).unwrap_or("an SSH key without a name"),
+            "root on every server",
+            None,
+        );
+    }
+    for person in &session.spec().options.vpn.people {
+        add(person.name.as_str(), "the private networks, by VPN", person.expires);
+    }
+    if session.spec().fleet.running(kubernetes::NAME).next().is_some() {
+        let grants = async {
+            let cluster = Cluster::open(session).await?;
+            uses::collect(session, &cluster).await?;
+            Grant::find(&cluster, None).await
+        };
+        match grants.await {
+            Ok(grants) => grants.iter().filter(|it| it.is_current(clock::now())).for_each(|it| {
+                let apps: Vec<&str> = it.apps.iter().map(AppName::as_str).collect();
+                add(&it.who(), &format!("the applications {}", apps.join(", ")), it.expires);
+            }),
+            Err(error) => section
+                .gaps
+                .push(format!("Deploy keys and their deploys are missing: {}.", error.message)),
+        }
+    }
+    section
+}
+
+fn encryption(session: &Session, seen: &Inventory) -> Section {
+    let about = "As each server reports it now. Backups and the secrets file are always encrypted. Images and metrics are not.".to_owned();
+    let row = |node: &ennead_model::NodeName| {
+        let folders =
+            seen.observation(node.as_str(), "disks").and_then(|it| it.facts.get("encrypted"));
+        let text = match folders.filter(|it| !it.is_empty()) {
+            Some(folders) => folders.replace(' ', ", "),
+            None if seen.nodes.get(node).is_some_and(|it| it.known().is_some()) => {
+                "none".to_owned()
+            }
+            None => "unknown: it does not answer".to_owned(),
+        };
+        vec![node.to_string(), text]
+    };
+    let rows = session.spec().fleet.nodes.keys().map(row).collect();
+    Section {
+        title: "What is encrypted",
+        about,
+        header: &["Server", "Encrypted folders"],
+        rows,
+        gaps: Vec::new(),
+    }
+}
