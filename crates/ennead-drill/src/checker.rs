@@ -8,7 +8,7 @@
 //! - Impossible results are listed too: an id acknowledged twice, a refused id in the table, or an id in the
 //!   table that was never written. Then the measurement itself cannot be trusted.
 
-use ennead_node::probe::IdRanges;
+use ennead_node::probe::{Ack, IdRanges};
 use serde::Serialize;
 
 use crate::history::History;
@@ -38,6 +38,8 @@ pub struct Measured {
     pub duplicates: IdRanges,
     /// Ids in the table that were never written: must be none.
     pub strangers: IdRanges,
+    /// Writes that a former primary accepted after its successor had answered: must be none.
+    pub by_former_primary: IdRanges,
     /// Number of acknowledged writes that the probe counted but did not report: must be 0.
     pub unheard: u64,
     /// Whether the probe's report is complete.
@@ -76,10 +78,28 @@ pub fn check_history(history: &History, present: &IdRanges) -> Measured {
         refused_kept: kept(&history.refused),
         duplicates,
         strangers: present.iter().filter(|id| *id == 0 || *id > history.tried).collect(),
+        by_former_primary: by_former_primary(history),
         unheard: history.acknowledged.saturating_sub(acknowledged),
         whole: history.whole,
         read_gap_us: read_end_us - read_start_us,
     }
+}
+
+/// Returns the first write of each return to an older timeline. An answer that was merely late does not count.
+fn by_former_primary(history: &History) -> IdRanges {
+    let is_outdated = |ack: &&Ack, timeline: u32| {
+        let sent_us = ack.at_us.saturating_sub(ack.took_us);
+        history.timelines.iter().any(|(at_us, newer)| *newer > timeline && *at_us < sent_us)
+    };
+    let known = history.timelines.iter().filter(|(_, timeline)| *timeline > 0);
+    let first_write = |(at_us, timeline): &(u64, u32)| {
+        history
+            .acks
+            .iter()
+            .find(|ack| ack.at_us == *at_us)
+            .filter(|ack| is_outdated(ack, *timeline))
+    };
+    known.filter_map(first_write).map(|ack| ack.id).collect()
 }
 
 /// Returns the longest part of `from..to` without any of these times; the earliest one if several are equally long.
@@ -100,8 +120,6 @@ pub(crate) fn longest_gap(times: impl Iterator<Item = u64>, from: u64, to: u64) 
 
 #[cfg(test)]
 mod tests {
-    use ennead_node::probe::Ack;
-
     use super::*;
 
     fn ack(id: u64, at_us: u64) -> Ack {
@@ -151,6 +169,13 @@ mod tests {
         let measured = check_history(&reported, &ids([1, 3, 4]));
         assert!(measured.lost.is_empty());
         assert_eq!((measured.unknown, measured.unknown_kept), (2, 1));
+    }
+
+    #[test]
+    fn a_second_primary_is_found_and_a_late_answer_is_not() {
+        let mut reported = history(0, 500, &[(1, 100), (2, 200), (3, 202), (4, 300), (5, 400)]);
+        reported.timelines = vec![(100, 1), (200, 2), (202, 1), (300, 2), (400, 1)];
+        assert_eq!(check_history(&reported, &ids(1..=5)).by_former_primary, ids([5]));
     }
 
     #[test]

@@ -113,6 +113,13 @@ pub const LOAD: Drill = Drill {
     rto_limit_s: 0,
 };
 
+/// Faults and operations follow each other at random.
+pub const SOAK: Drill = Drill {
+    name: "soak",
+    proves: "faults and operations may follow each other closely: no acknowledged write is lost, there are never two primaries, and the platform heals by itself",
+    rto_limit_s: 0,
+};
+
 pub fn list() -> &'static [Drill] {
     &[
         POWER_LOSS,
@@ -129,6 +136,7 @@ pub fn list() -> &'static [Drill] {
         DEPLOY_UNDER_LOAD,
         UPDATE_UNDER_LOAD,
         LOAD,
+        SOAK,
     ]
 }
 

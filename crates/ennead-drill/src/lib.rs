@@ -32,7 +32,7 @@ pub mod watch;
 pub use checker::{Measured, check_history};
 pub use drill::{
     APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS, LOAD,
-    SITE_ENTRY_LOSS, UPDATE_UNDER_LOAD, list,
+    SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
 };
 pub use fault::{Fault, LabFault, Process, Target};
 pub use history::History;

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use ennead_model::Fleet;
-use ennead_node::probe::Login;
+use ennead_node::probe::{Endpoint, Login, ProbeConfig};
 
 use crate::drill::drill_of;
 use crate::fault::Fault;
@@ -32,6 +32,25 @@ pub struct PlatformInfo {
     pub pooler: (String, std::net::SocketAddr),
     /// The command that repeats the drill, for the evidence.
     pub repeat: String,
+}
+
+impl PlatformInfo {
+    /// Returns the configuration of a probe that writes and reads through all load balancers.
+    pub fn probe(&self, run: &str) -> ProbeConfig {
+        let endpoints = |port: u16| {
+            let endpoint = |balancer: &ennead_model::Node| Endpoint {
+                node: balancer.name.to_string(),
+                address: (balancer.address, port).into(),
+            };
+            self.fleet.running("haproxy").map(endpoint).collect()
+        };
+        ProbeConfig::load(
+            run,
+            endpoints(self.write_port),
+            endpoints(self.read_port),
+            self.login.clone(),
+        )
+    }
 }
 
 /// The timeouts of a run.

@@ -55,6 +55,10 @@ pub fn judge(measured: &Measured, rto_limit: Duration) -> Vec<String> {
         ),
     );
     broken(
+        !measured.by_former_primary.is_empty(),
+        "two primaries accepted writes at the same time".to_owned(),
+    );
+    broken(
         measured.acknowledged == 0,
         "no write was ever acknowledged, so nothing was measured".to_owned(),
     );
@@ -102,6 +106,7 @@ mod tests {
             Measured { acknowledged: 0, ..good() },
             Measured { whole: false, ..good() },
             Measured { unheard: 1, ..good() },
+            Measured { by_former_primary: one.clone(), ..good() },
             Measured { duplicates: one.clone(), ..good() },
             Measured { refused_kept: one.clone(), ..good() },
             Measured { strangers: one, ..good() },

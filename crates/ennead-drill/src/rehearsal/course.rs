@@ -203,17 +203,7 @@ impl<'a> Rehearsal<'a> {
         node: &NodeName,
         run: &str,
     ) -> Result<(Watch, ProbeConfig), RunError> {
-        let endpoints = |port: u16| {
-            let balancers = self.fleet().running("haproxy");
-            let endpoint = |balancer: &ennead_model::Node| Endpoint {
-                node: balancer.name.to_string(),
-                address: (balancer.address, port).into(),
-            };
-            balancers.map(endpoint).collect::<Vec<_>>()
-        };
-        let write = endpoints(self.ground.write_port);
-        let read = endpoints(self.ground.read_port);
-        let mut config = ProbeConfig::load(run, write, read, self.ground.login.clone());
+        let mut config = self.ground.probe(run);
         if self.allows_no_error() {
             let (name, address) = self.ground.pooler.clone();
             config = config.patient(name, Endpoint { node: node.to_string(), address });

@@ -1,6 +1,7 @@
 //! The command line of `drill`. Doc comments are its help texts.
 
 use std::str::FromStr;
+use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
@@ -73,6 +74,25 @@ pub(crate) enum DrillCommand {
     },
     /// Send requests at a fixed rate, and show what each part spends on one
     Load(LoadArgs),
+    /// Cause faults and run operations at random, some before the last has healed
+    Soak(SoakArgs),
+}
+
+/// Arguments of `drill soak`.
+#[derive(Debug, Args)]
+pub(crate) struct SoakArgs {
+    /// How long to go on, such as 20m or 2h
+    #[arg(long = "for", value_name = "TIME", default_value = "20m", value_parser = soak_duration)]
+    pub(crate) duration: Duration,
+    /// Number that decides the steps, to repeat a run; default: a random one
+    #[arg(long)]
+    pub(crate) seed: Option<u64>,
+}
+
+fn soak_duration(text: &str) -> Result<Duration, &'static str> {
+    let duration = text.parse::<jiff::SignedDuration>().ok().and_then(|it| it.try_into().ok());
+    let allowed = Duration::from_mins(1)..=Duration::from_hours(12);
+    duration.filter(|it| allowed.contains(it)).ok_or("expected a time from 1m to 12h")
 }
 
 /// Arguments of `drill load`.

@@ -33,7 +33,8 @@ pub(crate) async fn carry_out(
     tell: Tell<'_>,
     cancel: &CancellationToken,
 ) -> Result<(DrillReport, Utf8PathBuf), CommandError> {
-    let ground = ground(session, global, asked)?;
+    let ground =
+        ground(session, format!("ennead --spec {} drill {}", global.spec, asked.repeat()))?;
     let given = asked.options;
     let mut options = DrillOptions {
         without_api: asked.without_api,
@@ -68,11 +69,8 @@ fn tally(report: Option<&DrillReport>, cancelled: bool) -> Tally {
     Tally { verdict, steps: runs, changed: runs, failed: u64::from(!passed), ..nothing_yet() }
 }
 
-fn ground(
-    session: &Session,
-    global: &Global,
-    asked: &Asked<'_>,
-) -> Result<PlatformInfo, CommandError> {
+/// Returns what a drill needs to know. `repeat` is the command for its evidence.
+pub(crate) fn ground(session: &Session, repeat: String) -> Result<PlatformInfo, CommandError> {
     let spec = session.spec();
     let password = session.vault().resolve(&Ref::new(RefKind::Secret, "postgres-app"));
     let postgres = &spec.options.postgres;
@@ -97,7 +95,7 @@ fn ground(
             format!("{}.{}.internal", pooler::NAME, spec.platform),
             format!("{PODS_ADDRESS}:{}", pooler::PORT).parse().or_exit(Exit::Internal)?,
         ),
-        repeat: format!("ennead --spec {} drill {}", global.spec, asked.repeat()),
+        repeat,
     })
 }
 

@@ -6,6 +6,7 @@ mod control;
 mod database;
 mod entry;
 mod load;
+mod soak;
 
 use ennead_drill::{Drill, list};
 
@@ -37,6 +38,7 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
             apps::run(global, app.as_ref(), Scenario::Update).await
         }
         DrillCommand::Load(args) => load::run(global, args).await,
+        DrillCommand::Soak(args) => soak::run(global, args).await,
         // Drills of the database.
         _ => Ok(Exit::Done),
     }

@@ -1,0 +1,191 @@
+//! `ennead drill soak`: faults and operations at random, while a client writes and users send requests.
+
+mod act;
+mod draw;
+
+use std::time::Duration;
+
+use ennead_drill::steady::{primaries, probe_node};
+use ennead_drill::verdict::{judge, seconds};
+use ennead_drill::watch::{Watch, read_back};
+use ennead_drill::{Measured, Platform as _, SOAK, check_history};
+use ennead_host::clock::now;
+use ennead_model::{App, NodeName};
+use ennead_node::probe::ProbeConfig;
+use ennead_planner::survive::{Layout, Servers, lose};
+use tokio_util::sync::CancellationToken;
+
+use self::draw::{Kind, steps};
+use crate::cli::Global;
+use crate::cli::drill::SoakArgs;
+use crate::drills::client::{Client, SERVED_MAX};
+use crate::drills::database::ground;
+use crate::drills::frame::{audited, healthy, require_permission};
+use crate::drills::users::{CHANGES, Users};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::survival::layout;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::{Session, cancelled_by_ctrl_c};
+use crate::ui;
+
+/// How long the last step and its healing may outlast the soak. Then the writer ends by itself.
+const OVERTIME: Duration = Duration::from_hours(1);
+
+struct Soak<'a> {
+    global: &'a Global,
+    session: &'a Session,
+    layout: Layout,
+    app: &'a App,
+    /// The writer runs here, so this server is never taken away.
+    writer: NodeName,
+    users: Client,
+    cancel: CancellationToken,
+}
+
+pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    require_permission(&session)?;
+    let writer = probe_node(&session.spec().fleet, &[]).ok_or_else(|| {
+        CommandError::new(Exit::Usage, "no node is left for the client that writes")
+            .hint("add a node that runs no part of the database")
+    })?;
+    let soak = Soak {
+        global,
+        session: &session,
+        layout: layout(session.spec())?,
+        app: super::apps::first_with_users(&session)?,
+        writer,
+        users: Client::start(),
+        cancel: cancelled_by_ctrl_c()?,
+    };
+    let seed = args.seed.unwrap_or_else(|| rand::random::<u16>().into());
+    say_with_time(&format!("the seed is {seed}: `--seed {seed}` repeats these steps"));
+    healthy(&session).await?;
+    audited(&session, &SOAK, Box::pin(soak.measure(seed, args.duration))).await
+}
+
+impl Soak<'_> {
+    /// Runs the steps under both clients, prints the result, and returns whether the drill passed.
+    async fn measure(&self, seed: u64, duration: Duration) -> Result<bool, CommandError> {
+        let run = format!("soak-{}", now().as_second());
+        let config = ProbeConfig {
+            duration_s_max: (duration + OVERTIME).as_secs(),
+            ..ground(self.session, String::new())?.probe(&run)
+        };
+        let pipe = self.session.open_probe(&self.writer).await.or_exit(Exit::DrillFailed)?;
+        let watch =
+            Watch::start(pipe, &config, self.users.clock).await.or_exit(Exit::DrillFailed)?;
+        let (addresses, route) = (self.session.public_addresses().await?, self.app.route.as_ref());
+        let users = Users {
+            addresses: &addresses,
+            host: route.and_then(|route| route.host.as_deref()),
+            path: route.map_or("/", |route| route.path.as_str()),
+            pace: CHANGES,
+        };
+        let ended = tokio::select! {
+            ended = Box::pin(self.walk(seed, duration, &watch)) => ended,
+            error = users.browse(&self.users) => Err(error),
+        };
+        let mut reasons: Vec<String> = ended.err().map(|error| error.message).into_iter().collect();
+        let measured = tell_while("reading all writes back", self.check(watch, &config)).await;
+        match &measured {
+            // A writer that is cut off cannot write. The other drills limit how long writes stop.
+            Ok(measured) => reasons.extend(judge(measured, Duration::MAX)),
+            Err(error) => reasons.push(format!("cannot read the writes back: {}", error.message)),
+        }
+        ui::line(format!("{} soak, seed {seed}", if reasons.is_empty() { "PASS" } else { "FAIL" }));
+        for reason in &reasons {
+            ui::line(format!("  {reason}"));
+        }
+        if let Ok(it) = measured {
+            ui::line(format!(
+                "  {} of {} acknowledged writes lost",
+                it.lost.len(),
+                it.acknowledged
+            ));
+            ui::line(format!("  writes stopped for {} at most", seconds(it.rto_us)));
+        }
+        let (served, failed): (Vec<u64>, Vec<u64>) =
+            self.users.seconds(Duration::ZERO).into_iter().unzip();
+        let failed: u64 = failed.iter().sum();
+        ui::line(format!("  {failed} of {} requests failed", failed + served.iter().sum::<u64>()));
+        Ok(reasons.is_empty())
+    }
+
+    async fn check(&self, watch: Watch, config: &ProbeConfig) -> Result<Measured, CommandError> {
+        let history = watch.stop().await;
+        let pipe = self.session.open_probe(&self.writer).await.or_exit(Exit::DrillFailed)?;
+        Ok(check_history(&history, &read_back(pipe, config).await.or_exit(Exit::DrillFailed)?))
+    }
+
+    /// Takes steps until the time is over, and waits until the platform has healed.
+    async fn walk(&self, seed: u64, duration: Duration, watch: &Watch) -> Result<(), CommandError> {
+        let (fleet, layout) = (&self.session.spec().fleet, &self.layout);
+        let is_possible = |kind: &Kind| match kind {
+            Kind::Freeze | Kind::Partition => self.session.is_lab(),
+            Kind::Switchover => layout.members.len() > 1,
+            Kind::Backup => fleet.running("backup").next().is_some(),
+            Kind::PowerLoss | Kind::Maintenance | Kind::Deploy => true,
+        };
+        let kinds: Vec<Kind> = act::KINDS.into_iter().filter(is_possible).collect();
+        self.heal(watch).await?;
+        // The servers that have been away since the platform was last seen healthy; `None` if nothing has happened.
+        let mut healing: Option<Servers> = None;
+        for (step, number) in steps(seed, layout, &kinds, self.set_of(&self.writer)).zip(1..) {
+            if self.users.clock.elapsed() >= duration || self.cancel.is_cancelled() {
+                break;
+            }
+            let mut away = self.find(step.away).await?;
+            let is_survived = |before: Servers| {
+                away.is_some_and(|it| it.is_empty() || lose(layout, it.or(before)).keeps(layout))
+            };
+            if !step.hurries || !healing.is_none_or(is_survived) || away.is_none() {
+                self.heal(watch).await?;
+                (healing, away) = (None, self.find(step.away).await?);
+            }
+            let away = away.ok_or_else(|| failed("the database has lost its primary"))?;
+            let when = if healing.is_some() { ", at once" } else { "" };
+            say_with_time(&format!("step {number}{when}: {}", self.describe(step, away)));
+            self.act(step, away, healing.is_some()).await?;
+            healing = Some(healing.unwrap_or_default().or(away));
+        }
+        self.heal(watch).await?;
+        // Guards fence only a few servers in a row. They should not hesitate because of a drill.
+        if let Some(node) = fleet.running("guard").next() {
+            self.session.forget_acts(&node.name).await.or_exit(Exit::DrillFailed)?;
+        }
+        if self.cancel.is_cancelled() { Err(failed("the drill was stopped")) } else { Ok(()) }
+    }
+
+    /// Returns a step's servers; `None` if it is for the primary, and there is not exactly one.
+    async fn find(&self, away: Option<Servers>) -> Result<Option<Servers>, CommandError> {
+        if away.is_some() {
+            return Ok(away);
+        }
+        let found = primaries(&self.session.spec().fleet, &self.session.observe().await?);
+        Ok(found.first().filter(|_| found.len() == 1).map(|node| self.set_of(node)))
+    }
+
+    fn set_of(&self, node: &NodeName) -> Servers {
+        self.layout.names.iter().position(|it| it == node).into_iter().collect()
+    }
+
+    /// Waits until everything is healthy, and both clients are served.
+    async fn heal(&self, watch: &Watch) -> Result<(), CommandError> {
+        healthy(self.session).await?;
+        let served = async {
+            let written = watch.wait_until_written(watch.now_us(), SERVED_MAX).await;
+            written.or_exit(Exit::DrillFailed)?;
+            let served = self.users.served_since(self.users.clock.elapsed()).await;
+            served.map_err(|error| {
+                failed(format!("{} does not answer: {}", self.app.name, error.message))
+            })
+        };
+        tell_while("waiting until writes and requests succeed", served).await
+    }
+}
+
+fn failed(why: impl Into<String>) -> CommandError {
+    CommandError::new(Exit::DrillFailed, why.into())
+}
