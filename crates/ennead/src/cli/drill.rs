@@ -87,6 +87,9 @@ pub(crate) struct SoakArgs {
     /// Number that decides the steps, to repeat a run; default: a random one
     #[arg(long)]
     pub(crate) seed: Option<u64>,
+    /// Application that receives the requests and is deployed; default: the first with a route
+    #[arg(long, value_parser = AppName::from_str)]
+    pub(crate) app: Option<AppName>,
 }
 
 fn soak_duration(text: &str) -> Result<Duration, &'static str> {

@@ -31,6 +31,7 @@ pub(super) fn run() -> ExitCode {
             {
                 lab.place.ennead(command).expect_code(0);
             }
+            (0..5).for_each(|_| drop(visit_at(lab.addresses()[0], 10)));
             lab.on_ok(&lab.primary(), "touch /run/reboot-required");
             for (_, node, _) in lab.place.servers() {
                 lab.on_ok(&node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list");
@@ -51,7 +52,7 @@ pub(super) fn run() -> ExitCode {
         lab.place.ennead(&["report"]).expect_code(0);
         let page = lab.place.get("report.html");
         for part in [
-            "<td>Load balancers of the entry public",
+            "<td>Load balancers, entry public",
             "<td>Application visits",
             "of the period are recorded",
             "<td>deploy visits",

@@ -18,8 +18,8 @@ const ABOUT: &str = "Against a goal of 99.99 %: the share of time in which probe
     requests without a server error.";
 /// What is probed: its name, its series, and the label that tells several apart.
 const PROBES: [(&str, &str, &str); 2] = [
-    ("Load balancers of the entry", "ennead:entry_answers", "entry"),
-    ("Database:", r#"ennead:database_answers{access="write"}"#, "access"),
+    ("Load balancers, entry", "ennead:entry_answers", "entry"),
+    ("Database, access to", r#"ennead:database_answers{access="write"}"#, "access"),
 ];
 
 /// Covers the last `seconds`, from the Prometheus with the longest record.

@@ -54,7 +54,10 @@ pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, Comman
         global,
         session: &session,
         layout: layout(session.spec())?,
-        app: super::apps::first_with_users(&session)?,
+        app: match &args.app {
+            Some(name) => crate::apps::find(session.spec(), name)?,
+            None => super::apps::first_with_users(&session)?,
+        },
         writer,
         users: Client::start(),
         cancel: cancelled_by_ctrl_c()?,
