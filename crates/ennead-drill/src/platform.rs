@@ -39,12 +39,12 @@ pub struct Pipe {
 /// The platform that a drill runs on: the cloud's API and the nodes.
 #[async_trait]
 pub trait Platform: Send + Sync {
-    /// Returns the current state. A node that does not answer is unknown, not an error, and must not delay the result
-    /// for more than a few seconds.
+    /// Returns the current state of these nodes. Ask for no more than needed, because it keeps each busy for a moment.
+    /// A node that does not answer is unknown, not an error, and must not delay the result for more than a few seconds.
     ///
     /// # Errors
     /// [`PlatformError`] if the cloud does not answer.
-    async fn observe(&self) -> Result<Inventory, PlatformError>;
+    async fn observe(&self, nodes: &[NodeName]) -> Result<Inventory, PlatformError>;
 
     /// Cuts power to a node's server, without a shutdown. Returns when the cloud's action has succeeded.
     ///

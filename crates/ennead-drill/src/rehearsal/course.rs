@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, now, wait_until};
-use ennead_model::{Fleet, Inventory, NodeName};
+use ennead_model::{Fleet, Inventory, Node, NodeName};
 use ennead_node::probe::{Endpoint, ProbeConfig};
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -14,7 +14,7 @@ use crate::mark::MarkKind;
 use crate::plan::{Move, Plan, joined};
 use crate::platform::Platform;
 use crate::platform_info::{DrillOptions, PlatformInfo};
-use crate::steady::{GUARD, Steady, primaries, steady};
+use crate::steady::{GUARD, POSTGRES, Steady, primaries, steady};
 use crate::watch::Watch;
 
 /// A moment on the clock of this machine or of the probe.
@@ -108,6 +108,16 @@ impl<'a> Rehearsal<'a> {
         &self.ground.fleet
     }
 
+    /// Returns the current state of some nodes.
+    pub(super) async fn observe(
+        &self,
+        wanted: impl Fn(&Node) -> bool,
+    ) -> Result<Inventory, String> {
+        let nodes = self.fleet().nodes.values().filter(|node| wanted(node));
+        let names: Vec<NodeName> = nodes.map(|node| node.name.clone()).collect();
+        self.platform.observe(&names).await.map_err(|error| error.to_string())
+    }
+
     pub(super) fn say(&self, text: impl Into<String>) {
         self.report_progress(None, text.into());
     }
@@ -161,7 +171,7 @@ impl<'a> Rehearsal<'a> {
     async fn find_steady(&mut self) -> Result<(Steady, Plan), RunError> {
         let timing = self.options.timing;
         let observe_once = || async {
-            let inventory = self.platform.observe().await.map_err(|error| error.to_string())?;
+            let inventory = self.observe(|_| true).await?;
             let steady = steady(self.fleet(), &inventory).map_err(|wrong| summary(&wrong))?;
             match self.options.fault.plan(&steady, self.fleet()) {
                 // A replica becomes synchronous only after it has caught up, so keep waiting.
@@ -242,7 +252,7 @@ impl<'a> Rehearsal<'a> {
     async fn find_primary(&self, plan: &Plan) -> Result<(NodeName, Duration), RunError> {
         let timing = self.options.timing;
         let observe_once = || async {
-            let inventory = self.platform.observe().await.map_err(|error| error.to_string())?;
+            let inventory = self.observe(|node| node.components.contains(POSTGRES)).await?;
             let found = primaries(self.fleet(), &inventory);
             match found.as_slice() {
                 [one] if !plan.takeover || !plan.touched.contains(one) => {

@@ -16,7 +16,7 @@ use crate::history::History;
 use crate::mark::{Mark, MarkKind};
 use crate::plan::joined;
 use crate::report::RunReport;
-use crate::steady::{Steady, as_before, has_rejoined, primaries};
+use crate::steady::{Steady, as_before, has_rejoined};
 use crate::verdict::{Verdict, judge};
 use crate::watch::read_back;
 
@@ -104,10 +104,10 @@ impl Rehearsal<'_> {
         };
         let timing = self.options.timing;
         let rejoined = wait_until(timing.healthy_deadline, timing.platform_pause, || async {
-            let inventory = self.platform.observe().await.map_err(|error| error.to_string())?;
+            let inventory = self.observe(|node| plan.touched.contains(&node.name)).await?;
             let away = |node: &&NodeName| !has_rejoined(self.fleet(), &inventory, node);
             match plan.touched.iter().find(away) {
-                Some(node) => Err(self.seen_of(node, &inventory)),
+                Some(node) => Err(seen_of(node, &inventory)),
                 None => Ok(()),
             }
         });
@@ -124,18 +124,8 @@ impl Rehearsal<'_> {
     }
 
     async fn check_health(&self, before: &Steady) -> Result<Steady, String> {
-        let inventory = self.platform.observe().await.map_err(|error| error.to_string())?;
+        let inventory = self.observe(|_| true).await?;
         as_before(before, self.fleet(), &inventory).map_err(|wrong| summary(&wrong))
-    }
-
-    fn seen_of(&self, target: &NodeName, inventory: &ennead_model::Inventory) -> String {
-        let role = inventory.observation(target.as_str(), "postgres").map(|seen| {
-            let role = seen.role.as_deref().unwrap_or("of unknown role");
-            let streaming = seen.facts.get("streaming").map_or("unknown", String::as_str);
-            format!("{target} is {role}, streaming: {streaming}")
-        });
-        role.unwrap_or_else(|| format!("{target} has not reported its role yet"))
-            + &format!(", primary: {}", joined(&primaries(self.fleet(), inventory)))
     }
 
     /// Stops the probe and converts all moments to the probe's clock.
@@ -202,4 +192,13 @@ fn note(reasons: &mut Vec<String>, result: Result<(), RunError>) {
             reasons.push(reason);
         }
     }
+}
+
+fn seen_of(target: &NodeName, inventory: &ennead_model::Inventory) -> String {
+    let role = inventory.observation(target.as_str(), "postgres").map(|seen| {
+        let role = seen.role.as_deref().unwrap_or("of unknown role");
+        let streaming = seen.facts.get("streaming").map_or("unknown", String::as_str);
+        format!("{target} is {role}, streaming: {streaming}")
+    });
+    role.unwrap_or_else(|| format!("{target} has not reported its role yet"))
 }

@@ -121,12 +121,13 @@ pub(crate) fn ground(platform: &FakePlatform) -> PlatformInfo {
 
 #[async_trait]
 impl Platform for FakePlatform {
-    async fn observe(&self) -> Result<Inventory, PlatformError> {
+    async fn observe(&self, nodes: &[NodeName]) -> Result<Inventory, PlatformError> {
         let world = self.world.lock().unwrap();
         let mut inventory = healthy(world.primary.as_str());
         for node in world.off.iter().chain(&world.frozen) {
             inventory.nodes.insert(node.clone(), Known::unknown("no answer"));
         }
+        inventory.nodes.retain(|node, _| nodes.contains(node));
         Ok(inventory)
     }
 

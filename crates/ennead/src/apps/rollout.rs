@@ -93,7 +93,10 @@ pub(super) fn of_job(seen: &Objects) -> Rollout {
     if seen.jobs.iter().any(|job| job.status.failed > 0) {
         return Rollout::Failed { pod: String::new(), why: "it failed".to_owned() };
     }
-    let runs = || Wait { state: PodState::Runs { probe: Vec::new() }, ..Wait::of("it runs") };
+    let runs = || Wait {
+        state: PodState::Runs { probe: Vec::new() },
+        ..Wait::of("its command is still running")
+    };
     Rollout::Waits(seen.pods.iter().find_map(unready).unwrap_or_else(runs))
 }
 

@@ -8,9 +8,10 @@ use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_model::NodeName;
 use futures::future::{join_all, try_join_all};
 
+use super::frame::stopped;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::say_with_time;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
@@ -72,7 +73,8 @@ impl Client {
             }
             Err(last.and_then(|it| it.error.clone()).unwrap_or_else(|| "no answer yet".to_owned()))
         };
-        wait_until(SERVED_MAX, LOOK_EVERY, look).await.or_exit(Exit::DrillFailed)
+        let waiting = wait_until(SERVED_MAX, LOOK_EVERY, look);
+        tell_while("waiting until requests succeed", waiting).await.or_exit(Exit::DrillFailed)
     }
 
     /// Cuts power to nodes, waits until requests succeed again and `meanwhile` has ended, and switches the nodes on
@@ -102,8 +104,7 @@ impl Client {
         // All of them are tried, even if one fails.
         let switched_on = join_all(nodes.iter().map(|node| session.power_on(node))).await;
         switched_on.into_iter().try_for_each(|it| it.map(drop)).or_exit(Exit::DrillFailed)?;
-        let stopped = || Err(CommandError::new(Exit::DrillFailed, "the drill was stopped"));
-        Ok((impact, done.unwrap_or_else(stopped)?))
+        Ok((impact, done.ok_or_else(stopped)??))
     }
 
     /// Returns for each second since a moment how many requests succeeded and how many failed.

@@ -35,6 +35,11 @@ pub(crate) async fn audited(
     done.map(|passed| if passed { Exit::Done } else { Exit::DrillFailed })
 }
 
+/// Returns the error of a drill that Ctrl-C has stopped.
+pub(crate) fn stopped() -> CommandError {
+    CommandError::new(Exit::DrillFailed, "the drill was stopped")
+}
+
 /// Fails if the platform does not allow drills.
 pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> {
     if session.spec().drills {

@@ -86,10 +86,11 @@ impl Session {
 
 #[async_trait]
 impl Platform for Session {
-    async fn observe(&self) -> Result<Inventory, PlatformError> {
-        Session::observe(self)
-            .await
-            .map_err(|error| PlatformError { what: "observe".to_owned(), why: error.message })
+    async fn observe(&self, nodes: &[NodeName]) -> Result<Inventory, PlatformError> {
+        let failed = |why| PlatformError { what: "observe".to_owned(), why };
+        let mut cloud = self.observe_cloud().await.map_err(|error| failed(error.message))?;
+        cloud.cloud.servers.retain(|name, _| nodes.iter().any(|node| node.as_str() == name));
+        Ok(self.ask_nodes(cloud).await)
     }
 
     async fn power_off(&self, node: &NodeName) -> Result<(), PlatformError> {

@@ -73,7 +73,7 @@ impl TestLab {
         assert_eq!(page(), "the first version");
         // Each version has its own port, and a rollback skips the broken one.
         self.place.edit_spec("port = 80\n", "port = 81\n");
-        let say = ["exec", "page", "--", "/bin/busybox", "sh", "-c", "echo $DATABASE_URL"];
+        let say = ["exec", "page", "--", "/bin/busybox", "sh", "-c", "echo $DIRECT_DATABASE_URL"];
         let url = || self.place.ennead(&say).out;
         // The first attempt may reach a replica of the broken version.
         wait_until("a replica says how it logs in", || url().starts_with("postgresql://"));

@@ -3,6 +3,8 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::{ExitCode, Stdio};
 
+use ennead_components::kubelet::PODS_ADDRESS;
+
 use super::checks::Checks;
 use super::deploy::REDIS;
 use super::doors;
@@ -93,10 +95,21 @@ pub(super) fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
     lab.place.ennead(&run).expect_code(0).out
 }
 
+/// Returns the URL in an application's variable, for use on its node, which does not know the pooler's name.
+fn url_for_a_node(lab: &TestLab, app: &str, variable: &str) -> String {
+    let print = ["exec", app, "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
+    lab.place
+        .ennead(&print)
+        .expect_code(0)
+        .out
+        .trim()
+        .replace("pooler.siege.internal", PODS_ADDRESS)
+}
+
 /// Runs SQL with the address and the password in one of the application's variables.
 fn as_application(lab: &TestLab, variable: &str, database: &str, text: &str) -> Answer {
-    let url = in_pod(lab, &format!("echo ${variable}"), "sh");
-    let url = format!("{}/{database}?sslmode=require", url.trim().rsplit_once('/').unwrap().0);
+    let url = url_for_a_node(lab, "evil", variable);
+    let url = format!("{}/{database}?sslmode=require", url.rsplit_once('/').unwrap().0);
     lab.place.ennead(&["ssh", "rest", "--", "psql", &url, "-qAtc", text])
 }
 
@@ -169,11 +182,7 @@ fn expect_closed_databases(lab: &TestLab) {
 }
 
 fn flood(lab: &TestLab) {
-    let url = |app: &str, variable: &str| {
-        let print =
-            ["exec", app, "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
-        lab.place.ennead(&print).expect_code(0).out.trim().to_owned()
-    };
+    let url = |app, variable| url_for_a_node(lab, app, variable);
     as_application(lab, "DIRECT_DATABASE_URL", "evil", "ALTER DATABASE evil CONNECTION LIMIT -1")
         .expect_code(0);
     let urls = [
@@ -181,7 +190,7 @@ fn flood(lab: &TestLab) {
         url("moved", "DIRECT_DATABASE_URL"),
         url("moved", "DATABASE_URL"),
     ];
-    let run = ["ssh", "data", "--", "python3", "-", &urls[0], &urls[1], &urls[2]];
+    let run = ["ssh", "rest", "--", "python3", "-", &urls[0], &urls[1], &urls[2]];
     let flooded = lab.place.ennead_with_input(&run, include_str!("flood.py")).expect_code(0);
     assert!(flooded.out.contains("too many connections for role"), "{flooded:?}");
 }

@@ -18,7 +18,7 @@ use crate::drills::users::{CHANGES, OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::platform::operation;
-use crate::progress::say_with_time;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
 
@@ -163,8 +163,9 @@ async fn lose_worker(
         if elsewhere >= replicas { Ok(client.clock.elapsed()) } else { Err(message) }
     };
     let moved = async |cut| {
-        let ready = wait_until(SERVED_MAX, PODS_EVERY, look).await.or_exit(Exit::DrillFailed)?;
-        Ok(ready.saturating_sub(cut))
+        let waiting = wait_until(SERVED_MAX, PODS_EVERY, look);
+        let ready = tell_while("waiting for replicas on other workers", waiting).await;
+        Ok(ready.or_exit(Exit::DrillFailed)?.saturating_sub(cut))
     };
     client.lose_power(session, &nodes, moved).await
 }

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use ennead_drill::{DrillReport, Progress};
+use ennead_drill::{DrillReport, MarkKind, Progress};
 use serde::Serialize;
+use tokio::sync::watch;
 
 use crate::cli::Global;
 use crate::cli::drill::Asked;
 use crate::drills::database::carry_out;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::progress::say_with_time;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui::{self, Tone};
 
@@ -43,13 +44,37 @@ struct SpreadSeconds {
 pub(super) async fn run(global: &Global, asked: &Asked<'_>) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     let cancel = cancelled_by_ctrl_c()?;
+    let (doing, seen) = watch::channel("starting the drill".to_owned());
     let tell = |progress: Progress| {
         say_with_time(&format!("run {}/{}: {}", progress.run, progress.runs, progress.text));
+        doing.send_replace(doing_after(progress));
     };
-    let (report, folder) =
-        carry_out(&session, global, asked, Arc::default(), &tell, &cancel).await?;
+    let (report, folder) = tokio::select! {
+        ended = carry_out(&session, global, asked, Arc::default(), &tell, &cancel) => ended?,
+        never = keep_telling(seen) => never,
+    };
     show(&report, folder.as_str(), asked.options.json);
     Ok(if report.verdict.passed { Exit::Done } else { Exit::DrillFailed })
+}
+
+fn doing_after(progress: Progress) -> String {
+    let until = match progress.mark {
+        None => return progress.text,
+        Some(MarkKind::FaultAsked | MarkKind::MendAsked) => "the cloud confirms it",
+        Some(MarkKind::FaultConfirmed) => "writes succeed again",
+        Some(MarkKind::MendConfirmed) => "all affected nodes have rejoined",
+        Some(_) => "everything is healthy",
+    };
+    format!("waiting until {until}")
+}
+
+async fn keep_telling<T>(mut doing: watch::Receiver<String>) -> T {
+    loop {
+        let now = doing.borrow_and_update().clone();
+        if tell_while(&now, doing.changed()).await.is_err() {
+            return std::future::pending().await;
+        }
+    }
 }
 
 fn show(report: &DrillReport, folder: &str, json: bool) {
@@ -82,11 +107,15 @@ fn show(report: &DrillReport, folder: &str, json: bool) {
     for reason in &summary.reasons {
         ui::line(format!("  {reason}"));
     }
-    if let Some(rto) = &summary.rto_s {
-        ui::line(format!(
+    match &summary.rto_s {
+        Some(rto) if summary.runs == 1 => {
+            ui::line(format!("  writes stopped for {:.2} s", rto.max))
+        }
+        Some(rto) => ui::line(format!(
             "  writes stopped for {:.2} s (p50), {:.2} s (p95), {:.2} s (longest) in {} runs",
             rto.p50, rto.p95, rto.max, summary.runs
-        ));
+        )),
+        None => {}
     }
     ui::line(format!("  {} of {} acknowledged writes lost", summary.lost, summary.acknowledged));
     if let Some(rejoin) = &summary.rejoin_s {
@@ -95,7 +124,8 @@ fn show(report: &DrillReport, folder: &str, json: bool) {
         } else {
             "the fault"
         };
-        ui::line(format!("  all affected nodes rejoined {:.1} s after {since} (p50)", rejoin.p50));
+        let which = if summary.runs == 1 { "" } else { " (p50)" };
+        ui::line(format!("  all affected nodes rejoined {:.1} s after {since}{which}", rejoin.p50));
     }
     ui::line(format!("  evidence: {folder}"));
 }

@@ -16,7 +16,7 @@ use crate::drills::frame::{audited, healthy, require_permission};
 use crate::drills::users::{OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::say_with_time;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
 
@@ -147,7 +147,8 @@ async fn in_record(
             Err(format!("the addresses of {} are: {}", dns.name, seen.join(", ")))
         }
     };
-    wait_until(SERVED_MAX, RECORD_EVERY, look).await.or_exit(Exit::DrillFailed)
+    let waiting = wait_until(SERVED_MAX, RECORD_EVERY, look);
+    tell_while("waiting for the DNS record", waiting).await.or_exit(Exit::DrillFailed)
 }
 
 /// Returns whether the drill passes. Resolvers cache a record for its TTL.

@@ -14,12 +14,12 @@ use crate::apps::find;
 use crate::cli::Global;
 use crate::cli::drill::LoadArgs;
 use crate::drills::cost::{Cost, Reading, cost};
-use crate::drills::frame::{audited, require_permission};
+use crate::drills::frame::{audited, require_permission, stopped};
 use crate::drills::load::{Answers, Load};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
+use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
 /// How long the platform is measured without the drill's requests.
@@ -55,7 +55,10 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
         let before = Reading::take(&session, &clock).await?;
         let what = format!("sending {rate} requests a minute over {connections} connections");
         say_with_time(&what);
-        let answers = tell_while(&what, load.send()).await?;
+        // Without this, Ctrl-C would end ennead and leave the load running.
+        let cancel = cancelled_by_ctrl_c()?;
+        let sent = cancel.run_until_cancelled(tell_while(&what, load.send())).await;
+        let answers = sent.ok_or_else(stopped)??;
         let after = Reading::take(&session, &clock).await?;
         let cost = cost(&spec.fleet, &[quiet, before, after], answers.sent);
         let passed = answers.failed == 0 && answers.rate >= f64::from(rate) * RATE_LEAST;
