@@ -134,7 +134,7 @@ pub struct Component {
     /// What users notice while no instance runs, and what is lost with the last one's disk.
     pub without: &'static str,
     /// Whether it can be removed from a running node, by stopping its units and deleting its files.
-    pub can_leave: bool,
+    pub can_leave: fn(&Inventory) -> bool,
     /// Its secrets that cannot change while it runs, each with the reason and what to do after a leak. Commands that
     /// change secrets refuse them.
     pub kept_secrets: &'static [(&'static str, &'static str)],
@@ -158,7 +158,7 @@ impl Component {
             check: |_| Vec::new(),
             holds_data: false,
             without: "",
-            can_leave: true,
+            can_leave: |_| true,
             kept_secrets: &[],
             observe: |_| Box::pin(async { Ok(Observed::default()) }),
             warnings: |_, _| Vec::new(),

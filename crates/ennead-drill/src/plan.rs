@@ -211,7 +211,10 @@ fn probe_for(fleet: &Fleet, touched: &[NodeName], what: &str) -> Result<NodeName
 }
 
 /// Refuses a fault after which etcd would have no majority, because then there could be no primary.
-fn survives(fleet: &Fleet, lost: &[NodeName], what: &str) -> Result<(), DrillError> {
+///
+/// # Errors
+/// [`DrillError::NoMajority`], which names the fault with `what`.
+pub fn survives(fleet: &Fleet, lost: &[NodeName], what: &str) -> Result<(), DrillError> {
     let (gone, all) = (voters(fleet, lost), fleet.running(ETCD).count());
     if all == 0 || (all - gone) * 2 > all {
         return Ok(());

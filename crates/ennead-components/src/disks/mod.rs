@@ -5,6 +5,7 @@ mod homes;
 mod plan;
 
 use ennead_host::{Command, Host};
+use ennead_model::Inventory;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use homes::{Moves, data_stays, moves};
@@ -30,11 +31,20 @@ pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "tang"],
     everywhere: |context| context.options.disks.encrypted || context.options.postgres.volume_gb > 0,
     check: check::check,
-    can_leave: false,
+    can_leave: is_unused,
     observe: |host| Box::pin(observe(host)),
     warnings,
     ..Component::new(NAME, &plan::declare)
 };
+
+/// Returns whether every node says that it has moved no folder yet, as after a first attempt that failed.
+pub(crate) fn is_unused(inventory: &Inventory) -> bool {
+    inventory.nodes.values().all(|node| {
+        let Some(facts) = node.known() else { return false };
+        let seen = facts.components.get(NAME);
+        seen.is_none_or(|it| it.facts.get("folders").is_some_and(|count| count == "0"))
+    })
+}
 
 /// What `disks observe` prints.
 #[derive(Deserialize)]

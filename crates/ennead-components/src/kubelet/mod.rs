@@ -22,7 +22,7 @@ pub static COMPONENT: Component = Component {
     after: &["wireguard", "disks", "kubernetes", "pooler"],
     check: check::check,
     // If the component left a node, the pods' containers and networks would stay behind.
-    can_leave: false,
+    can_leave: |_| false,
     offers: &|context, node| plan::declare(context, node, 0),
     without: "all applications pause",
     ..Component::new(NAME, &declare)

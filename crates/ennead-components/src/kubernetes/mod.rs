@@ -45,7 +45,7 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     // If the component left a node, workers would still use the node's address, and the cluster would still list the
     // node.
-    can_leave: false,
+    can_leave: |_| false,
     kept_secrets: &[(
         plan::SECRET,
         "the cluster could not read its data with a new one; the secret works only inside the private network",

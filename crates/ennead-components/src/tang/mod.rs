@@ -4,7 +4,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 pub use crate::NoOptions as Options;
 use crate::action::{file, script, succeeds, tcp, unit, unit_off};
-use crate::{Component, Context, Declaration, Peers};
+use crate::{Component, Context, Declaration, Peers, disks};
 
 const NAME: &str = "tang";
 pub(crate) const PORT: u16 = 7500;
@@ -20,7 +20,7 @@ const DEADLINE_S: u32 = 30;
 pub static COMPONENT: Component = Component {
     after: &["base", "firewall", "wireguard"],
     everywhere: |context| context.options.disks.encrypted,
-    can_leave: false,
+    can_leave: disks::is_unused,
     ..Component::new(NAME, &declare)
 };
 

@@ -39,7 +39,7 @@ pub(super) fn refuse(input: &PlanInput<'_>, components: &[&'static Component]) -
         let has_cluster = component.holds_data
             && !component.declare(&context, fleet.nodes.get(&node)?).leave.is_empty();
         let back = format!("add {name} to {node} in the spec again");
-        let (why, hint, destroys) = if !component.can_leave {
+        let (why, hint, destroys) = if !(component.can_leave)(inventory) {
             let hint = format!("{back}, or replace the node with one of another name");
             ("it cannot be removed from a node", hint, None)
         } else if has_cluster && fleet.running(name).next().is_none() {

@@ -44,7 +44,7 @@ pub(crate) enum DrillCommand {
     },
     /// Cut power to all load balancers of a site
     SiteEntryLoss {
-        /// Site to cut off from users; default: the first of the entry
+        /// Site to cut off from users; default: the first that the platform can lose
         #[arg(long, value_parser = SiteName::from_str)]
         site: Option<SiteName>,
     },

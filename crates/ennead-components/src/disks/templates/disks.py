@@ -303,6 +303,7 @@ def wait_until_open():
 
 def observe():
     facts = {"encrypted": " ".join(it for it, entry in homes().items() if "/encrypted/" in entry["home"])}
+    facts["folders"] = str(len(homes()))
     if os.path.ismount(VOLUME):
         space = shutil.disk_usage(VOLUME)
         facts["volume_used_percent"] = str(100 * space.used // (space.used + space.free))

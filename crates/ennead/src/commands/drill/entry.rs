@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ennead_drill::plan::survives;
 use ennead_drill::{Drill, LB_LOSS, SITE_ENTRY_LOSS};
 use ennead_host::clock::wait_until;
 use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
@@ -66,8 +67,14 @@ fn plan<'a>(
     };
     let places =
         fleet.entries.values().flat_map(|entry| entry.sites.iter().map(move |it| (entry, it)));
-    let (entry, site) =
-        places.into_iter().find(|(entry, at)| fits(entry, at)).ok_or_else(|| {
+    // Without etcd's majority, nobody may change the DNS record.
+    let has_majority = |entry: &Entry, at: &SiteName| {
+        survives(fleet, &holders(entry, at), &format!("the entry in {at}"))
+    };
+    let places = places.filter(|(entry, at)| fits(entry, at));
+    let (entry, site) = places
+        .min_by_key(|(entry, at)| is_whole_site && has_majority(entry, at).is_err())
+        .ok_or_else(|| {
             let needs = if is_whole_site { "two sites" } else { "two load balancers in a site" };
             refuse(&format!("an entry with {needs} is needed"), "see [entries] in the spec")
         })?;
@@ -78,6 +85,9 @@ fn plan<'a>(
     };
     let lost = facts(site)?;
     if is_whole_site {
+        has_majority(entry, site).map_err(|error| {
+            refuse(&error.to_string(), "`ennead check --survive` shows what may be lost")
+        })?;
         let others = entry.sites.iter().filter(|other| *other != site);
         let asked =
             others.map(|other| Ok(facts(other)?.ip)).collect::<Result<_, CommandError>>()?;
