@@ -15,6 +15,8 @@ use crate::component::{ComponentError, Facts, Observed};
 
 const NAME: &str = "disks";
 const PROGRAM: &str = "/etc/ennead/disks";
+/// Where the program records each folder, before it moves it.
+const HOMES_PATH: &str = "/var/lib/ennead/homes.json";
 const UNIT: &str = "ennead-disks.service";
 /// Usage of the volume in percent from which `status` warns.
 const VOLUME_WARNING: u32 = 85;
@@ -23,7 +25,8 @@ const VOLUME_WARNING: u32 = 85;
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// Whether data, logs and keys are encrypted on every node. Default false; all presets say true. Effect of a change:
-    /// each program's data is copied and the program restarts, one instance after another. It cannot be switched off.
+    /// each program's data is copied and the program restarts, one instance after another. Once a folder has moved, it cannot be
+    /// switched off.
     pub encrypted: bool,
 }
 
@@ -31,18 +34,26 @@ pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "tang"],
     everywhere: |context| context.options.disks.encrypted || context.options.postgres.volume_gb > 0,
     check: check::check,
-    can_leave: is_unused,
+    can_leave: |inventory| all_say(inventory, NO_FOLDERS),
     observe: |host| Box::pin(observe(host)),
     warnings,
     ..Component::new(NAME, &plan::declare)
 };
 
-/// Returns whether every node says that it has moved no folder yet, as after a first attempt that failed.
-pub(crate) fn is_unused(inventory: &Inventory) -> bool {
+/// Facts of a node that has moved no folder, as after a first attempt that failed.
+const NO_FOLDERS: (&str, &str) = ("folders", "0");
+const NOTHING_ENCRYPTED: (&str, &str) = ("encrypted", "");
+
+/// Returns whether it is certain that no node needs `tang`.
+pub(crate) fn encrypts_nothing(inventory: &Inventory) -> bool {
+    all_say(inventory, NOTHING_ENCRYPTED)
+}
+
+fn all_say(inventory: &Inventory, (fact, value): (&str, &str)) -> bool {
     inventory.nodes.values().all(|node| {
         let Some(facts) = node.known() else { return false };
         let seen = facts.components.get(NAME);
-        seen.is_none_or(|it| it.facts.get("folders").is_some_and(|count| count == "0"))
+        seen.is_none_or(|it| it.facts.get(fact).is_some_and(|said| said == value))
     })
 }
 
@@ -54,6 +65,11 @@ struct Seen {
 }
 
 async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
+    if host.facts(PROGRAM.into()).await?.is_none() && host.facts(HOMES_PATH.into()).await?.is_none()
+    {
+        let facts = [NO_FOLDERS, NOTHING_ENCRYPTED].map(|it| (it.0.to_owned(), it.1.to_owned()));
+        return Ok(Observed { facts: facts.into(), ..Observed::default() });
+    }
     let output = host.run_ok(&Command::new(PROGRAM).arg("observe")).await?;
     let Seen { facts, drift } = serde_json::from_slice(&output.stdout)
         .map_err(|error| ComponentError::Answer { component: NAME, what: error.to_string() })?;
@@ -66,4 +82,40 @@ fn warnings(node: &str, facts: &Facts) -> Vec<String> {
         format!("the volume of {node} is {used} % full; raise `volume_gb`, then run `ennead up`")
     });
     full.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::{Known, NodeFacts, Observation};
+
+    use super::*;
+
+    #[test]
+    fn only_what_is_certainly_unused_can_be_removed() {
+        let can_leave = |said: &[(&str, &str)], is_one_silent: bool| {
+            let facts = said.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
+            let health = Known::unknown("not asked");
+            let seen = Observation { applied: None, drift: Vec::new(), health, role: None, facts };
+            let node = NodeFacts {
+                generation: 1,
+                ennead: String::new(),
+                os: String::new(),
+                memory_bytes: 0,
+                disk_free_bytes: 0,
+                disk_bytes: 0,
+                components: [(NAME.parse().unwrap(), seen)].into(),
+            };
+            let mut inventory = Inventory::empty();
+            inventory.nodes.insert("one".parse().unwrap(), Known::Known(node));
+            if is_one_silent {
+                inventory.nodes.insert("two".parse().unwrap(), Known::unknown("no answer"));
+            }
+            [&COMPONENT, &crate::tang::COMPONENT].map(|it| (it.can_leave)(&inventory))
+        };
+        assert_eq!(can_leave(&[NO_FOLDERS, NOTHING_ENCRYPTED], false), [true, true]);
+        assert_eq!(can_leave(&[NO_FOLDERS, NOTHING_ENCRYPTED], true), [false, false]);
+        assert_eq!(can_leave(&[("folders", "1"), NOTHING_ENCRYPTED], false), [false, true]);
+        assert_eq!(can_leave(&[("folders", "1"), ("encrypted", "/data")], false), [false, false]);
+        assert_eq!(can_leave(&[], false), [false, false]);
+    }
 }

@@ -20,7 +20,7 @@ const DEADLINE_S: u32 = 30;
 pub static COMPONENT: Component = Component {
     after: &["base", "firewall", "wireguard"],
     everywhere: |context| context.options.disks.encrypted,
-    can_leave: disks::is_unused,
+    can_leave: disks::encrypts_nothing,
     ..Component::new(NAME, &declare)
 };
 

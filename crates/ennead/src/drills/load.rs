@@ -52,8 +52,9 @@ impl Load<'_> {
         let requests = ((ramp_s + f64::from(self.seconds)) / interval_s).ceil() as u32 + 1;
         let life_s = f64::from(requests) * interval_s + GRACE_S;
         let run = async |address: &Ipv4Addr| {
-            let script =
-                r#"ulimit -n "$(ulimit -Hn)"; exec h2load --log-file /dev/fd/3 "$@" 3>&1 >&2"#;
+            // The requests must end with ennead, even if it is killed.
+            let script = r#"ulimit -n "$(ulimit -Hn)"
+                exec setpriv --pdeathsig KILL h2load --log-file /dev/fd/3 "$@" 3>&1 >&2"#;
             let options = format!(
                 "--h1 --connect-to {address}:443 --clients {each} --requests {} --rps {} --rate 1 \
                  --rate-period {period_ms}ms --connection-active-timeout {life_s:.0}s",

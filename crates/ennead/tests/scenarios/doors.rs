@@ -16,7 +16,7 @@ pub(super) fn offer_every_certificate(lab: &TestLab) {
     let spec = ennead_spec::parse_spec(&lab.place.spec(), Catalogue::embedded()).spec.unwrap();
     let inventory = Inventory::empty();
     let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
-    let mut steal = vec!["mkdir -p /root/stolen; cd /root/stolen".to_owned()];
+    let mut steal = vec!["umask 077; mkdir -p /root/stolen; cd /root/stolen".to_owned()];
     for (node, certificates) in wanted(&context).certificates {
         let clients = certificates.iter().filter(|it| it.usage != Usage::Server);
         let print = clients.map(|it| {

@@ -55,7 +55,6 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
         let before = Reading::take(&session, &clock).await?;
         let what = format!("sending {rate} requests a minute over {connections} connections");
         say_with_time(&what);
-        // Without this, Ctrl-C would end ennead and leave the load running.
         let cancel = cancelled_by_ctrl_c()?;
         let sent = cancel.run_until_cancelled(tell_while(&what, load.send())).await;
         let answers = sent.ok_or_else(stopped)??;
