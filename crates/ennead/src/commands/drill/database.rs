@@ -109,7 +109,7 @@ fn show(report: &DrillReport, folder: &str, json: bool) {
     }
     match &summary.rto_s {
         Some(rto) if summary.runs == 1 => {
-            ui::line(format!("  writes stopped for {:.2} s", rto.max))
+            ui::line(format!("  writes stopped for {:.2} s", rto.max));
         }
         Some(rto) => ui::line(format!(
             "  writes stopped for {:.2} s (p50), {:.2} s (p95), {:.2} s (longest) in {} runs",
