@@ -78,6 +78,10 @@ fn measure() -> anyhow::Result<String> {
             break;
         }
     }
+    // Lines that are dropped cost little, and would make the figures look better than they are.
+    let dropped =
+        output(&mut on("data", "journalctl -qu systemd-journald -g ^Suppressed || true"))?;
+    anyhow::ensure!(dropped.is_empty(), "the journal has dropped lines: {dropped}");
     writeln!(
         page,
         "\nThe same program on a bare PostgreSQL, without TLS, pooler and logs, takes {:.0} microseconds at {PLAN_RATE} a minute.",
