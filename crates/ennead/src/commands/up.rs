@@ -77,7 +77,10 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     if !seen.1.blocked.is_empty() {
         return show(&seen.1, args.json);
     }
-    if args.allow_older {
+    // The audit log outlives a platform that was deleted without `ennead down`, for example with its lab.
+    let is_new =
+        seen.0.cloud.servers.is_empty() && seen.0.cloud.volumes.is_empty() && !args.restore;
+    if args.allow_older || is_new {
         session.allow_older();
     } else if !seen.1.steps.is_empty() {
         session.require_newest().await?;

@@ -49,6 +49,12 @@ pub(super) fn run() -> ExitCode {
         a_dropped_node_keeps_its_data_until_its_loss_is_permitted,
     );
     checks.run("no secret is where others could read it", expect_no_secret_outside);
+    checks.run("after `lab down`, another folder starts afresh", |lab| {
+        for command in ["down", "up"] {
+            lab.place.ennead(&["lab", command]).expect_code(0);
+        }
+        lab.place.ennead(&["--spec", "elsewhere/ennead.toml", "up"]).expect_code(0);
+    });
     checks.finish()
 }
 
