@@ -2,9 +2,9 @@
 
 use super::objects::{Cause, Metadata, Objects, Phase, Pod};
 
-/// Reasons of waiting containers that do not resolve themselves.
-const PERMANENT: [&str; 4] =
-    ["CrashLoopBackOff", "CreateContainerConfigError", "CreateContainerError", "RunContainerError"];
+/// Reasons of waiting containers that do not resolve themselves. Not `CreateContainerConfigError` and
+/// `CreateContainerError`: a busy kubelet also reports its own timeouts that way, and tries again.
+const PERMANENT: [&str; 2] = ["CrashLoopBackOff", "RunContainerError"];
 
 /// The state of a rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,8 +12,10 @@ use ennead_spec::{Spec, parse_spec};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Timing};
+use super::objects::{Kind, Objects};
 use super::registries::push_to_all;
 use super::release::roll_out;
+use super::rollout::{Rollout, of_job};
 use crate::error::CommandError;
 
 fn spec(settings: &str) -> Spec {
@@ -144,6 +146,16 @@ async fn a_first_version_that_cannot_serve_is_removed_with_the_reason() {
         assert!(error.message.ends_with(why), "{error:?}");
         assert_eq!(count(&host, "delete deployment,service,pdb"), 1, "{why}");
     }
+}
+
+#[test]
+fn a_timeout_of_a_busy_kubelet_is_waited_for() {
+    let message = "failed to sync secret cache: timed out waiting for the condition";
+    let waiting = json!({ "reason": "CreateContainerConfigError", "message": message });
+    let pods = json!({ "items": [pod("new", &json!({ "state": { "waiting": waiting } }))] });
+    let seen = Objects::read(&[Kind::Pod], &pods.to_string());
+    let rollout = of_job(&seen.unwrap());
+    assert!(matches!(rollout, Rollout::Waits(wait) if wait.why.ends_with(message)));
 }
 
 #[tokio::test]
