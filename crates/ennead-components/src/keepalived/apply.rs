@@ -28,12 +28,26 @@ table inet ennead-defer {
 }
 ";
 
-/// Ends the users' connections in good order, because the move breaks those that are still open. Keepalived takes 2 to 4
-/// seconds to give the address up, which is the time for requests in progress.
-async fn drain(host: &dyn Host) -> Result<(), ComponentError> {
+/// How long requests in progress get to finish. Keepalived gives the address up after 2 seconds at the earliest.
+const FINISH_MAX: Duration = Duration::from_millis(1500);
+/// Makes `ss` list the connections of users to public addresses.
+const OF_USERS: &str = "--no-header --tcp state established ( sport = :80 or sport = :443 ) \
+    and not ( src 10.0.0.0/8 or src 172.16.0.0/12 or src 192.168.0.0/16 or src 127.0.0.0/8 )";
+
+/// Ends the users' connections in good order, because the move would break them without telling anybody.
+async fn drain(host: &dyn Host, give_up: &Command) -> Result<(), ComponentError> {
     host.run_ok(&Command::new("nft").args(["--file", "-"]).stdin(DEFER)).await?;
-    // The old process closes idle connections, and the others after their response. If none runs, nobody is connected.
+    // The old process closes each connection after its next response. If none runs, nobody is connected.
     host.run(&Command::new("systemctl").args(["reload", "haproxy.service"])).await?;
+    host.run_ok(give_up).await?;
+    let list = Command::new("ss").args(OF_USERS.split(' '));
+    let ended = wait_until(FINISH_MAX, PAUSE, || async {
+        let open = host.run_ok(&list).await.map_err(|error| error.to_string())?.stdout_text();
+        if open.is_empty() { Ok(()) } else { Err("users are connected".to_owned()) }
+    });
+    if ended.await.is_err() {
+        host.run(&Command::new("ss").arg("--kill").args(OF_USERS.split(' '))).await?;
+    }
     Ok(())
 }
 
@@ -41,9 +55,11 @@ pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, Component
     let is_out = host.read(OUT_OF_USE.into()).await?.is_some();
     match verb {
         "hand-over-address" => {
-            host.run_ok(&Command::new("touch").arg(OUT_OF_USE)).await?;
+            let give_up = Command::new("touch").arg(OUT_OF_USE);
             if observe(host).await?.role.as_deref() == Some("master") {
-                drain(host).await?;
+                drain(host, &give_up).await?;
+            } else {
+                host.run_ok(&give_up).await?;
             }
             let moved = wait_until(MOVE_MAX, PAUSE, || async {
                 match observe(host).await.map_err(|error| error.to_string())?.role.as_deref() {

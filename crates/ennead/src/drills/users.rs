@@ -69,7 +69,7 @@ impl Users<'_> {
 /// Sends a request. Any status below 500 counts as served: whether the page exists is up to the application.
 async fn served(request: reqwest::RequestBuilder) -> Result<(), String> {
     match request.send().await {
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(crate::error::chain(&error)),
         Ok(answer) if answer.status() >= StatusCode::INTERNAL_SERVER_ERROR => {
             Err(format!("status {}", answer.status()))
         }

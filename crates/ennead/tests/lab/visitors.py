@@ -1,5 +1,5 @@
 # Tests a real HAProxy with the configuration of a public load balancer.
-import base64, hashlib, http.server, json, os, re, socket, socketserver, ssl, subprocess, sys, threading, time
+import base64, hashlib, http.server, json, os, re, signal, socket, socketserver, ssl, subprocess, sys, threading, time
 
 # All timeouts are divided by this.
 SPEED = 20
@@ -124,7 +124,7 @@ def begin():
     while time.monotonic() < deadline and haproxy.poll() is None:
         try:
             if ask(STRANGER)[0] == 200:
-                return log
+                return haproxy, log
         except OSError:
             pass
         time.sleep(0.1)
@@ -295,12 +295,26 @@ def all_at_once(*works):
         sys.exit("\n".join(failures))
 
 
+def a_reload_keeps_idle_connections(haproxy):
+    with connect(PROXY) as connection:
+        connection.sendall(head("/api/echo", []))
+        assert read(connection)[0] == 200
+        # What the old process gets in a reload.
+        haproxy.send_signal(signal.SIGUSR1)
+        while subprocess.check_output(["ss", "-Hlt", "sport = :443"]):
+            time.sleep(0.1)
+        connection.sendall(head("/api/echo", []))
+        status, headers, _ = read(connection)
+        assert (status, headers.get("connection")) == (200, "close"), headers
+
+
 if __name__ == "__main__":
     write_files(SPEED)
-    log = begin()
+    haproxy, log = begin()
     addresses(log)
     schemes()
     challenges()
     internal_applications()
     limits()
     all_at_once(long_answer, large_upload, silent_events, silent_web_socket, slow_headers_are_cut, a_silent_body_is_cut, one_visitor_does_not_hold_everything)
+    a_reload_keeps_idle_connections(haproxy)
