@@ -17,7 +17,7 @@ pub const VERSION: &str = "ennead/version";
 pub const ORIGIN: &str = "ennead/origin";
 /// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers and workers stop
 /// sending them within one second.
-const DRAIN_S: u32 = 3;
+pub const DRAIN_S: u32 = 3;
 /// Grace period in seconds, drain time included: a replica that has not exited by then is killed.
 const STOP_MAX_S: u32 = 60;
 /// Name of the container port. Services refer to it, so that each version can use a different number.

@@ -138,7 +138,18 @@ impl Cluster {
     /// Waits until all replicas of an application run its newest version, and no other version runs.
     pub(crate) async fn rolled_out(&self, app: &AppName) -> Result<(), Failure> {
         let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
-        self.follow(app, &kinds, &format!("app={app}"), ROLLOUT_MAX, of_deployment).await
+        let selector = format!("app={app}");
+        self.follow(app, &kinds, &selector, ROLLOUT_MAX, of_deployment).await?;
+        // Kubernetes no longer counts a replica that is stopping, but load balancers still send it requests for a
+        // moment. After the drain time it gets none, even if it is slow to exit or its worker is lost.
+        let drain = Duration::from_secs(kubernetes::apps::DRAIN_S.into());
+        let gone = wait_until(drain, PAUSE, || async {
+            let seen = self.get(&[Kind::Pod], &selector).await.map_err(|error| error.message)?;
+            let is_stopping = seen.pods.iter().any(|pod| pod.metadata.deletion_timestamp.is_some());
+            if is_stopping { Err("an old replica is stopping".to_owned()) } else { Ok(()) }
+        });
+        drop(gone.await);
+        Ok(())
     }
 
     /// Watches objects until they are ready or have failed, and reports what is missing. A running pod may take up to

@@ -148,6 +148,27 @@ async fn a_first_version_that_cannot_serve_is_removed_with_the_reason() {
     }
 }
 
+#[tokio::test]
+async fn a_rollout_ends_after_the_last_old_replica_has_stopped_serving() {
+    let status = json!({ "replicas": 1, "availableReplicas": 1, "updatedReplicas": 1 });
+    let deployment = json!({ "spec": { "replicas": 1 }, "status": status });
+    let old = json!({ "metadata": { "deletionTimestamp": "2026-12-20T10:00:00Z" } });
+    let looks = std::cell::Cell::new(0);
+    let host = Arc::new(FakeHost::new("control").respond(move |ran| {
+        let pods = if looks.replace(looks.get() + 1) < 2 { json!([old]) } else { json!([]) };
+        let lists = [("/deployments", json!([deployment])), ("/replicasets", json!([]))];
+        let asked = lists.into_iter().chain([("/pods", pods)]).filter(|it| ran.line.contains(it.0));
+        let lists: Vec<String> = asked.map(|it| json!({ "items": it.1 }).to_string()).collect();
+        Some(output(0, &lists.concat(), ""))
+    }));
+    let spec = spec("");
+    let server = spec.fleet.nodes.values().next().unwrap().clone();
+    let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
+    let cluster = Cluster { host: host.clone(), server, timing };
+    assert!(cluster.rolled_out(&spec.fleet.apps["shop"].name).await.is_ok());
+    assert_eq!(count(&host, "/pods"), 3);
+}
+
 #[test]
 fn a_timeout_of_a_busy_kubelet_is_waited_for() {
     let message = "failed to sync secret cache: timed out waiting for the condition";
