@@ -223,3 +223,24 @@ fn restart_if_changed(unit: &str, path: &str) -> NodeAction {
         deadline_s: COMMAND_DEADLINE_S,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::{Command, Host as _, LocalHost};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_on_an_interface_that_is_down_does_not_count() {
+        let script = render(&PrivateAddress { address: Ipv4Addr::new(10, 9, 0, 1) });
+        let network = "ip link add a0 type veth peer name b0 && ip address add 10.9.0.1/32 dev a0";
+        let check = async |state: &str| {
+            let line = format!("{network} && ip link set a0 {state} && sh -c \"$0\"");
+            let command = Command::new("unshare").args(["-rn", "sh", "-c", &line, &script]);
+            LocalHost::new("this machine").run(&command).await.unwrap()
+        };
+        let up = check("up").await;
+        assert!(up.success(), "{}", up.stderr_tail());
+        assert!(check("down").await.stderr_tail().contains("10.9.0.1 is not on this node"));
+    }
+}
