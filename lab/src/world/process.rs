@@ -87,14 +87,19 @@ impl Run {
         let Some(process) = Process::hold(self.process) else { return Ok(None) };
         // Checked after the process was opened, to detect a reused id.
         let stat = stat(self.process).unwrap_or_default();
-        let state_is_dead = stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('Z'));
         let same = parse_stat(&stat).is_some_and(|(_, started)| started == self.started);
-        Ok((same && !state_is_dead).then_some(process))
+        Ok((same && !has_ended(&stat)).then_some(process))
     }
 }
 
 fn stat(process: i32) -> Option<String> {
     files::read_text(Utf8Path::new(&format!("/proc/{process}/stat"))).ok().flatten()
+}
+
+/// Returns whether a process waits for its parent (`Z`), or its parent is collecting it right now (`X`). Whoever is
+/// woken by its end runs at the same moment as the parent, and sees both. Source: `proc_pid_stat`(5).
+fn has_ended(stat: &str) -> bool {
+    stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with(['Z', 'X']))
 }
 
 /// Returns the process id and start time. The name between them may contain any characters.
@@ -133,6 +138,12 @@ mod tests {
     fn a_start_time_is_found_behind_any_name() {
         assert_eq!(parse_stat(STAT), Some((7, "8812".to_owned())));
         assert_eq!(parse_stat(""), None);
+    }
+
+    #[test]
+    fn a_process_has_ended_also_while_its_parent_collects_it() {
+        let ended = ["R", "S", "D", "Z", "X"].map(|state| has_ended(&STAT.replace('S', state)));
+        assert_eq!(ended, [false, false, false, true, true]);
     }
 
     #[test]
