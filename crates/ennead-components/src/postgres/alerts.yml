@@ -25,7 +25,7 @@ groups:
           summary: "Patroni is paused: no replica takes over if the primary dies"
           runbook: "`ennead ssh NODE -- patronictl -c /etc/patroni/config.yml resume` on a database node"
       - alert: DatabaseSwitched
-        expr: sum by (instance) (patroni_primary) == 1 and sum by (instance) (patroni_primary offset 2m) == 0
+        expr: sum by (instance) (patroni_primary) == 1 and min by (instance) (min_over_time(patroni_primary[2m])) == 0
         labels: { severity: info }
         annotations:
           summary: "{{ $labels.instance }} became the database's primary"

@@ -103,6 +103,18 @@ tests:
       - expr: ALERTS{alertname="DatabaseSwitched", alertstate="firing"}
         eval_time: 3m
         exp_samples: [{ labels: 'ALERTS{alertname="DatabaseSwitched", alertstate="firing", instance="d2", severity="info"}', value: 1 }]
+  - name: there and back again, on a platform that is one minute old
+    interval: 15s
+    input_series:
+      - { series: 'patroni_primary{instance="d1"}', values: "1x3 0x1 1x30" }
+      - { series: 'patroni_primary{instance="d2"}', values: "0x3 1x1 0x30" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="DatabaseSwitched", alertstate="firing"}
+        eval_time: 1m
+        exp_samples: [{ labels: 'ALERTS{alertname="DatabaseSwitched", alertstate="firing", instance="d2", severity="info"}', value: 1 }]
+      - expr: ALERTS{alertname="DatabaseSwitched", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: [{ labels: 'ALERTS{alertname="DatabaseSwitched", alertstate="firing", instance="d1", severity="info"}', value: 1 }]
   - name: a forgotten pause
     interval: 1m
     input_series:
