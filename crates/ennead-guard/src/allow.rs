@@ -117,7 +117,7 @@ impl fmt::Display for Refusal {
             Self::NotLeading => {
                 write!(f, "this guard does not lead, or its leadership ends too soon")
             }
-            Self::StateUnknown => write!(f, "it has no recent answer from etcd"),
+            Self::StateUnknown => write!(f, "it has no usable answer from etcd"),
             Self::NotTheHolder { holder: Some(holder) } => {
                 write!(f, "the leader key is held by {holder}")
             }

@@ -341,7 +341,7 @@ async fn an_unreadable_key_of_patroni_disarms_the_guard_and_is_reported() {
     // By then, the data from the last successful read is too old.
     ennead_host::clock::pause_for(Duration::from_millis(CLUSTER_MAX_AGE_MS)).await;
     platform.freeze().await;
-    platform.until_evidence("no recent answer from etcd").await;
+    platform.until_evidence("no usable answer from etcd").await;
     assert!(platform.store.read_lease().await.unwrap().is_some());
     assert_eq!(platform.power().await, "running");
     put(&platform.store, &platform.store.keys.config(), "{}", None).await;
