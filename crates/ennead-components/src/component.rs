@@ -126,6 +126,8 @@ pub struct Component {
     pub everywhere: fn(&Context<'_>) -> bool,
     pub place: fn(&Options, &mut BTreeMap<NodeName, Node>),
     pub has_quorum: bool,
+    /// Whether its instances elect a leader. Without one, they serve nobody, and none becomes healthy alone.
+    pub has_leader: bool,
     pub declare: &'static Declare,
     pub offers: &'static Declare,
     pub check: fn(&Context<'_>) -> Vec<Finding>,
@@ -153,6 +155,7 @@ impl Component {
             everywhere: |_| false,
             place: |_, _| {},
             has_quorum: false,
+            has_leader: false,
             declare,
             offers: declare,
             check: |_| Vec::new(),

@@ -7,7 +7,7 @@ mod stand_in;
 
 use std::collections::BTreeMap;
 
-use ennead_model::{Fleet, Inventory, NodeName, Plan, StepAction};
+use ennead_model::{Fleet, Inventory, NodeName, Plan, ServerFacts, Step, StepAction};
 use ennead_planner::plan::{plan_with, render_plan};
 use ennead_spec::Spec;
 use generate::any_spec;
@@ -108,7 +108,19 @@ enum Event {
     Recover,
 }
 
-const NAMES: [&str; 6] = ["base", "wireguard", "etcd", "postgres", "pgbouncer", "haproxy"];
+/// The quorums are named more often, because the hard cases need several faults in one of them.
+const NAMES: [&str; 10] = [
+    "base",
+    "wireguard",
+    "etcd",
+    "etcd",
+    "etcd",
+    "postgres",
+    "postgres",
+    "postgres",
+    "pgbouncer",
+    "haproxy",
+];
 
 fn component(index: Index) -> &'static str {
     NAMES[index.index(NAMES.len())]
@@ -120,8 +132,8 @@ fn any_event() -> impl Strategy<Value = Event> {
         1 => any::<Index>().prop_map(Event::Revise),
         1 => any::<Index>().prop_map(Event::Silence),
         1 => any::<Index>().prop_map(Event::PowerOff),
-        1 => pair().prop_map(|(node, name)| Event::Break(node, name)),
-        1 => pair().prop_map(|(node, name)| Event::Drift(node, name)),
+        6 => pair().prop_map(|(node, name)| Event::Break(node, name)),
+        3 => pair().prop_map(|(node, name)| Event::Drift(node, name)),
         1 => pair().prop_map(|(node, name)| Event::Fail(node, name)),
         3 => Just(Event::Up),
         2 => (any::<Index>(), any::<bool>()).prop_map(|(node, off)| Event::UpTooLate(node, off)),
@@ -195,7 +207,8 @@ proptest! {
     ) {
         let operator = operator(&spec);
         run(operator.up());
-        let nodes = operator.fleet.nodes.keys().cloned().collect();
+        let members = ["etcd", "postgres"].into_iter().flat_map(|name| operator.fleet.running(name));
+        let nodes = operator.fleet.nodes.values().chain(members).map(|it| it.name.clone()).collect();
         let (revisions, failing) = (BTreeMap::new(), Vec::new());
         let mut story = Story { operator, nodes, revisions, failing };
         for event in &events {
@@ -204,6 +217,11 @@ proptest! {
             prop_assert!(violations.is_empty(), "{event:?}: {violations:?}");
         }
         story.recover();
+        // While a member is off, only harmless repairs are tried. They fail if it returns broken and they are a minority.
+        let servers = story.operator.world.inventory().cloud.servers;
+        if !servers.values().all(ServerFacts::is_running) {
+            run(story.operator.up());
+        }
         let last = run(story.operator.up());
         prop_assert!(last.is_empty(), "{}", render_plan(&last));
         let violations = story.operator.world.violations();
@@ -276,23 +294,44 @@ fn crm_without_majority() -> (Operator, Vec<NodeName>) {
     (operator, names)
 }
 
+/// All workers look broken while Kubernetes' control plane is away, but their pods still serve.
 #[test]
-fn without_a_majority_clearly_broken_members_are_repaired_first() {
-    let (operator, names) = crm_without_majority();
-    operator.world.break_instance(&names[2], "postgres");
+fn workers_that_only_look_broken_are_changed_one_after_another() {
+    let mut operator = crm();
+    operator.components = ennead_components::ALL.to_vec();
+    run(operator.up());
+    for node in operator.fleet.running("kubelet") {
+        operator.world.break_instance(&node.name, "kubelet");
+        operator.world.drift(&node.name, "kubelet", "somebody was here");
+    }
     let plan = operator.plan();
-    let of = |node: &NodeName| {
-        let is_it = |step: &&ennead_model::Step| {
-            step.component().is_some_and(|name| name.as_str() == "postgres")
-                && step.id.0.as_str().contains(node.as_str())
-        };
-        plan.steps.iter().find(is_it).unwrap()
-    };
-    let (drifted, broken) = (of(&names[0]), [of(&names[1]), of(&names[2])]);
-    assert!(broken.iter().all(|step| drifted.after.contains(&step.id)), "{}", render_plan(&plan));
-    assert!(broken.iter().all(|step| !step.after.contains(&drifted.id)));
-    assert!(run(operator.up()).is_empty());
-    assert_eq!(operator.world.violations(), Vec::<String>::new());
+    let is_worker = |step: &&Step| step.component().is_some_and(|name| name.as_str() == "kubelet");
+    let steps: Vec<&Step> = plan.steps.iter().filter(is_worker).collect();
+    let in_a_row = steps.windows(2).all(|pair| pair[1].after.contains(&pair[0].id));
+    assert!(steps.len() > 1 && in_a_row, "{}", render_plan(&plan));
+}
+
+#[test]
+fn a_changed_order_repairs_a_cluster_that_has_no_majority() {
+    // Bits: which of the three members are broken, and which have drifted. Without drift, all have a new order.
+    for (broken, drifted) in [(0b111, 0), (0b110, 0), (0b011, 0), (0b110, 0b110), (0b101, 0b111)] {
+        let mut operator = crm();
+        run(operator.up());
+        for (bit, node) in operator.fleet.running("postgres").enumerate() {
+            if broken >> bit & 1 == 1 {
+                operator.world.break_instance(&node.name, "postgres");
+            }
+            if drifted >> bit & 1 == 1 {
+                operator.world.drift(&node.name, "postgres", "somebody was here");
+            }
+        }
+        if drifted == 0 {
+            operator.components = stand_ins(&[("postgres", 1)].into());
+        }
+        let last = run(operator.up());
+        assert!(last.is_empty(), "{broken:b} {drifted:b}: {}", render_plan(&last));
+        assert_eq!(operator.world.violations(), Vec::<String>::new(), "{broken:b} {drifted:b}");
+    }
 }
 
 #[test]

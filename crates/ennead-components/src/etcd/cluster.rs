@@ -90,6 +90,7 @@ const fn member(name: &'static str, declare: &'static Declare) -> Component {
     Component {
         after: &["base", "wireguard", "disks"],
         has_quorum: true,
+        has_leader: true,
         holds_data: true,
         ..Component::new(name, declare)
     }

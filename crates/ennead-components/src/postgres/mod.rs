@@ -79,6 +79,7 @@ pub(crate) const APP_SECRET: &str = "postgres-app";
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "disks", "etcd"],
     check: check::check,
+    has_leader: true,
     holds_data: true,
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,

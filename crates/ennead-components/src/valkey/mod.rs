@@ -31,6 +31,7 @@ pub(crate) fn replicas_least(context: &Context<'_>) -> usize {
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "disks"],
     check: check::check,
+    has_leader: true,
     kept_secrets: &[(
         ADMIN_SECRET,
         "nodes must first accept the new one; it changes with the certificate authority: `ennead certs rotate --ca`",

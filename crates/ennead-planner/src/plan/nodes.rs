@@ -86,6 +86,8 @@ pub(super) struct NodesPart {
     /// Components with an instance that is observed healthy, wanted or not. So there is a quorum, and the cause of an
     /// unhealthy instance is the instance itself.
     pub(super) deciding: BTreeSet<&'static str>,
+    /// Components that need a leader and have none. They serve nobody, so a restart cannot make things worse.
+    pub(super) leaderless: BTreeSet<&'static str>,
     /// Instances that do not work, on nodes that are about to go. Nothing waits for them.
     pub(super) ignored: BTreeSet<(&'static str, NodeName)>,
     /// Nodes with a server that do not answer, and why.
@@ -136,6 +138,10 @@ pub(super) fn plan_nodes(
         }
         if observations(input, component.name).any(Observation::is_healthy) {
             part.deciding.insert(component.name);
+        }
+        let mut roles = observations(input, component.name).filter_map(|it| it.role.as_deref());
+        if component.has_leader && !roles.any(|role| LEADING_ROLES.contains(&role)) {
+            part.leaderless.insert(component.name);
         }
     }
     for node in input.fleet.nodes.values() {

@@ -7,7 +7,8 @@
 //!   ones changed, one after another and the leader last. Each of these steps waits until the other members are healthy
 //!   (its gates).
 //! - In a cluster without a healthy member, it is unclear which members are broken and which only lack a majority.
-//!   First, orders that change nothing are sent, then the others, one after another.
+//!   If it has lost its leader, all are repaired together, because each waits for the others. Otherwise it may still
+//!   serve: first, orders that change nothing are sent, then the others, one after another.
 //! - An entry's DNS name is published after all of that.
 //! - Servers that are no longer in the spec are deleted last, unless a new one needs their address.
 
@@ -103,21 +104,28 @@ impl Arrangement<'_> {
         self.nodes.needs.iter().filter(move |need| need.component.name == component)
     }
 
-    /// Clearly broken members are repaired together, then possibly broken ones one after another. The rest follows one
-    /// after another, behind gates.
+    /// Clearly broken members are repaired together, then possibly broken ones one after another; without a leader,
+    /// all together. The rest follows one after another, behind gates.
     fn one_at_a_time(&self, needs: &[&Need]) -> Vec<Step> {
         let is_broken = |need: &&&Need| need.standing == Standing::Broken;
-        let (plain, doubtful): (Vec<&Need>, Vec<&Need>) = needs
-            .iter()
-            .filter(is_broken)
-            .copied()
-            .partition(|need| self.nodes.is_plain_repair(need));
-        let mut steps: Vec<Step> =
-            plain.into_iter().map(|need| self.step(need, Vec::new(), Vec::new())).collect();
+        let broken = || needs.iter().filter(is_broken).copied();
+        // `hold.rs` would have held these repairs for a member that has stopped answering since.
+        let mut reached = Vec::new();
+        if !broken().all(|need| self.nodes.is_plain_repair(need)) {
+            reached.extend(broken().map(|need| reach_id(&need.order.node)));
+        }
+        let repair = |need: &Need, mut before: Vec<StepId>| {
+            before.extend(reached.iter().filter(|id| **id != reach_id(&need.order.node)).cloned());
+            self.step(need, before, Vec::new())
+        };
+        let (first, doubtful): (Vec<&Need>, Vec<&Need>) = broken().partition(|need| {
+            self.nodes.is_plain_repair(need) || self.nodes.leaderless.contains(need.component.name)
+        });
+        let mut steps: Vec<Step> = first.into_iter().map(|need| repair(need, Vec::new())).collect();
         let mut previous: Vec<StepId> = steps.iter().map(|step| step.id.clone()).collect();
         // No gates: two broken members would wait for each other's health forever.
         for need in doubtful {
-            let step = self.step(need, previous, Vec::new());
+            let step = repair(need, previous);
             previous = vec![step.id.clone()];
             steps.push(step);
         }

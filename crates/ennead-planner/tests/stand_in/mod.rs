@@ -31,7 +31,13 @@ pub(crate) fn stand_ins(revisions: &BTreeMap<&str, u32>) -> Vec<&'static Compone
             // Leaking is fine: a test creates only a few dozen of these.
             let declare = Box::leak(Box::new(declare));
             let plain = Component::new(name, declare);
-            let component = Component { after, everywhere, holds_data: is_quorum, ..plain };
+            let component = Component {
+                after,
+                everywhere,
+                has_leader: is_quorum,
+                holds_data: is_quorum,
+                ..plain
+            };
             &*Box::leak(Box::new(component))
         })
         .collect()

@@ -38,6 +38,7 @@ pub(super) fn run() -> ExitCode {
     checks
         .run("a replica without WAL is copied again", a_replica_whose_wal_is_gone_is_copied_again);
     checks.run("drift is put back", drift_is_put_back);
+    checks.run("clusters without a leader are repaired", clusters_without_a_leader_are_repaired);
     checks.run("a full disk is named", a_full_disk_is_named_and_recovered_from);
     checks.run("a missing package is installed", a_missing_package_is_installed);
     checks.run("an old C library is named", an_old_c_library_is_named);
@@ -199,6 +200,21 @@ fn drift_is_put_back(lab: &TestLab) {
     assert!(summary["changed"].as_u64().unwrap() >= 2, "{summary}");
     assert!(!lab.on_ok("seed-1", "cat /etc/haproxy/haproxy.cfg").contains("drifted"));
     assert_ne!(lab.on_ok("seed-1", started), before, "the unit that was stopped runs again");
+    lab.expect_settled();
+}
+
+/// No member becomes healthy alone, so `up` must not wait for the first before it repairs the second.
+fn clusters_without_a_leader_are_repaired(lab: &TestLab) {
+    // The primary stops last, so it is the only one that may lead again.
+    let mut members = lab.roles("postgres");
+    members.sort_by_key(|(_, role)| role == "primary");
+    for (node, _) in &members {
+        lab.on_ok(node, "echo '# drifted' >> /etc/patroni/config.yml; systemctl stop patroni");
+    }
+    for node in ["seed-1", "seed-2", "seed-3"] {
+        lab.on_ok(node, "echo '# drifted' >> /etc/default/etcd; systemctl stop etcd");
+    }
+    lab.up();
     lab.expect_settled();
 }
 

@@ -251,7 +251,7 @@ impl State {
 
     /// The leader is the first working member, preferably an old one that has not handed over leadership.
     pub(super) fn role(&self, component: &ComponentName, node: &NodeName) -> Option<String> {
-        if component.as_str() == "etcd"
+        if self.members.contains_key(component)
             && self.works(component, node)
             && !self.is_healthy(component, node)
         {
