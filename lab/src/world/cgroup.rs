@@ -24,6 +24,9 @@ const KILL_DEADLINE: Duration = Duration::from_secs(30);
 /// together would get no more than one other busy group of the machine.
 const LAB_WEIGHT: [(&str, &str); 2] = [("cpu.shares", "4096"), ("cpu.weight", "400")];
 
+/// The hierarchy of version 1 that only divides processor time. If it also counts it, its name is `cpu,cpuacct`.
+const CPU_HIERARCHY: &str = "/sys/fs/cgroup/cpu";
+
 /// A mounted hierarchy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Hierarchy {
@@ -56,10 +59,21 @@ fn parse_hierarchies(mounts: &str) -> Vec<Hierarchy> {
     mounts.lines().filter_map(parse).collect()
 }
 
-/// Creates a group in every hierarchy, sets its limits, and returns the files into which a process
-/// writes its id to join it.
-pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Vec<Utf8PathBuf>, Cause> {
-    let mut joins = Vec::new();
+/// How a server's first process joins its control groups.
+#[derive(Debug, Default)]
+pub(crate) struct Membership {
+    /// The files into which it writes its id.
+    pub(crate) files: Vec<Utf8PathBuf>,
+    /// Whether it joins the lab's group instead of its own for processor time.
+    pub(crate) shares_processors: bool,
+}
+
+/// Creates a group in every hierarchy, and sets its limits.
+///
+/// Nice values count only within a group. So servers whose processors are not limited share the lab's group for
+/// processor time, if that has a hierarchy of its own. Then a database on one server outranks a backup on another.
+pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Membership, Cause> {
+    let mut membership = Membership::default();
     for hierarchy in hierarchies()? {
         let mut folder = hierarchy.mount.clone();
         for (depth, part) in group.split('/').enumerate() {
@@ -75,9 +89,13 @@ pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Vec<Utf8PathBuf>, Ca
             }
         }
         limits.put_into(&folder)?;
-        joins.push(folder.join("cgroup.procs"));
+        if limits.exceed_machine() && hierarchy.mount == CPU_HIERARCHY {
+            membership.shares_processors = true;
+            folder.pop();
+        }
+        membership.files.push(folder.join("cgroup.procs"));
     }
-    Ok(joins)
+    Ok(membership)
 }
 
 /// Gives a lab's group its [`LAB_WEIGHT`], if its hierarchy shares processor time.

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use camino::{Utf8Path, Utf8PathBuf};
+use camino::Utf8Path;
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_model::order::ARTIFACTS;
@@ -14,6 +14,7 @@ use ennead_model::order::ARTIFACTS;
 use crate::image::ARTIFACT_CACHE;
 
 use super::cause::Cause;
+use super::cgroup::Membership;
 use super::limits::Limits;
 use super::place::{DiskPlace, ServerPlace};
 use super::process::{Process, Run, container_init};
@@ -35,6 +36,11 @@ const POWER_OFF_SIGNAL: &str = "38";
 /// Timers in a server may expire 1 ms late. By default, the runtime of each Go program wakes up every 70 µs while the
 /// program is busy, and on shared processors these wake-ups cost more than the work.
 const STARTER: &str = include_str!("start-container.sh");
+
+/// A drop-in for the image's `lab-containers.service`, and its path in a server.
+const SHARED_PROCESSORS: &str = include_str!("shared-processors.conf");
+const SHARED_PROCESSORS_PATH: &str =
+    "/run/systemd/system/lab-containers.service.d/shared-processors.conf";
 
 /// Runs the given command and writes its exit status to a file. It opens the file first, because the server may be
 /// removed in the meantime. It stays outside the server's control groups, because a process in them would prevent
@@ -68,10 +74,14 @@ pub(crate) struct Container<'a> {
 /// Starts a container, and returns it once its init is running.
 pub(crate) async fn start(container: &Container<'_>) -> Result<Process, Cause> {
     let place = container.place;
-    let joins = cgroup::ensure(container.group, container.limits)?;
+    let membership = cgroup::ensure(container.group, container.limits)?;
+    if membership.shares_processors {
+        let own_group = Utf8Path::new(container.group).file_name().unwrap_or_default();
+        files::write(&place.drop_in(), SHARED_PROCESSORS.replace("OWN_GROUP", own_group))?;
+    }
     files::remove(&place.run())?;
     files::make_directory(Utf8Path::new(ARTIFACT_CACHE))?;
-    run::detached(&start_command(container, &joins), &place.console())?;
+    run::detached(&start_command(container, &membership), &place.console())?;
     let seen = wait_until(INIT_DEADLINE, Duration::from_millis(5), || async {
         let not_yet = || Err("no container".to_owned());
         let Some(process) = find(place).map_err(|why| why.to_string())? else { return not_yet() };
@@ -83,18 +93,18 @@ pub(crate) async fn start(container: &Container<'_>) -> Result<Process, Cause> {
     seen.await.map_err(|error| Cause(format!("boot: {error}; see {}", place.console())))
 }
 
-fn start_command(container: &Container<'_>, joins: &[Utf8PathBuf]) -> Command {
+fn start_command(container: &Container<'_>, membership: &Membership) -> Command {
     Command::new("setsid")
         .args(["sh", "-c", KEEPER, "keeper", container.place.exit().as_str()])
         .args(["sh", "-ec", STARTER, "start", container.place.run().as_str()])
-        .args(joins.iter().map(ToString::to_string))
+        .args(membership.files.iter().map(ToString::to_string))
         .arg("--")
-        .args(nspawn_arguments(container))
+        .args(nspawn_arguments(container, membership))
         // /proc/sys/net belongs to the server's own network namespace, so it can safely be writable.
         .env("SYSTEMD_NSPAWN_API_VFS_WRITABLE", "network")
 }
 
-fn nspawn_arguments(container: &Container<'_>) -> Vec<String> {
+fn nspawn_arguments(container: &Container<'_>, membership: &Membership) -> Vec<String> {
     let place = container.place;
     let mut arguments = vec![
         "systemd-nspawn".to_owned(),
@@ -120,6 +130,9 @@ fn nspawn_arguments(container: &Container<'_>) -> Vec<String> {
     arguments.extend(binds.iter().map(|(from, to)| format!("--bind={from}:{to}")));
     // Like their packages, servers get cached artifacts from here, so they need not be uploaded.
     arguments.push(format!("--bind-ro={ARTIFACT_CACHE}:{ARTIFACTS}"));
+    if membership.shares_processors {
+        arguments.push(format!("--bind-ro={}:{SHARED_PROCESSORS_PATH}", place.drop_in()));
+    }
     if container.limits.exceed_machine() {
         // An argument for the server's init. Go programs would keep waking up a second thread that finds no work.
         arguments.push("systemd.setenv=GOMAXPROCS=1".to_owned());

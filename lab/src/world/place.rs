@@ -106,6 +106,11 @@ impl ServerPlace {
         self.folder.join("exit")
     }
 
+    /// Settings for its systemd that last until it stops.
+    pub(crate) fn drop_in(&self) -> Utf8PathBuf {
+        self.folder.join("drop-in.conf")
+    }
+
     /// A file that exists once the server's first start has been prepared.
     pub(crate) fn prepared(&self) -> Utf8PathBuf {
         self.folder.join("prepared")
