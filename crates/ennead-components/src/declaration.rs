@@ -8,8 +8,10 @@ pub use ennead_model::reach::Protocol;
 use ennead_model::{ComponentName, Condition, NodeAction};
 use serde::{Deserialize, Serialize};
 
+use crate::Priority;
+
 /// Everything that a component needs on one node. An order contains its parts in this sequence: artifacts, packages,
-/// users, directories, certificates, files, sysctls, prepare, units, finish, confirm.
+/// users, directories, certificates, files, priorities, sysctls, prepare, units, finish, confirm.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declaration {
     /// Programs that Debian does not package, by [`crate::artifact::Artifact::id`].
@@ -30,6 +32,8 @@ pub struct Declaration {
     pub secrets: Vec<SecretRequest>,
     /// [`NodeAction::File`] and [`NodeAction::Absent`] entries.
     pub files: Vec<NodeAction>,
+    /// Its units that get the processors before housekeeping, by name.
+    pub priorities: Vec<(String, Priority)>,
     /// [`NodeAction::Sysctl`] entries.
     pub sysctls: Vec<NodeAction>,
     /// Actions between files and units, for example joining a cluster.

@@ -30,6 +30,7 @@ pub mod orders;
 pub mod pgbouncer;
 pub mod pooler;
 pub mod postgres;
+mod priority;
 pub mod prometheus;
 pub mod registry;
 mod render;
@@ -47,6 +48,7 @@ pub use declaration::{
 pub use orders::{
     Wanted, component_name, components_of, image_packages, order_for, runs_on, wanted,
 };
+pub use priority::Priority;
 
 use serde::{Deserialize, Serialize};
 

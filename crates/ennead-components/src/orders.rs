@@ -75,6 +75,13 @@ fn actions(
     actions.extend(declaration.directories);
     actions.extend(declaration.certificates.iter().flat_map(|leaf| certificate_files(leaf, node)));
     actions.extend(declaration.files);
+    for action in declaration.priorities.iter().flat_map(|(unit, priority)| priority.drop_in(unit))
+    {
+        // The component may have the folder already, for a drop-in of its own.
+        if !actions.contains(&action) {
+            actions.push(action);
+        }
+    }
     actions.extend(declaration.sysctls);
     if !moves.data.is_empty() {
         actions.extend(declaration.before_move);
@@ -232,9 +239,25 @@ mod tests {
     }
 
     #[test]
+    fn a_priority_belongs_to_a_unit_of_the_same_component() {
+        let (fleet, options, inventory) = (everything(), Options::default(), Inventory::empty());
+        let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+        let Some(node) = fleet.nodes.values().next() else { panic!("a node") };
+        for declaration in ALL.iter().map(|component| component.declare(&context, node)) {
+            for (unit, _) in &declaration.priorities {
+                let starts_it = |action: &NodeAction| matches!(action, NodeAction::Unit { name, running: true, .. } if name == unit);
+                assert!(declaration.units.iter().any(starts_it), "{unit}");
+            }
+        }
+    }
+
+    #[test]
     fn secrets_are_only_in_secret_files() {
-        use RefKind::{CloudToken, HostKey, Key, OtherSecret, Secret, SupabaseKey, WgPrivate};
-        let secrets = [CloudToken, HostKey, Key, OtherSecret, Secret, SupabaseKey, WgPrivate];
+        use RefKind::{
+            CloudToken, HostKey, Key, OtherSecret, Scram, Secret, SupabaseKey, WgPrivate,
+        };
+        let secrets =
+            [CloudToken, HostKey, Key, OtherSecret, Scram, Secret, SupabaseKey, WgPrivate];
         let (fleet, mut options, inventory) =
             (everything(), Options::default(), Inventory::empty());
         for distribution in [Distribution::Kube, Distribution::K3s] {

@@ -121,6 +121,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         disk_gib: SYSTEM_GIB,
         ..offers(context, node)
     };
+    let (folder, drop_in) = crate::priority::sessions_drop_in();
+    declaration.directories.push(folder);
+    declaration.files.push(drop_in);
     let mut watches = vec![HOST_KEY_PATH.into()];
     if node.components.contains(kubernetes::NAME) {
         declaration.files.extend(deploy_keys::files(context, node));

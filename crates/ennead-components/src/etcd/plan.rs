@@ -12,7 +12,7 @@ use crate::action::{
 };
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Disruption, Endpoint};
+use crate::{Context, Declaration, Disruption, Endpoint, Priority};
 
 /// The authority, limited to the clients of the database's cluster. It changes together with the whole one.
 const CLIENTS_CA_PATH: &str = "/etc/etcd/tls/clients.pem";
@@ -102,6 +102,7 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
             leaf(context, node, &cluster.peer),
         ],
         files,
+        priorities: priorities(cluster),
         prepare: vec![verb("join", &voters, VERB_DEADLINE_S)],
         units,
         finish: vec![verb("settle", &voters, VERB_DEADLINE_S)],
@@ -138,6 +139,12 @@ fn health(cluster: &Cluster, node: &Node) -> Condition {
         },
         other => other,
     }
+}
+
+/// Only the database's cluster outranks queries.
+fn priorities(cluster: &Cluster) -> Vec<(String, Priority)> {
+    let is_for_database = cluster.name == super::DATABASE.name;
+    Vec::from_iter(is_for_database.then(|| (cluster.unit(), Priority::Heartbeat)))
 }
 
 fn voters(cluster: &Cluster, context: &Context<'_>, node: &Node) -> Voters {

@@ -12,10 +12,10 @@ pub struct Options {
     /// that lists the component votes; for `kubernetes-etcd`, every node that runs `kubernetes`. Choose an odd number
     /// of nodes. Effect of a change: members join or leave one at a time.
     pub voters: Option<BTreeSet<NodeName>>,
-    /// Time between heartbeats of the leader, in milliseconds. Default 100, as in etcd: longer than a round trip
-    /// between sites, which takes about 60 ms. All voters use the same value. Effect of a change: restart.
+    /// Time between heartbeats of the leader, in milliseconds. Default 200: twice etcd's, because heartbeats
+    /// are most of what an idle cluster does. All voters use the same value. Effect of a change: restart.
     pub heartbeat_interval_ms: u32,
-    /// Time without a heartbeat until an election, in milliseconds. Default 1000: ten heartbeats. A longer timeout
+    /// Time without a heartbeat until an election, in milliseconds. Default 1000: five heartbeats. A longer timeout
     /// delays every failover, because a new leader renews all leases first. At least five heartbeats, at
     /// most 50000. Effect of a change: restart.
     pub election_timeout_ms: u32,
@@ -28,7 +28,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             voters: None,
-            heartbeat_interval_ms: 100,
+            heartbeat_interval_ms: 200,
             election_timeout_ms: 1000,
             quota_mib: 2048,
         }

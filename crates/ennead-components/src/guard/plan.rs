@@ -10,7 +10,7 @@ use super::NAME;
 use crate::action::{directory, file, peers, secret_file, succeeds, udp, unit};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Usage, etcd, haproxy, kubelet, kubernetes, postgres};
+use crate::{Context, Declaration, Priority, Usage, etcd, haproxy, kubelet, kubernetes, postgres};
 
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
 const FOLDER: &str = "/etc/ennead/guard";
@@ -90,6 +90,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ),
         ],
         // The daemon reads the token for each request, so a new one needs no restart.
+        priorities: vec![(UNIT_NAME.to_owned(), Priority::Heartbeat)],
         units: vec![unit(
             UNIT_NAME,
             OnChange::Restart,

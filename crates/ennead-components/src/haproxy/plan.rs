@@ -8,7 +8,8 @@ use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose, database_name, leaf};
 use crate::render::render;
 use crate::{
-    Certificate, Context, Declaration, Endpoint, Peers, SecretRequest, Usage, pgbouncer, postgres,
+    Certificate, Context, Declaration, Endpoint, Peers, Priority, SecretRequest, Usage, pgbouncer,
+    postgres,
 };
 
 const CONFIG_PATH: &str = "/etc/haproxy/haproxy.cfg";
@@ -107,6 +108,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(CONFIG_PATH, whole_config(context, node)),
             file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
         ],
+        priorities: vec![("haproxy.service".to_owned(), Priority::Query)],
         units: vec![unit(
             "haproxy.service",
             OnChange::Reload,

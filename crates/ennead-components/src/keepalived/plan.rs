@@ -11,7 +11,7 @@ use crate::action::{directory, file, owned_file, peers, port, succeeds, tcp, uni
 use crate::guard::{self, holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Protocol, Usage, haproxy};
+use crate::{Context, Declaration, Priority, Protocol, Usage, haproxy};
 
 /// The address that Keepalived adds to the loopback interface of a site's master. It is visible only there.
 const MASTER_ADDRESS: Ipv4Addr = Ipv4Addr::new(169, 254, 51, 1);
@@ -136,6 +136,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(UNIT_PATH, render(&Unit { version: env!("CARGO_PKG_VERSION") })),
         ],
         // The daemon reads the token for each request, so a new one needs no restart.
+        priorities: vec![(UNIT_NAME.to_owned(), Priority::Query)],
         units: vec![unit(
             UNIT_NAME,
             OnChange::Restart,
@@ -217,6 +218,7 @@ fn elect(context: &Context<'_>, node: &Node, others: &[Peer], declaration: &mut 
         owned_file(CHECK_PATH, check, "root", "root", 0o755),
         file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
     ]);
+    declaration.priorities.push(("keepalived.service".to_owned(), Priority::Heartbeat));
     let watched = [KEEPALIVED_PATH.into(), DROP_IN_PATH.into()];
     declaration.units.push(unit("keepalived.service", OnChange::Restart, &watched));
     declaration.ports.push(port(

@@ -19,8 +19,8 @@ use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
-    Certificate, Context, Declaration, Disruption, Interface, Peers, Usage, components_of, pooler,
-    registry, valkey,
+    Certificate, Context, Declaration, Disruption, Interface, Peers, Priority, Usage,
+    components_of, pooler, registry, valkey,
 };
 
 const FOLDER: &str = "/etc/kubelet";
@@ -225,6 +225,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         files: [network_files(context, node), program_files(context, node, pods_mib)].concat(),
         sysctls: vec![sysctl("net.ipv4.ip_forward", "1")],
         prepare: vec![install_apparmor(), register_again(node)],
+        priorities: priorities(),
         units,
         ports: vec![
             tcp(KUBELET_PORT, peers(&[kubernetes::NAME, "prometheus"]), "kubelet").accepts(&[
@@ -399,6 +400,11 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         service("kube-api", render(&ServersUnit { address })),
     ]);
     files
+}
+
+/// Pods reach the cache through the first, and resolve names with the second.
+fn priorities() -> Vec<(String, Priority)> {
+    ["kube-api", "kube-dns"].map(|name| (format!("{name}.service"), Priority::Query)).into()
 }
 
 /// Returns the units. Pods keep running while any of them restarts.

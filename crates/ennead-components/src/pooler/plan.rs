@@ -11,7 +11,7 @@ use crate::kubelet::PODS_ADDRESS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{self, Shares};
 use crate::render::render;
-use crate::{Context, Declaration, Peers, SecretRequest, Usage, pgbouncer};
+use crate::{Context, Declaration, Peers, Priority, SecretRequest, Usage, pgbouncer};
 
 const CONFIG_PATH: &str = "/etc/ennead-pooler/pgbouncer.ini";
 const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
@@ -115,6 +115,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             purpose: "keeps clients of the workers' poolers from using their own role".to_owned(),
         }],
         files: files(context, node),
+        priorities: ["", "-route"]
+            .map(|name| (format!("{USER}{name}.service"), Priority::Query))
+            .into(),
         units,
         ports: vec![
             tcp(PORT, Peers::Own, "the primary for pods").for_containers(),

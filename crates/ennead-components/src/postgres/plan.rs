@@ -22,7 +22,7 @@ use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::pooler;
 use crate::render::render;
 use crate::{
-    Context, Declaration, Disruption, Peers, SecretRequest, Usage, etcd, guard, pgbouncer,
+    Context, Declaration, Disruption, Peers, Priority, SecretRequest, Usage, etcd, guard, pgbouncer,
 };
 
 /// Patroni's settings. The distribution's unit and `patronictl` use this path.
@@ -188,6 +188,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             groups: Vec::new(),
         }],
         samples: include_str!("templates/samples").to_owned(),
+        priorities: vec![("patroni.service".to_owned(), Priority::Query)],
         units: units(),
         finish: vec![
             verb("configure", &configure(context), CONFIGURE_DEADLINE_S),

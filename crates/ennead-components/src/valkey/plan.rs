@@ -16,7 +16,7 @@ use crate::action::{
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::metrics::SERVER as METRICS_SERVER;
 use crate::render::render;
-use crate::{Context, Declaration, Disruption, Endpoint, Exporter, Usage};
+use crate::{Context, Declaration, Disruption, Endpoint, Exporter, Priority, Usage};
 
 /// The addresses of all instances, for the commands that run on the node.
 pub(super) const NODES_PATH: &str = "/etc/valkey/nodes.json";
@@ -163,6 +163,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         certificates: vec![leaf(context, node, &SERVER)],
         secrets: users::secrets(context),
         files: files(context, node),
+        priorities: vec![
+            ("valkey-server.service".to_owned(), Priority::Query),
+            ("ennead-sentinel.service".to_owned(), Priority::Heartbeat),
+        ],
         units,
         finish: vec![verb("settle", &(), SETTLE_DEADLINE_S)],
         // The unit would hand over too, but its Sentinel stops first.

@@ -8,7 +8,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use crate::action::{directory, file, script, secret_file, succeeds, udp, unit};
 use crate::render::render;
-use crate::{Context, Declaration, Interface, Peers};
+use crate::{Context, Declaration, Interface, Peers, Priority};
 
 /// The interface. The unit and the path of its configuration contain the name too.
 const INTERFACE: &str = "wg0";
@@ -92,6 +92,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         .into_iter()
         .chain(rules)
         .collect(),
+        priorities: vec![(UNIT_NAME.to_owned(), Priority::Heartbeat)],
         units: vec![unit(UNIT_NAME, OnChange::Reload, &[CONFIG_PATH.into(), UNIT_PATH.into()])],
         finish: vec![restore_routes()],
         ports: vec![udp(PORT, Peers::World, "tunnels from nodes of other sites")],

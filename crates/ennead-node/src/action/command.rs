@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ennead_host::clock::{timeout, wait_until};
+use ennead_host::clock::{timeout, wait_sparingly};
 use ennead_host::redaction::Redaction;
 use ennead_host::{Command, Host, one_line};
 use ennead_model::Condition;
@@ -55,7 +55,7 @@ pub(super) async fn wait(
     deadline_s: u32,
 ) -> Result<Done, Problem> {
     let deadline = Duration::from_secs(deadline_s.into());
-    let held = wait_until(deadline, PAUSE, || async {
+    let held = wait_sparingly(deadline, PAUSE, || async {
         let tested = test(host, condition).await;
         if tested.holds { Ok(()) } else { Err(tested.seen) }
     });

@@ -3,6 +3,7 @@
 
 mod account;
 mod command;
+mod nice;
 mod package;
 mod path;
 mod removed;

@@ -11,7 +11,7 @@ use camino::Utf8PathBuf;
 use ennead_host::{Command, Host, HostError, one_line};
 use ennead_model::{OnChange, sha256_hex};
 
-use super::{Done, Place};
+use super::{Done, Place, nice};
 use crate::problem::Problem;
 
 /// How long systemd may take to start or stop a unit. Its own timeout is 90 s by default, but a database may need
@@ -40,6 +40,10 @@ pub(crate) struct UnitState {
     active: String,
     file: String,
     needs_reload: bool,
+    /// 0 if it has no main process.
+    main_pid: u32,
+    /// The nice value in its settings.
+    nice: i8,
 }
 
 impl UnitState {
@@ -77,14 +81,18 @@ pub(super) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units,
         return Ok(BTreeMap::new());
     }
     let command = Command::new("systemctl")
-        .args(["show", "--property=LoadState,ActiveState,UnitFileState,NeedDaemonReload", "--"])
+        .arg("show")
+        .args([
+            "--property=LoadState,ActiveState,UnitFileState,NeedDaemonReload,MainPID,Nice",
+            "--",
+        ])
         .args(names.iter().copied());
     let output = host.run_ok(&command).await?.stdout_text();
     let blocks = output.split("\n\n").map(parse);
     Ok(names.iter().map(|name| (*name).to_owned()).zip(blocks).collect())
 }
 
-/// Returns the state of many units, except whether systemd has to read their files again.
+/// Returns the state of many units, except their processes and whether systemd has to read their files again.
 ///
 /// `systemctl show` makes systemd compute every property of every unit. For the 28 units of a control node that took
 /// 235 ms, and the two lists 82 ms. The lists omit aliases, instances of templates and units that are not in memory, so
@@ -106,7 +114,7 @@ pub(crate) async fn list_units(host: &dyn Host, names: &[&str]) -> Result<Units,
     };
     let listed = |name: &str| {
         let (load, active) = (column(&loaded, name, 1)?, column(&loaded, name, 2)?);
-        Some(UnitState { load, active, file: column(&files, name, 1)?, needs_reload: false })
+        Some(UnitState { load, active, file: column(&files, name, 1)?, ..UnitState::default() })
     };
     let mut units: Units =
         names.iter().filter_map(|name| Some(((*name).to_owned(), listed(name)?))).collect();
@@ -123,6 +131,8 @@ fn parse(block: &str) -> UnitState {
             "ActiveState" => value.clone_into(&mut state.active),
             "UnitFileState" => value.clone_into(&mut state.file),
             "NeedDaemonReload" => state.needs_reload = value == "yes",
+            "MainPID" => state.main_pid = value.parse().unwrap_or_default(),
+            "Nice" => state.nice = value.parse().unwrap_or_default(),
             _ => {}
         }
     }
@@ -165,6 +175,9 @@ pub(super) async fn ensure(place: Place<'_>, wanted: &Wanted<'_>) -> Result<Done
     } else if !wanted.enabled && state.can_be_disabled() {
         host.run_ok(&systemctl("disable").args(["--quiet", "--", name])).await?;
         changed = true;
+    }
+    if state.nice < 0 && state.main_pid != 0 {
+        changed |= nice::ensure(host, name, state.main_pid, state.nice).await?;
     }
     changed |= if wanted.running {
         run_with_current_files(place, wanted, &state).await?

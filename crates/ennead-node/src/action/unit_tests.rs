@@ -43,6 +43,22 @@ async fn a_stopped_unit_is_enabled_and_started() {
 }
 
 #[tokio::test]
+async fn a_running_unit_gets_its_priority_without_a_restart() {
+    let state =
+        "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nMainPID=7\nNice=-20\n";
+    let stat = |nice| format!("7 (a) b) S 1 7 7 0 -1 4194560 1 0 0 0 1 1 0 0 20 {nice} 9 0 1");
+    let host = FakeHost::new("n1")
+        .answer("systemctl show", 0, state)
+        .answer("ps", 0, "  7 etcd.service\n  8 kubernetes-etcd.service\n 19 etcd.service\n")
+        .answer("renice", 0, "")
+        .file("/proc/7/stat", stat(0));
+    assert_eq!(apply(&host, OnChange::Nothing).await, Ok(Done::Changed));
+    assert_eq!(host.lines().last().unwrap(), "renice --priority -20 --pid 7 19");
+    host.put("/proc/7/stat", stat(-20));
+    assert_eq!(apply(&host, OnChange::Nothing).await, Ok(Done::Unchanged));
+}
+
+#[tokio::test]
 async fn a_running_unit_is_left_alone_until_its_files_change() {
     let host = machine("loaded", "inactive", "enabled");
     apply(&host, OnChange::Restart).await.unwrap();

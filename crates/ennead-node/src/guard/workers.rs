@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_components::kubernetes::kubectl;
+use ennead_components::kubernetes::{API_PORT, kubectl};
 use ennead_guard::message::ServerStatus;
 use ennead_host::clock::pause_for;
 use ennead_host::{Command, Host as _, LocalHost};
@@ -63,7 +63,9 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
             None
         };
         if wanted.is_some() && wanted != is_tainted {
-            if taint(worker, wanted == Some(true)).await {
+            // After a boot, `kubectl` would run again and again, with the guard's priority, until the API server listens.
+            let api = timeout(INTERVAL, TcpStream::connect((tasks.config.address, API_PORT)));
+            if matches!(api.await, Ok(Ok(_))) && taint(worker, wanted == Some(true)).await {
                 is_tainted = wanted;
             } else {
                 pause_for(RETRY).await;
@@ -79,8 +81,8 @@ async fn taint(worker: &NodeName, is_off: bool) -> bool {
         if is_off { format!("{TAINT}=nodeshutdown:NoExecute") } else { format!("{TAINT}-") };
     let mut command = kubectl().args(["taint", "nodes", worker.as_str(), &taint, "--overwrite"]);
     if !is_off {
-        // After a boot, this repeats until the API server answers. With the guard's priority, it would delay that.
-        command = Command::new("nice").args(["-n", "10"]).arg(command.program).args(command.args);
+        // Nobody waits for this.
+        command = Command::new("nice").args(["-n", "20"]).arg(command.program).args(command.args);
     }
     let done = LocalHost::new("this node").run(&command.deadline(COMMAND_MAX)).await;
     match done {

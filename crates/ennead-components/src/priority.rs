@@ -1,0 +1,69 @@
+//! Which programs get the processors first when a node is busy.
+//!
+//! A priority is set in two ways. If systemd has enabled the `cpu` controller, as on a cloud's servers, each unit is a
+//! control group, and only weights count between them. Otherwise only nice values count.
+
+use ennead_host::Command;
+use ennead_model::NodeAction;
+
+use crate::action::{directory, file};
+
+/// The priority of a unit. Units without one are housekeeping, and come last: Kubernetes' control plane, monitoring,
+/// backups, and commands over SSH.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Priority {
+    /// Programs that users' queries and requests pass through.
+    Query,
+    /// Programs whose silence starts a failover, and the tunnel that carries their packets. They need little, but must
+    /// get it even while queries take all processors.
+    Heartbeat,
+}
+
+impl Priority {
+    /// Returns the nice value. Ten steps give a process about nine times the processor time. Source: sched(7).
+    const fn nice(self) -> i8 {
+        match self {
+            Self::Query => -10,
+            Self::Heartbeat => -20,
+        }
+    }
+
+    /// Returns the weight of the control group. The default is 100. Source: systemd.resource-control(5).
+    const fn weight(self) -> u16 {
+        match self {
+            Self::Query => 1000,
+            Self::Heartbeat => 10_000,
+        }
+    }
+
+    /// Returns a command that runs the program in its further arguments with this priority, also in an SSH session.
+    pub fn command(self) -> Command {
+        Command::new("systemd-run")
+            .args(["--quiet", "--scope", "--collect", "--slice=system.slice"])
+            .args([
+                format!("--nice={}", self.nice()),
+                format!("--property=CPUWeight={}", self.weight()),
+            ])
+    }
+
+    /// Returns the actions that give a unit this priority. A running unit gets it without a restart.
+    pub(crate) fn drop_in(self, unit: &str) -> [NodeAction; 2] {
+        let folder = format!("/etc/systemd/system/{unit}.d");
+        let (nice, weight) = (self.nice(), self.weight());
+        let settings =
+            format!("# Written by ennead.\n[Service]\nNice={nice}\nCPUWeight={weight}\n");
+        let file = file(&format!("{folder}/ennead-priority.conf"), settings);
+        [directory(&folder, "root", "root", 0o755), file]
+    }
+}
+
+/// Returns the actions that lower the weight of SSH sessions. On a cloud's servers, they are in a slice of their own, which
+/// by default counts as much as all services together.
+pub(crate) fn sessions_drop_in() -> (NodeAction, NodeAction) {
+    let folder = "/etc/systemd/system/user.slice.d";
+    let settings = "# Written by ennead.\n[Slice]\nCPUWeight=10\n";
+    (
+        directory(folder, "root", "root", 0o755),
+        file(&format!("{folder}/ennead-priority.conf"), settings),
+    )
+}
