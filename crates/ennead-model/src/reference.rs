@@ -20,6 +20,8 @@ pub enum RefKind {
     /// A second value that servers accept for a password which changes with the certificate authority: first the new
     /// one, then the old one. At other times, the password itself: `@{other-secret:valkey-admin}`.
     OtherSecret,
+    /// The SCRAM-SHA-256 verifier of one of PgBouncer's passwords, as PostgreSQL stores it: `@{scram:postgres-app}`.
+    Scram,
     /// The API key of a Supabase role: `@{supabase-key:anon}`.
     SupabaseKey,
     /// The platform's certificate authority as PEM, or both while one replaces the other: `@{ca:platform}`.
@@ -54,9 +56,10 @@ pub enum RefKind {
 
 impl RefKind {
     /// All kinds, with their names in references.
-    pub const ALL: [(Self, &'static str); 17] = [
+    pub const ALL: [(Self, &'static str); 18] = [
         (Self::Secret, "secret"),
         (Self::OtherSecret, "other-secret"),
+        (Self::Scram, "scram"),
         (Self::SupabaseKey, "supabase-key"),
         (Self::Ca, "ca"),
         (Self::Cert, "cert"),

@@ -4,6 +4,7 @@ mod check;
 mod plan;
 mod spec;
 
+pub use plan::PASSWORDS;
 pub(crate) use plan::memory_mib;
 pub use spec::Options;
 

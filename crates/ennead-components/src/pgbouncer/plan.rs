@@ -11,7 +11,7 @@ use crate::leaf::{Purpose, database_leaf};
 use crate::metrics::web_argument;
 use crate::postgres::{self, Shares};
 use crate::render::render;
-use crate::{Context, Declaration, Exporter, Peers, SecretRequest, Usage};
+use crate::{Context, Declaration, Exporter, Peers, Priority, SecretRequest, Usage};
 
 const CONFIG_PATH: &str = "/etc/pgbouncer/pgbouncer.ini";
 const USERLIST_PATH: &str = "/etc/pgbouncer/userlist.txt";
@@ -21,6 +21,9 @@ const EXPORTER: &str = "prometheus-pgbouncer-exporter";
 const EXPORTER_PORT: u16 = 9127;
 const ADMIN_SECRET: &str = "postgres-pgbouncer";
 const POOLER_SECRET: &str = "postgres-pooler";
+/// The secrets in the list of users. It has only their verifiers: from a plain password, PgBouncer would compute one at
+/// every login, in its only thread.
+pub const PASSWORDS: [&str; 3] = [postgres::APP_SECRET, ADMIN_SECRET, POOLER_SECRET];
 /// Maximum number of a pooler's file descriptors: one for each client and each backend.
 const FILES_MAX: u32 = 65_536;
 /// Memory of a client with TLS, in KiB: 33,710 bytes measured with 200 waiting clients.
@@ -104,10 +107,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     let userlist = Userlist {
         app: postgres::APP,
-        app_password: Ref::new(RefKind::Secret, postgres::APP_SECRET),
-        admin_password: Ref::new(RefKind::Secret, ADMIN_SECRET),
+        app_password: Ref::new(RefKind::Scram, postgres::APP_SECRET),
+        admin_password: Ref::new(RefKind::Scram, ADMIN_SECRET),
         pooler: postgres::POOLER,
-        pooler_password: Ref::new(RefKind::Secret, POOLER_SECRET),
+        pooler_password: Ref::new(RefKind::Scram, POOLER_SECRET),
     };
     let secret = |name: &str, purpose: &str| SecretRequest {
         name: name.to_owned(),
@@ -130,6 +133,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             secret_file(USERLIST_PATH, render(&userlist), "root", postgres::USER),
             file(DROP_IN_PATH, render(&DropIn { files_max: FILES_MAX })),
         ],
+        priorities: vec![("pgbouncer.service".to_owned(), Priority::Query)],
         units: vec![unit(
             "pgbouncer.service",
             OnChange::Reload,
@@ -157,7 +161,7 @@ fn exporter() -> Exporter {
     Exporter {
         package: EXPORTER.to_owned(),
         port: EXPORTER_PORT,
-        arguments: vec![web_argument()],
+        arguments: vec![web_argument(), "--log.level=warn".to_owned()],
         login: format!(
             "PGBOUNCER_EXPORTER_CONNECTION_STRING='host={socket} port={PORT} user=pgbouncer dbname=pgbouncer'"
         ),

@@ -1,9 +1,14 @@
 //! Random texts, SSH keys and WireGuard keys.
 
+use std::num::NonZeroU32;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hmac::{Hmac, Mac as _};
 use rand::Rng as _;
+use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use ring::hmac::{HMAC_SHA256, Key, sign};
+use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use serde_json::{Value, json};
 use sha2::Sha256;
 use ssh_key::private::{Ed25519Keypair, KeypairData};
@@ -14,6 +19,9 @@ use super::contents::{KeyPair, Secret};
 
 /// Bytes of a random text: 192 bits, which are 32 characters of base64.
 const RANDOM_TEXT_BYTES: usize = 24;
+
+/// PostgreSQL's default.
+const SCRAM_ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("it is not zero");
 
 /// Returns 32 characters of A-Z a-z 0-9 `-` `_`, which need no quoting in any file or URL.
 pub(super) fn random_text() -> String {
@@ -39,6 +47,17 @@ pub(super) fn web_token(claims: &Value, secret: &str) -> Option<String> {
     signature.update(text.as_bytes());
     let signature = URL_SAFE_NO_PAD.encode(signature.finalize().into_bytes());
     Some(format!("{text}.{signature}"))
+}
+
+/// Returns what a server stores to check a password with SCRAM-SHA-256, in PostgreSQL's format. The password must be
+/// ASCII. Source: RFC 5802, and PostgreSQL's documentation of `pg_authid`.
+pub(super) fn scram_verifier(password: &str, salt: &[u8]) -> String {
+    let mut salted = [0; SHA256_OUTPUT_LEN];
+    pbkdf2::derive(PBKDF2_HMAC_SHA256, SCRAM_ITERATIONS, salt, password.as_bytes(), &mut salted);
+    let key = |name: &[u8]| sign(&Key::new(HMAC_SHA256, &salted), name);
+    let stored = STANDARD.encode(digest(&SHA256, key(b"Client Key").as_ref()));
+    let (salt, server) = (STANDARD.encode(salt), STANDARD.encode(key(b"Server Key")));
+    format!("SCRAM-SHA-256${SCRAM_ITERATIONS}:{salt}${stored}:{server}")
 }
 
 /// Creates an Ed25519 key pair for SSH.
@@ -73,6 +92,15 @@ pub(super) fn wireguard_key_pair() -> KeyPair {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The password and salt of RFC 7677's example.
+    #[test]
+    fn a_scram_verifier_is_what_other_programs_compute() {
+        let salt = STANDARD.decode("W22ZaJ0SNY7soEsUEjb6gQ==").unwrap();
+        let expected = "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$\
+                        WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=";
+        assert_eq!(scram_verifier("pencil", &salt), expected);
+    }
 
     #[test]
     fn random_texts_are_long_and_differ() {

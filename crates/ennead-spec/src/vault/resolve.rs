@@ -6,12 +6,13 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use ennead_components::pgbouncer;
 use ennead_components::supabase::{JWT_SECRET, KEY_ROLES};
 use ennead_model::{Fingerprints, NodeName, Ref, RefKind, RefResolver, ResolveError, sha256_hex};
 use serde_json::json;
 
 use super::contents::Vault;
-use super::keys::web_token;
+use super::keys::{scram_verifier, web_token};
 use super::trust::SHARED_SECRET;
 
 /// Characters of a fingerprint: 64 bits, enough to detect a change.
@@ -26,6 +27,7 @@ impl Vault {
             RefKind::OtherSecret => {
                 self.secrets.get(name).map(|it| it.other.as_ref().unwrap_or(&it.value).expose())
             }
+            RefKind::Scram => return self.scram(name).map(Cow::Owned),
             RefKind::SupabaseKey => return self.supabase_key(name).map(Cow::Owned),
             RefKind::Ca if name == "etcd" => return self.bundle(|it| &it.for_etcd).map(Cow::Owned),
             RefKind::Ca => return self.trusted_authorities().map(Cow::Owned),
@@ -47,6 +49,13 @@ impl Vault {
         value.map(Cow::Borrowed)
     }
 
+    /// Derives the salt too, so that the verifier changes only with its password.
+    fn scram(&self, name: &str) -> Option<String> {
+        let password = self.secrets.get(name)?.value.expose();
+        let salt = self.fingerprint(&Ref::new(RefKind::Scram, name), password);
+        Some(scram_verifier(password, salt.as_bytes()))
+    }
+
     /// Derives the key of a role from the secret, so that the two always match. The key becomes invalid when the secret
     /// is replaced.
     fn supabase_key(&self, role: &str) -> Option<String> {
@@ -59,6 +68,7 @@ impl Vault {
         match kind {
             RefKind::Secret => self.secrets.keys().map(String::as_str).collect(),
             RefKind::OtherSecret => vec![SHARED_SECRET],
+            RefKind::Scram => pgbouncer::PASSWORDS.to_vec(),
             RefKind::SupabaseKey => KEY_ROLES.to_vec(),
             RefKind::Ca => self.authority.iter().flat_map(|_| ["platform", "etcd"]).collect(),
             RefKind::Cert | RefKind::Key => self.leaves.keys().map(String::as_str).collect(),

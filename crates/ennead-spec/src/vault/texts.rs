@@ -12,7 +12,11 @@ impl Vault {
         for (kind, _) in RefKind::ALL {
             let secret = matches!(
                 kind,
-                RefKind::Secret | RefKind::Key | RefKind::WgPrivate | RefKind::HostKey
+                RefKind::Secret
+                    | RefKind::Scram
+                    | RefKind::Key
+                    | RefKind::WgPrivate
+                    | RefKind::HostKey
             );
             for name in self.names(kind).into_iter().filter(|_| secret) {
                 if let Some(value) = self.value(kind, name) {
