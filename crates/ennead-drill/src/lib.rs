@@ -27,6 +27,7 @@ pub mod steady;
 #[cfg(test)]
 mod testing;
 pub mod verdict;
+pub mod waiting;
 pub mod watch;
 
 pub use checker::{Measured, check_history};

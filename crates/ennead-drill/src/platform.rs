@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use ennead_model::{Inventory, NodeName};
+use ennead_model::inventory::Scope;
+use ennead_model::{Inventory, Known, NodeFacts, NodeName};
 use thiserror::Error;
 use tokio::io::{AsyncBufRead, AsyncWrite};
 
@@ -45,6 +46,9 @@ pub trait Platform: Send + Sync {
     /// # Errors
     /// [`PlatformError`] if the cloud does not answer.
     async fn observe(&self, nodes: &[NodeName]) -> Result<Inventory, PlatformError>;
+
+    /// Returns the state of some components of one node. It is unknown if the server is off or does not answer.
+    async fn observe_node(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts>;
 
     /// Cuts power to a node's server, without a shutdown. Returns when the cloud's action has succeeded.
     ///

@@ -73,7 +73,7 @@ pub struct Timing {
     pub healthy_deadline: Duration,
     /// Interval between checks of a single server.
     pub pause: Duration,
-    /// Interval between checks of the whole platform, which keep every node busy for a moment.
+    /// Shortest pause between two observations of nodes.
     pub platform_pause: Duration,
 }
 
@@ -88,7 +88,7 @@ impl Default for Timing {
             keep_writing: Duration::from_secs(5),
             healthy_deadline: Duration::from_mins(3),
             pause: Duration::from_millis(250),
-            platform_pause: Duration::from_secs(4),
+            platform_pause: Duration::from_secs(1),
         }
     }
 }

@@ -11,6 +11,11 @@ use crate::load::ProcessorTicks;
 /// Pauses between tests stop growing here: people wait for the result.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
+/// [`wait_sparingly`] pauses this many times as long as its last test took, so that it tests for a tenth of the time.
+const REST_FACTOR: u32 = 9;
+/// The limit of that pause. A test may also be slow because it waits for a timeout.
+const REST_MAX: Duration = Duration::from_secs(5);
+
 /// How often a limit may start again within [`patiently`]. A program that spins keeps a machine busy too.
 const RESTARTS_MAX: u32 = 4;
 
@@ -102,6 +107,34 @@ async fn run_out(limit: Duration, mut ticks: impl FnMut() -> Option<ProcessorTic
 pub async fn wait_until<T, F, Fut>(
     deadline: Duration,
     pause: Duration,
+    test: F,
+) -> Result<T, DeadlineError>
+where
+    F: FnMut() -> Fut,
+    Fut: Future<Output = Result<T, String>>,
+{
+    repeat(deadline, pause, |_| Duration::ZERO, test).await
+}
+
+/// Like [`wait_until`], for a test that takes processor time from what it waits for: the longer a test takes, the
+/// longer is the pause after it, up to five seconds.
+pub async fn wait_sparingly<T, F, Fut>(
+    deadline: Duration,
+    pause: Duration,
+    test: F,
+) -> Result<T, DeadlineError>
+where
+    F: FnMut() -> Fut,
+    Fut: Future<Output = Result<T, String>>,
+{
+    repeat(deadline, pause, |took| (took * REST_FACTOR).min(REST_MAX), test).await
+}
+
+/// `rest` returns the shortest pause after a test that took a given time.
+async fn repeat<T, F, Fut>(
+    deadline: Duration,
+    pause: Duration,
+    rest: fn(Duration) -> Duration,
     mut test: F,
 ) -> Result<T, DeadlineError>
 where
@@ -113,11 +146,12 @@ where
     let held = timeout(deadline, async {
         let mut wait = pause;
         loop {
+            let testing = Stopwatch::start();
             match test().await {
                 Ok(value) => return value,
                 Err(seen) => last_seen = seen,
             }
-            pause_for(wait).await;
+            pause_for(wait.max(rest(testing.elapsed()))).await;
             wait = (wait * 2).min(pause * 8).min(PAUSE_MAX).max(pause);
         }
     });
@@ -161,6 +195,20 @@ mod tests {
             run_out(Duration::ZERO, ticks).await;
             assert_eq!(readings, limits * 2, "busy for {busy_readings} readings");
         }
+    }
+
+    #[tokio::test]
+    async fn a_slow_test_is_repeated_less_often() {
+        let (slow, watch) = (Duration::from_millis(10), Stopwatch::start());
+        let tests = AtomicUsize::new(0);
+        let second_test = wait_sparingly(Duration::from_mins(5), Duration::ZERO, || async {
+            if tests.fetch_add(1, Ordering::Relaxed) > 0 {
+                return Ok(watch.elapsed());
+            }
+            pause_for(slow).await;
+            Err("not yet".to_owned())
+        });
+        assert!(second_test.await.unwrap() >= slow * 10);
     }
 
     #[tokio::test]

@@ -135,6 +135,26 @@ pub struct ServerFacts {
     pub labels: BTreeMap<String, String>,
 }
 
+/// Which components a node is asked about.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scope {
+    /// Only these; all if `None`. Nodes with an older program always report all.
+    #[serde(default)]
+    pub components: Option<BTreeSet<String>>,
+}
+
+impl Scope {
+    pub const ALL: Self = Self { components: None };
+
+    pub fn only<'a>(components: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { components: Some(components.into_iter().map(str::to_owned).collect()) }
+    }
+
+    pub fn contains(&self, component: &str) -> bool {
+        self.components.as_ref().is_none_or(|only| only.contains(component))
+    }
+}
+
 /// What a node reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeFacts {
@@ -183,7 +203,7 @@ pub enum Health {
 }
 
 /// Label of a server whose node is out of use; its value is the operation.
-const LABEL_MAINTENANCE: &str = "maintenance";
+pub const LABEL_MAINTENANCE: &str = "maintenance";
 
 /// Returns a server's labels with the label that names the operation for which its node is out of use; without that
 /// label if `operation` is `None`.

@@ -1,10 +1,13 @@
 //! The functions behind `ennead node` commands. Most read one JSON document from standard input and write another to
 //! standard output.
 
+use std::io::IsTerminal as _;
+
 use ennead_audit::wire::{AppendRequest, ReadRequest};
 use ennead_audit::{AuditLog, LogError};
 use ennead_host::LocalHost;
 use ennead_host::clock::patiently;
+use ennead_model::inventory::Scope;
 use ennead_model::reach::ReachRequest;
 use ennead_model::{ComponentName, Condition, NodeOrder, Observation};
 use serde::{Deserialize, Serialize};
@@ -58,17 +61,21 @@ pub async fn confirm() -> Result<(), CommandError> {
     write(&patiently(crate::confirm(&order, &host, &state)).await).await
 }
 
-/// `ennead node observe`: writes the node's facts.
+/// `ennead node observe`: reads which components to observe, writes the node's facts.
 pub async fn observe() -> Result<(), CommandError> {
+    let is_person = std::io::stdin().is_terminal();
+    let scope = if is_person { Scope::ALL } else { read("scope").await? };
     let (host, state) = this_node();
-    let facts = crate::observe(&host, &state).await;
+    let facts = crate::observe(&host, &state, &scope).await;
     write(&facts.map_err(|why| CommandError::Observe { why })?).await
 }
 
 /// `ennead node health`: returns a metric for each component, from the data that `ennead status` shows.
 pub async fn health() -> Result<String, CommandError> {
     let (host, state) = this_node();
-    let facts = crate::observe(&host, &state).await.map_err(|why| CommandError::Observe { why })?;
+    let facts = crate::observe(&host, &state, &Scope::ALL)
+        .await
+        .map_err(|why| CommandError::Observe { why })?;
     let line = |(name, seen): (&ComponentName, &Observation)| {
         let healthy = u8::from(seen.is_healthy() && seen.drift.is_empty());
         format!("ennead_component_healthy{{component=\"{name}\"}} {healthy}\n")

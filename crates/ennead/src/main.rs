@@ -59,8 +59,13 @@ fn run(cli: Cli) -> Result<ExitCode, CommandError> {
         return ennead_node::tunnel(interface).or_exit(Exit::Internal).map(|()| Exit::Done.into());
     }
     let mut runtime = match &cli.command {
-        // It handles dozens of small events a second. Passing them between threads costs more than handling them.
-        Command::Node(NodeCommand::Guard { .. }) => tokio::runtime::Builder::new_current_thread(),
+        // They handle dozens of small events. Passing those between threads costs more than handling them.
+        Command::Node(
+            NodeCommand::Guard { .. }
+            | NodeCommand::Entry { .. }
+            | NodeCommand::Observe
+            | NodeCommand::Health,
+        ) => tokio::runtime::Builder::new_current_thread(),
         _ => tokio::runtime::Builder::new_multi_thread(),
     };
     // Four threads are enough to wait for sixty connections.

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ennead_host::clock::{Stopwatch, now, wait_until};
+use ennead_host::clock::{DeadlineError, Stopwatch, now, wait_sparingly};
+use ennead_model::inventory::Scope;
 use ennead_model::{Fleet, Inventory, Node, NodeName};
 use ennead_node::probe::{Endpoint, ProbeConfig};
+use futures::future::join_all;
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
@@ -15,6 +17,7 @@ use crate::plan::{Move, Plan, joined};
 use crate::platform::Platform;
 use crate::platform_info::{DrillOptions, PlatformInfo};
 use crate::steady::{GUARD, POSTGRES, Steady, primaries, steady};
+use crate::waiting::observe_until;
 use crate::watch::Watch;
 
 /// A moment on the clock of this machine or of the probe.
@@ -108,14 +111,16 @@ impl<'a> Rehearsal<'a> {
         &self.ground.fleet
     }
 
-    /// Returns the current state of some nodes.
-    pub(super) async fn observe(
+    /// Waits until `judge` accepts the state of the wanted nodes.
+    pub(super) async fn observe_until<T>(
         &self,
         wanted: impl Fn(&Node) -> bool,
-    ) -> Result<Inventory, String> {
-        let nodes = self.fleet().nodes.values().filter(|node| wanted(node));
-        let names: Vec<NodeName> = nodes.map(|node| node.name.clone()).collect();
-        self.platform.observe(&names).await.map_err(|error| error.to_string())
+        deadline: Duration,
+        judge: impl Fn(&Inventory) -> Result<T, String>,
+    ) -> Result<T, DeadlineError> {
+        let nodes: Vec<&Node> = self.fleet().nodes.values().filter(|node| wanted(node)).collect();
+        observe_until(self.platform, &nodes, deadline, self.options.timing.platform_pause, judge)
+            .await
     }
 
     pub(super) fn say(&self, text: impl Into<String>) {
@@ -170,19 +175,18 @@ impl<'a> Rehearsal<'a> {
     /// Waits for the steady state and plans the run.
     async fn find_steady(&mut self) -> Result<(Steady, Plan), RunError> {
         let timing = self.options.timing;
-        let observe_once = || async {
-            let inventory = self.observe(|_| true).await?;
-            let steady = steady(self.fleet(), &inventory).map_err(|wrong| summary(&wrong))?;
+        let judge = |inventory: &Inventory| {
+            let steady = steady(self.fleet(), inventory).map_err(|wrong| summary(&wrong))?;
             match self.options.fault.plan(&steady, self.fleet()) {
                 // A replica becomes synchronous only after it has caught up, so keep waiting.
                 Err(error @ DrillError::NoReplica { .. }) => Err(error.to_string()),
-                plan => Ok((steady, inventory, plan)),
+                plan => Ok((steady, versions(self.fleet(), inventory), plan)),
             }
         };
-        let found = wait_until(timing.steady_deadline, timing.platform_pause, observe_once).await;
+        let found = self.observe_until(|_| true, timing.steady_deadline, judge).await;
         let late = RunError::late("the platform did not reach its steady state");
-        let (steady, inventory, plan) = found.map_err(late)?;
-        self.versions = versions(self.fleet(), &inventory);
+        let (steady, versions, plan) = found.map_err(late)?;
+        self.versions = versions;
         Ok((steady, plan?))
     }
 
@@ -252,7 +256,12 @@ impl<'a> Rehearsal<'a> {
     async fn find_primary(&self, plan: &Plan) -> Result<(NodeName, Duration), RunError> {
         let timing = self.options.timing;
         let observe_once = || async {
-            let inventory = self.observe(|node| node.components.contains(POSTGRES)).await?;
+            let scope = &Scope::only([POSTGRES]);
+            let answers = self.fleet().running(POSTGRES).map(|node| async move {
+                (node.name.clone(), self.platform.observe_node(&node.name, scope).await)
+            });
+            let nodes = join_all(answers).await.into_iter().collect();
+            let inventory = Inventory { nodes, ..Inventory::empty() };
             let found = primaries(self.fleet(), &inventory);
             match found.as_slice() {
                 [one] if !plan.takeover || !plan.touched.contains(one) => {
@@ -262,7 +271,8 @@ impl<'a> Rehearsal<'a> {
                 found => Err(format!("primary: {}", joined(found))),
             }
         };
-        let found = wait_until(timing.writes_deadline, timing.platform_pause, observe_once).await;
+        let found =
+            wait_sparingly(timing.writes_deadline, timing.platform_pause, observe_once).await;
         let what = if plan.takeover {
             "no other node became primary"
         } else {

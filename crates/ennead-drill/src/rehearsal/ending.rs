@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_model::NodeName;
+use ennead_model::{Node, NodeName};
 use ennead_node::probe::{IdRanges, ProbeConfig};
 use tokio_util::sync::CancellationToken;
 
@@ -16,7 +16,7 @@ use crate::history::History;
 use crate::mark::{Mark, MarkKind};
 use crate::plan::joined;
 use crate::report::RunReport;
-use crate::steady::{Steady, as_before, has_rejoined};
+use crate::steady::{as_before, has_rejoined};
 use crate::verdict::{Verdict, judge};
 use crate::watch::read_back;
 
@@ -103,29 +103,28 @@ impl Rehearsal<'_> {
             return Ok(());
         };
         let timing = self.options.timing;
-        let rejoined = wait_until(timing.healthy_deadline, timing.platform_pause, || async {
-            let inventory = self.observe(|node| plan.touched.contains(&node.name)).await?;
-            let away = |node: &&NodeName| !has_rejoined(self.fleet(), &inventory, node);
+        let is_touched = |node: &Node| plan.touched.contains(&node.name);
+        let rejoined = self.observe_until(is_touched, timing.healthy_deadline, |inventory| {
+            let away = |node: &&NodeName| !has_rejoined(self.fleet(), inventory, node);
             match plan.touched.iter().find(away) {
-                Some(node) => Err(seen_of(node, &inventory)),
+                Some(node) => Err(seen_of(node, inventory)),
                 None => Ok(()),
             }
         });
         rejoined.await.map_err(RunError::late("the server did not rejoin"))?;
         self.mark(MarkKind::Rejoined, &joined(&plan.touched));
-        let healthy = wait_until(timing.healthy_deadline, timing.platform_pause, || {
-            self.check_health(&before)
-        });
+        let healthy = self.observe_until(
+            |_| true,
+            timing.healthy_deadline,
+            |inventory| {
+                as_before(&before, self.fleet(), inventory).map_err(|wrong| summary(&wrong))
+            },
+        );
         let late = RunError::late("the platform did not become as healthy as before");
         let now = healthy.await.map_err(late)?;
         self.primary_after = Some(now.primary);
         self.mark(MarkKind::Healthy, "");
         Ok(())
-    }
-
-    async fn check_health(&self, before: &Steady) -> Result<Steady, String> {
-        let inventory = self.observe(|_| true).await?;
-        as_before(before, self.fleet(), &inventory).map_err(|wrong| summary(&wrong))
     }
 
     /// Stops the probe and converts all moments to the probe's clock.

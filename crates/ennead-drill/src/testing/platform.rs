@@ -7,7 +7,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use ennead_host::FakeHost;
 use ennead_host::clock::pause_for;
-use ennead_model::{Inventory, Known, NodeName};
+use ennead_model::inventory::Scope;
+use ennead_model::{Inventory, Known, NodeFacts, NodeName};
 use ennead_node::probe::{Login, Password};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 
@@ -36,12 +37,33 @@ pub(crate) struct World {
     /// The same for a write of the client on the other side of a partition.
     pub(crate) forget_beyond: bool,
     pub(crate) calls: Vec<String>,
+    /// What was observed: `all`, or a node with the components that it was asked about.
+    pub(crate) observed: Vec<String>,
+    /// A node's component, and how many more observations find it unhealthy.
+    pub(crate) starting: Option<(NodeName, &'static str, usize)>,
     /// Whether the cloud reports an error for a power-off that it carries out.
     pub(crate) deny_power_off: bool,
     /// Whether no replica takes over.
     pub(crate) no_failover: bool,
     /// Whether a row is lost in the failover.
     pub(crate) lose_a_row: bool,
+}
+
+impl World {
+    fn observe(&mut self, what: String) -> Inventory {
+        self.observed.push(what);
+        let mut inventory = healthy(self.primary.as_str());
+        for node in self.off.iter().chain(&self.frozen) {
+            inventory.nodes.insert(node.clone(), Known::unknown("no answer"));
+        }
+        if let Some((node, component, left @ 1..)) = &mut self.starting
+            && let Some(Known::Known(facts)) = inventory.nodes.get_mut(node)
+        {
+            facts.components.get_mut(*component).unwrap().health = Known::unknown("it starts");
+            *left -= 1;
+        }
+        inventory
+    }
 }
 
 /// A platform whose failover takes a given time.
@@ -64,6 +86,8 @@ impl FakePlatform {
             forget_after_repair: false,
             forget_beyond: false,
             calls: Vec::new(),
+            observed: Vec::new(),
+            starting: None,
             deny_power_off: false,
             no_failover: false,
             lose_a_row: false,
@@ -122,13 +146,19 @@ pub(crate) fn ground(platform: &FakePlatform) -> PlatformInfo {
 #[async_trait]
 impl Platform for FakePlatform {
     async fn observe(&self, nodes: &[NodeName]) -> Result<Inventory, PlatformError> {
-        let world = self.world.lock().unwrap();
-        let mut inventory = healthy(world.primary.as_str());
-        for node in world.off.iter().chain(&world.frozen) {
-            inventory.nodes.insert(node.clone(), Known::unknown("no answer"));
-        }
+        let mut inventory = self.world.lock().unwrap().observe("all".to_owned());
         inventory.nodes.retain(|node, _| nodes.contains(node));
         Ok(inventory)
+    }
+
+    async fn observe_node(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
+        let asked =
+            scope.components.iter().flatten().fold(node.to_string(), |all, it| all + " " + it);
+        let mut seen = self.world.lock().unwrap().observe(asked).nodes.remove(node).unwrap();
+        if let Known::Known(facts) = &mut seen {
+            facts.components.retain(|name, _| scope.contains(name.as_str()));
+        }
+        seen
     }
 
     async fn power_off(&self, node: &NodeName) -> Result<(), PlatformError> {

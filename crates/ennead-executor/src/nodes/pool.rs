@@ -10,6 +10,7 @@ use ennead_components::artifact::FOLDER;
 use ennead_host::{
     Command, Host as _, HostError, Identity, Output, SshHost, SshTarget, one_line, ssh,
 };
+use ennead_model::inventory::Scope;
 use ennead_model::reach::{ReachAnswer, ReachRequest};
 use ennead_model::{ComponentName, Condition, Known, NodeFacts, NodeName, NodeOrder, NodeReport};
 use futures::future::join_all;
@@ -305,8 +306,14 @@ impl NodePool {
     /// Returns a node's state. Changes nothing: if the node lacks this version of the program, the installed version
     /// answers.
     pub async fn observe(&self, node: &NodeName) -> Known<NodeFacts> {
-        // Only older versions read this input.
-        let asked = self.call(node, "observe", r#"{"format_version":1}"#.to_owned(), OBSERVE);
+        self.observe_scope(node, &Scope::ALL).await
+    }
+
+    /// Like [`NodePool::observe`], for some components. That takes much less of the node's processor time.
+    pub async fn observe_scope(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
+        // Only older versions read the format's version.
+        let question = serde_json::json!({ "format_version": 1, "components": scope.components });
+        let asked = self.call(node, "observe", question.to_string(), OBSERVE);
         match tokio::time::timeout(OBSERVE, asked).await {
             Ok(Ok(facts)) => Known::Known(facts),
             Ok(Err(error)) => Known::unknown(ennead_host::with_causes(&error)),

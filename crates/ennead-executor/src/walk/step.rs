@@ -1,10 +1,9 @@
 //! Carries out one step: its gates, its action, its deadline.
 
-use std::mem::replace;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, timeout, wait_until};
+use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, timeout, wait_sparingly};
 use ennead_model::{Gate, NodeOrder, NodeReport, Outcome, Step, StepAction};
 use futures::future::join_all;
 
@@ -56,34 +55,37 @@ impl Walk<'_> {
     }
 
     async fn wait_for_gates(&self, step: &Step, deadline: Duration) -> Result<(), DeadlineError> {
-        let reported = Mutex::new(String::new());
-        wait_until(deadline, self.limits.gate_pause, || {
-            let seen = self.closed_gate(&step.gates);
-            let reported = &reported;
-            async move {
-                let Some((why, seen)) = seen.await else { return Ok(()) };
-                let before = replace(
-                    &mut *reported.lock().unwrap_or_else(PoisonError::into_inner),
-                    seen.clone(),
-                );
-                if before != seen {
-                    self.progress.waiting(step, why, &seen);
-                }
-                Err(seen)
+        let last: Mutex<Option<(&Gate, String)>> = Mutex::default();
+        let last = || last.lock().unwrap_or_else(PoisonError::into_inner);
+        wait_sparingly(deadline, self.limits.gate_pause, || async {
+            // While one gate stays closed, the other nodes are left alone.
+            let before = last().take();
+            let mut closed = None;
+            if let Some((gate, _)) = before.as_ref().filter(|_| step.gates.len() > 1) {
+                closed = self.closed_gate(std::slice::from_ref(*gate)).await;
             }
+            if closed.is_none() {
+                closed = self.closed_gate(&step.gates).await;
+            }
+            let Some((gate, seen)) = closed else { return Ok(()) };
+            if before.is_none_or(|(_, seen_before)| seen_before != seen) {
+                self.progress.waiting(step, &gate.why, &seen);
+            }
+            *last() = Some((gate, seen.clone()));
+            Err(seen)
         })
         .await
     }
 
     /// Tests all gates concurrently and returns the first that does not hold.
-    async fn closed_gate<'a>(&self, gates: &'a [Gate]) -> Option<(&'a str, String)> {
+    async fn closed_gate<'a>(&self, gates: &'a [Gate]) -> Option<(&'a Gate, String)> {
         let tests = gates.iter().map(|gate| async move {
             let (holds, seen) = self.effects.test(&gate.node, &gate.condition).await;
             (gate, holds, seen)
         });
         let answers = join_all(tests).await;
         let closed = answers.into_iter().find(|(_, holds, _)| !holds);
-        closed.map(|(gate, _, seen)| (gate.why.as_str(), format!("{}: {seen}", gate.node)))
+        closed.map(|(gate, _, seen)| (gate, format!("{}: {seen}", gate.node)))
     }
 
     /// Runs the action until it ends, its deadline passes, or it is aborted.

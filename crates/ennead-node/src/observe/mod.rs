@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use ennead_components::component::Observed;
 use ennead_host::Host;
-use ennead_host::clock::wait_until;
+use ennead_host::clock::wait_sparingly;
+use ennead_model::inventory::Scope;
 use ennead_model::{ComponentName, Health, Known, NodeFacts, Observation};
 use futures::future::join_all;
 
@@ -26,12 +27,16 @@ const LIMIT: Duration = Duration::from_secs(6);
 /// How long the last units of a boot may take to start, after the components are healthy.
 const SETTLE_MAX: Duration = Duration::from_secs(20);
 
-/// Returns the node's facts.
+/// Returns the node's facts, with those of the components in the scope.
 ///
 /// # Errors
 /// A sentence, if the node's own state or operating system cannot be read.
-pub async fn observe(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, String> {
-    gather(host, state).await.map_err(|problem| problem.error)
+pub async fn observe(
+    host: &dyn Host,
+    state: &StateDirectory,
+    scope: &Scope,
+) -> Result<NodeFacts, String> {
+    gather(host, state, scope).await.map_err(|problem| problem.error)
 }
 
 /// Fails if anything has drifted from the recorded orders, and stays so for [`SETTLE_MAX`].
@@ -39,8 +44,8 @@ pub(crate) async fn require_no_drift(
     host: &dyn Host,
     state: &StateDirectory,
 ) -> Result<(), Problem> {
-    let records = records(host, state).await?;
-    let settled = wait_until(SETTLE_MAX, Duration::from_millis(500), || async {
+    let records = records(host, state, &Scope::ALL).await?;
+    let settled = wait_sparingly(SETTLE_MAX, Duration::from_millis(500), || async {
         let found =
             async { drift::find(host, &records, &drift::units(host, &records).await?).await };
         let lines = found.await.map_err(|problem| problem.error)?.into_values().flatten();
@@ -53,9 +58,13 @@ pub(crate) async fn require_no_drift(
     })
 }
 
-async fn records(host: &dyn Host, state: &StateDirectory) -> Result<drift::Records, Problem> {
+async fn records(
+    host: &dyn Host,
+    state: &StateDirectory,
+    scope: &Scope,
+) -> Result<drift::Records, Problem> {
     let mut records = BTreeMap::new();
-    for component in ennead_components::ALL {
+    for component in ennead_components::ALL.iter().filter(|it| scope.contains(it.name)) {
         let Some(record) = state.read_record(host, component.name).await? else { continue };
         if let Ok(name) = ComponentName::new(component.name) {
             records.insert(name, record);
@@ -64,8 +73,12 @@ async fn records(host: &dyn Host, state: &StateDirectory) -> Result<drift::Recor
     Ok(records)
 }
 
-async fn gather(host: &dyn Host, state: &StateDirectory) -> Result<NodeFacts, Problem> {
-    let records = records(host, state).await?;
+async fn gather(
+    host: &dyn Host,
+    state: &StateDirectory,
+    scope: &Scope,
+) -> Result<NodeFacts, Problem> {
+    let records = records(host, state, scope).await?;
     // Once, for both drift and health: each query is expensive for systemd.
     let units = drift::units(host, &records).await?;
     let each = records.iter().map(|(name, record)| observe_component(host, name, record, &units));

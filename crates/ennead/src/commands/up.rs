@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
-use ennead_host::clock::{Stopwatch, patiently, wait_until};
+use ennead_host::clock::{Stopwatch, patiently, wait_sparingly};
 use ennead_model::{Catalogue, Inventory, NodeName, Plan};
 use ennead_planner::cost::{PriceList, bill, cents};
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
@@ -251,7 +251,7 @@ async fn running_costs(session: &Session) -> Option<String> {
 /// Observes and plans. If the only reason to send orders is that instances seem unhealthy, it observes again first: a
 /// busy machine answers late, and the orders would change nothing.
 async fn look(session: &Session, args: &UpArgs) -> Result<(Inventory, Plan), CommandError> {
-    let believed = wait_until(DOUBT_MAX, DOUBT_PAUSE, || async {
+    let believed = wait_sparingly(DOUBT_MAX, DOUBT_PAUSE, || async {
         match look_once(session, args).await {
             Ok((inventory, next))
                 if session.is_only_doubt(&inventory, &args.allow_destroy, &next) =>

@@ -5,7 +5,8 @@ use std::time::Duration;
 use ennead_audit::{Tally, Verdict};
 use ennead_components::{postgres, valkey};
 use ennead_drill::Drill;
-use ennead_host::clock::wait_until;
+use ennead_drill::waiting::observe_until;
+use ennead_model::{Inventory, Node};
 
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -17,8 +18,8 @@ use crate::session::{Session, nothing_yet};
 /// How long the platform may take to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_mins(5);
 
-/// Pause between observations, which take processor time from the lab's servers.
-const HEALTHY_EVERY: Duration = Duration::from_secs(5);
+/// Shortest pause between observations.
+const HEALTHY_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs a drill and records it in the audit log. `rehearsal` returns whether it passed.
 pub(crate) async fn audited(
@@ -51,15 +52,14 @@ pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> 
 
 /// Waits until the whole platform is healthy.
 pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
-    let look = || async {
-        let inventory = session.observe().await.map_err(|error| error.message)?;
-        let status = status_of(session.spec(), session.endpoint(), &inventory);
+    let judge = |inventory: &Inventory| {
+        let status = status_of(session.spec(), session.endpoint(), inventory);
         if !status.healthy {
             return Err("not everything is healthy".to_owned());
         }
         // An old primary that has just come back says that it is healthy too.
         for component in [postgres::COMPONENT.name, valkey::NAME] {
-            let roles = roles(&inventory, component);
+            let roles = roles(inventory, component);
             let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
             if !roles.is_empty() && primaries != 1 {
                 return Err(format!("{component} has {primaries} primaries"));
@@ -67,7 +67,8 @@ pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
         }
         Ok(())
     };
-    let waiting = Box::pin(wait_until(HEALTHY_MAX, HEALTHY_EVERY, look));
+    let nodes: Vec<&Node> = session.spec().fleet.nodes.values().collect();
+    let waiting = Box::pin(observe_until(session, &nodes, HEALTHY_MAX, HEALTHY_EVERY, judge));
     let late = tell_while("waiting until the platform is healthy", waiting).await;
     late.map_err(|late| {
         CommandError::new(Exit::DrillFailed, format!("the platform is not healthy: {late}"))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_components::etcd::DATABASE;
-use ennead_host::clock::wait_until;
+use ennead_host::clock::wait_sparingly;
 use ennead_model::{Inventory, Node, NodeName};
 
 use crate::error::CommandError;
@@ -22,7 +22,7 @@ async fn stays_without_leader(
     leaderless: impl Fn(&Session, &Inventory) -> Option<NodeName>,
 ) -> Option<NodeName> {
     let first = leaderless(session, seen)?;
-    let elected = wait_until(ELECTION_MAX, ELECTION_PAUSE, || async {
+    let elected = wait_sparingly(ELECTION_MAX, ELECTION_PAUSE, || async {
         match session.observe().await {
             Ok(seen) => leaderless(session, &seen).map_or(Ok(()), |node| Err(node.to_string())),
             Err(error) => Err(error.message),

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use ennead_components::Priority;
 use ennead_components::postgres::drill;
 use ennead_drill::{LabFault, Pipe, Platform, PlatformError, Process};
 use ennead_hcloud::types::Server;
 use ennead_host::Command;
 use ennead_lab::ask::{AskError, LabClient};
-use ennead_model::{Inventory, NodeName};
+use ennead_model::inventory::Scope;
+use ennead_model::{Inventory, Known, NodeFacts, NodeName};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::io::BufReader;
@@ -93,6 +95,15 @@ impl Platform for Session {
         Ok(self.ask_nodes(cloud).await)
     }
 
+    async fn observe_node(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
+        // A connection to a server that is off would only time out.
+        match self.server("observe", node).await {
+            Ok(server) if server.status == "running" => self.pool.observe_scope(node, scope).await,
+            Ok(server) => Known::unknown(format!("its server is {}", server.status)),
+            Err(error) => Known::unknown(error.why),
+        }
+    }
+
     async fn power_off(&self, node: &NodeName) -> Result<(), PlatformError> {
         let what = format!("power off {node}");
         let failed = |error| PlatformError::new(what.as_str(), &error);
@@ -118,7 +129,8 @@ impl Platform for Session {
         let what = format!("start the probe on {node}");
         let failed = |error: &dyn std::error::Error| PlatformError::new(what.as_str(), error);
         let host = self.pool.host(node).await.map_err(|error| failed(&error))?;
-        let command = Command::new("/usr/local/bin/ennead").args(["node", "probe"]);
+        // The probe stands for users, not for an observer.
+        let command = Priority::Query.command().args(["/usr/local/bin/ennead", "node", "probe"]);
         let mut talk = host.spawn(&command).await.map_err(|error| failed(&error))?;
         let closed = || PlatformError { what: what.clone(), why: "it has no pipes".to_owned() };
         let stdin = talk.stdin.take().ok_or_else(closed)?;

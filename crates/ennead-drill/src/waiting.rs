@@ -1,0 +1,114 @@
+//! Waits for nodes to become healthy, without taking the processor time that they need for it.
+//!
+//! Observing all components of all nodes takes seconds of processor time. So that happens once at the start, and once
+//! to confirm the end. In between, one node is asked about one component.
+
+use std::time::Duration;
+
+use ennead_host::clock::{DeadlineError, wait_sparingly};
+use ennead_model::inventory::Scope;
+use ennead_model::{ComponentName, Inventory, Known, Node, NodeName, Observation};
+use tokio::sync::Mutex;
+
+use crate::platform::Platform;
+use crate::steady::{GUARD, POSTGRES};
+
+/// Components whose healthy instances may still have to agree on their roles.
+const WITH_ROLES: [&str; 3] = [POSTGRES, GUARD, "valkey"];
+
+/// Observes nodes until `judge` accepts a complete, fresh observation of them. It must refuse while a node does not
+/// answer or a component is unhealthy.
+///
+/// # Errors
+/// [`DeadlineError`] with the last reason that `judge` gave.
+pub async fn observe_until<T>(
+    platform: &dyn Platform,
+    nodes: &[&Node],
+    deadline: Duration,
+    pause: Duration,
+    judge: impl Fn(&Inventory) -> Result<T, String>,
+) -> Result<T, DeadlineError> {
+    let names: Vec<NodeName> = nodes.iter().map(|node| node.name.clone()).collect();
+    let last: Mutex<Option<Inventory>> = Mutex::default();
+    let test = || async {
+        let mut last = last.lock().await;
+        if let Some(seen) = last.as_mut() {
+            follow_up(platform, nodes, seen).await;
+            judge(seen)?;
+        }
+        let seen = platform.observe(&names).await.map_err(|error| error.to_string())?;
+        judge(last.insert(seen))
+    };
+    wait_sparingly(deadline, pause, test).await
+}
+
+/// Asks again about what was wrong, and stops at the first thing that still is.
+async fn follow_up(platform: &dyn Platform, nodes: &[&Node], seen: &mut Inventory) {
+    for node in nodes {
+        let is_known =
+            |seen: &Inventory| matches!(seen.nodes.get(&node.name), Some(Known::Known(_)));
+        if !is_known(seen) {
+            seen.nodes
+                .insert(node.name.clone(), platform.observe_node(&node.name, &Scope::ALL).await);
+            if !is_known(seen) {
+                return;
+            }
+        }
+        for component in &node.components {
+            let is_healthy = |seen: &Inventory| {
+                seen.observation(node.name.as_str(), component.as_str())
+                    .is_some_and(Observation::is_healthy)
+            };
+            if !is_healthy(seen) {
+                update(platform, &node.name, &Scope::only([component.as_str()]), seen).await;
+                if !is_healthy(seen) {
+                    return;
+                }
+            }
+        }
+    }
+    for node in nodes {
+        let may_change = |component: &&str| {
+            let instance = seen.observation(node.name.as_str(), component);
+            WITH_ROLES.contains(component) || instance.is_some_and(|it| !it.drift.is_empty())
+        };
+        let open: Vec<&str> =
+            node.components.iter().map(ComponentName::as_str).filter(may_change).collect();
+        if !open.is_empty() {
+            update(platform, &node.name, &Scope::only(open), seen).await;
+        }
+    }
+}
+
+/// Observes some components of a node, and keeps what is known about its others.
+async fn update(platform: &dyn Platform, node: &NodeName, scope: &Scope, seen: &mut Inventory) {
+    let mut answer = platform.observe_node(node, scope).await;
+    if let (Known::Known(now), Some(Known::Known(before))) = (&mut answer, seen.nodes.remove(node))
+    {
+        let others =
+            before.components.into_iter().filter(|(name, _)| !scope.contains(name.as_str()));
+        now.components.extend(others);
+    }
+    seen.nodes.insert(node.clone(), answer);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::steady::steady;
+    use crate::testing::{FakePlatform, fleet, name};
+
+    #[tokio::test]
+    async fn only_the_component_that_is_waited_for_is_asked() {
+        let (platform, fleet) = (FakePlatform::start(Duration::ZERO).await, fleet());
+        platform.world.lock().unwrap().starting = Some((name("db-2"), "haproxy", 3));
+        let nodes: Vec<&Node> = fleet.nodes.values().collect();
+        let judge = |seen: &Inventory| steady(&fleet, seen).map_err(|wrong| wrong.join(", "));
+        observe_until(&platform, &nodes, Duration::from_mins(5), Duration::ZERO, judge)
+            .await
+            .unwrap();
+        let observed = platform.world.lock().unwrap().observed.clone();
+        assert_eq!(observed[..4], ["all", "db-2 haproxy", "db-2 haproxy", "db-2 haproxy"]);
+        assert_eq!(observed[1..].iter().position(|it| it == "all"), Some(observed.len() - 2));
+    }
+}
