@@ -38,6 +38,17 @@ impl CloudRule {
     }
 }
 
+/// A floating IP as one of the addresses of a DNS name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedAddress {
+    /// The floating IP's name.
+    pub floating_ip: String,
+    /// The zone's name.
+    pub zone: String,
+    /// The name relative to the zone.
+    pub name: String,
+}
+
 /// One change to the cloud, described by its result. It refers to objects by name, because their IDs are known only
 /// after their creation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,6 +206,21 @@ pub enum CloudAction {
         /// Its TTL in seconds.
         ttl_s: u32,
     },
+    /// If a server holds a floating IP, no resolver leads users there any more: the address is removed from a name, and
+    /// the TTL has passed. The last address of a name stays.
+    WithdrawAddress {
+        address: NamedAddress,
+        /// The server's name.
+        server: String,
+        /// The name's TTL in seconds.
+        ttl_s: u32,
+    },
+    /// A name points to a floating IP again, once a server holds it.
+    AnnounceAddress {
+        address: NamedAddress,
+        /// The name of a server that must have given the floating IP up by then.
+        moved_from: Option<String>,
+    },
     /// A floating IP is deleted, with its address.
     DeleteFloatingIp {
         name: String,
@@ -308,6 +334,13 @@ impl CloudAction {
             }
             Self::SetRecordsTtl { zone, name, ttl_s } => {
                 format!("set the TTL of {name} in zone {zone} to {ttl_s} s")
+            }
+            Self::WithdrawAddress { address, server, ttl_s } => format!(
+                "if {server} holds {}, take it out of DNS and wait {ttl_s} s",
+                address.floating_ip
+            ),
+            Self::AnnounceAddress { address, .. } => {
+                format!("put {} back into DNS", address.floating_ip)
             }
             Self::DeleteFloatingIp { name } => format!("delete floating IP {name} and its address"),
             Self::DeleteVolume { name } => format!("delete volume {name} and its data"),

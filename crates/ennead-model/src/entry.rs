@@ -16,6 +16,8 @@ pub const TTL_S_MIN: u32 = 60;
 /// Maximum TTL of a name, in seconds: a day. An estimate: with a longer TTL, users could not be moved to another site
 /// in a reasonable time.
 pub const TTL_S_MAX: u32 = 86_400;
+/// The longest TTL that planned work waits out before it moves an address, in seconds.
+pub const TTL_S_AWAITED_MAX: u32 = 600;
 /// Sizes of volumes in GB. Source: the cloud's documentation of `POST /volumes`.
 pub const VOLUME_GB: std::ops::RangeInclusive<u32> = 10..=10_240;
 /// Maximum number of volumes of a server. Source: the cloud's documentation of servers.
@@ -41,6 +43,14 @@ pub struct EntryDns {
     pub ttl_s: u32,
     /// The zone to create if the cloud has none for the name. `None` if no zone should be created.
     pub make_zone: Option<String>,
+}
+
+impl Entry {
+    /// Returns the DNS name with which planned work can lead users to other sites before it moves an address. `None` if
+    /// there is no name, no other site, or the TTL exceeds [`TTL_S_AWAITED_MAX`].
+    pub fn steering_dns(&self) -> Option<&EntryDns> {
+        self.dns.as_ref().filter(|dns| self.sites.len() > 1 && dns.ttl_s <= TTL_S_AWAITED_MAX)
+    }
 }
 
 impl EntryDns {

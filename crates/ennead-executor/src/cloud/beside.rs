@@ -132,6 +132,12 @@ impl Scope<'_> {
                 let zone = self.zone_id(zone).await?;
                 client.ensure_rrset_ttl(zone, (name, ADDRESS), *ttl_s, owner).await?
             }
+            CloudAction::WithdrawAddress { address, server, ttl_s } => {
+                self.withdraw_address(address, server, *ttl_s).await?
+            }
+            CloudAction::AnnounceAddress { address, moved_from } => {
+                self.announce_address(address, moved_from.as_deref()).await?
+            }
             CloudAction::DeleteRecords { zone, name } => match client.zone_named(zone).await? {
                 Some(zone) => client.ensure_no_rrset(zone.id, (name, ADDRESS), owner).await?,
                 None => false,
@@ -146,14 +152,14 @@ impl Scope<'_> {
         self.own("volume", name, found.map(|it| (it.id, it.labels)))
     }
 
-    async fn floating_ip(&self, name: &str) -> Result<FloatingIp, Cause> {
+    pub(super) async fn floating_ip(&self, name: &str) -> Result<FloatingIp, Cause> {
         let found = self.client.floating_ip_named(name).await?;
         self.own("floating IP", name, found.as_ref().map(|it| (it.id, it.labels.clone())))?;
         found.ok_or_else(|| Cause::Missing { kind: "floating IP", name: name.to_owned() })
     }
 
     /// Returns the ID of a zone, even if somebody else created it. Only its records must be ours.
-    async fn zone_id(&self, name: &str) -> Result<u64, Cause> {
+    pub(super) async fn zone_id(&self, name: &str) -> Result<u64, Cause> {
         let found = self.client.zone_named(name).await?;
         let missing = || Cause::Missing { kind: "zone", name: name.to_owned() };
         found.map(|zone| zone.id).ok_or_else(missing)

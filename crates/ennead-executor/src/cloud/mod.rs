@@ -11,6 +11,7 @@ mod error;
 mod observe;
 mod observe_zones;
 mod preflight;
+mod steer;
 mod wanted;
 
 pub use apply::apply_cloud;

@@ -5,9 +5,10 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_hcloud::client::Change;
-use ennead_hcloud::types::{ResourceRecord, Zone};
+use ennead_hcloud::types::{FloatingIp, ResourceRecord, Zone};
 use ennead_hcloud::{Client, CloudError};
 use ennead_model::entry::relative;
+use ennead_model::inventory::LABEL_MAINTENANCE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -62,7 +63,11 @@ impl Records {
         let Some((zone, name)) = zone_of(&zones, &record.name) else { return Ok(()) };
         let Some(found) = client.rrset(zone.id, name, "A").await? else { return Ok(()) };
         let now = found.records.iter().filter_map(|it| it.value.parse().ok()).collect();
-        let wanted = self.sites.wanted(&now);
+        let mut wanted = self.sites.wanted(&now, &BTreeSet::new());
+        if !wanted.is_subset(&now) {
+            // Read after the record, because an operation labels the holder before it withdraws the address.
+            wanted = self.sites.wanted(&now, &held_out_of_use(client).await?);
+        }
         if wanted == now {
             return Ok(());
         }
@@ -72,6 +77,14 @@ impl Records {
         tracing::info!(name = %record.name, ?now, ?wanted, "changed the DNS record");
         Ok(())
     }
+}
+
+/// Returns the floating IPs whose holders are out of use for planned work.
+async fn held_out_of_use(client: &Client) -> Result<BTreeSet<Ipv4Addr>, CloudError> {
+    let out_of_use = client.servers(LABEL_MAINTENANCE).await?;
+    let is_held = |address: &&FloatingIp| out_of_use.iter().any(|it| Some(it.id) == address.server);
+    let all = client.floating_ips("").await?;
+    Ok(all.iter().filter(is_held).filter_map(|address| address.ip.parse().ok()).collect())
 }
 
 /// Returns the zone of a name, and the name relative to it.
@@ -84,7 +97,8 @@ pub(super) fn zone_of<'z, 'n>(zones: &'z [Zone], name: &'n str) -> Option<(&'z Z
 pub(super) async fn answers(address: Ipv4Addr) -> bool {
     let asking = async {
         let mut stream = TcpStream::connect((address, 80)).await?;
-        stream.write_all(b"HEAD / HTTP/1.0\r\n\r\n").await?;
+        // The path for the platform's own probes, which are not logged.
+        stream.write_all(b"HEAD /.well-known/ennead HTTP/1.0\r\n\r\n").await?;
         let mut start = [0; 5];
         stream.read_exact(&mut start).await?;
         Ok::<_, std::io::Error>(start == *b"HTTP/")

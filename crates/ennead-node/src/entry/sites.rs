@@ -23,8 +23,13 @@ impl Sites {
     }
 
     /// Returns the addresses that a record should have: without those of lost sites, and with those of sites that are
-    /// back. Addresses that are not checked stay, and the last address is never removed.
-    pub(super) fn wanted(&self, now: &BTreeSet<Ipv4Addr>) -> BTreeSet<Ipv4Addr> {
+    /// back. Addresses that are not checked stay, and the last address is never removed. Those that planned work has
+    /// `withdrawn` come back only if no other address works.
+    pub(super) fn wanted(
+        &self,
+        now: &BTreeSet<Ipv4Addr>,
+        withdrawn: &BTreeSet<Ipv4Addr>,
+    ) -> BTreeSet<Ipv4Addr> {
         let mut wanted = now.clone();
         for (address, count) in &self.checks {
             if *count <= -LOST_AFTER {
@@ -33,6 +38,9 @@ impl Sites {
                 wanted.insert(*address);
             }
         }
+        if !wanted.is_subset(withdrawn) {
+            wanted.retain(|address| now.contains(address) || !withdrawn.contains(address));
+        }
         if wanted.is_empty() { now.clone() } else { wanted }
     }
 }
@@ -40,6 +48,18 @@ impl Sites {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const NONE: BTreeSet<Ipv4Addr> = BTreeSet::new();
+
+    #[test]
+    fn a_withdrawn_address_comes_back_only_if_no_other_works() {
+        let [a, b] = [Ipv4Addr::new(192, 0, 2, 1), Ipv4Addr::new(192, 0, 2, 2)];
+        let (only_a, only_b) = (BTreeSet::from([a]), BTreeSet::from([b]));
+        let mut sites = Sites { checks: [(a, BACK_AFTER), (b, BACK_AFTER)].into() };
+        assert_eq!(sites.wanted(&only_a, &only_b), only_a);
+        sites.checks.insert(a, -LOST_AFTER);
+        assert_eq!(sites.wanted(&only_a, &only_b), only_b);
+    }
 
     #[test]
     fn a_lost_site_is_removed_and_restored_later_and_the_last_one_stays() {
@@ -50,15 +70,15 @@ mod tests {
             (0..times).map(|_| sites.note(address, answered)).filter(|changed| *changed).count()
         };
         assert_eq!(note_times(&mut sites, b, false, 2), 0);
-        assert_eq!(sites.wanted(&both), both);
+        assert_eq!(sites.wanted(&both, &NONE), both);
         assert_eq!(note_times(&mut sites, b, false, 1), 1);
-        assert_eq!(sites.wanted(&both), BTreeSet::from([a]));
+        assert_eq!(sites.wanted(&both, &NONE), BTreeSet::from([a]));
         note_times(&mut sites, b, true, 11);
-        assert_eq!(sites.wanted(&BTreeSet::from([a])), BTreeSet::from([a]));
+        assert_eq!(sites.wanted(&BTreeSet::from([a]), &NONE), BTreeSet::from([a]));
         assert_eq!(note_times(&mut sites, b, true, 1), 1);
-        assert_eq!(sites.wanted(&BTreeSet::from([a])), both);
+        assert_eq!(sites.wanted(&BTreeSet::from([a]), &NONE), both);
         note_times(&mut sites, a, false, 3);
         note_times(&mut sites, b, false, 3);
-        assert_eq!(sites.wanted(&both), both, "a record is never emptied");
+        assert_eq!(sites.wanted(&both, &NONE), both, "a record is never emptied");
     }
 }

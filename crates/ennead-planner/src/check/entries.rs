@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_components::Context;
+use ennead_model::entry::TTL_S_AWAITED_MAX;
 use ennead_model::names::NAME_BYTES_MAX;
 use ennead_model::{Entry, Finding};
 
@@ -45,7 +46,30 @@ fn check_entry(context: &Context<'_>, entry: &Entry) -> Vec<Finding> {
         findings
             .push(Finding::warning("entry-no-name", format!("entries.{name}"), message).hint(hint));
     }
+    findings.extend(gap_in_planned_work(entry));
     findings
+}
+
+/// Returns a note if users notice when the holder of an address is taken out of use. An entry with several sites and no
+/// name already has a warning.
+fn gap_in_planned_work(entry: &Entry) -> Option<Finding> {
+    let name = &entry.name;
+    let (cause, hint) = match &entry.dns {
+        _ if entry.sites.len() == 1 => (
+            "has only one address",
+            "with a second site and a DNS name, users are led to the other address first"
+                .to_owned(),
+        ),
+        Some(_) if entry.steering_dns().is_none() => (
+            "has a TTL that is too long to wait for",
+            format!("set ttl_s to {TTL_S_AWAITED_MAX} or less"),
+        ),
+        _ => return None,
+    };
+    let message = format!(
+        "{name} {cause}: when `update` or `maintenance` moves an address, new connections to it fail for a moment"
+    );
+    Some(Finding::note("entry-gap", format!("entries.{name}"), message).hint(hint))
 }
 
 /// Checks the names of cloud objects. They combine several names from the spec, so they may be too long or not unique.
@@ -98,7 +122,8 @@ mod tests {
         let parsed = parse_spec(&text, Catalogue::embedded());
         assert_eq!(parsed.findings, []);
         let findings = check_spec(&parsed.spec.unwrap(), &Places::default());
-        let ours = ["entry-single-holder", "entry-no-name", "name-too-long", "name-taken"];
+        let ours =
+            ["entry-single-holder", "entry-no-name", "entry-gap", "name-too-long", "name-taken"];
         let ours = findings.iter().filter(|it| ours.contains(&it.code.as_str()));
         ours.map(|it| format!("{}: {}", it.severity, it.message)).collect()
     }
@@ -117,6 +142,19 @@ mod tests {
                          public in this site wait for a DNS change"];
         assert_eq!(messages(&format!("{entry}dns = \"app.example.com\"\n")), expected);
         assert_eq!(messages(""), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_gap_in_planned_work_is_noted_if_dns_cannot_avoid_it() {
+        let entry = "[entries.public]\ncomponent = \"haproxy\"\ndns = \"app.example.com\"\n";
+        for (rest, cause) in [("sites = [\"far\"]", "only one address"), ("ttl_s = 3600", "a TTL")]
+        {
+            let found = messages(&format!("{entry}{rest}\n"));
+            assert!(
+                found.iter().any(|it| it.contains(&format!("public has {cause}"))),
+                "{found:?}"
+            );
+        }
     }
 
     #[test]

@@ -38,6 +38,7 @@ mod price;
 mod recover;
 mod render;
 mod retire;
+mod steer;
 mod step;
 mod user_data;
 

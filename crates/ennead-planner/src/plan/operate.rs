@@ -217,7 +217,7 @@ pub(super) fn part(plan: &Plan, steps: &[Step]) -> Plan {
 
 /// Builds the steps of an operation. Each waits for the previous one.
 pub(super) struct Steps<'a> {
-    input: &'a PlanInput<'a>,
+    pub(super) input: &'a PlanInput<'a>,
     pub(super) context: Context<'a>,
     pub(super) generation: u64,
     /// The reason for the next steps.
@@ -266,6 +266,8 @@ impl<'a> Steps<'a> {
     fn put_back(&mut self, node: &Node) {
         if self.shares_address(node) {
             self.task(node, "offer-address", ("keepalived", &node.name), SHORT_S);
+        } else {
+            self.announce_addresses(node, None);
         }
         if let Some(at) = self.drained_from(node) {
             self.task(node, "uncordon", ("kubernetes", &at), SHORT_S);
@@ -285,8 +287,10 @@ impl<'a> Steps<'a> {
 
     pub(super) fn hand_over(&mut self, node: &Node) {
         self.hand_over_primary(node);
+        self.withdraw_addresses(node);
         if self.shares_address(node) {
             self.task(node, "hand-over-address", ("keepalived", &node.name), SHORT_S);
+            self.announce_addresses(node, Some(&node.name));
         }
     }
 

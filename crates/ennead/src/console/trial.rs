@@ -16,6 +16,7 @@ use super::orders::in_words;
 use super::{Shown, change};
 use crate::cli::Global;
 use crate::cli::drill::{Asked, RunOptions};
+use crate::drills::addresses::Addresses;
 use crate::drills::client::Client;
 use crate::drills::database::carry_out as carry_out_drill;
 use crate::drills::users::{OUTAGE, Users};
@@ -84,7 +85,7 @@ async fn browse<T>(session: &Session, client: &Client) -> T {
     let route = apps.find_map(|app| app.route.as_ref());
     let (host, path) = route.map_or((None, "/"), |it| (it.host.as_deref(), it.path.as_str()));
     if let Ok(address) = session.public_address().await {
-        let users = Users { addresses: &[address], host, path, pace: OUTAGE };
+        let users = Users { addresses: &Addresses::new(&[address]), host, path, pace: OUTAGE };
         let error = users.browse(client).await;
         tracing::warn!("cannot simulate users: {}", error.message);
     }

@@ -26,6 +26,20 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 struct Request {
     begun: Duration,
     error: Option<String>,
+    is_unanswered: bool,
+}
+
+/// Why a request failed.
+pub(crate) enum Failure {
+    /// Its connection was refused, broke or timed out.
+    Unanswered(String),
+    Other(String),
+}
+
+impl From<String> for Failure {
+    fn from(why: String) -> Self {
+        Self::Other(why)
+    }
 }
 
 /// Requests and their results, timed from the start of the client.
@@ -42,10 +56,14 @@ impl Client {
     }
 
     /// Sends a request and records its result.
-    pub(crate) async fn send(&self, request: impl Future<Output = Result<(), String>>) {
+    pub(crate) async fn send(&self, request: impl Future<Output = Result<(), impl Into<Failure>>>) {
         let begun = self.clock.elapsed();
-        let error = request.await.err();
-        self.requests().push(Request { begun, error });
+        let (error, is_unanswered) = match request.await.map_err(Into::into) {
+            Ok(()) => (None, false),
+            Err(Failure::Unanswered(why)) => (Some(why), true),
+            Err(Failure::Other(why)) => (Some(why), false),
+        };
+        self.requests().push(Request { begun, error, is_unanswered });
     }
 
     /// Repeats a request, one at a time. Never returns.
@@ -124,6 +142,18 @@ impl Client {
         seconds
     }
 
+    /// Returns how many gaps of at most this length cover all failed requests. `None` if a request was answered with an
+    /// error.
+    pub(crate) fn gaps(&self, length: Duration) -> Option<usize> {
+        let requests = self.requests();
+        let failed = requests.iter().filter(|it| it.error.is_some());
+        let mut starts: Vec<Duration> =
+            failed.map(|it| it.is_unanswered.then_some(it.begun)).collect::<Option<_>>()?;
+        starts.sort();
+        starts.dedup_by(|later, first| later.saturating_sub(*first) <= length);
+        Some(starts.len())
+    }
+
     /// Returns the impact so far.
     pub(crate) fn impact(&self) -> Impact {
         let requests = self.requests();
@@ -165,5 +195,22 @@ impl Impact {
         if let Some(error) = error {
             ui::line(format!("  first error: {error}"));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_gap_is_short_and_has_no_answer_with_an_error() {
+        let client = Client::start();
+        let fail = |second, is_unanswered| {
+            let (begun, error) = (Duration::from_secs(second), Some(String::new()));
+            client.requests().push(Request { begun, error, is_unanswered });
+            client.gaps(Duration::from_secs(10))
+        };
+        assert_eq!([fail(8, true), fail(1, true), fail(15, true)], [Some(1), Some(1), Some(2)]);
+        assert_eq!(fail(16, false), None);
     }
 }

@@ -1,5 +1,6 @@
 //! The parts of drills that commands and the console share.
 
+pub(crate) mod addresses;
 pub(crate) mod client;
 pub(crate) mod cost;
 pub(crate) mod database;

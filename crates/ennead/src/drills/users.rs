@@ -1,19 +1,23 @@
 //! Simulated users: HTTPS requests from this machine at a constant rate.
 
+use std::collections::btree_map::{BTreeMap, Entry};
+use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use ennead_host::clock::pause_for;
+use ennead_model::App;
 use reqwest::StatusCode;
 
-use super::client::Client;
+use super::addresses::Addresses;
+use super::client::{Client, Failure};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 
 /// What users request, and how often.
 pub(crate) struct Users<'a> {
-    /// The addresses to use in turn. With `host`, only the first is used.
-    pub(crate) addresses: &'a [Ipv4Addr],
+    /// The addresses to use in turn.
+    pub(crate) addresses: &'a Addresses,
     /// The host name, if the application has one.
     pub(crate) host: Option<&'a str>,
     pub(crate) path: &'a str,
@@ -35,10 +39,42 @@ pub(crate) const OUTAGE: Pace =
 pub(crate) const CHANGES: Pace =
     Pace { interval: Duration::from_millis(100), timeout: Duration::from_secs(10) };
 
-impl Users<'_> {
+impl<'a> Users<'a> {
+    /// Returns users who request an application's route.
+    pub(crate) fn of(app: &'a App, addresses: &'a Addresses, pace: Pace) -> Self {
+        let route = app.route.as_ref();
+        let host = route.and_then(|route| route.host.as_deref());
+        Self { addresses, host, path: route.map_or("/", |route| route.path.as_str()), pace }
+    }
+
     /// Sends requests and records their results in `client`. Returns only if no request can be sent.
     pub(crate) async fn browse(&self, client: &Client) -> CommandError {
-        let Pace { interval, timeout } = self.pace;
+        let Err(error) = self.send_all(client).await;
+        error
+    }
+
+    async fn send_all(&self, client: &Client) -> Result<Infallible, CommandError> {
+        let mut browsers: BTreeMap<Ipv4Addr, reqwest::Client> = BTreeMap::new();
+        let mut turn = 0;
+        loop {
+            let address = self.addresses.at(turn).ok_or_else(|| {
+                CommandError::new(Exit::Internal, "there is no address to send requests to")
+            })?;
+            let browser = match browsers.entry(address) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(self.browser(address)?),
+            };
+            let at = self.host.map_or_else(|| address.to_string(), str::to_owned);
+            let request = browser.get(format!("https://{at}{}", self.path));
+            let client = client.clone();
+            drop(tokio::spawn(async move { client.send(served(request)).await }));
+            pause_for(self.pace.interval).await;
+            turn += 1;
+        }
+    }
+
+    /// Returns a client for one address. It never tries another one.
+    fn browser(&self, address: Ipv4Addr) -> Result<reqwest::Client, CommandError> {
         // The drill does not test the certificate, and one from a staging authority is not trusted.
         let mut http = reqwest::Client::builder()
             .tls_danger_accept_invalid_certs(true)
@@ -47,31 +83,20 @@ impl Users<'_> {
             .http1_only()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
-            .timeout(timeout);
-        if let (Some(host), Some(address)) = (self.host, self.addresses.first()) {
-            http = http.resolve(host, SocketAddr::from((*address, 443)));
+            .timeout(self.pace.timeout);
+        if let Some(host) = self.host {
+            http = http.resolve(host, SocketAddr::from((address, 443)));
         }
-        let http = match http.build().or_exit(Exit::Internal) {
-            Ok(http) => http,
-            Err(error) => return error,
-        };
-        for address in self.addresses.iter().cycle() {
-            let at = self.host.map_or_else(|| address.to_string(), str::to_owned);
-            let request = http.get(format!("https://{at}{}", self.path));
-            let client = client.clone();
-            drop(tokio::spawn(async move { client.send(served(request)).await }));
-            pause_for(interval).await;
-        }
-        CommandError::new(Exit::Internal, "there is no address to send requests to")
+        http.build().or_exit(Exit::Internal)
     }
 }
 
 /// Sends a request. Any status below 500 counts as served: whether the page exists is up to the application.
-async fn served(request: reqwest::RequestBuilder) -> Result<(), String> {
+async fn served(request: reqwest::RequestBuilder) -> Result<(), Failure> {
     match request.send().await {
-        Err(error) => Err(crate::error::chain(&error)),
+        Err(error) => Err(Failure::Unanswered(crate::error::chain(&error))),
         Ok(answer) if answer.status() >= StatusCode::INTERNAL_SERVER_ERROR => {
-            Err(format!("status {}", answer.status()))
+            Err(Failure::Other(format!("status {}", answer.status())))
         }
         Ok(_) => Ok(()),
     }

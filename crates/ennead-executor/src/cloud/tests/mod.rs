@@ -2,4 +2,5 @@
 
 mod faults;
 mod platform;
+mod steer;
 mod story;

@@ -3,21 +3,21 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_drill::{APP_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, UPDATE_UNDER_LOAD};
-use ennead_host::Command;
+use ennead_drill::{APP_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill};
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName};
 
 use crate::apps::cluster::{Cluster, Failure};
 use crate::apps::objects::Kind;
+use crate::apps::release::IfUnchanged;
 use crate::apps::{deploy, find, image};
 use crate::cli::Global;
+use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, Impact, SERVED_MAX};
 use crate::drills::frame::{audited, healthy, require_permission};
 use crate::drills::users::{CHANGES, OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::operation;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
@@ -32,8 +32,6 @@ pub(crate) enum Scenario {
     NodeLoss,
     /// A new version is deployed and rolled back, and each worker is drained in turn.
     Changes,
-    /// Every node is updated and reboots.
-    Update,
 }
 
 impl Scenario {
@@ -41,7 +39,6 @@ impl Scenario {
         match self {
             Self::NodeLoss => &APP_NODE_LOSS,
             Self::Changes => &DEPLOY_UNDER_LOAD,
-            Self::Update => &UPDATE_UNDER_LOAD,
         }
     }
 }
@@ -58,10 +55,7 @@ pub(crate) async fn run(
         Session::open(global).await?
     };
     require_permission(&session)?;
-    let app = match app {
-        Some(name) => find(session.spec(), name)?,
-        None => first_with_users(&session)?,
-    };
+    let app = app_with_users(&session, app)?;
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
     let address = session.public_address().await?;
@@ -69,7 +63,14 @@ pub(crate) async fn run(
     audited(&session, scenario.drill(), rehearsal).await
 }
 
-pub(super) fn first_with_users(session: &Session) -> Result<&App, CommandError> {
+/// Returns the named application, or else the first that users can reach.
+pub(super) fn app_with_users<'s>(
+    session: &'s Session,
+    name: Option<&AppName>,
+) -> Result<&'s App, CommandError> {
+    if let Some(name) = name {
+        return find(session.spec(), name);
+    }
     let mut apps = session.spec().fleet.apps.values();
     apps.find(|app| app.is_public()).ok_or_else(|| {
         CommandError::new(Exit::Usage, "the spec has no application that users can reach")
@@ -85,26 +86,18 @@ async fn rehearse(
     scenario: Scenario,
 ) -> Result<bool, CommandError> {
     let client = Client::start();
-    let route = app.route.as_ref();
-    let users = Users {
-        addresses: &[address],
-        host: route.and_then(|route| route.host.as_deref()),
-        path: route.map_or("/", |route| route.path.as_str()),
-        pace: if scenario == Scenario::NodeLoss { OUTAGE } else { CHANGES },
-    };
+    let addresses = Addresses::new(&[address]);
+    let users =
+        Users::of(app, &addresses, if scenario == Scenario::NodeLoss { OUTAGE } else { CHANGES });
     let story = async {
         let cluster = Cluster::open(session).await?;
         if scenario == Scenario::NodeLoss {
             return lose_worker(session, &cluster, app, &client).await.map(Some);
         }
         client.served_since(Duration::ZERO).await?;
-        if scenario == Scenario::Changes {
-            let image = image::make(global, session.spec(), app).await?;
-            let image = crate::apps::registries::push(session, app, &image).await?;
-            change(session, &cluster, app, &image).await?;
-        } else {
-            Box::pin(reboot_all(session)).await?;
-        }
+        let image = image::make(global, session.spec(), app).await?;
+        let image = crate::apps::registries::push(session, app, &image).await?;
+        change(session, &cluster, app, &image).await?;
         client.served_since(client.clock.elapsed()).await?;
         Ok(None)
     };
@@ -170,19 +163,6 @@ async fn lose_worker(
     client.lose_power(session, &nodes, moved).await
 }
 
-/// Updates every node as if each had to reboot.
-async fn reboot_all(session: &Session) -> Result<(), CommandError> {
-    let lock = session.lock("drill update-under-load", false).await?;
-    for node in session.pool().names() {
-        let needs_reboot = Command::new("touch").arg("/run/reboot-required");
-        session.pool().run(&node, &needs_reboot).await.or_exit(Exit::DrillFailed)?;
-    }
-    match Box::pin(operation::update_nodes(session, lock)).await? {
-        Exit::Done => healthy(session).await,
-        _ => Err(CommandError::new(Exit::DrillFailed, "the nodes cannot be updated now")),
-    }
-}
-
 /// Deploys, rolls back, and drains each worker in turn.
 async fn change(
     session: &Session,
@@ -194,7 +174,7 @@ async fn change(
         let failed = |failure: Failure| CommandError::new(Exit::DrillFailed, failure.why);
         cluster.rolled_out(&app.name).await.map_err(failed)
     };
-    deploy::one(session, cluster, app, image).await?;
+    deploy::one(session, cluster, app, image, IfUnchanged::Replace).await?;
     crate::apps::routes::wait_for_requests(session, app).await?;
     say_with_time("rolling back");
     cluster.kubectl(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;

@@ -1,7 +1,6 @@
 //! `ennead drill lb-loss` and `site-entry-loss`: load balancers lose power while this machine sends HTTPS requests to
 //! the entry, like a user.
 
-use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
 use ennead_planner::plan::objects::floating_ip_name;
 
 use crate::cli::Global;
+use crate::drills::addresses::{Addresses, resolve};
 use crate::drills::client::{Client, Impact, SERVED_MAX};
 use crate::drills::frame::{audited, healthy, require_permission};
 use crate::drills::users::{OUTAGE, Users};
@@ -107,7 +107,8 @@ fn plan<'a>(
 
 async fn rehearse(session: &Session, loss: &Loss<'_>) -> Result<bool, CommandError> {
     let client = Client::start();
-    let users = Users { addresses: &loss.asked, host: None, path: "/", pace: OUTAGE };
+    let users =
+        Users { addresses: &Addresses::new(&loss.asked), host: None, path: "/", pace: OUTAGE };
     let removed = async |cut| {
         if let Some((address, dns)) = loss.leaves {
             in_record(session, dns, address, false).await?;
@@ -145,15 +146,11 @@ async fn in_record(
     wanted: bool,
 ) -> Result<(), CommandError> {
     let look = || async {
-        let inventory = session.observe_cloud().await.map_err(|error| error.message)?;
-        let zones = inventory.cloud.zones.iter();
-        let records = zones.filter_map(|(zone, facts)| facts.records.get(dns.relative_to(zone)?));
-        let seen: BTreeSet<&String> = records.flat_map(|records| &records.addresses).collect();
-        let is_there = seen.contains(&address.to_string());
-        if is_there == wanted {
+        let seen = resolve(session, dns).await.map_err(|error| error.message)?;
+        if seen.contains(&address) == wanted {
             Ok(())
         } else {
-            let seen: Vec<&str> = seen.into_iter().map(String::as_str).collect();
+            let seen: Vec<String> = seen.iter().map(ToString::to_string).collect();
             Err(format!("the addresses of {} are: {}", dns.name, seen.join(", ")))
         }
     };

@@ -9,8 +9,7 @@ use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::Inventory;
 use serde_json::json;
 
-use super::apps::first_with_users;
-use crate::apps::find;
+use super::apps::app_with_users;
 use crate::cli::Global;
 use crate::cli::drill::LoadArgs;
 use crate::drills::cost::{Cost, Reading, cost};
@@ -31,7 +30,7 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
     let session = Session::open(global).await?;
     require_permission(&session)?;
     let (spec, inventory) = (session.spec(), Inventory::empty());
-    let app = args.app.as_ref().map_or_else(|| first_with_users(&session), |it| find(spec, it))?;
+    let app = app_with_users(&session, args.app.as_ref())?;
     let Some(route) = app.route.as_ref().filter(|_| app.is_public()) else {
         return Err(CommandError::new(Exit::Usage, format!("users cannot reach {}", app.name)));
     };

@@ -7,6 +7,7 @@ mod database;
 mod entry;
 mod load;
 mod soak;
+mod update;
 
 use ennead_drill::{Drill, list};
 
@@ -34,9 +35,7 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
         DrillCommand::DeployUnderLoad { app } => {
             apps::run(global, app.as_ref(), Scenario::Changes).await
         }
-        DrillCommand::UpdateUnderLoad { app } => {
-            apps::run(global, app.as_ref(), Scenario::Update).await
-        }
+        DrillCommand::UpdateUnderLoad { app } => update::run(global, app.as_ref()).await,
         DrillCommand::Load(args) => load::run(global, args).await,
         DrillCommand::Soak(args) => soak::run(global, args).await,
         // Drills of the database.

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use self::draw::{Kind, steps};
 use crate::cli::Global;
 use crate::cli::drill::SoakArgs;
+use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, SERVED_MAX};
 use crate::drills::database::ground;
 use crate::drills::frame::{audited, healthy, require_permission};
@@ -54,10 +55,7 @@ pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, Comman
         global,
         session: &session,
         layout: layout(session.spec())?,
-        app: match &args.app {
-            Some(name) => crate::apps::find(session.spec(), name)?,
-            None => super::apps::first_with_users(&session)?,
-        },
+        app: super::apps::app_with_users(&session, args.app.as_ref())?,
         writer,
         users: Client::start(),
         cancel: cancelled_by_ctrl_c()?,
@@ -79,13 +77,8 @@ impl Soak<'_> {
         let pipe = self.session.open_probe(&self.writer).await.or_exit(Exit::DrillFailed)?;
         let watch =
             Watch::start(pipe, &config, self.users.clock).await.or_exit(Exit::DrillFailed)?;
-        let (addresses, route) = (self.session.public_addresses().await?, self.app.route.as_ref());
-        let users = Users {
-            addresses: &addresses,
-            host: route.and_then(|route| route.host.as_deref()),
-            path: route.map_or("/", |route| route.path.as_str()),
-            pace: CHANGES,
-        };
+        let addresses = Addresses::new(&self.session.public_addresses().await?);
+        let users = Users::of(self.app, &addresses, CHANGES);
         let ended = tokio::select! {
             ended = Box::pin(self.walk(seed, duration, &watch)) => ended,
             error = users.browse(&self.users) => Err(error),

@@ -1,0 +1,81 @@
+//! Leads users away from a floating IP before it moves, and back afterwards. While it moves, it has no holder for a
+//! moment, and connections to it are refused.
+
+use std::time::Duration;
+
+use ennead_hcloud::client::Change;
+use ennead_hcloud::types::ResourceRecord;
+use ennead_host::clock::pause_for;
+use ennead_model::cloud::NamedAddress;
+
+use super::apply::{Cause, Scope};
+use super::observe_zones::ADDRESS;
+
+/// Time for a change to reach the zone's name servers, and for the last requests to end. An estimate.
+const MARGIN: Duration = Duration::from_secs(5);
+
+/// Pause between two checks of a floating IP's holder.
+const PAUSE: Duration = Duration::from_secs(1);
+
+impl Scope<'_> {
+    /// Carries out [`ennead_model::CloudAction::WithdrawAddress`].
+    pub(super) async fn withdraw_address(
+        &self,
+        address: &NamedAddress,
+        server: &str,
+        ttl_s: u32,
+    ) -> Result<bool, Cause> {
+        let floating_ip = self.floating_ip(&address.floating_ip).await?;
+        if floating_ip.server != Some(self.server_id(server).await?) {
+            return Ok(false);
+        }
+        let (zone, records) = self.records(address).await?;
+        let (own, others): (Vec<_>, Vec<_>) =
+            records.into_iter().partition(|record| record.value == floating_ip.ip);
+        if others.is_empty() {
+            return Ok(false);
+        }
+        if !own.is_empty() {
+            self.client
+                .change_records(zone, (&address.name, ADDRESS), Change::Remove, &own)
+                .await?;
+        }
+        // Nobody can ask resolvers what they have cached. An interrupted run may have removed it only just now.
+        pause_for(Duration::from_secs(ttl_s.into()) + MARGIN).await;
+        Ok(!own.is_empty())
+    }
+
+    /// Carries out [`ennead_model::CloudAction::AnnounceAddress`]. The step's deadline limits the wait for a holder.
+    pub(super) async fn announce_address(
+        &self,
+        address: &NamedAddress,
+        moved_from: Option<&str>,
+    ) -> Result<bool, Cause> {
+        let former = match moved_from {
+            Some(server) => Some(self.server_id(server).await?),
+            None => None,
+        };
+        let value = loop {
+            let floating_ip = self.floating_ip(&address.floating_ip).await?;
+            if floating_ip.server.is_some() && floating_ip.server != former {
+                break floating_ip.ip;
+            }
+            pause_for(PAUSE).await;
+        };
+        let (zone, records) = self.records(address).await?;
+        if records.iter().any(|record| record.value == value) {
+            return Ok(false);
+        }
+        let record = [ResourceRecord { value, comment: String::new() }];
+        self.client.change_records(zone, (&address.name, ADDRESS), Change::Add, &record).await?;
+        Ok(true)
+    }
+
+    /// Returns the zone's ID and the records of the name, which must be the platform's.
+    async fn records(&self, address: &NamedAddress) -> Result<(u64, Vec<ResourceRecord>), Cause> {
+        let zone = self.zone_id(&address.zone).await?;
+        let found = self.client.rrset(zone, &address.name, ADDRESS).await?;
+        self.own("DNS name", &address.name, found.as_ref().map(|set| (zone, set.labels.clone())))?;
+        Ok((zone, found.map(|set| set.records).unwrap_or_default()))
+    }
+}

@@ -1,0 +1,109 @@
+//! `ennead drill update-under-load`: every node is updated and reboots, while users send requests.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use ennead_drill::UPDATE_UNDER_LOAD;
+use ennead_host::Command;
+use ennead_model::{App, AppName, Entry};
+
+use super::apps::app_with_users;
+use crate::cli::Global;
+use crate::drills::addresses::Addresses;
+use crate::drills::client::Client;
+use crate::drills::frame::{audited, healthy, require_permission};
+use crate::drills::users::{CHANGES, Users};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::operation;
+use crate::progress::say_with_time;
+use crate::session::Session;
+use crate::ui;
+
+/// The longest time between the starts of requests that one move of an address may fail: for so long, the old holder
+/// lets new connections wait.
+const MOVE_MAX: Duration = Duration::from_secs(10);
+
+/// Runs the drill with one application, by default the first with a route.
+pub(crate) async fn run(global: &Global, app: Option<&AppName>) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    require_permission(&session)?;
+    let app = app_with_users(&session, app)?;
+    say_with_time("waiting until the platform is healthy");
+    healthy(&session).await?;
+    let address = session.public_address().await?;
+    let entry = session.spec().fleet.entries.values().next();
+    let entry = entry.ok_or_else(|| CommandError::new(Exit::Usage, "the spec has no entry"))?;
+    let gaps_max = unavoidable_gaps(&session, entry)?;
+    let rehearsal = Box::pin(rehearse(&session, app, entry, address, gaps_max));
+    audited(&session, &UPDATE_UNDER_LOAD, rehearsal).await
+}
+
+/// Returns how often the entry's first address may move without DNS leading users away: once for each of its holders.
+fn unavoidable_gaps(session: &Session, entry: &Entry) -> Result<usize, CommandError> {
+    let Some(site) = entry.sites.first().filter(|_| entry.steering_dns().is_none()) else {
+        return Ok(0);
+    };
+    let holders: Vec<_> = session.spec().fleet.holders(entry, site).collect();
+    let [only] = holders.as_slice() else { return Ok(holders.len()) };
+    let message = format!(
+        "only {} can hold the address of {site}: nobody is served while it reboots",
+        only.name
+    );
+    Err(CommandError::new(Exit::Usage, message)
+        .hint(format!("let another node of site {site} run {} too", entry.component)))
+}
+
+async fn rehearse(
+    session: &Session,
+    app: &App,
+    entry: &Entry,
+    address: Ipv4Addr,
+    gaps_max: usize,
+) -> Result<bool, CommandError> {
+    let (client, addresses) = (Client::start(), Addresses::new(&[address]));
+    let users = Users::of(app, &addresses, CHANGES);
+    let resolver = async {
+        match entry.steering_dns() {
+            Some(dns) => addresses.follow(session, dns).await,
+            None => std::future::pending().await,
+        }
+    };
+    let story = async {
+        client.served_since(Duration::ZERO).await?;
+        Box::pin(reboot_all(session)).await?;
+        client.served_since(client.clock.elapsed()).await
+    };
+    tokio::select! {
+        ended = story => ended?,
+        error = users.browse(&client) => return Err(error),
+        error = resolver => return Err(error),
+    }
+    let gaps = client.gaps(MOVE_MAX);
+    let passed = gaps.is_some_and(|gaps| gaps <= gaps_max);
+    client.impact().tell(&UPDATE_UNDER_LOAD, passed);
+    if gaps_max > 0 {
+        ui::line(format!(
+            "  DNS cannot lead users away from {address}, so connections may fail for a moment each time it moves"
+        ));
+        if let Some(gaps) = gaps {
+            ui::line(format!(
+                "  such gaps: {gaps} (limit {gaps_max}); `ennead check` says how to avoid them"
+            ));
+        }
+    }
+    Ok(passed)
+}
+
+/// Updates every node as if each had to reboot.
+async fn reboot_all(session: &Session) -> Result<(), CommandError> {
+    let lock = session.lock("drill update-under-load", false).await?;
+    for node in session.pool().names() {
+        let needs_reboot = Command::new("touch").arg("/run/reboot-required");
+        session.pool().run(&node, &needs_reboot).await.or_exit(Exit::DrillFailed)?;
+    }
+    match Box::pin(operation::update_nodes(session, lock)).await? {
+        Exit::Done => healthy(session).await,
+        _ => Err(CommandError::new(Exit::DrillFailed, "the nodes cannot be updated now")),
+    }
+}
