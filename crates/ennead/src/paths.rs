@@ -23,6 +23,11 @@ pub(crate) fn builder(context: &Utf8Path) -> Utf8PathBuf {
     cache().join(format!("builders/{:.16}", sha256_hex(context.as_str())))
 }
 
+/// Returns the file with the digest that registries gave an image of this machine, by the image's ID.
+pub(crate) fn pushed(image: &str) -> Utf8PathBuf {
+    cache().join("pushed").join(image)
+}
+
 fn cache() -> Utf8PathBuf {
     environment::read("XDG_CACHE_HOME")
         .map_or_else(|| home_directory().join(".cache"), Utf8PathBuf::from)

@@ -50,6 +50,8 @@ pub struct Release<'a> {
     pub origin: Origin,
     /// The host name in requests to the application, from [`host`].
     pub host: String,
+    /// A digest of the platform's certificate authorities. Many programs read them only when they start.
+    pub authorities: &'a str,
     /// Values of the environment variables that are secret, by name.
     pub secrets: BTreeMap<String, String>,
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ennead_components::kubernetes::shell::{self, ProbeResult};
 use ennead_components::kubernetes::{self, drain, kubectl, read};
-use ennead_host::clock::{Stopwatch, wait_until};
+use ennead_host::clock::{Stopwatch, wait_sparingly, wait_until};
 use ennead_host::{Command, Host, LocalHost, one_line};
 use ennead_model::{AppName, Node, NodeName};
 use futures::StreamExt as _;
@@ -170,7 +170,7 @@ impl Cluster {
         let (mut watch, mut stuck, mut pod) =
             (Stopwatch::start(), Stopwatch::start(), String::new());
         loop {
-            let ended = wait_until(self.timing.look, PAUSE, || async {
+            let ended = wait_sparingly(self.timing.look, PAUSE, || async {
                 match look().await {
                     Rollout::Waits(wait) => Err(wait.why),
                     ended => Ok(ended),

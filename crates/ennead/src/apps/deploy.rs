@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use ennead_components::Context;
 use ennead_components::kubernetes::apps;
 use ennead_model::reference::resolve_text;
-use ennead_model::{App, Inventory, Ref, RefKind, RefResolver as _};
+use ennead_model::{App, Inventory, Ref, RefKind, RefResolver as _, sha256_hex};
 use futures::{StreamExt as _, stream};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
 use super::registries::push;
+use super::release::IfUnchanged;
 use super::settings::Settings;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::platform::database::{self, Former};
-use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui;
 
@@ -33,7 +33,6 @@ pub(crate) async fn all(
 ) -> Result<(), CommandError> {
     let mut groups: BTreeMap<&str, Vec<(&App, String)>> = BTreeMap::new();
     for (app, built) in apps.iter().zip(images) {
-        say_with_time(&format!("{}: pushing", app.name));
         // Push one image at a time, so that each registry is forwarded to its usual local port. With another port,
         // buildah would upload all layers again.
         let image = push(session, app, built).await?;
@@ -54,7 +53,9 @@ pub(crate) async fn all(
                 )
                 .hint("run the same command again to continue"));
             }
-            one(session, cluster, app, &image).await.inspect_err(|_| has_failed.set(true))?;
+            one(session, cluster, app, &image, IfUnchanged::Keep)
+                .await
+                .inspect_err(|_| has_failed.set(true))?;
         }
         Ok(())
     });
@@ -71,13 +72,15 @@ pub(crate) async fn one(
     cluster: &Cluster,
     app: &App,
     image: &str,
+    if_unchanged: IfUnchanged,
 ) -> Result<(), CommandError> {
     if let Some(name) = &app.database {
         let password = secret(session, &apps::database_secret(name))?;
         database::ensure(session, name, &password, Former::Last).await?;
     }
     let settings = settings(session, app)?;
-    settings.roll_out(cluster, image, super::origin::of(session.spec_path(), app).await).await?;
+    let origin = super::origin::of(session.spec_path(), app).await;
+    settings.roll_out(cluster, image, origin, if_unchanged).await?;
     settings.store(cluster).await
 }
 
@@ -101,5 +104,7 @@ fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
             secrets.insert(name.clone(), resolved);
         }
     }
-    Ok(Settings { app: app.clone(), host: apps::host(&context, app), secrets })
+    let authorities = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
+    let authorities = sha256_hex(authorities.or_exit(Exit::Internal)?);
+    Ok(Settings { app: app.clone(), host: apps::host(&context, app), authorities, secrets })
 }

@@ -52,7 +52,7 @@ pub(crate) async fn make_all(
     Ok(images)
 }
 
-/// Builds or pulls the image of an application on this machine.
+/// Builds or pulls the image of an application on this machine, and returns its local ID.
 pub(crate) async fn make(global: &Global, spec: &Spec, app: &App) -> Result<String, CommandError> {
     let built = match &app.source {
         AppSource::Build(source) => {
@@ -65,8 +65,12 @@ pub(crate) async fn make(global: &Global, spec: &Spec, app: &App) -> Result<Stri
             pull(app, image).await?
         }
     };
-    refuse_volumes(app, &built).await?;
-    Ok(built)
+    let inspect = Command::new("buildah").args(["inspect", "--type", "image", &built]);
+    let facts = LocalHost::new("this machine").run_ok(&inspect).await.or_exit(Exit::ApplyFailed)?;
+    let facts: Value = serde_json::from_slice(&facts.stdout).or_exit(Exit::ApplyFailed)?;
+    refuse_volumes(app, &facts)?;
+    let id = facts["FromImageID"].as_str().map(str::to_owned);
+    id.ok_or_else(|| CommandError::new(Exit::Internal, format!("buildah knows no ID of {built}")))
 }
 
 /// Builds an image from a folder with a Dockerfile, and returns its local ID.
@@ -214,10 +218,7 @@ async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
 }
 
 /// Refuses images with volumes: each replica would have its own volume, and lose it when it ends.
-async fn refuse_volumes(app: &App, image: &str) -> Result<(), CommandError> {
-    let inspect = Command::new("buildah").args(["inspect", "--type", "image", image]);
-    let facts = LocalHost::new("this machine").run_ok(&inspect).await.or_exit(Exit::ApplyFailed)?;
-    let facts: Value = serde_json::from_slice(&facts.stdout).or_exit(Exit::ApplyFailed)?;
+fn refuse_volumes(app: &App, facts: &Value) -> Result<(), CommandError> {
     let volumes = facts["OCIv1"]["config"]["Volumes"].as_object().into_iter().flatten();
     let is_kept = |path: &&String| !EPHEMERAL.contains(&path.trim_end_matches('/'));
     let Some(path) = volumes.map(|(path, _)| path).find(is_kept) else { return Ok(()) };

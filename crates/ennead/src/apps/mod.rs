@@ -10,7 +10,7 @@ pub(crate) mod one_off;
 pub(crate) mod origin;
 pub(crate) mod prune;
 pub(crate) mod registries;
-mod release;
+pub(crate) mod release;
 mod rollout;
 pub(crate) mod routes;
 pub(crate) mod settings;

@@ -9,20 +9,26 @@ use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, clock, files};
 use ennead_model::{App, Node, Ref, RefKind, RefResolver as _};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use reqwest::header::ACCEPT;
+use reqwest::redirect::Policy;
+use reqwest::{Certificate, Identity};
 use tokio::time::timeout;
 
 use super::cluster::Cluster;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
+use crate::paths;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 
 const PUSH_MAX: Duration = Duration::from_mins(30);
 /// Timeout for the other registries once one has the image.
 const LATE_MAX: Duration = Duration::from_secs(30);
+/// The media types of the manifests that buildah pushes.
+const MANIFESTS: &str = "application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json";
 
-/// Pushes an image to every registry, and returns the name under which workers pull it. A registry that is slow or does
-/// not answer copies the image from another one later.
+/// Pushes an image, by its local ID, to every registry that lacks it. Returns the name under which workers pull it. A
+/// registry that is slow or does not answer copies the image from another one later.
 pub(crate) async fn push(
     session: &Session,
     app: &App,
@@ -31,10 +37,15 @@ pub(crate) async fn push(
     let login = login(session)?;
     // A separate tag for each version, because a registry may delete untagged images.
     let name = format!("{}:{}", app.name, clock::now().strftime("%Y%m%d-%H%M%S"));
-    let (name, login) = (&name, login.path());
+    // The digest comes from this machine, so a registry cannot substitute another image.
+    let note = paths::pushed(image);
+    let known = files::read_text(&note).or_exit(Exit::Internal)?;
+    let push =
+        Push { session, app, image, name, known_digest: known.as_deref(), login: login.path() };
     let nodes = session.spec().fleet.running(registry::NAME).collect();
-    let push = |node| push_to(session, name, image, node, login);
-    let digest = push_to_all(app, nodes, LATE_MAX, push).await?;
+    let digest = push_to_all(app, nodes, LATE_MAX, |node| push.to(node)).await?;
+    files::make_directory(note.parent().unwrap_or(&note)).or_exit(Exit::Internal)?;
+    files::write(&note, digest.trim()).or_exit(Exit::Internal)?;
     Ok(format!("{}/{}@{}", registry::HOST, app.name, digest.trim()))
 }
 
@@ -72,31 +83,70 @@ pub(super) async fn push_to_all<'a, F: Future<Output = Result<String, CommandErr
     Ok(digest)
 }
 
-/// Pushes an image to one registry, through SSH because registries listen only on the private networks. Returns the
-/// image's digest.
-async fn push_to(
-    session: &Session,
-    name: &str,
-    image: &str,
-    node: &Node,
-    login: &Utf8Path,
-) -> Result<String, CommandError> {
-    let host = session.pool().host(&node.name).await.or_exit(Exit::ApplyFailed)?;
-    let forward = host.forward(node.address, registry::PORT).await.or_exit(Exit::ApplyFailed)?;
-    let digest = login.join(format!("digest-{}", node.name));
-    let to = format!("docker://127.0.0.1:{}/{name}", forward.port());
-    let push = Command::new("buildah")
-        .args(["push", "--cert-dir", login.as_str(), "--digestfile", digest.as_str(), image, &to])
-        .deadline(PUSH_MAX);
-    let pushed = LocalHost::new("this machine").run_ok(&push).await;
-    forward.close().await;
-    pushed.or_exit(Exit::ApplyFailed).map_err(|error| {
-        error.hint(format!(
-            "the registry on {} did not accept the image; see `ennead status`",
-            node.name
-        ))
-    })?;
-    files::read_text(&digest).or_exit(Exit::Internal).map(Option::unwrap_or_default)
+/// An image on its way to the registries.
+struct Push<'a> {
+    session: &'a Session,
+    app: &'a App,
+    /// Its local ID.
+    image: &'a str,
+    /// Its name in the registries, with a tag.
+    name: String,
+    /// Its digest, if this machine has pushed it before.
+    known_digest: Option<&'a str>,
+    /// The folder with the certificates.
+    login: &'a Utf8Path,
+}
+
+impl Push<'_> {
+    /// Pushes the image to one registry, through SSH because registries listen only on the private networks. Returns
+    /// the image's digest.
+    async fn to(&self, node: &Node) -> Result<String, CommandError> {
+        let host = self.session.pool().host(&node.name).await.or_exit(Exit::ApplyFailed)?;
+        let forward =
+            host.forward(node.address, registry::PORT).await.or_exit(Exit::ApplyFailed)?;
+        let address = format!("127.0.0.1:{}", forward.port());
+        let pushed = match self.known_digest {
+            Some(digest) if self.is_at(&address, digest).await == Some(true) => {
+                Ok(digest.to_owned())
+            }
+            _ => self.upload(node, &address).await,
+        };
+        forward.close().await;
+        pushed
+    }
+
+    /// Returns whether a registry has the image; `None` if it cannot be asked.
+    async fn is_at(&self, address: &str, digest: &str) -> Option<bool> {
+        let read = |name| files::read_text(&self.login.join(name)).ok().flatten();
+        let authorities = Certificate::from_pem_bundle(read("ca.crt")?.as_bytes()).ok()?;
+        let identity = [read("client.cert")?, read("client.key")?].join("\n");
+        let client = reqwest::Client::builder()
+            .tls_certs_only(authorities)
+            .identity(Identity::from_pem(identity.as_bytes()).ok()?)
+            .redirect(Policy::none())
+            .no_proxy()
+            .timeout(LATE_MAX);
+        let url = format!("https://{address}/v2/{}/manifests/{digest}", self.app.name);
+        let answer = client.build().ok()?.head(url).header(ACCEPT, MANIFESTS).send().await.ok()?;
+        Some(answer.status().is_success())
+    }
+
+    async fn upload(&self, node: &Node, address: &str) -> Result<String, CommandError> {
+        say_with_time(&format!("{}: pushing to {}", self.app.name, node.name));
+        let digest = self.login.join(format!("digest-{}", node.name));
+        let push = Command::new("buildah")
+            .args(["push", "--cert-dir", self.login.as_str(), "--digestfile", digest.as_str()])
+            .args([self.image, &format!("docker://{address}/{}", self.name)])
+            .deadline(PUSH_MAX);
+        let pushed = LocalHost::new("this machine").run_ok(&push).await;
+        pushed.or_exit(Exit::ApplyFailed).map_err(|error| {
+            error.hint(format!(
+                "the registry on {} did not accept the image; see `ennead status`",
+                node.name
+            ))
+        })?;
+        files::read_text(&digest).or_exit(Exit::Internal).map(Option::unwrap_or_default)
+    }
 }
 
 /// Deletes images that no Kubernetes object uses. Running versions have such an object, and so do those to which

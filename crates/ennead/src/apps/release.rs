@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::{self, Release};
+use ennead_components::kubernetes::apps::{self, Origin, Release};
 use ennead_host::clock;
-use ennead_model::App;
+use ennead_model::{App, sha256_hex};
 use serde_json::Value;
 
 use super::cluster::Cluster;
-use super::objects::Kind;
-use super::rollout::of_job;
+use super::objects::{Kind, Objects, Workload};
+use super::rollout::{Rollout, of_deployment, of_job};
 use super::versions::Versions;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -25,8 +25,22 @@ const LOCKED: &str = "lock timeout";
 /// Number of lines shown of a failed replica's log.
 const LOG_LINES: &str = "--tail=20";
 
-/// Replaces the running version with a release.
-pub(super) async fn roll_out(cluster: &Cluster, release: &Release<'_>) -> Result<(), CommandError> {
+/// Annotation of a deployment with its [`fingerprint`].
+const FINGERPRINT: &str = "ennead/fingerprint";
+
+/// What happens to replicas that already run the release's image with its settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfUnchanged {
+    Keep,
+    Replace,
+}
+
+/// Replaces the running version with a release. The migration always runs, because the database may have been restored.
+pub(super) async fn roll_out(
+    cluster: &Cluster,
+    release: &Release<'_>,
+    if_unchanged: IfUnchanged,
+) -> Result<(), CommandError> {
     let (app, name) = (release.app, release.app.name.as_str());
     if let Some(job) = apps::migration(release) {
         say_with_time(&format!("{name}: migrating the database"));
@@ -37,17 +51,41 @@ pub(super) async fn roll_out(cluster: &Cluster, release: &Release<'_>) -> Result
         // Kubernetes starts it on schedule.
         return cluster.remove("deployment,service,pdb", name).await;
     }
-    say_with_time(&format!("{name}: starting"));
     let versions = Versions::of(cluster, &app.name);
-    let verb = if versions.note().await? { "replace" } else { "create" };
-    cluster.send(verb, &apps::deployment(release)).await?;
-    serve_or_roll_back(cluster, app, &versions).await?;
+    let seen = versions.note().await?;
+    if if_unchanged == IfUnchanged::Keep && runs(&seen, release) {
+        say_with_time(&format!("{name}: unchanged"));
+    } else {
+        say_with_time(&format!("{name}: starting"));
+        let before = seen.deployments.first().map(|it| it.metadata.generation);
+        let mut deployment = apps::deployment(release);
+        deployment["metadata"]["annotations"][FINGERPRINT] =
+            fingerprint(release, before.unwrap_or(0) + 1).into();
+        cluster.send(if before.is_some() { "replace" } else { "create" }, &deployment).await?;
+        serve_or_roll_back(cluster, app, &versions).await?;
+    }
     // Only now do all replicas have the port that the service uses.
     match apps::service(app) {
         Some(service) => cluster.send("apply", &service).await?,
         None => cluster.remove("service", name).await?,
     }
     cluster.remove("cronjob", name).await
+}
+
+/// Returns a digest of a release's deployment, apart from when and by whom it is deployed. Kubernetes counts every later
+/// change in the generation, so the digest no longer matches after a rollback, `scale` or an edit by hand.
+fn fingerprint(release: &Release<'_>, generation: u64) -> String {
+    let anonymous =
+        Release { version: String::new(), origin: Origin::default(), ..release.clone() };
+    sha256_hex(format!("{generation} {} {}", release.authorities, apps::deployment(&anonymous)))
+}
+
+/// Returns whether all replicas are ready, and run a release that is the same as this one.
+fn runs(seen: &Objects, release: &Release<'_>) -> bool {
+    let is_same = seen.deployments.first().is_some_and(|Workload { metadata, .. }| {
+        metadata.annotations.get(FINGERPRINT) == Some(&fingerprint(release, metadata.generation))
+    });
+    is_same && of_deployment(seen) == Rollout::Done
 }
 
 /// Runs the migration while the old version serves requests. If a table is locked, the migration gives up and is

@@ -34,6 +34,19 @@ bring_bases() {
     options+=("${@:2}")
 }
 
+# Prints a digest of everything that decides the result. Of the context it reads only names, sizes and times, and follows
+# no link. A file that was only touched leads to a build, which then finds all its layers in the cache.
+inputs() {
+    {
+        cat "$0" "$work/Dockerfile"
+        find "$work/files" -type f -print0 | sort -z | xargs -0r cat
+        printf '%s\0' "${options[@]}"
+        find "$context/" -printf '%P %y %i %s %C@\0' | sort -z
+        # What `ADD` downloads may change at any time. Its address may be in a variable.
+        ! grep -qi '^\s*ADD\s' "$work/Dockerfile" || ! grep -qE '://|git@|[$]' "$work/Dockerfile" || date +%s%N
+    } | sha256sum
+}
+
 # Prints the networks that the builder must not reach: this machine, all but the way to the internet, and a cloud's
 # metadata service.
 closed_networks() {
@@ -132,6 +145,13 @@ trap clean EXIT
 mkdir -p "$store/images" "$store/exchange/tmp"
 options=() bases=()
 bring_bases "${@:5}"
+last=$(buildah images --quiet --no-trunc "$image" 2> /dev/null) || true
+last=${last#sha256:} status=0
+inputs=$(inputs)
+if [ "$last" ] && [ "$(cat "$store/built-$last" 2> /dev/null)" = "$inputs" ]; then
+    echo "$last" > "$work/id"
+    exit
+fi
 umask 022
 chown -R "$first:$first" "$store/exchange"
 chown "$first:$first" "$store/images"
@@ -143,8 +163,6 @@ if [ $first != 0 ] && [ -n "$(find "$context/" ! -perm -o=r -print -quit -o -typ
 fi
 driver=overlay
 [ "$(stat -f -c %T "$store")" != overlayfs ] || driver=vfs
-last=$(buildah images --quiet --no-trunc "$image" 2> /dev/null) || true
-last=${last#sha256:} status=0
 unshare --pid --fork --kill-child --mount-proc bash "$0" --build "$store" "$work" "$context" "$image" \
     "$driver" "$last" "${options[@]}" {lock}>&- || status=$?
 [ ! -e "$store/exchange/has-bases" ] || for id in "${bases[@]}"; do touch "$store/has-$id"; done
@@ -154,4 +172,5 @@ if [ -e "$store/exchange/built" ]; then
     last=$(cd "$store/exchange" && buildah pull --quiet dir:built)
     buildah tag "$last" "$image"
 fi
+echo "$inputs" > "$store/built-$last"
 echo "$last" > "$work/id"

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::cluster::Cluster;
 use super::objects::Kind;
-use super::release::roll_out;
+use super::release::{IfUnchanged, roll_out};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 
@@ -22,6 +22,8 @@ const KEY: &str = "settings";
 pub(crate) struct Settings {
     pub(crate) app: App,
     pub(crate) host: String,
+    #[serde(default)]
+    pub(crate) authorities: String,
     pub(crate) secrets: BTreeMap<String, String>,
 }
 
@@ -32,10 +34,13 @@ impl Settings {
         cluster: &Cluster,
         image: &str,
         origin: Origin,
+        if_unchanged: IfUnchanged,
     ) -> Result<(), CommandError> {
         let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
         let (host, secrets) = (self.host.clone(), self.secrets.clone());
-        roll_out(cluster, &Release { app: &self.app, image, version, origin, host, secrets }).await
+        let Self { app, authorities, .. } = self;
+        let release = Release { app, image, version, origin, host, authorities, secrets };
+        roll_out(cluster, &release, if_unchanged).await
     }
 
     pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {

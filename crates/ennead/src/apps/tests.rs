@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::cluster::{Cluster, Timing};
 use super::objects::{Kind, Objects};
 use super::registries::push_to_all;
-use super::release::roll_out;
+use super::release::{IfUnchanged, roll_out};
 use super::rollout::{Rollout, of_job};
 use crate::error::CommandError;
 
@@ -103,9 +103,10 @@ async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError
         version: "now".to_owned(),
         origin: Origin::default(),
         host: String::new(),
+        authorities: "",
         secrets,
     };
-    roll_out(&Cluster { host: host.clone(), server, timing }, &release).await
+    roll_out(&Cluster { host: host.clone(), server, timing }, &release, IfUnchanged::Keep).await
 }
 
 fn count(host: &FakeHost, words: &str) -> usize {
@@ -167,6 +168,28 @@ async fn a_rollout_ends_after_the_last_old_replica_has_stopped_serving() {
     let cluster = Cluster { host: host.clone(), server, timing };
     assert!(cluster.rolled_out(&spec.fleet.apps["shop"].name).await.is_ok());
     assert_eq!(count(&host, "/pods"), 3);
+}
+
+#[tokio::test]
+async fn replicas_are_replaced_only_if_the_release_or_the_deployment_has_changed() {
+    let first = control_plane(None, true, &[], "");
+    deploy(&first, "").await.unwrap();
+    let sent = first.ran().into_iter().find(|ran| ran.line.contains(" replace -f")).unwrap();
+    let sent: Value = serde_json::from_str(&sent.stdin.unwrap()).unwrap();
+    for (settings, generation, replaced) in [("", 1, 0), ("memory_mib = 99", 1, 1), ("", 2, 1)] {
+        let (mut live, replicas) = (sent.clone(), &sent["spec"]["replicas"]);
+        live["metadata"]["generation"] = generation.into();
+        live["status"] = json!({
+            "observedGeneration": generation,
+            "replicas": replicas, "availableReplicas": replicas, "updatedReplicas": replicas,
+        });
+        let host = Arc::new(FakeHost::new("control").respond(move |ran| {
+            let items = if ran.line.contains("/deployments") { json!([live]) } else { json!([]) };
+            Some(output(0, &json!({ "items": items }).to_string(), ""))
+        }));
+        deploy(&host, settings).await.unwrap();
+        assert_eq!(count(&host, " replace -f"), replaced, "{settings:?}, generation {generation}");
+    }
 }
 
 #[test]

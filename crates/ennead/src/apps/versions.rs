@@ -38,8 +38,8 @@ impl<'a> Versions<'a> {
         self.cluster.get(&[Kind::Deployment, Kind::ReplicaSet], &format!("app={}", self.app)).await
     }
 
-    /// Records which versions serve requests now. Returns whether there is any version.
-    pub(super) async fn note(&self) -> Result<bool, CommandError> {
+    /// Records which versions serve requests now. Returns the deployment and its replica sets.
+    pub(super) async fn note(&self) -> Result<Objects, CommandError> {
         let seen = self.look().await?;
         let serving = seen.replica_sets.iter().filter(|set| set.status.available_replicas > 0);
         let names: Vec<&str> = serving.map(|set| set.metadata.name.as_str()).collect();
@@ -48,7 +48,7 @@ impl<'a> Versions<'a> {
             let annotate = ["annotate", "--overwrite", "replicaset"];
             self.cluster.kubectl(&[&annotate, names.as_slice(), &[&note]].concat()).await?;
         }
-        Ok(!seen.deployments.is_empty())
+        Ok(seen)
     }
 
     /// Returns the versions that Kubernetes keeps, newest first.

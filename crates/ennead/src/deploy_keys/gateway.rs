@@ -16,6 +16,7 @@ use super::uses::Use;
 use super::{Grant, REQUEST, Request, decode, id, images};
 use crate::apps::cluster::{Cluster, logs_command};
 use crate::apps::objects::Kind;
+use crate::apps::release::IfUnchanged;
 use crate::apps::settings::Settings;
 use crate::apps::versions::Versions;
 use crate::apps::{listing, one_off};
@@ -189,7 +190,7 @@ impl Holder<'_> {
             // Read under the lock: an operator may just have changed them.
             let settings = self.settings(name).await?;
             settings.require_same(app)?;
-            settings.roll_out(self.cluster, &image, origin).await
+            settings.roll_out(self.cluster, &image, origin, IfUnchanged::Keep).await
         };
         self.change(command, Box::pin(change)).await
     }

@@ -10,8 +10,12 @@ use crate::support::{Place, command_output};
 const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
 
+/// As in every preset. Other scenarios start without it.
+const ENCRYPTED: &str = "\n[components.disks]\nencrypted = true\n";
+
 pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("core", include_str!("core.toml")));
+    let spec = [include_str!("core.toml"), ENCRYPTED].concat();
+    let mut checks = Checks::new(TestLab::new("core", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", |lab| {
         let summary = lab.up();
@@ -21,6 +25,15 @@ pub(super) fn run() -> ExitCode {
     checks.after(&deployed, "a request over HTTPS writes a row", |lab| {
         assert_eq!(visit(lab), "1 visits\n");
         assert_eq!(sql(lab, "SELECT count(*) FROM visits"), "1\n");
+    });
+    checks.after(&deployed, "a second deploy pushes and restarts nothing", |lab| {
+        let again = lab.place.ennead(&["deploy"]).expect_code(0).err;
+        assert!(again.contains("visits: unchanged") && !again.contains("pushing to"), "{again}");
+    });
+    checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
+        let nice = "for name in etcd postgres pgbouncer haproxy prometheus-node; do ps -C $name -o ni= | sort -u; done";
+        let seen = lab.on_ok("core-1", nice);
+        assert_eq!(seen.split_whitespace().collect::<Vec<_>>(), ["-20", "-10", "-10", "-10", "0"]);
     });
     checks.run("a power loss of the primary loses no write", cut_the_power);
     checks.after(&deployed, "a restore brings a dropped table back", restore);

@@ -26,11 +26,12 @@ pub(super) fn run() -> ExitCode {
         let fired = alerts_during(lab, || {
             (0..20).for_each(|_| drop(visit_at(lab.addresses()[0], 10)));
             build(&lab.place);
-            for command in
-                [&["deploy", "visits"][..], &["deploy", "visits"], &["database", "switchover"]]
-            {
-                lab.place.ennead(command).expect_code(0);
+            let dockerfile = lab.place.get("visits/Dockerfile");
+            for edition in ["first", "second"] {
+                lab.place.put("visits/Dockerfile", &format!("{dockerfile}ENV EDITION={edition}\n"));
+                lab.place.ennead(&["deploy", "visits"]).expect_code(0);
             }
+            lab.place.ennead(&["database", "switchover"]).expect_code(0);
             (0..5).for_each(|_| drop(visit_at(lab.addresses()[0], 10)));
             lab.on_ok(&lab.primary(), "touch /run/reboot-required");
             for (_, node, _) in lab.place.servers() {
