@@ -17,15 +17,21 @@ const SCENARIOS: &str = include_str!("../../../crates/ennead/tests/scenarios/lis
 /// The scenario of every run.
 const CORE: &str = "core";
 
+/// The scenario that consists of the lab's own tests with real servers.
+const LAB: &str = "lab";
+
 /// The same packages and targets as in `./test`, so that nothing is compiled again.
 const CARGO_TEST: &str = "cargo test --locked --workspace --no-fail-fast";
+
+/// `--all-targets` leaves out what `cargo test` does not run by itself.
+const CLIPPY: &str = "cargo clippy --locked --workspace --all-targets --test real -- -D warnings";
 
 /// What needs no platform, the longest first: name, format of its output, shell command.
 const SUITES: [(&str, Format, &str); 7] = [
     ("rust", Format::Libtest, CARGO_TEST),
     ("crm", Format::Status, "apps/crm/test"),
     ("judges", Format::Tap, "lab/judges/run"),
-    ("clippy", Format::Status, "cargo clippy --locked --workspace --all-targets -- -D warnings"),
+    ("clippy", Format::Status, CLIPPY),
     ("go", Format::Status, "scripts/test-go"),
     ("shellcheck", Format::Status, "scripts/lint-shell"),
     ("rustfmt", Format::Status, "cargo fmt --all --check"),
@@ -62,8 +68,12 @@ pub(crate) fn run(options: &Options) -> ExitCode {
     for (name, minutes) in scenarios() {
         let is_core = is_usual && name == CORE;
         if options.all || is_core || options.names.iter().any(|it| it == name) {
-            let command = format!("{CARGO_TEST} --test scenarios -- --scenario={name}");
-            let suite = Suite::new(name, Format::Tap, &command, minutes * SLOWEST);
+            let (format, command) = if name == LAB {
+                (Format::Libtest, format!("{CARGO_TEST} --test real"))
+            } else {
+                (Format::Tap, format!("{CARGO_TEST} --test scenarios -- --scenario={name}"))
+            };
+            let suite = Suite::new(name, format, &command, minutes * SLOWEST);
             let mut result = run_scenario(&suite);
             if name == CORE && std::env::var("CI").is_ok_and(|it| it == "true") {
                 result.forbid_skips("with CI=true, this must run");
