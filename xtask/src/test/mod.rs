@@ -26,13 +26,18 @@ const CARGO_TEST: &str = "cargo test --locked --workspace --no-fail-fast";
 /// `--all-targets` leaves out what `cargo test` does not run by itself.
 const CLIPPY: &str = "cargo clippy --locked --workspace --all-targets --test real -- -D warnings";
 
+/// The planner's tests only compute, while most others wait. So they run beside each other.
+const PLANNER: &str = "cargo test --locked --package ennead-planner --no-fail-fast";
+const OTHERS: &str = "cargo test --locked --workspace --exclude ennead-planner --no-fail-fast";
+
 /// What needs no platform, the longest first: name, format of its output, shell command.
-const SUITES: [(&str, Format, &str); 7] = [
-    ("rust", Format::Libtest, CARGO_TEST),
+const SUITES: [(&str, Format, &str); 8] = [
+    ("rust", Format::Libtest, OTHERS),
+    ("planner", Format::Libtest, PLANNER),
+    ("go", Format::Status, "scripts/test-go"),
     ("crm", Format::Status, "apps/crm/test"),
     ("judges", Format::Tap, "lab/judges/run"),
     ("clippy", Format::Status, CLIPPY),
-    ("go", Format::Status, "scripts/test-go"),
     ("shellcheck", Format::Status, "scripts/lint-shell"),
     ("rustfmt", Format::Status, "cargo fmt --all --check"),
 ];
@@ -62,7 +67,7 @@ pub(crate) fn run(options: &Options) -> ExitCode {
     let is_usual = options.all || options.names.is_empty();
     let mut tally = Suite::new("image", Format::Status, IMAGE, SUITE_MINUTES).run();
     if is_usual {
-        tally.add(two_at_a_time());
+        tally.add(three_at_a_time());
     }
     // One at a time: a platform needs half a processor even while it waits.
     for (name, minutes) in scenarios() {
@@ -108,7 +113,7 @@ fn run_scenario(suite: &Suite) -> Tally {
     second
 }
 
-fn two_at_a_time() -> Tally {
+fn three_at_a_time() -> Tally {
     let left = Mutex::new(SUITES.iter());
     let work = || {
         let mut tally = Tally::default();
@@ -119,9 +124,11 @@ fn two_at_a_time() -> Tally {
         tally
     };
     std::thread::scope(|scope| {
-        let other = scope.spawn(work);
+        let others = [scope.spawn(work), scope.spawn(work)];
         let mut tally = work();
-        tally.add(other.join().expect("a suite panicked"));
+        for other in others {
+            tally.add(other.join().expect("a suite panicked"));
+        }
         tally
     })
 }

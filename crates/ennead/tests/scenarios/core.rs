@@ -31,7 +31,8 @@ pub(super) fn run() -> ExitCode {
         assert!(again.contains("visits: unchanged") && !again.contains("pushing to"), "{again}");
     });
     checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
-        let nice = "for name in etcd postgres pgbouncer haproxy prometheus-node; do ps -C $name -o ni= | sort -u; done";
+        let nice = "for unit in etcd patroni pgbouncer haproxy prometheus-node-exporter; do \
+                    ps -e -o unit:60=,ni= | awk -v unit=$unit.service '$1 == unit { print $2 }' | sort -u; done";
         let seen = lab.on_ok("core-1", nice);
         assert_eq!(seen.split_whitespace().collect::<Vec<_>>(), ["-20", "-10", "-10", "-10", "0"]);
     });
