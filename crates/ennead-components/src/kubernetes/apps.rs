@@ -26,6 +26,8 @@ const PORT_NAME: &str = "http";
 const INTERNAL: &str = "ennead/internal";
 /// Timeout of a scheduled run in seconds: for schedules that run hourly or more often, and for others.
 const RUN_MAX_S: [u32; 2] = [3_600, 86_400];
+/// Timeout for pulling an image ahead of its use, in seconds.
+const PULL_MAX_S: u32 = 600;
 /// URL of the application's database, through the pooler.
 pub const DATABASE_URL: &str = "DATABASE_URL";
 /// URL of the same database, without the pooler.
@@ -339,6 +341,27 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
         },
     });
     Some(list(&[secret(release), job]))
+}
+
+/// Returns jobs that make workers pull a release's image, and then remove themselves.
+pub fn pull_jobs(release: &Release<'_>, workers: &[&str]) -> Value {
+    let container = json!({
+        "name": "pull", "image": release.image, "command": [shell::IN_CONTAINER, "true"],
+        "volumeMounts": [shell::mount()], "securityContext": { "allowPrivilegeEscalation": false },
+    });
+    let job = |worker: &&str| {
+        let mut pod = pod(&container);
+        pod["restartPolicy"] = "Never".into();
+        pod["nodeName"] = (*worker).into();
+        json!({
+            "apiVersion": "batch/v1", "kind": "Job", "metadata": { "generateName": "pull-" },
+            "spec": {
+                "backoffLimit": 0, "activeDeadlineSeconds": PULL_MAX_S, "ttlSecondsAfterFinished": 0,
+                "template": { "spec": pod },
+            },
+        })
+    };
+    list(&workers.iter().map(job).collect::<Vec<_>>())
 }
 
 fn list(items: &[Value]) -> Value {

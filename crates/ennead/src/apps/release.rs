@@ -42,6 +42,9 @@ pub(super) async fn roll_out(
     if_unchanged: IfUnchanged,
 ) -> Result<(), CommandError> {
     let (app, name) = (release.app, release.app.name.as_str());
+    if app.schedule.is_none() && app.replicas > 0 {
+        pull_everywhere(cluster, release).await?;
+    }
     if let Some(job) = apps::migration(release) {
         say_with_time(&format!("{name}: migrating the database"));
         migrate(cluster, app, &job).await?;
@@ -70,6 +73,21 @@ pub(super) async fn roll_out(
         None => cluster.remove("service", name).await?,
     }
     cluster.remove("cronjob", name).await
+}
+
+/// Makes all workers that take pods pull the image, without waiting for them. Otherwise, a replica that replaces a lost one
+/// would spend most of its start on that.
+async fn pull_everywhere(cluster: &Cluster, release: &Release<'_>) -> Result<(), CommandError> {
+    let columns = r#"{range .items[*]}{.metadata.name}|{.spec.taints[*].key}|{.status.images[*].names[*]}{"\n"}{end}"#;
+    let workers =
+        cluster.kubectl(&["get", "nodes", &format!("--output=jsonpath={columns}")]).await?;
+    let untainted = workers.lines().filter_map(|line| line.split_once("||"));
+    let lacking = untainted.filter(|(_, images)| !images.split(' ').any(|it| it == release.image));
+    let lacking: Vec<&str> = lacking.map(|(worker, _)| worker).collect();
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    cluster.send("create", &apps::pull_jobs(release, &lacking)).await
 }
 
 /// Returns a digest of a release's deployment, apart from when and by whom it is deployed. Kubernetes counts every later
