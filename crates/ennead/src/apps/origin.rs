@@ -2,7 +2,7 @@
 
 use camino::Utf8Path;
 use ennead_components::kubernetes::apps::Origin;
-use ennead_host::{Command, Host as _, LocalHost, environment};
+use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, environment};
 use ennead_model::{App, AppSource};
 
 /// Returns the origin of an application's source on this machine. Its commit is empty if Git knows none.
@@ -10,17 +10,50 @@ pub(crate) async fn of(spec: &Utf8Path, app: &App) -> Origin {
     let by = environment::person();
     let AppSource::Build(source) = &app.source else { return Origin { by, ..Origin::default() } };
     let folder = spec.parent().unwrap_or(".".into()).join(&source.folder);
-    let git = async |arguments: &[&str]| {
-        let git = Command::new("git").args(["-C", folder.as_str()]).args(arguments.iter().copied());
-        LocalHost::new("this machine")
-            .run_ok(&git)
-            .await
-            .map(|it| it.stdout_text())
-            .unwrap_or_default()
-    };
-    let last = git(&["log", "-1", "--no-show-signature", "--format=%h %s"]).await;
-    let (commit, subject) = last.trim_end().split_once(' ').unwrap_or_default();
-    let has_changes =
-        !commit.is_empty() && !git(&["status", "--porcelain", "--", "."]).await.is_empty();
-    Origin { commit: commit.to_owned(), subject: format!("{subject:.200}"), has_changes, by }
+    Origin { by, ..ask_git(&folder).await.unwrap_or_default() }
+}
+
+async fn ask_git(folder: &Utf8Path) -> Option<Origin> {
+    let scratch = MemoryFolder::make().ok()?;
+    let arguments =
+        ["-c", include_str!("origin.sh"), "sh", folder.as_str(), scratch.path().as_str()];
+    let ask = Command::new("sh").args(arguments);
+    let answer = LocalHost::new("this machine").run_ok(&ask).await.ok()?.stdout_text();
+    let mut lines = answer.lines();
+    let (commit, subject) = lines.next()?.split_once(' ')?;
+    let subject = subject.chars().filter(|letter| !letter.is_control()).take(200).collect();
+    let (commit, has_changes) = (commit.to_owned(), lines.next().is_some());
+    Some(Origin { commit, subject, has_changes, by: String::new() })
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::files;
+
+    use super::*;
+
+    /// Makes a repository in which `git status` runs a program: through its own settings, a filter, a submodule, and a
+    /// committed folder that looks like a repository.
+    const HOSTILE: &str = r#"set -e; cd "$0"; export GIT_CONFIG_GLOBAL=/dev/null
+        commit() { git -C "$1" add .; git -C "$1" -c user.name=a -c user.email=a@example.com commit -qm 'first one'; }
+        git init -q; git init -q module; touch module/file; commit module
+        mkdir -p app/objects app/refs; touch app/objects/keep app/refs/keep; echo 'ref: refs/heads/main' > app/HEAD
+        printf '[core]\nrepositoryformatversion = 0\nbare = false\nworktree = .\nfsmonitor = "touch %s/ran; false"\n' "$0" > app/config
+        echo 'text filter=evil' > .gitattributes; echo ran > .gitignore; echo a > text; commit .
+        for folder in . module; do git -C $folder config core.fsmonitor "touch $0/ran; false"; done
+        git config filter.evil.clean "touch $0/ran; cat"; touch -d yesterday text
+        for folder in app .; do git -C $folder status > /dev/null; rm ran; done; touch text"#;
+
+    #[tokio::test]
+    async fn a_repository_runs_no_program() {
+        let folder = MemoryFolder::make().unwrap();
+        let make = Command::new("sh").args(["-c", HOSTILE, folder.path().as_str()]);
+        LocalHost::new("test").run_ok(&make).await.unwrap();
+        ask_git(&folder.path().join("app")).await;
+        let origin = ask_git(folder.path()).await.unwrap();
+        assert_eq!((origin.subject.as_str(), origin.has_changes), ("first one", false));
+        files::write(&folder.path().join("text"), "b").unwrap();
+        assert!(ask_git(folder.path()).await.unwrap().has_changes);
+        assert!(!files::exists(&folder.path().join("ran")).unwrap());
+    }
 }

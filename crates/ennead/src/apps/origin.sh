@@ -1,0 +1,16 @@
+# shellcheck shell=sh
+# origin.sh FOLDER SCRATCH: prints the commit of a folder's files and its subject, and a second line if they differ from it.
+# A repository's settings can name programs, so Git reads its files through an empty repository of our own.
+set -eu
+own=$2/git
+cd "$1"
+# `rev-parse` runs no program. A folder in a checkout may look like a bare repository.
+ask() { git -c safe.bareRepository=explicit -c core.fsmonitor=false rev-parse --path-format=absolute "$@"; }
+top=$(ask --show-toplevel) common=$(ask --git-common-dir) index=$(ask --git-path index) commit=$(ask --verify HEAD)
+git -C / init --quiet --bare --template= --object-format="$(ask --show-object-format)" "$own"
+echo "$commit" > "$own/HEAD"
+ln -s "$common/info" "$common/shallow" "$own"
+export GIT_DIR="$own" GIT_WORK_TREE="$top" GIT_OBJECT_DIRECTORY="$common/objects" GIT_INDEX_FILE="$index" GIT_OPTIONAL_LOCKS=0
+git log -1 --no-show-signature --format='%h %s'
+# A submodule has settings of its own.
+changes=$(git -c core.fsmonitor=false status --porcelain --ignore-submodules=dirty -- .) && [ -z "$changes" ] || echo changed
