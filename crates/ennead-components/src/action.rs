@@ -115,6 +115,7 @@ pub(crate) fn port(number: u16, protocol: Protocol, peers: Peers, purpose: &str)
         protocol,
         peers,
         for_containers: false,
+        container_limit: None,
         clients: &[],
         purpose: purpose.to_owned(),
     }

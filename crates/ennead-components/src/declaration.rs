@@ -144,6 +144,8 @@ pub struct Port {
     /// Whether containers may connect too: those on the nodes in `peers`, and on the node itself. Otherwise, containers
     /// can connect only if `peers` is [`Peers::World`].
     pub for_containers: bool,
+    /// How many connections one container may have to it, whether or not they have logged in.
+    pub container_limit: Option<u32>,
     /// The names of the certificates that its program accepts from clients. Empty if no certificate opens it.
     pub clients: &'static [&'static str],
     /// What the port is for, in a few words.
@@ -154,6 +156,11 @@ impl Port {
     /// Opens the port to containers too, for applications.
     pub(crate) fn for_containers(self) -> Self {
         Self { for_containers: true, ..self }
+    }
+
+    /// Like [`Port::for_containers`], with a limit for each container, so that none can take all connections.
+    pub(crate) fn for_containers_up_to(self, connections: u32) -> Self {
+        Self { container_limit: Some(connections), ..self.for_containers() }
     }
 
     /// Declares the certificates that open the port. The program's settings must enforce it.

@@ -72,6 +72,9 @@ pub struct App {
     pub cache: Option<AppName>,
     /// The shell command that runs once before a new version starts.
     pub migrate: Option<String>,
+    /// How long queries may queue up behind a migration that waits for a lock, in seconds; 0 for no limit. `None` for the default.
+    #[serde(default)]
+    pub lock_timeout_s: Option<u32>,
 }
 
 impl App {

@@ -41,6 +41,9 @@ pub enum CommandError {
     /// The node could not be observed.
     #[error("cannot observe this node: {why}")]
     Observe { why: String },
+    /// The database of a migration could not be asked.
+    #[error("cannot ask the database: {why}")]
+    Database { why: String },
 }
 
 fn this_node() -> (LocalHost, StateDirectory) {
@@ -113,6 +116,12 @@ pub async fn audit_append() -> Result<(), CommandError> {
 pub async fn reach() -> Result<(), CommandError> {
     let request: ReachRequest = read("list of ports").await?;
     write(&crate::reach(&request).await).await
+}
+
+/// `ennead node migration`: reads a request, writes a list of texts.
+pub async fn migration() -> Result<(), CommandError> {
+    let answer = crate::migration::carry_out(&read("request").await?).await;
+    write(&answer.map_err(|why| CommandError::Database { why })?).await
 }
 
 async fn read<T: for<'de> Deserialize<'de>>(expected: &'static str) -> Result<T, CommandError> {

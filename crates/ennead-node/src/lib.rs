@@ -12,6 +12,7 @@ pub mod commands;
 pub mod condition;
 pub mod entry;
 pub mod guard;
+pub mod migration;
 pub mod observe;
 pub mod probe;
 mod problem;

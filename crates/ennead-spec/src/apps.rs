@@ -28,6 +28,8 @@ const MEMORY_MIB: u32 = 256;
 const CPU_MILLIS: u32 = 50;
 const DISK_GIB: u32 = 2;
 const DISK_GIB_MAX: u32 = 1000;
+/// No migration may run longer.
+const LOCK_TIMEOUT_S_MAX: u32 = 1800;
 const MEMORY_MIB_MAX: u32 = 1 << 20;
 /// Maximum length of a role's name; PostgreSQL truncates longer ones.
 const NAME_BYTES_MAX: usize = 63;
@@ -115,6 +117,7 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
             .collect(),
         cache,
         migrate: table.text("migrate").map(str::to_owned),
+        lock_timeout_s: read_number(table, "lock_timeout_s", 0, LOCK_TIMEOUT_S_MAX),
         command: table.text("command").map(str::to_owned),
         schedule,
         // `source` is checked last, so that mistakes in the other keys are reported even if it is missing.

@@ -4,7 +4,7 @@ use ennead_host::{Command, Host};
 
 use super::prove::DATABASES;
 use super::repository::{Source, Target};
-use super::scratch::{READER, Scratch};
+use super::scratch::{ACCOUNT, READER, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::{self, SOCKET_DIRECTORY};
 
@@ -92,7 +92,10 @@ impl Copy {
     /// Returns `psql` for a database of the copy, as a role or else as the superuser.
     pub fn psql(&self, database: &str, role: Option<&str>) -> Command {
         let role = role.unwrap_or(postgres::USER);
-        self.0.program("psql").args(["--host", FOLDER, "--dbname", database, "--username", role])
+        let psql = self.0.program("psql").args(["--host", FOLDER, "--dbname", database]);
+        let search_path = (role == postgres::USER).then_some("PGOPTIONS=-c search_path=public");
+        let psql = Command::new("env").args(search_path).arg(psql.program).args(psql.args);
+        postgres::confined(psql.args(["--username", role]), ACCOUNT)
     }
 
     /// Like [`postgres::stand_in`], for the owner of a database in the copy.

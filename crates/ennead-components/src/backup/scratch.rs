@@ -1,6 +1,6 @@
 //! A database restored into a separate folder, beside whatever runs on the node.
 //!
-//! It is isolated: no network, no replicas, no subscriptions, and none of its WAL reaches a repository. Connections use
+//! It is isolated: no network, no replicas, no background workers, and none of its WAL reaches a repository. Connections use
 //! a socket in its folder. A database that is going to be read runs under an account of its own, because reading may
 //! run functions of applications.
 
@@ -92,7 +92,8 @@ impl Scratch {
         if self.is_confined { ACCOUNT } else { USER }
     }
 
-    /// Returns the same database while it is restored: pgBackRest needs the keys that only `postgres` can read.
+    /// Returns the same database while it is restored: pgBackRest needs the keys that only `postgres` can read. No
+    /// session opens an application's database during that time.
     fn unconfined(&self) -> Self {
         Self { is_confined: false, ..self.clone() }
     }

@@ -13,7 +13,8 @@ use super::plan::{CONFIRMED_PATH, LISTING_PATH, TIMER_NAME, TRIAL_PATH, WANTED_P
 use crate::component::ComponentError;
 
 /// Rules that remove the table: the confirmed state of a node that never had any rules.
-const NO_RULES: &str = "table inet ennead {}\ndelete table inet ennead\n";
+const NO_RULES: &str = "table inet ennead {}\ndelete table inet ennead\n\
+    table inet ennead-limits {}\ndelete table inet ennead-limits\n";
 
 pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
     match verb {

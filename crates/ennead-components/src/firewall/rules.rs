@@ -1,6 +1,6 @@
 //! The rules of a node as one file for `nft`, derived from the components' declarations. Pure functions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use askama::Template;
@@ -11,7 +11,7 @@ use crate::access::{
     admits_containers, interfaces, members, openings, operator_prefixes, private_prefixes,
 };
 use crate::render::render;
-use crate::{Context, Interface, Peers, Port, Protocol, kubernetes};
+use crate::{Context, Interface, Peers, Port, Protocol, kubernetes, postgres};
 
 /// Longest comment of a rule, in bytes. `nft` accepts 127. Source: nft(8), "COMMENTS".
 const COMMENT_BYTES_MAX: usize = 100;
@@ -41,6 +41,7 @@ struct Carriers {
 #[template(path = "firewall/templates/firewall.nft", escape = "none")]
 struct Rules<'a> {
     node: &'a str,
+    address: Ipv4Addr,
     private: String,
     operator: String,
     sets: Vec<Set>,
@@ -55,6 +56,10 @@ struct Rules<'a> {
     for_containers: Vec<Rule>,
     /// The addresses, protocols and ports that they may reach on other nodes.
     services: String,
+    /// The ports to which each container may have only some connections, with that number.
+    container_limits: BTreeMap<u16, u32>,
+    /// If the node runs PostgreSQL: how many connections may bypass the poolers.
+    direct_limit: Option<u32>,
     /// Expressions that match new connections to containers through a port of this node that is not open to their
     /// source.
     refused: Vec<String>,
@@ -65,6 +70,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     let interfaces = interfaces(context, node);
     let mut rules = Rules {
         node: node.name.as_str(),
+        address: node.address,
         private: prefixes(private_prefixes(context)),
         operator: prefixes(operator_prefixes(context.options)),
         sets: Vec::new(),
@@ -76,6 +82,11 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         containers: names(&interfaces, |it| it.has_containers),
         for_containers: Vec::new(),
         services: String::new(),
+        container_limits: BTreeMap::new(),
+        direct_limit: node
+            .components
+            .contains(postgres::NAME)
+            .then(|| postgres::Limits::of(context).direct),
         refused: Vec::new(),
     };
     let mut groups = BTreeSet::new();
@@ -101,7 +112,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         }
     }
     if !rules.containers.is_empty() {
-        rules.services = services(context, node);
+        add_services(&mut rules, context, node);
     }
     let all = context.fleet.nodes.values().map(|node| node.address);
     rules.sets.push(Set { name: "fleet".to_owned(), elements: addresses(all) });
@@ -120,18 +131,25 @@ fn refused(port: u16, names: &[ComponentName]) -> String {
     format!("meta l4proto tcp ct original proto-dst {port} ip saddr @private {others}")
 }
 
-/// Returns what this node's containers may reach on other nodes. The other nodes cannot distinguish a container from
-/// its node, so this node filters the packets.
-fn services(context: &Context<'_>, node: &Node) -> String {
-    let of = |owner: &Node| {
+/// Adds what this node's containers may reach on other nodes, and their limits. The other nodes cannot distinguish a container
+/// from its node, so this node filters the packets.
+fn add_services(rules: &mut Rules<'_>, context: &Context<'_>, node: &Node) {
+    let mut services = Vec::new();
+    for owner in context.fleet.nodes.values() {
         let ports = openings(context, owner).into_iter().map(|opening| opening.port);
-        let open = ports.filter(|port| admits_containers(context, port, node, owner));
-        let element =
-            |port: Port| format!("{} . {} . {}", owner.address, port.protocol.name(), port.number);
-        open.map(element).collect::<BTreeSet<_>>()
-    };
-    let others = context.fleet.nodes.values().filter(|other| other.name != node.name);
-    join(others.flat_map(of))
+        let mut elements = BTreeSet::new();
+        for port in ports.filter(|port| admits_containers(context, port, node, owner)) {
+            rules.container_limits.extend(port.container_limit.map(|limit| (port.number, limit)));
+            elements.insert(format!(
+                "{} . {} . {}",
+                owner.address,
+                port.protocol.name(),
+                port.number
+            ));
+        }
+        services.extend(elements.into_iter().filter(|_| owner.name != node.name));
+    }
+    rules.services = services.join(", ");
 }
 
 fn names(interfaces: &[Interface], which: impl Fn(&Interface) -> bool) -> Vec<String> {

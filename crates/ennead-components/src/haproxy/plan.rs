@@ -84,6 +84,7 @@ struct Defaults<'a> {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
+    let pooled = context.options.pgbouncer.clients_max.div_ceil(4);
     let users = Users { password: Ref::new(RefKind::Secret, STATS_SECRET) };
     let status_url = |path: &str| format!("https://{}:{STATUS_PORT}{path}", node.address);
     let connections_max = connections_max(context, node);
@@ -125,9 +126,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             deadline_s: READY_DEADLINE_S,
         }],
         ports: vec![
-            tcp(WRITE_PORT, Peers::Fleet, "the primary").for_containers(),
-            tcp(READ_PORT, Peers::Fleet, "replicas").for_containers(),
-            tcp(DIRECT_PORT, Peers::Fleet, "the primary without the pooler").for_containers(),
+            tcp(WRITE_PORT, Peers::Fleet, "the primary").for_containers_up_to(pooled),
+            tcp(READ_PORT, Peers::Fleet, "replicas").for_containers_up_to(pooled),
+            tcp(DIRECT_PORT, Peers::Fleet, "the primary without the pooler")
+                .for_containers_up_to(crate::postgres::Limits::of(context).for_one_pod),
             tcp(STATUS_PORT, Peers::Fleet, "status and metrics"),
         ],
         metrics: vec![Endpoint {
@@ -198,7 +200,7 @@ fn config<'a>(context: &'a Context<'_>, node: &Node) -> Config<'a> {
         stats_port: STATUS_PORT,
         rest_port: postgres::REST_PORT,
         pooler_port: pgbouncer::PORT,
-        postgres_port: postgres::PORT,
+        postgres_port: postgres::COUNTED_PORT,
         servers: poolers
             .map(|pooler| Server {
                 name: pooler.name.to_string(),

@@ -238,7 +238,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
             udp(PORT, peers(&[NAME]), "the network of the pods"),
             udp(53, Peers::Own, "names for pods").for_containers(),
             tcp(53, Peers::Own, "names for pods").for_containers(),
-            tcp(valkey::PORT, Peers::Own, "the cache for pods").for_containers(),
+            // Half of what `kube-api.cfg` allows.
+            tcp(valkey::PORT, Peers::Own, "the cache for pods").for_containers_up_to(1500),
         ],
         interfaces: interfaces(),
         metrics: vec![
@@ -378,6 +379,7 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         login(NAMES),
         file(&path("kubelet.yaml"), render(&config)),
         script(&path("reserve-memory"), render(&ReserveMemory { pods_mib })),
+        script(&path("runc"), include_str!("templates/runc")),
         script(&path("fit-machine"), include_str!("templates/fit-machine")),
         file(&path("kube-proxy.yaml"), render(&ProxyConfig { pods: cluster_prefix() })),
         file(&path("Corefile"), render(&Names { address, local })),

@@ -38,6 +38,10 @@ pub const ADMIN: Purpose<'static> = Purpose {
     ..SERVER
 };
 
+/// The certificate with which deploys push images. It opens nothing else, because registries say where an upload goes.
+pub const PUSHER: Purpose<'static> =
+    Purpose { name: "image-pusher", common_name: "image-pusher", ..ADMIN };
+
 /// A program's kubeconfig, with the paths of its certificate and key.
 #[derive(Template)]
 #[template(path = "kubernetes/templates/login.conf", escape = "none")]

@@ -300,23 +300,27 @@ pub fn login_role(database: &str, password: &str) -> String {
     format!("{database}_{:.LOGIN_DIGITS$}", sha256_hex(password.as_bytes()))
 }
 
-/// Returns the role with which migrations log in. The session acts as the database's owner, but with a short lock
-/// timeout, because other queries queue up behind a migration that waits for a lock.
+/// Returns the role with which migrations log in. The session acts as the database's owner. The role tells a deploy which
+/// sessions to cancel if other queries queue up behind them.
 pub fn migration_role(database: &str) -> String {
     format!("{database}_migrate")
+}
+
+/// Returns the URL with which a release's migration logs in; `None` if it has no database.
+pub fn migration_url(release: &Release<'_>) -> Option<String> {
+    let password_and_address = release.secrets.get(DIRECT_URL)?.splitn(3, ':').nth(2)?;
+    let role = migration_role(release.app.database.as_ref()?);
+    Some(format!("postgresql://{role}:{password_and_address}"))
 }
 
 /// Returns the job that runs a release's migration; `None` if it has none.
 pub fn migration(release: &Release<'_>) -> Option<Value> {
     let command = release.app.migrate.as_ref()?;
     let mut release = release.clone();
-    let direct = release.secrets.get(DIRECT_URL).cloned();
-    let direct = direct.as_ref().and_then(|url| url.splitn(3, ':').nth(2));
-    if let Some((name, password_and_address)) = release.app.database.as_ref().zip(direct) {
+    if let Some((name, url)) = release.app.database.as_ref().zip(migration_url(&release)) {
         // Migrations use session-level locks and settings, which the pooler does not keep.
-        let url = format!("postgresql://{}:{password_and_address}", migration_role(name));
         release.secrets.extend([DATABASE_URL, DIRECT_URL].map(|it| (it.to_owned(), url.clone())));
-        let host = password_and_address.rsplit('@').next().and_then(|it| it.split(':').next());
+        let host = url.rsplit('@').next().and_then(|it| it.split(':').next());
         let parts = [
             ("PGUSER", migration_role(name)),
             ("PGHOST", host.unwrap_or_default().to_owned()),
@@ -419,7 +423,8 @@ fn container(release: &Release<'_>) -> Value {
         "volumeMounts": [
             { "name": "platform", "mountPath": "/etc/ennead", "readOnly": true }, shell::mount(),
         ],
-        "securityContext": { "allowPrivilegeEscalation": false },
+        // With raw sockets, a pod could use its neighbours' addresses, and so get round the limits for each pod.
+        "securityContext": { "allowPrivilegeEscalation": false, "capabilities": { "drop": ["NET_RAW"] } },
     });
     if let Some(command) = &release.app.command {
         container["command"] = json!(shell::run(&verbatim(&stoppable(command))));

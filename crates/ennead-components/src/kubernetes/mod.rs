@@ -13,7 +13,7 @@ pub mod shell;
 mod spec;
 mod spread;
 
-pub use access::{ADMIN, administrator, kubectl, read};
+pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
 pub use apply::drain;
 pub use plan::{API_PORT, NODE_PORTS};

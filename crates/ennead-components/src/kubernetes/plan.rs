@@ -5,7 +5,7 @@ use camino::Utf8PathBuf;
 use ennead_host::Command;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
 
-use super::access::{ADMIN, SERVER, admin_path};
+use super::access::{ADMIN, PUSHER, SERVER, admin_path};
 use super::{Login, NAME, SERVICES, kubectl, program};
 use crate::action::{
     directory, file, https_ok_as, metrics, owned_file, peers, secret_file, tcp, unit, verb,
@@ -104,13 +104,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let login_path = |purpose: &Purpose<'_>| format!("/etc/kubernetes/{}.conf", purpose.name);
     let (controllers, scheduler) = (login_path(&CONTROLLERS), login_path(&SCHEDULER));
     let shared = shared(context, node);
-    let [api, administrator] = certificates(context, node);
+    let [api, administrator, pusher] = certificates(context, node);
     Declaration {
         certificates: vec![
             api,
             leaf(context, node, &CONTROLLERS),
             leaf(context, node, &SCHEDULER),
             administrator,
+            pusher,
         ],
         files: [
             secret_file(SECRET_PATH, Ref::new(RefKind::Secret, SECRET).to_string(), "root", NAME),
@@ -199,10 +200,14 @@ fn login(node: &Node, path: &str, purpose: Purpose<'_>) -> NodeAction {
     owned_file(path, Login::text(&server, purpose), "root", NAME, 0o640)
 }
 
-/// Returns the API server's certificate and the administrator's.
-pub(super) fn certificates(context: &Context<'_>, node: &Node) -> [Certificate; 2] {
+/// Returns the API server's certificate, the administrator's, and the one that pushes images.
+pub(super) fn certificates(context: &Context<'_>, node: &Node) -> [Certificate; 3] {
     let organization = "system:masters".to_owned();
-    [api_certificate(context, node), Certificate { organization, ..leaf(context, node, &ADMIN) }]
+    [
+        api_certificate(context, node),
+        Certificate { organization, ..leaf(context, node, &ADMIN) },
+        leaf(context, node, &PUSHER),
+    ]
 }
 
 /// Returns the API server's certificate, which it also uses as a client of etcd and the workers.

@@ -24,9 +24,9 @@ groups:
         expr: >-
           sum by (instance) (increase(vl_too_long_lines_skipped_total[15m])) > 0
           or sum by (instance) (increase(vl_rows_dropped_total[15m])) > 0
-          or sum by (instance) (vm_log_messages_total{location=~".*/log_rows[.]go:.*"})
-          - (sum by (instance) (vm_log_messages_total{location=~".*/log_rows[.]go:.*"} offset 15m)
-          or sum by (instance) (vm_log_messages_total{location=~".*/log_rows[.]go:.*"}) * 0) > 0
+          or sum by (instance) (vm_log_messages_total{job="ennead-logs", location=~".*/log_rows[.]go:.*"})
+          - (sum by (instance) (vm_log_messages_total{job="ennead-logs", location=~".*/log_rows[.]go:.*"} offset 15m)
+          or sum by (instance) (vm_log_messages_total{job="ennead-logs", location=~".*/log_rows[.]go:.*"}) * 0) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} dropped lines that are too long or have a wrong time"

@@ -19,7 +19,7 @@ tests:
       - { series: 'vl_http_errors_total{path="/insert/journald/upload", instance="c2"}', values: "0x50 1x50" }
       - { series: 'vl_too_long_lines_skipped_total{instance="c1"}', values: "0x10 1x90" }
       - { series: 'vl_too_long_lines_skipped_total{instance="c2"}', values: "0x100" }
-      - { series: 'vm_log_messages_total{location="x/log_rows.go:448", instance="c2"}', values: "_x30 1x70" }
+      - { series: 'vm_log_messages_total{job="ennead-logs", location="x/log_rows.go:448", instance="c2"}', values: "_x30 1x70" }
       - { series: 'vl_storage_is_read_only{instance="c1"}', values: "0x10 1x90" }
       - { series: 'vl_storage_is_read_only{instance="c2"}', values: "0x100" }
       - { series: 'vl_data_size_bytes{type="storage", instance="c1"}', values: "11x100" }

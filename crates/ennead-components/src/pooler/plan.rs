@@ -120,7 +120,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             .into(),
         units,
         ports: vec![
-            tcp(PORT, Peers::Own, "the primary for pods").for_containers(),
+            tcp(PORT, Peers::Own, "the primary for pods")
+                .for_containers_up_to(context.options.pgbouncer.clients_max),
             tcp(HOLD_PORT, peers(&[postgres::NAME]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],

@@ -49,7 +49,7 @@ groups:
           summary: "the replica on {{ $labels.instance }} is {{ $value | humanize1024 }}B behind"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u patroni -n 50`; a long query may hold it up"
       - alert: ConnectionsFull
-        expr: sum by (instance) (pg_stat_database_numbackends) / on (instance) pg_settings_max_connections > 0.80
+        expr: sum by (instance) (pg_stat_database_numbackends) / on (instance) (pg_settings_max_connections / 2.5) > 0.80
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -77,3 +77,16 @@ groups:
         annotations:
           summary: "the slot {{ $labels.slot }} holds back {{ $value | humanize1024 }}B of WAL"
           runbook: "start its reader, or remove it from `slots` and run `SELECT pg_drop_replication_slot('{{ $labels.slot }}')` in `ennead psql`"
+      - alert: SlotLost
+        expr: max by (slot) (ennead_slot_lost) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "the slot {{ $labels.slot }} has lost its WAL: its reader has missed changes"
+          runbook: "run `SELECT pg_drop_replication_slot('{{ $labels.slot }}')` in `ennead psql`, then let its reader copy everything again"
+      - alert: ImportFails
+        expr: max by (database, error) (ennead_subscription_fails) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.database }} does not get the changes of its source: {{ $labels.error }}"
+          runbook: "remove the cause, or give up with `ennead database drop {{ $labels.database }}`; the source keeps its WAL until then"

@@ -73,8 +73,8 @@ tests:
       - { series: 'pg_stat_database_numbackends{instance="d1", datname="app"}', values: "80x20" }
       - { series: 'pg_stat_database_numbackends{instance="d1", datname="postgres"}', values: "5x20" }
       - { series: 'pg_stat_database_numbackends{instance="d2", datname="app"}', values: "75x20" }
-      - { series: 'pg_settings_max_connections{instance="d1", server="s"}', values: "100x20" }
-      - { series: 'pg_settings_max_connections{instance="d2", server="s"}', values: "100x20" }
+      - { series: 'pg_settings_max_connections{instance="d1", server="s"}', values: "250x20" }
+      - { series: 'pg_settings_max_connections{instance="d2", server="s"}', values: "250x20" }
     promql_expr_test:
       - expr: ALERTS{alertname="ConnectionsFull", alertstate="firing"}
         eval_time: 2m
@@ -125,6 +125,20 @@ tests:
       - expr: ALERTS{alertname="FailoverPaused", alertstate="firing"}
         eval_time: 70m
         exp_samples: [{ labels: 'ALERTS{alertname="FailoverPaused", alertstate="firing", severity="critical"}', value: 1 }]
+  - name: a lost slot, and an import that keeps failing
+    interval: 1m
+    input_series:
+      - { series: 'ennead_slot_lost{instance="d1", slot="feed"}', values: "_ 1x5" }
+      - { series: 'ennead_subscription_fails{instance="d1", database="shop", error="duplicate key"}', values: "1x5" }
+    alert_rule_test:
+      - { alertname: SlotLost, eval_time: 30s, exp_alerts: [] }
+      - { alertname: ImportFails, eval_time: 1m, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"SlotLost|ImportFails"}
+        eval_time: 3m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="SlotLost", alertstate="firing", severity="critical", slot="feed"}', value: 1 }
+          - { labels: 'ALERTS{alertname="ImportFails", alertstate="firing", severity="warning", database="shop", error="duplicate key"}', value: 1 }
   - name: old transaction IDs, and a slot without a reader
     interval: 1m
     input_series:

@@ -62,10 +62,13 @@ pub fn psql(database: &str) -> Command {
     with_options(database, OWN_FUNCTIONS_ONLY)
 }
 
-/// Returns `psql` for people: with the database's own schemas, as a role from [`stand_in`] or else as the superuser.
+/// Returns `psql` for people, as a role from [`stand_in`] or else as the superuser, with the schema `public`.
 pub fn interactive_psql(database: &str, role: Option<&str>) -> Command {
     let plain = || Command::new("psql").args(["--host", SOCKET_DIRECTORY, "--dbname", database]);
-    log_in(if role.is_some() { plain() } else { with_options(database, "") }, role)
+    log_in(
+        if role.is_some() { plain() } else { with_options(database, "-c search_path=public") },
+        role,
+    )
 }
 
 /// Returns the command that prints the role with which ennead touches the objects of an application: reading or writing
@@ -81,13 +84,18 @@ pub(crate) fn with_stand_in(psql: Command, database: &str, preferred: &str) -> C
     psql.stdin(include_str!("stand-in.sql"))
 }
 
-/// Makes a client on the instance's node log in as a role from [`stand_in`], which only root can, or else as the
-/// superuser.
-pub(crate) fn log_in(client: Command, role: Option<&str>) -> Command {
-    match role {
-        Some(role) => client.args(["--username", role]),
-        None => client.user(USER),
-    }
+/// Makes a client on the instance's node log in as a role from [`stand_in`], or else as the superuser. It runs under the
+/// account of the same name, [`confined`].
+pub fn log_in(client: Command, role: Option<&str>) -> Command {
+    let account = role.unwrap_or(USER);
+    confined(client.args(["--username", account]), account)
+}
+
+/// Returns a command for root that runs a client under an account: without a network, a history, or files that outlast it.
+/// Its input may be a stranger's dump, which can run programs through `psql`. The account is created if necessary.
+pub(crate) fn confined(client: Command, account: &str) -> Command {
+    let sandbox = Command::new("sh").args(["-ec", include_str!("client.sh"), "sh", account]);
+    sandbox.arg(client.program).args(client.args)
 }
 
 fn with_options(database: &str, options: &str) -> Command {

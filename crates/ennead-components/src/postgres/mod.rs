@@ -5,6 +5,7 @@ mod check;
 mod copy;
 pub mod drill;
 pub mod extensions;
+mod limits;
 mod memory;
 mod metrics;
 mod observe;
@@ -15,7 +16,9 @@ mod shares;
 mod spec;
 mod storage;
 
+pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;
+pub use observe::subscription_error;
 pub use plan::bootstrap;
 pub(crate) use shares::Shares;
 pub use shares::shares_sql;
@@ -26,8 +29,8 @@ pub use storage::volumes;
 use crate::Component;
 use crate::kubernetes::apps::LOGIN_DIGITS;
 
-pub(crate) use apply::{OWN_FUNCTIONS_ONLY, log_in, query, with_stand_in};
-pub use apply::{interactive_psql, psql, stand_in};
+pub(crate) use apply::{OWN_FUNCTIONS_ONLY, confined, query, with_stand_in};
+pub use apply::{interactive_psql, log_in, psql, stand_in};
 pub(crate) use plan::{PATRONI, USER, add_software, data_directory};
 
 pub(crate) const NAME: &str = "postgres";
@@ -46,8 +49,6 @@ pub const APP: &str = "app";
 pub(crate) const POOLER: &str = "pooler";
 /// The options of `CREATE DATABASE` with which text is sorted as people expect: Unicode's rules for all languages.
 pub const SORT_ORDER: &str = "LOCALE_PROVIDER icu ICU_LOCALE 'und'";
-/// The system's user that runs imports.
-pub const IMPORTER: &str = "ennead-import";
 /// The role, and the system's user, of pgBackRest's server on database nodes. No database can have this name.
 pub(crate) const BACKUP: &str = "ennead-backup";
 /// Roles that the platform itself uses. No application gets one, and the pooler does not look them up.

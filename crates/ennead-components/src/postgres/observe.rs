@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_host::Host;
+use ennead_host::{Command, Host};
 use serde::Deserialize;
 
 use super::apply::query;
@@ -12,6 +12,13 @@ use crate::component::{ComponentError, Facts, Observed};
 
 /// Query that returns one row of JSON, so that the order of columns does not matter.
 const SQL: &str = include_str!("observe.sql");
+
+pub(super) const SUBSCRIPTION_ERROR: &str = "/etc/patroni/subscription-error";
+
+/// Returns the command that prints why a subscription on its node has just failed; nothing if none has.
+pub fn subscription_error() -> Command {
+    Command::new(SUBSCRIPTION_ERROR)
+}
 
 #[derive(Debug, Deserialize)]
 struct Seen {
@@ -42,9 +49,16 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
         }
     };
     let mut lines = text.lines();
-    let seen: Seen = serde_json::from_str(lines.next().unwrap_or_default()).map_err(|error| {
-        ComponentError::Answer { component: NAME, what: format!("PostgreSQL answered {error}") }
-    })?;
+    let mut seen: Seen =
+        serde_json::from_str(lines.next().unwrap_or_default()).map_err(|error| {
+            ComponentError::Answer { component: NAME, what: format!("PostgreSQL answered {error}") }
+        })?;
+    if let Some(following) = &mut seen.following
+        && let Ok(error) = host.run_ok(&subscription_error()).await
+        && !error.stdout.is_empty()
+    {
+        *following = format!("{following}; it fails: {}", error.stdout_text().trim());
+    }
     let drift = lines.map(str::to_owned).collect();
     Ok(Observed { drift, ..observed(seen) })
 }

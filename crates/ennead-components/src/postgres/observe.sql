@@ -13,7 +13,7 @@ SELECT row_to_json(seen) FROM (SELECT
     (SELECT last_failed_wal FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
         AND last_failed_time > coalesce(last_archived_time, '-infinity')) AS unarchived,
     (SELECT string_agg(format('%s follows its source: %s', datname, CASE
-            WHEN heard IS NULL THEN 'it is not connected; see `ennead logs postgres`'
+            WHEN heard IS NULL THEN 'it is not connected'
             WHEN copying > 0 THEN 'tables are being copied'
             ELSE format('the last message from there is %s s old', extract(epoch FROM now() - heard)::int) END), '; ')
         FROM (SELECT datname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying

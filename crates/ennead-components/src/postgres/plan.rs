@@ -10,7 +10,7 @@ use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::restart::Restart;
 use super::settings::{KEPT_WAL_GIB, cluster_settings, own_settings, text};
 use super::{
-    APP, APP_SECRET, BACKUP, IMPORTER, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT,
+    APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT,
     SOCKET_DIRECTORY, connections_max, extensions,
 };
 use crate::action::{
@@ -179,14 +179,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
             psql(context),
+            script(
+                super::observe::SUBSCRIPTION_ERROR,
+                include_str!("templates/subscription-error").to_owned(),
+            ),
             script(HOLD_PATH, render(&HoldClients { workers: workers(context) })),
         ],
         prepare: [keep_old_password()].into_iter().chain(try_settings(context)).collect(),
-        users: vec![NodeAction::User {
-            name: IMPORTER.to_owned(),
-            home: "/nonexistent".into(),
-            groups: Vec::new(),
-        }],
         samples: include_str!("templates/samples").to_owned(),
         priorities: vec![("patroni.service".to_owned(), Priority::Query)],
         units: units(),

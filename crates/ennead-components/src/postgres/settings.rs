@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::connections_max;
+use super::limits::{Limits, STREAMS_MAX};
 use super::spec::Slot;
 use crate::{Context, backup};
 
@@ -17,8 +17,6 @@ use crate::{Context, backup};
 const LAG_BYTES_MAX: u64 = 1 << 50;
 /// Seconds after which a primary that is demoted in synchronous mode is killed.
 const PRIMARY_STOP_TIMEOUT_S: u32 = 10;
-/// Maximum number of replicas, base backups and subscribers that stream at the same time.
-const WAL_SENDERS_MAX: u32 = 20;
 /// Settings that a spec may change, but that Patroni takes only from the cluster's; with PostgreSQL's defaults.
 const OF_CLUSTER: [(&str, &str); 4] = [
     ("max_locks_per_transaction", "64"),
@@ -43,6 +41,7 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
         };
     let slot = |slot: &Slot| json!({ "type": "logical", "database": slot.database, "plugin": slot.plugin.as_deref().unwrap_or("pgoutput") });
     let slots: BTreeMap<_, _> = options.slots.iter().map(|(name, it)| (name, slot(it))).collect();
+    let limits = Limits::of(context);
     let mut settings = json!({
         "slots": slots,
         // Otherwise, Patroni drops the slots that it does not know.
@@ -66,10 +65,10 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
                 "archive_mode": "on",
                 "archive_timeout": archive_timeout,
                 "hot_standby": "on",
-                "max_connections": connections_max(context),
-                "max_replication_slots": WAL_SENDERS_MAX,
+                "max_connections": limits.max_connections,
+                "max_replication_slots": STREAMS_MAX,
                 "max_slot_wal_keep_size": format!("{KEPT_WAL_GIB}GB"),
-                "max_wal_senders": WAL_SENDERS_MAX,
+                "max_wal_senders": limits.max_wal_senders,
                 "wal_level": "logical",
                 "wal_log_hints": "on",
             },

@@ -27,7 +27,7 @@ const UNIT: &str = "docker-registry.service";
 const CONFIG_PATH: &str = "/etc/docker/registry/config.yml";
 const SOCKET: &str = "/run/docker-registry/socket";
 /// The certificates that push images, and those of workers, which only pull.
-const CLIENTS: &[&str] = &[NAME, "kubernetes-admin", "kubelet", "pods"];
+const CLIENTS: &[&str] = &[NAME, crate::kubernetes::PUSHER.name, "kubelet", "pods"];
 const TLS_DIRECTORY: &str = "/etc/docker/registry/tls";
 const FILL_SERVICE_PATH: &str = "/etc/systemd/system/ennead-registry.service";
 const FILL_TIMER_PATH: &str = "/etc/systemd/system/ennead-registry.timer";

@@ -16,6 +16,28 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::config::{Endpoint, ProbeConfig};
 
+/// Prepares TLS, with the platform's authority as the only trusted one.
+///
+/// # Errors
+/// The problem with the authority's file.
+pub(crate) fn tls(ca_pem: &[u8]) -> Result<MakeRustlsConnect, String> {
+    let mut roots = RootCertStore::empty();
+    for certificate in CertificateDer::pem_slice_iter(ca_pem) {
+        let certificate = certificate.map_err(|error| error.to_string())?;
+        roots.add(certificate).map_err(|error| error.to_string())?;
+    }
+    if roots.is_empty() {
+        return Err("it contains no certificate".to_owned());
+    }
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let tls = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(MakeRustlsConnect::new(tls))
+}
+
 /// The settings that every attempt needs.
 pub(super) struct Setting {
     pub(super) config: ProbeConfig,
@@ -24,8 +46,6 @@ pub(super) struct Setting {
 }
 
 impl Setting {
-    /// Prepares TLS, with the platform's authority as the only trusted one.
-    ///
     /// # Errors
     /// The problem with the authority's file.
     pub(super) fn new(
@@ -33,21 +53,7 @@ impl Setting {
         clock: Stopwatch,
         ca_pem: &[u8],
     ) -> Result<Self, String> {
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(ca_pem) {
-            let certificate = certificate.map_err(|error| error.to_string())?;
-            roots.add(certificate).map_err(|error| error.to_string())?;
-        }
-        if roots.is_empty() {
-            return Err("it contains no certificate".to_owned());
-        }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| error.to_string())?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        Ok(Self { config, clock, tls: MakeRustlsConnect::new(tls) })
+        Ok(Self { config, clock, tls: tls(ca_pem)? })
     }
 
     /// Returns microseconds since the probe's start.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use camino::Utf8Path;
+use camino::{Utf8Component, Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, environment, files};
 use ennead_model::AppSource;
 use ennead_model::{App, Build};
@@ -56,9 +56,9 @@ pub(crate) async fn make_all(
 pub(crate) async fn make(global: &Global, spec: &Spec, app: &App) -> Result<String, CommandError> {
     let built = match &app.source {
         AppSource::Build(source) => {
-            let folder = global.spec.parent().unwrap_or(".".into()).join(&source.folder);
-            say_with_time(&format!("{}: building {folder}", app.name));
-            build(&spec.platform, app, source, &folder).await?
+            let project = global.spec.parent().unwrap_or(".".into());
+            say_with_time(&format!("{}: building {}", app.name, project.join(&source.folder)));
+            build(&spec.platform, app, source, project).await?
         }
         AppSource::Image(image) => {
             say_with_time(&format!("{}: pulling {image}", app.name));
@@ -78,8 +78,9 @@ async fn build(
     platform: &str,
     app: &App,
     source: &Build,
-    folder: &Utf8Path,
+    project: &Utf8Path,
 ) -> Result<String, CommandError> {
+    let folder = &project.join(&source.folder);
     let names =
         source.dockerfile.as_deref().map_or(vec!["Dockerfile", "Containerfile"], |it| vec![it]);
     let mut files = names.iter().map(|name| folder.join(name));
@@ -88,6 +89,7 @@ async fn build(
         return Err(CommandError::new(Exit::Usage, message)
             .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
     };
+    let (context, path) = follow_links(project, folder, &path)?;
     let work = MemoryFolder::make().or_exit(Exit::Internal)?;
     let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
     let has_authorities = has_own_authorities();
@@ -105,7 +107,6 @@ async fn build(
     }
     let script = work.path().join("sandbox.sh");
     files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
-    let context = folder.canonicalize_utf8().or_exit(Exit::Usage)?;
     // Return the ID, because a concurrent build may take over the name.
     let (image, id) = (format!("localhost/{platform}/{}", app.name), work.path().join("id"));
     let build = Command::new("sh")
@@ -143,6 +144,40 @@ async fn build(
     // A failed step can end with the same status.
     let is_missing = output.status == MISSING && !log.contains("STEP ");
     Err(if is_missing { error.hint(PACKAGES) } else { error })
+}
+
+/// Returns the real paths of a build's context and Dockerfile. The spec may name any place, but the application's author
+/// makes the links: they must stay in the project, or in the context.
+fn follow_links(
+    project: &Utf8Path,
+    context: &Utf8Path,
+    dockerfile: &Utf8Path,
+) -> Result<(Utf8PathBuf, Utf8PathBuf), CommandError> {
+    let real =
+        |path: &Utf8Path| Utf8Path::new(".").join(path).canonicalize_utf8().or_exit(Exit::Usage);
+    let real_project = real(project)?;
+    let follow = |path: &Utf8Path, context: &Utf8Path| {
+        let mut named = real_project.clone();
+        for part in path.strip_prefix(project).unwrap_or(path).components() {
+            if part == Utf8Component::ParentDir {
+                named.pop();
+            } else {
+                named.push(part);
+            }
+        }
+        let found = real(path)?;
+        if found == named || found.starts_with(&real_project) || found.starts_with(context) {
+            return Ok(found);
+        }
+        Err(CommandError::new(
+            Exit::Usage,
+            format!("a link leads {path} out of the project, to {found}"),
+        )
+        .hint("if you mean that place, name it in the spec"))
+    };
+    let context = follow(context, &real_project)?;
+    let dockerfile = follow(dockerfile, &context)?;
+    Ok((context, dockerfile))
 }
 
 /// Returns whether this machine trusts additional certificate authorities, for example that of a company's proxy.

@@ -5,6 +5,7 @@ pub(crate) mod deploy;
 mod dockerfile;
 pub(crate) mod image;
 pub(crate) mod listing;
+mod migration;
 pub(crate) mod objects;
 pub(crate) mod one_off;
 pub(crate) mod origin;

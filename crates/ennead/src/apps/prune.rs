@@ -59,6 +59,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         cache: variable("REDIS_URL").and_then(cache),
         extensions: Vec::new(),
         migrate: None,
+        lock_timeout_s: None,
     })
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::kubernetes::ADMIN;
+use ennead_components::kubernetes::PUSHER;
 use ennead_components::{kubernetes, registry};
 use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, clock, files};
 use ennead_model::{App, Node, Ref, RefKind, RefResolver as _};
@@ -167,12 +167,12 @@ pub(crate) async fn delete_old(session: &Session, cluster: &Cluster) -> Result<(
     Ok(())
 }
 
-/// Writes the administrator's certificate to a folder in memory, for buildah.
+/// Writes the certificate that pushes images to a folder in memory, for buildah.
 fn login(session: &Session) -> Result<MemoryFolder, CommandError> {
     let of_platform = session.spec().fleet.running(kubernetes::NAME).next();
     let node = of_platform
         .ok_or_else(|| CommandError::new(Exit::Usage, "no node runs the control plane"))?;
-    let name = format!("{}/{}", ADMIN.name, node.name);
+    let name = format!("{}/{}", PUSHER.name, node.name);
     let folder = MemoryFolder::make().or_exit(Exit::Internal)?;
     let parts = [
         ("ca.crt", RefKind::Ca, "platform"),

@@ -1,26 +1,17 @@
 //! Replaces the running version of an application: migrates, starts the new one, and rolls back if it fails.
 
-use std::time::Duration;
-
 use ennead_components::kubernetes::apps::{self, Origin, Release};
-use ennead_host::clock;
 use ennead_model::{App, sha256_hex};
-use serde_json::Value;
 
 use super::cluster::Cluster;
-use super::objects::{Kind, Objects, Workload};
-use super::rollout::{Rollout, of_deployment, of_job};
+use super::migration::migrate;
+use super::objects::{Objects, Workload};
+use super::rollout::{Rollout, of_deployment};
 use super::versions::Versions;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
 use crate::ui;
-
-const MIGRATION_MAX: Duration = Duration::from_mins(30);
-/// Maximum number of attempts at a migration while a table is locked.
-const MIGRATION_TRIES: u32 = 8;
-/// Part of PostgreSQL's error for a locked table. Frameworks pass it on to their log, but not its code.
-const LOCKED: &str = "lock timeout";
 
 /// Number of lines shown of a failed replica's log.
 const LOG_LINES: &str = "--tail=20";
@@ -47,7 +38,7 @@ pub(super) async fn roll_out(
     }
     if let Some(job) = apps::migration(release) {
         say_with_time(&format!("{name}: migrating the database"));
-        migrate(cluster, app, &job).await?;
+        migrate(cluster, release, &job).await?;
     }
     cluster.send("apply", &apps::manifest(release)).await?;
     if app.schedule.is_some() {
@@ -106,37 +97,6 @@ fn runs(seen: &Objects, release: &Release<'_>) -> bool {
     is_same && of_deployment(seen) == Rollout::Done
 }
 
-/// Runs the migration while the old version serves requests. If a table is locked, the migration gives up and is
-/// retried, so that users' queries do not queue up behind it.
-async fn migrate(cluster: &Cluster, app: &App, job: &Value) -> Result<(), CommandError> {
-    let name = apps::migration_name(app);
-    let selector = format!("job-name={name}");
-    let mut tries = 1;
-    loop {
-        cluster.kubectl(&["delete", "job", &name, "--ignore-not-found", "--wait"]).await?;
-        cluster.send("apply", job).await?;
-        let kinds = &[Kind::Job, Kind::Pod];
-        let ended = cluster.follow(&app.name, kinds, &selector, MIGRATION_MAX, of_job).await;
-        let Err(failure) = ended else { return Ok(()) };
-        let log = log_of(cluster, &failure.pod).await;
-        if log.contains(LOCKED) && tries < MIGRATION_TRIES {
-            say_with_time(&format!(
-                "{}: a table that the migration changes is in use; trying again",
-                app.name
-            ));
-            clock::pause_for(cluster.timing.retry * tries).await;
-            tries += 1;
-            continue;
-        }
-        show(app, &log);
-        // Delete the job, or Kubernetes could retry it later.
-        cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await?;
-        let message = format!("{}: the migration failed: {}", app.name, failure.why);
-        return Err(CommandError::new(Exit::ApplyFailed, message)
-            .hint("the previous version still runs, if there is one"));
-    }
-}
-
 /// Waits until only the new version is running. If it fails, rolls back to the last version that served requests,
 /// or removes the application if there is none.
 async fn serve_or_roll_back(
@@ -157,7 +117,7 @@ async fn serve_or_roll_back(
 }
 
 /// Returns the last lines of a pod's log.
-async fn log_of(cluster: &Cluster, pod: &str) -> String {
+pub(super) async fn log_of(cluster: &Cluster, pod: &str) -> String {
     if pod.is_empty() {
         return String::new();
     }
@@ -169,6 +129,6 @@ async fn log_of(cluster: &Cluster, pod: &str) -> String {
 }
 
 /// Prints log lines with the application's name, because several applications are deployed in parallel.
-fn show(app: &App, log: &str) {
+pub(super) fn show(app: &App, log: &str) {
     log.lines().for_each(|line| ui::say(format!("  {}: {line}", app.name)));
 }

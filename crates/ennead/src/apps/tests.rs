@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::{Origin, Release};
+use ennead_components::kubernetes::apps::{DIRECT_URL, Origin, Release};
 use ennead_host::FakeHost;
 use ennead_host::fake::output;
 use ennead_model::{Catalogue, Node};
@@ -17,6 +17,10 @@ use super::registries::push_to_all;
 use super::release::{IfUnchanged, roll_out};
 use super::rollout::{Rollout, of_job};
 use crate::error::CommandError;
+
+/// The log of a migration that is cancelled; and, after the logs, a mark for a database with an invalid index.
+const CANCELLED: &str = "canceling statement";
+const INVALID: &str = "invalid";
 
 fn spec(settings: &str) -> Spec {
     let app = format!("[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}");
@@ -83,7 +87,17 @@ fn control_plane(
         };
         let lists: Vec<String> =
             line.split(' ').filter_map(list).map(|it| json!({ "items": it }).to_string()).collect();
+        let task = ran.stdin.as_deref().unwrap_or_default();
+        let is_listed = (log == CANCELLED && task.contains("Watch"))
+            || (migrations.contains(&INVALID) && task.contains("ListInvalidIndexes"));
         let text = match line.split(' ').nth(3) {
+            _ if line.ends_with("node migration") => {
+                if is_listed {
+                    r#"["it"]"#
+                } else {
+                    "[]"
+                }
+            }
             Some("logs") => log,
             Some("exec") => probe,
             _ => &lists.concat(),
@@ -96,9 +110,9 @@ async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError
     let spec = spec(settings);
     let server = spec.fleet.nodes.values().next().unwrap().clone();
     let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
-    let (app, secrets) = (&spec.fleet.apps["shop"], BTreeMap::new());
+    let secrets = BTreeMap::from([(DIRECT_URL.to_owned(), "postgresql://u:p@h/shop".to_owned())]);
     let release = Release {
-        app,
+        app: &spec.fleet.apps["shop"],
         image: "shop",
         version: "now".to_owned(),
         origin: Origin::default(),
@@ -203,14 +217,13 @@ fn a_timeout_of_a_busy_kubelet_is_waited_for() {
 }
 
 #[tokio::test]
-async fn a_migration_is_retried_only_while_a_table_is_locked() {
-    const LOCKED: &str = "ERROR: canceling statement due to lock timeout";
+async fn a_migration_is_retried_only_if_it_was_cancelled() {
     let settings = "database = \"shop\"\nmigrate = \"migrate\"";
-    let host = control_plane(None, true, &[LOCKED, LOCKED, ""], "");
+    let host = control_plane(None, true, &[CANCELLED, CANCELLED, ""], "");
     deploy(&host, settings).await.unwrap();
     assert_eq!((count(&host, "--ignore-not-found --wait"), count(&host, " replace -f")), (3, 1));
 
-    let host = control_plane(None, true, &[LOCKED, "ERROR: syntax error", ""], "");
+    let host = control_plane(None, true, &[CANCELLED, "ERROR: syntax error", ""], "");
     assert!(
         deploy(&host, settings)
             .await
@@ -219,6 +232,14 @@ async fn a_migration_is_retried_only_while_a_table_is_locked() {
             .starts_with("shop: the migration failed")
     );
     assert_eq!(count(&host, " replace -f"), 0, "the old version keeps running");
+}
+
+#[tokio::test]
+async fn an_invalid_index_fails_a_migration_that_succeeded() {
+    let host = control_plane(None, true, &["", INVALID], "");
+    let error = deploy(&host, "database = \"shop\"\nmigrate = \"migrate\"").await.unwrap_err();
+    assert_eq!(error.message, "shop: after the migration, these indexes are invalid: it");
+    assert_eq!(count(&host, " replace -f"), 0);
 }
 
 #[tokio::test]

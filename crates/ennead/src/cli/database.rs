@@ -59,13 +59,16 @@ pub(crate) struct ImportArgs {
     /// A plain or custom dump of `pg_dump`
     #[arg(conflicts_with_all = ["follow", "finish"])]
     pub(crate) file: Option<Utf8PathBuf>,
+    /// The role with which the application logs in at the source; its settings and policies then apply here
+    #[arg(long, value_name = "ROLE", conflicts_with = "finish")]
+    pub(crate) app_role: Option<String>,
     /// Only say what would not fit
     #[arg(long, conflicts_with = "finish")]
     pub(crate) dry_run: bool,
     /// Keep copying the source's changes until --finish
     #[arg(long, conflicts_with = "finish")]
     pub(crate) follow: bool,
-    /// Make the source read-only, copy the rest, and compare
+    /// Stop writes in the source, copy the rest, and compare
     #[arg(long)]
     pub(crate) finish: bool,
     /// Do not ask for confirmation

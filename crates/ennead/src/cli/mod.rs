@@ -461,6 +461,8 @@ pub(crate) enum NodeCommand {
     },
     /// Try the ports on standard input and print the results
     Reach,
+    /// Look after the database of a migration, as standard input asks
+    Migration,
     /// Run a userspace WireGuard interface in the foreground
     Tunnel {
         /// Interface, for example wg0

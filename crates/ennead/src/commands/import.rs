@@ -19,10 +19,16 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
         Utf8Path::new(".").join(path).with_file_name("").canonicalize_utf8().or_exit(Exit::Usage)
     };
     let (folder, of_spec) = (folder_of(file)?, folder_of(&global.spec)?);
+    // Its author must not choose which of the operator's files end up in an application's environment.
+    let read = |path: &str| {
+        let real = folder.join(path).canonicalize_utf8().ok()?;
+        let is_inside = real.starts_with(&folder) || real.starts_with(&of_spec);
+        is_inside.then(|| files::read_text(&real).ok().flatten())?
+    };
     let project = Project {
         name: folder.file_name().unwrap_or_default(),
         folder: folder.strip_prefix(&of_spec).unwrap_or(&folder),
-        read: &|path| files::read_text(&folder.join(path)).ok().flatten(),
+        read: &read,
     };
     let is_procfile = file.file_name().is_some_and(|name| name.starts_with("Procfile"));
     let imported = if is_procfile {

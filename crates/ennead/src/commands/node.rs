@@ -43,6 +43,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
             commands::audit_append().await.or_exit(Exit::Internal)?;
         }
         NodeCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
+        NodeCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
         NodeCommand::Tunnel { .. } => {
             return Err(CommandError::new(
                 Exit::Internal,

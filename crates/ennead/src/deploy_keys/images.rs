@@ -1,7 +1,7 @@
 //! The gateway's requests to the registries. It passes images on without reading them, and only into the repository of
 //! their application.
 
-use ennead_components::kubernetes::ADMIN;
+use ennead_components::kubernetes::PUSHER;
 use ennead_components::kubernetes::deploy_keys::Gateway;
 use ennead_components::leaf::CA_PATH;
 use ennead_components::registry::PORT;
@@ -16,6 +16,8 @@ use crate::exit_code::Exit;
 const PUT: &str = r#"set -eu; registry=$0 app=$1 digest=$2 tag=$3; shift 3
 if [ "$digest" ]; then
     upload=$("$@" --fail -X POST -w '%header{location}' "$registry/v2/$app/blobs/uploads/" < /dev/null)
+    # Anything else could lead the key holder's data to another path, or to another server.
+    [[ $upload =~ ^/v2/$app/blobs/uploads/[0-9a-f-]+\?_state=[A-Za-z0-9_%=-]+$ ]] || { echo "the registry $registry gave no address for the upload" >&2; exit 1; }
     exec "$@" --fail -T - "$registry$upload&digest=$digest"
 fi
 head -c 4M | "$@" --fail -X PUT -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' --data-binary @- "$registry/v2/$app/manifests/$tag""#;
@@ -23,7 +25,7 @@ head -c 4M | "$@" --fail -X PUT -H 'Content-Type: application/vnd.oci.image.mani
 fn curl() -> Command {
     Command::new("curl")
         .args(["--silent", "--show-error", "--connect-timeout", "5", "--cacert", CA_PATH])
-        .args(["--cert", ADMIN.cert_path().as_str(), "--key", ADMIN.key_path().as_str()])
+        .args(["--cert", PUSHER.cert_path().as_str(), "--key", PUSHER.key_path().as_str()])
 }
 
 /// Fails unless the text is a digest, and so cannot lead to another address.
@@ -77,4 +79,27 @@ pub(super) fn put(
         args,
     ]
     .concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_upload_goes_only_below_its_own_path() {
+        // In place of curl: answers the first request with an address, and prints the address of the second.
+        let curl = r#"if [ "$2" = -X ]; then printf %s "$0"; else echo "$4"; fi"#;
+        let own = "/v2/shop/blobs/uploads/0a-1b?_state=x%3D";
+        let others = [
+            "@10.0.0.1:6443/api/v1/pods?",
+            "/v2/other/blobs/uploads/0a?_state=x",
+            "/v2/shop/blobs/uploads/../../manifests/1?_state=x",
+        ];
+        for location in [own].into_iter().chain(others) {
+            let put =
+                ["-c", PUT, "https://r", "shop", "sha256:1", "tag", "sh", "-c", curl, location];
+            let sent = LocalHost::new("test").run(&Command::new("bash").args(put)).await.unwrap();
+            assert_eq!(sent.stdout.is_empty(), location != own, "{location}");
+        }
+    }
 }

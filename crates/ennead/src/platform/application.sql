@@ -7,7 +7,7 @@ REVOKE CONNECT ON DATABASE :"name" FROM PUBLIC;
 GRANT :"name" TO :"login", :"migrates";
 ALTER ROLE :"login" SET role = :'name';
 ALTER ROLE :"migrates" SET role = :'name';
-ALTER ROLE :"migrates" SET lock_timeout = :'lock_timeout';
+ALTER ROLE :"migrates" RESET lock_timeout;
 ALTER ROLE :"migrates" LOGIN PASSWORD :'password';
 SELECT format('ALTER ROLE %I LOGIN PASSWORD %L', rolname, :'password') FROM pg_roles
 WHERE rolname = :'login' AND (NOT rolcanlogin OR :former = 0) \gexec

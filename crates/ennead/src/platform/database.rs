@@ -18,9 +18,6 @@ use crate::session::Session;
 /// How long to wait before naming the instances that have not answered.
 const SILENT: Duration = Duration::from_secs(5);
 
-/// PostgreSQL's `lock_timeout` for migrations. While a migration waits for a table, later queries wait behind it.
-const LOCK_MAX: &str = "3s";
-
 /// A script that fails if the role or the database in the variable `name` was made for another purpose.
 pub(crate) const NO_ADOPTION: &str = include_str!("no-adoption.sql");
 
@@ -99,7 +96,6 @@ pub(crate) async fn ensure(
         ("password", password),
         ("former", if former == Former::Last { "1" } else { "0" }),
         ("order", SORT_ORDER),
-        ("lock_timeout", LOCK_MAX),
         ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
     ];
     let script = [NO_ADOPTION, include_str!("application.sql"), &limits(session)].concat();

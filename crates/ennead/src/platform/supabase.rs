@@ -26,6 +26,8 @@ pub(crate) enum Open {
     View(String),
     MaterializedView(String),
     Function(String),
+    /// Why the database could not be asked.
+    Unknown(String),
 }
 
 /// Creates Supabase's database and sets its services' passwords. Returns the primary; `None` without Supabase.
@@ -49,13 +51,24 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
     Ok(Some(primary))
 }
 
-/// Returns what anyone with the public key can use; empty if the database does not answer.
+/// Returns what anyone with the public key can use.
 pub(crate) async fn open_objects(session: &Session, primary: &NodeName) -> Vec<Open> {
     if !session.spec().fleet.apps.contains_key(REST) {
         return Vec::new();
     }
-    let found = query(session, primary, DATABASE, include_str!("supabase-open.sql")).await;
-    found.unwrap_or_default().lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    // The first deploy creates the database.
+    let exists = format!("SELECT 1 FROM pg_database WHERE datname = '{DATABASE}'");
+    if query(session, primary, "postgres", &exists).await.is_ok_and(|found| found.trim().is_empty())
+    {
+        return Vec::new();
+    }
+    let read = |line: &str| {
+        serde_json::from_str(line).unwrap_or_else(|error| Open::Unknown(error.to_string()))
+    };
+    match query(session, primary, DATABASE, include_str!("supabase-open.sql")).await {
+        Ok(found) => found.lines().map(read).collect(),
+        Err(error) => vec![Open::Unknown(error.message)],
+    }
 }
 
 /// Returns a warning for each.
@@ -63,6 +76,7 @@ pub(crate) fn warnings(objects: &[Open]) -> impl Iterator<Item = String> {
     let word = ui::paint("warning", Tone::Warn);
     objects.iter().map(move |object| {
         let what = match object {
+            Open::Unknown(why) => return format!("{word}: it is not known what the public key of Supabase can reach: {why}"),
             Open::Table(name) => format!("read and change the table {name}; protect it with `ALTER TABLE {name} ENABLE ROW LEVEL SECURITY` and policies"),
             Open::View(name) => format!("use the view {name} with its owner's rights; protect it with `ALTER VIEW {name} SET (security_invoker)`"),
             Open::MaterializedView(name) => format!("read {name}; protect it with `REVOKE ALL ON {name} FROM anon`"),

@@ -12,6 +12,36 @@ pub(super) fn image() -> Utf8PathBuf {
     command_output(env!("CARGO_BIN_EXE_ennead"), &["lab", "image"]).trim().into()
 }
 
+/// Creates a temporary root file system and runs a test in it. Arguments: the image, this program, the test, its files.
+const SCRIPT: &str = r#"set -e
+mount --make-rprivate /; mount -t tmpfs tmpfs /mnt; mkdir /mnt/upper /mnt/work /mnt/root
+mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" overlay /mnt/root
+program=$2 test=$3; shift 3
+cp -r tests/lab/*.py "$@" /mnt/root/srv; cd /mnt/root; chmod -R a+rX srv
+mount -t proc proc proc; mount -t tmpfs tmpfs dev; mkdir -m 1777 dev/shm; ln -s /proc/self/fd dev/fd
+touch dev/null dev/urandom usr/local/bin/ennead
+for device in null urandom; do mount --bind /dev/$device dev/$device; done; mount --bind "$program" usr/local/bin/ennead
+PATH=$PATH:/srv exec chroot . python3 "/srv/$test""#;
+
+/// Runs a Python program of this folder in the image, without a network. It finds `files` in `/srv`; their paths are
+/// relative to this crate.
+#[track_caller]
+pub(super) fn run_in_image(test: &str, files: &[&str]) {
+    let output = Command::new("timeout")
+        .args(["600", "unshare", "--net", "--ipc", "--mount", "--pid", "--fork", "--kill-child"])
+        .args(["sh", "-c", SCRIPT, "sh", image().as_str(), env!("CARGO_BIN_EXE_ennead"), test])
+        .args(files)
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
+fn an_import_is_the_same_as_its_source_or_says_how_it_differs() {
+    run_in_image("import.py", &["src/platform/import", "tests/lab/shop.sql"]);
+}
+
 #[test]
 fn no_component_starts_by_itself() {
     let enabled = image().join("etc/systemd/system/multi-user.target.wants");
@@ -19,6 +49,33 @@ fn no_component_starts_by_itself() {
     for unit in ["etcd", "patroni", "postgresql", "haproxy", "pgbouncer"] {
         let link = enabled.join(format!("{unit}.service"));
         assert!(link.symlink_metadata().is_err(), "{unit} must not start by itself");
+    }
+}
+
+/// Prometheus renames the metrics of pods that begin like the platform's. A rule must use no others, or name its job.
+#[test]
+fn no_pod_can_feed_a_rule() {
+    let components = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ennead-components/src");
+    let config =
+        std::fs::read_to_string(components.join("prometheus/templates/prometheus.yml")).unwrap();
+    let renamed = config.split_once("regex: '((").unwrap().1.split_once(')').unwrap().0;
+    let is_name = |letter: char| letter.is_ascii_alphanumeric() || "_:{(".contains(letter);
+    for folder in std::fs::read_dir(components).unwrap() {
+        let rules =
+            std::fs::read_to_string(folder.unwrap().path().join("alerts.yml")).unwrap_or_default();
+        let code = rules.lines().filter(|line| !line.trim_start().starts_with('#'));
+        let code: String = code.flat_map(|line| line.split('"').step_by(2).chain(["\n"])).collect();
+        let words =
+            code.split(|letter| !is_name(letter)).filter_map(|word| word.rsplit('(').next());
+        for word in words.filter(|word| !word.ends_with(':') && *word != "group_left") {
+            let (metric, label) = word.split_once('{').unwrap_or((word, ""));
+            let is_safe =
+                label == "job" || renamed.split('|').any(|start| metric.starts_with(start));
+            assert!(
+                is_safe || !(metric.contains('_') || metric == "up"),
+                "a pod can forge {metric}"
+            );
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::TcpListener;
 
 use ennead_components::access::openings;
+use ennead_components::kubelet::PODS_ADDRESS;
 use ennead_components::{Context, Peers, Protocol, Usage, wanted};
 use ennead_model::{Catalogue, Inventory};
 
@@ -72,6 +73,17 @@ pub(super) fn use_a_workers_certificates(lab: &TestLab) {
         [status("GET", "evil/tags/list"), status("POST", "evil/blobs/uploads/")],
         ["200", "405"]
     );
+    let push = |login: &str, from: &str| {
+        let tls = format!(
+            "--cacert /etc/ennead/ca.pem --cert {login}.pem --key {login}.key --interface {from}"
+        );
+        lab.on_ok("rest", &format!("curl -so /dev/null -w '%{{http_code}}' {tls} -X POST https://10.1.0.21:5050/v2/evil/blobs/uploads/"))
+    };
+    // The pods' address stands for another node.
+    let (registry, own) = ("/etc/docker/registry/tls/registry", "10.1.0.21");
+    assert_eq!([push(registry, own), push(registry, PODS_ADDRESS)], ["202", "405"]);
+    let of_control = |name: &str| push(&format!("/etc/kubernetes/tls/{name}"), own);
+    assert_eq!(["image-pusher", "kubernetes-admin"].map(of_control), ["202", "403"]);
     let login = "--cacert /etc/ennead/ca.pem --cert kube-dns.pem --key kube-dns.key";
     let ask = format!("cd /etc/kubelet/tls; valkey-cli --tls {login} -p 26379 SENTINEL MASTERS");
     assert!(lab.on("rest", &ask).out.contains("NOPERM"));
@@ -122,10 +134,16 @@ pub(super) fn build_a_hostile_dockerfile(lab: &TestLab) {
         lab.place.put("pages/Dockerfile", &text);
         lab.place.ennead(&["deploy", "evil", "--build-only"]).code == 0
     };
-    assert!(builds(&format!(
-        "for to in 127.0.0.1 10.0.2.2 {}; do busybox nc -w 1 $to {port}; done; true",
+    command_output(
+        "/bin/busybox",
+        &["sh", "-c", &format!("/bin/busybox timeout 1 /bin/busybox nc 127.0.0.1 {port} || true")],
+    );
+    assert!(listener.accept().is_ok(), "the same command does not work outside a build");
+    let refused = format!(
+        "for to in 127.0.0.1 10.0.2.2 {}; do busybox timeout 1 busybox nc $to {port}; test $? != 127 || exit 1; done",
         own.trim()
-    )));
+    );
+    assert!(builds(&refused));
     assert!(listener.accept().is_err(), "a build step has reached this machine");
     assert!(!builds("--mount=type=bind,source=home,target=/m test -e /m/precious"));
     // Opening a file to append changes nothing.

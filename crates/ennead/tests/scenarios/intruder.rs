@@ -7,9 +7,9 @@ use ennead_components::kubelet::PODS_ADDRESS;
 
 use super::checks::Checks;
 use super::deploy::REDIS;
-use super::doors;
 use super::lab::{TestLab, wait_until};
 use super::recover::wait_for_a_backup;
+use super::{doors, privileges};
 use crate::support::{Answer, command_output};
 
 const DOCKERFILE: &str = r#"FROM scratch
@@ -22,7 +22,8 @@ CMD ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
 "#;
 
 pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("intruder", include_str!("intruder.toml")));
+    let spec = [include_str!("intruder.toml"), "[components.postgres]\nconnections_max = 50\n"];
+    let mut checks = Checks::new(TestLab::new("intruder", &spec.concat()));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("two applications are deployed, and one lays a trap", deploy);
     checks.run("the restore test does not run it as superuser", |lab| {
@@ -32,11 +33,18 @@ pub(super) fn run() -> ExitCode {
         expect_no_strike(lab, &["psql", "-d", "evil", "--", "-c", "SELECT count(*) FROM bait"]);
     });
     checks.run("nor does the restore of a table", restore_the_table);
+    checks.run("the superuser takes no search path from an owner", privileges::set_a_search_path);
+    checks.run("a dump runs programs without privileges", privileges::pipe_a_dump);
     checks.run("the copy has neither a network nor the repositories' keys", expect_confined_copy);
     checks.run("root follows no link in a repository", plant_links);
     checks.run("the superuser cannot log in over the network", expect_no_superuser);
     checks.run("an application opens only its own database", expect_closed_databases);
     checks.run("nor does it take the others' connections", flood);
+    checks.run("nor do logins that never finish", privileges::begin_many_logins);
+    checks.run(
+        "a pod writes to no file that escapes its limit",
+        privileges::write_to_files_of_the_node,
+    );
     checks.run("a certificate opens only the ports that name it", doors::offer_every_certificate);
     checks.run(
         "a worker can neither push images nor command Sentinels",
@@ -64,6 +72,7 @@ pub(super) fn run() -> ExitCode {
         assert!(page.contains("invalid request"), "the load balancer has passed it on: {page}");
     });
     checks.run("the page of logs needs its key, and only reads", expect_guarded_logs);
+    checks.run("no link leads a build out of the project", privileges::link_out_of_the_project);
     checks.run("a Dockerfile reaches nothing on this machine", doors::build_a_hostile_dockerfile);
     checks.finish()
 }
@@ -107,7 +116,7 @@ fn url_for_a_node(lab: &TestLab, app: &str, variable: &str) -> String {
 }
 
 /// Runs SQL with the address and the password in one of the application's variables.
-fn as_application(lab: &TestLab, variable: &str, database: &str, text: &str) -> Answer {
+pub(super) fn as_application(lab: &TestLab, variable: &str, database: &str, text: &str) -> Answer {
     let url = url_for_a_node(lab, "evil", variable);
     let url = format!("{}/{database}?sslmode=require", url.rsplit_once('/').unwrap().0);
     lab.place.ennead(&["ssh", "rest", "--", "psql", &url, "-qAtc", text])
@@ -139,6 +148,8 @@ fn expect_confined_copy(lab: &TestLab) {
     };
     let programs = ["true", "cat /etc/pgbackrest/copy.conf", "ip route get 10.1.0.11"];
     assert_eq!(programs.map(succeeds), [true, false, false]);
+    let workers = ["psql", "--copy", "--", "-Atc", "SHOW max_worker_processes"];
+    assert_eq!(lab.place.ennead(&workers).expect_code(0).out, "0\n");
     lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
     assert_ne!(lab.on("rest", "pgrep -x postgres").code, 0);
 }

@@ -7,6 +7,7 @@ use std::time::Instant;
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
 use super::lab::{TestLab, wait_until};
+use super::{migrations, privileges};
 use crate::support::{Answer, command_output};
 
 /// The source runs beside the platform's programs on this node, which has PostgreSQL for its backups.
@@ -56,24 +57,19 @@ pub(super) fn run() -> ExitCode {
         sql(lab, "SELECT cron.schedule('1 seconds', 'INSERT INTO visits DEFAULT VALUES')");
         wait_until("the job runs", || sql(lab, "SELECT count(*) > 4 FROM visits") == "t\n");
     });
-    checks.after(&deployed, "a tunnel only reads, and ends with its role", tunnel);
-    checks.after(&followed, "its export restores elsewhere", |lab| {
-        let dump = lab.place.command(&["database", "export", "visits"]).output().unwrap();
-        assert!(dump.status.success(), "{}", String::from_utf8_lossy(&dump.stderr));
-        std::fs::write(lab.place.path().join("out.dump"), dump.stdout).unwrap();
-        let restore =
-            "createdb -p 5005 back && pg_restore -p 5005 -d back --no-owner --exit-on-error";
-        let mut restore = lab.place.command(&[
-            "ssh", OUTSIDE, "--", "runuser", "-u", "postgres", "--", "sh", "-c", restore,
-        ]);
-        assert!(
-            restore
-                .stdin(std::fs::File::open(lab.place.path().join("out.dump")).unwrap())
-                .status()
-                .unwrap()
-                .success()
-        );
-    });
+    checks.after(&deployed, "its scheduler takes no search path from it", trap_the_scheduler);
+    checks.after(
+        &deployed,
+        "no session reaches the next through the pooler",
+        migrations::share_a_connection,
+    );
+    checks.after(
+        &deployed,
+        "migrations wait, unless queries queue up",
+        migrations::meet_an_open_transaction,
+    );
+    checks.after(&deployed, "a tunnel only reads, and ends with its primary", tunnel);
+    checks.after(&followed, "its export restores elsewhere", export);
     checks.run("settings apply, slots survive, and options are never dropped", |lab| {
         let ask = "SELECT current_setting('random_page_cost'), count(*) FROM pg_replication_slots WHERE slot_name = 'feed'";
         assert_eq!(lab.place.ennead(&["psql", "--", "-Atc", ask]).expect_code(0).out, "1.1|1\n");
@@ -133,7 +129,21 @@ fn refusals(lab: &TestLab) {
     lab.place
         .ennead_with_input(&["database", "import", "hidden"], &clerk)
         .expect_code(4)
-        .expect_hint("hides rows of public.people");
+        .expect_hint("hides rows of public.people")
+        .expect_hint("--app-role");
+    in_source(
+        lab,
+        "CREATE EVENT TRIGGER watch ON ddl_command_end WHEN TAG IN ('CREATE RULE') EXECUTE FUNCTION watch()",
+    );
+    let differs =
+        import(lab, &["secured", "--app-role", "clerk"]).expect_error("differs from its source");
+    assert!(
+        differs.code != 0 && differs.err.contains("missing here: event trigger watch"),
+        "{differs:?}"
+    );
+    let count = ["psql", "-d", "secured", "--", "-Atc", "SELECT count(*) FROM people"];
+    assert_eq!(lab.place.ennead(&count).expect_code(0).out, "0\n");
+    in_source(lab, "DROP EVENT TRIGGER watch");
     in_source(lab, "ALTER TABLE people DISABLE ROW LEVEL SECURITY");
 
     for node in ["core-1", "core-2", "core-3"] {
@@ -145,27 +155,41 @@ fn refusals(lab: &TestLab) {
 fn follow(lab: &TestLab) {
     in_source(lab, "ALTER TABLE visits REPLICA IDENTITY FULL");
     let write = format!(
-        "while :; do psql '{URL}' -qAtc 'INSERT INTO orders DEFAULT VALUES RETURNING id' >> /root/acknowledged; sleep 0.05; done"
+        "while :; do id=$(psql '{URL}' -qAtc 'BEGIN READ WRITE; INSERT INTO orders DEFAULT VALUES RETURNING id; COMMIT') && echo $id >> /root/acknowledged; sleep 0.05; done"
     );
     lab.place
-        .ennead(&["ssh", OUTSIDE, "--", "systemd-run", "--unit=writer", "sh", "-c", &write])
+        .ennead(&[
+            "ssh",
+            OUTSIDE,
+            "--",
+            "systemd-run",
+            "--unit=writer",
+            "--expand-environment=no",
+            "sh",
+            "-c",
+            &write,
+        ])
         .expect_code(0);
     import(lab, &["visits", "--follow"]).expect_code(0);
     wait_until("`status` shows the source", || {
         lab.place.ennead(&["status"]).out.contains("visits follows its source")
     });
     lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
-    // Filling this view fails after the writes have moved, so a second `--finish` has to do the rest.
-    sql(
-        lab,
-        "CREATE MATERIALIZED VIEW broken AS SELECT 1 / (count(*) - 5) FROM people WITH NO DATA",
-    );
     let finish = || import(lab, &["visits", "--finish", "--yes"]);
-    let interrupted = finish().expect_error("division by zero").expect_hint("read-only");
-    println!("{}", interrupted.err);
-    assert!(interrupted.err.contains("tables have the same rows"));
-    sql(lab, "DROP MATERIALIZED VIEW broken");
-    assert!(finish().expect_code(0).err.contains("backing up"));
+    sql(lab, "INSERT INTO people (id, name) VALUES (99, 'here')");
+    in_source(lab, "INSERT INTO people (id, name) VALUES (99, 'there')");
+    finish().expect_error("changes do not arrive").expect_hint("duplicate key value");
+    assert!(lab.place.ennead(&["status"]).out.contains("it fails: duplicate key value"));
+    let metrics = "systemctl start ennead-metrics; cat /var/lib/ennead-metrics/ennead.prom";
+    assert!(
+        lab.on_ok(&lab.primary(), metrics)
+            .contains(r#"fails{database="visits",error="duplicate key"#)
+    );
+    sql(lab, "DELETE FROM people WHERE id = 99");
+    in_source(lab, "DELETE FROM people WHERE id = 99");
+    let finished = finish().expect_code(0).err;
+    println!("{finished}");
+    assert!(finished.contains("the same as in the source") && finished.contains("backing up"));
     lab.on_ok(OUTSIDE, "systemctl stop writer");
     let here = sql(lab, "SELECT id FROM orders");
     let acknowledged = lab.on_ok(OUTSIDE, "cat /root/acknowledged");
@@ -178,6 +202,32 @@ fn follow(lab: &TestLab) {
         "INSERT INTO orders DEFAULT VALUES; SELECT lo_get(4711), (TABLE scratch), (TABLE totals)";
     assert_eq!(sql(lab, rest), "\\x6869|7|5\n");
     assert_eq!(in_source(lab, "SELECT count(*) FROM pg_replication_slots"), "0\n");
+}
+
+/// The scheduler is a superuser's session in the application's database, and compares text when it starts.
+fn trap_the_scheduler(lab: &TestLab) {
+    let (primary, superuser) = (lab.primary(), |text: &str| super::intruder::sql(lab, text));
+    let strikes = || {
+        let scheduler = "FROM pg_stat_activity WHERE backend_type = 'pg_cron launcher'";
+        superuser(&format!("SELECT pg_terminate_backend(pid, 20000) {scheduler}"));
+        let runs = || sql(lab, "SELECT count(*) FROM visits");
+        // Two more jobs have run, so one of them under the new scheduler.
+        for _ in 0..2 {
+            let before = runs();
+            wait_until("jobs run again", || runs() != before);
+        }
+        lab.on(&primary, "rm /var/tmp/struck").code == 0
+    };
+    sql(lab, privileges::TRAP);
+    assert!(!strikes());
+    superuser("ALTER ROLE postgres RESET search_path");
+    let struck = strikes();
+    superuser("ALTER ROLE postgres SET search_path = pg_catalog");
+    sql(
+        lab,
+        "DROP FUNCTION same CASCADE; ALTER DATABASE visits RESET search_path; SELECT cron.unschedule(jobid) FROM cron.job",
+    );
+    assert!(struck, "the trap does not work at all");
 }
 
 fn tunnel(lab: &TestLab) {
@@ -200,8 +250,29 @@ fn tunnel(lab: &TestLab) {
         ask("SELECT count(*) FROM people"),
         ask("BEGIN READ WRITE; DELETE FROM people RETURNING id"),
     ];
-    command_output("kill", &["-INT", &tunnel.id().to_string()]);
-    assert!(tunnel.wait().unwrap().success());
+    let dump = [root.to_str().unwrap(), "/usr/lib/postgresql/17/bin/pg_dump", &url];
+    let dump = command_output("chroot", &dump);
+    lab.place.ennead(&["database", "switchover"]).expect_code(0);
+    assert!(!tunnel.wait().unwrap().success());
+    assert!(dump.contains("PostgreSQL database dump complete"));
     assert_eq!(seen, ["5\n", ""]);
     assert_eq!(sql(lab, "SELECT count(*) FROM pg_roles WHERE rolname ~ 'tunnel'"), "0\n");
+}
+
+fn export(lab: &TestLab) {
+    sql(lab, "ALTER TABLE people ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY");
+    let dump = lab.place.command(&["database", "export", "visits"]).output().unwrap();
+    assert!(dump.status.success(), "{}", String::from_utf8_lossy(&dump.stderr));
+    std::fs::write(lab.place.path().join("out.dump"), dump.stdout).unwrap();
+    let restore = "createdb -p 5005 back && pg_restore -p 5005 -d back --no-owner --exit-on-error";
+    let mut restore = lab
+        .place
+        .command(&["ssh", OUTSIDE, "--", "runuser", "-u", "postgres", "--", "sh", "-c", restore]);
+    assert!(
+        restore
+            .stdin(std::fs::File::open(lab.place.path().join("out.dump")).unwrap())
+            .status()
+            .unwrap()
+            .success()
+    );
 }

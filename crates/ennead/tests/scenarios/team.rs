@@ -153,7 +153,8 @@ fn break_out(ci: &Ci) {
     for command in
         [&["ssh", "core-4"][..], &["psql", "--superuser"], &["kubectl", "get", "secrets"]]
     {
-        assert_ne!(ci.ennead(command).code, 0);
+        let refused = ci.ennead(command).expect_code(2);
+        assert!(refused.err.contains("deploy key"), "{refused:?}");
     }
 }
 

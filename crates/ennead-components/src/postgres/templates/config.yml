@@ -88,6 +88,8 @@ postgresql:
     ssl_ca_file: '{{ ca }}'
     ssl_min_protocol_version: TLSv1.3
     password_encryption: scram-sha-256
+    # A client that has not logged in yet takes a connection too.
+    authentication_timeout: 10s
     huge_pages: 'off'
     # Compiling takes longer than most queries of an application, and delayed pg_rewind by seconds.
     jit: 'off'
@@ -138,8 +140,8 @@ postgresql:
     - local postgres {{ pooler }} peer map={{ pooler_map }}
     - local postgres,template1 all reject
     - local all {{ app }} peer map={{ pooler_map }}
-    # The roles with which ennead acts as the owner of a database.
-    - local all /^as- peer map=operator
+    # The roles with which ennead acts as the owner of a database. Each has an account of the same name.
+    - local all /^as- peer
     - host all postgres,/^as- all reject
 {%- for prefix in prefixes %}
     - hostssl replication replicator {{ prefix }} cert map=members
@@ -165,7 +167,6 @@ postgresql:
     - hostssl all all {{ node }}/32 scram-sha-256
 {%- endfor %}
   pg_ident:
-    - operator root all
     - members postgres replicator
     - members {{ patroni.common_name }} replicator
     - members {{ patroni.common_name }} rewind

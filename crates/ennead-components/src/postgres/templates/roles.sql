@@ -16,3 +16,17 @@ SELECT $sql$CREATE ROLE "{{ worker }}" LOGIN;
     GRANT USAGE ON SCHEMA {{ POOLER }} TO "{{ worker }}";
     GRANT EXECUTE ON FUNCTION {{ POOLER }}.application TO "{{ worker }}"$sql$
 WHERE to_regrole('"{{ worker }}"') IS NULL \gexec
+-- The owner of a database can change its settings, and a role's own override those. With the owner's search path, sessions of the
+-- superuser, such as the scheduler of pg_cron, would run the owner's operators. The others change what a statement means, or stop it.
+SELECT format('ALTER ROLE postgres SET %s = %L', name, value) FROM (VALUES
+    ('search_path', 'pg_catalog'), ('role', 'none'), ('client_encoding', 'UTF8'),
+    ('standard_conforming_strings', 'on'), ('backslash_quote', 'safe_encoding'), ('array_nulls', 'on'), ('transform_null_equals', 'off'),
+    ('quote_all_identifiers', 'off'), ('DateStyle', 'ISO'), ('IntervalStyle', 'postgres'), ('row_security', 'on'),
+    ('default_table_access_method', 'heap'), ('synchronous_commit', 'on'), ('exit_on_error', 'off'),
+    ('default_transaction_read_only', 'off'), ('default_transaction_isolation', 'read committed'),
+    ('statement_timeout', '0'), ('lock_timeout', '0'), ('transaction_timeout', '0'), ('idle_session_timeout', '0'),
+    ('idle_in_transaction_session_timeout', '0')) pinned (name, value)
+WHERE NOT EXISTS (SELECT FROM pg_roles, unnest(rolconfig) own WHERE rolname = 'postgres' AND starts_with(own, name || '=')) \gexec
+-- A library that does not exist would end the login. Only this form stores an empty list.
+SELECT 'ALTER ROLE postgres SET local_preload_libraries FROM CURRENT'
+WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'postgres' AND 'local_preload_libraries=' = ANY (rolconfig)) \gexec

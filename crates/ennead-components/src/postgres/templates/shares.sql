@@ -4,7 +4,7 @@ WITH databases AS (
         {% for (name, share) in named %}"{{ name }}": {{ share }}{% if !loop.last %}, {% endif %}{% endfor %}}'::json ->> datname)::int AS named
     FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1')),
 wanted AS (
-    SELECT rolname, rolconnlimit, CASE WHEN rolname = datname || '_migrate' THEN 5 ELSE coalesce(named, {{ others }}) END AS connections
+    SELECT rolname, rolconnlimit, CASE WHEN rolname = datname || '_migrate' THEN 6 ELSE coalesce(named, {{ others }}) END AS connections
     FROM databases JOIN pg_roles
     ON is_owned AND starts_with(rolname, datname) AND substr(rolname, length(datname) + 1) ~ '^(|_migrate|_[0-9a-f]{ {{- LOGIN_DIGITS -}} })$'
     OR datname = 'supabase' AND rolname IN ('authenticator', 'supabase_auth_admin', 'supabase_storage_admin'))

@@ -83,7 +83,7 @@ scrape_configs:
     # Alerts, dashboards and `ennead console` trust the platform's metrics, so a pod must not add to them.
     metric_relabel_configs:
       - source_labels: [__name__]
-        regex: '((ALERTS|alertmanager_|apiserver_|container_|ennead|etcd_|haproxy_|kubelet_|node_|patroni_|pg_|pgbouncer_|probe_|redis_|vl_).*)'
+        regex: '((ALERTS|alertmanager_|apiserver_|container_|ennead|etcd_|haproxy_|kubelet_|node_|patroni_|pg_|pgbouncer_|probe_|redis_|vl_|vm_).*)'
         replacement: 'application_$1'
         target_label: __name__
 {%- endif %}

@@ -13,7 +13,7 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::platform::backups::{back_up, repositories};
 use crate::platform::database::{primary, query};
-use crate::platform::import::{self, Job, Mode, Source, State};
+use crate::platform::import::{self, Facts, Input, Job, Mode, OPEN_SOURCE, Source, State};
 use crate::platform::operation::confirm;
 use crate::session::Session;
 use crate::ui;
@@ -105,7 +105,7 @@ async fn carry_out(
             "{name} follows its source; see `ennead status`. Next: ennead database import {name} --finish"
         )),
         State::Loaded => {
-            import::conclude(session, node, name).await?;
+            require_same(name, import::conclude(session, node, name).await?)?;
             let backup = if args.finish { "" } else { ", and `ennead backup`" };
             ui::say(format!("{name} is imported. Next: `ennead deploy`{backup}."));
         }
@@ -119,58 +119,93 @@ async fn carry_out(
     Ok(())
 }
 
+/// Fails unless the comparison has found no differences. The database stays, because only the operator can judge them.
+fn require_same(name: &str, differences: Option<u32>) -> Result<(), CommandError> {
+    let message = match differences {
+        Some(0) => return Ok(()),
+        Some(count) => format!(
+            "{name} is imported, but differs from its source; differences listed above: {count}"
+        ),
+        None => format!("{name} is imported, but could not be compared with its source"),
+    };
+    Err(CommandError::new(Exit::ApplyFailed, message)
+        .hint(format!("`ennead psql -d {name}` lets you look and repair; then run `ennead backup` and `ennead deploy`"))
+        .hint(format!("`ennead database drop {name}` gives it up")))
+}
+
 /// A job that is killed cannot open the source again, or say that it has not.
 fn about_source(error: CommandError) -> CommandError {
-    error.hint(
-        "the source may be read-only until you finish. To go back to it instead, run there: \
-         BEGIN READ WRITE; ALTER DATABASE ... RESET default_transaction_read_only; COMMIT",
-    )
+    error.hint(format!("if the source refuses writes, finish the import; or {OPEN_SOURCE}"))
 }
 
 async fn begin(job: &Job<'_>, state: State, args: &ImportArgs) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
-    if let Some(path) = &args.file {
-        job.begin(None).await?;
-        job.upload(path).await?;
+    let source;
+    let input = if let Some(path) = &args.file {
+        Input::File(path)
     } else {
-        job.begin(Some(&read_source().await?)).await?;
+        source = read_source().await?;
+        Input::Server(&source)
+    };
+    job.begin(input).await?;
+    let mut facts = Facts::new(args.app_role.clone());
+    job.inspect(input, &mut facts).await?;
+    describe(name, &facts);
+    if args.file.is_some() {
+        ui::say(
+            "A dump lacks what `ALTER ROLE ... SET` has set for all databases: set that here by hand.",
+        );
     }
-    let facts = job.inspect().await?;
-    let order = facts.order_name.as_deref().unwrap_or(
-        "the platform's rules, because the dump does not tell (`pg_dump --create` does)",
-    );
+    require_fit(job, args, &facts).await?;
+    if args.file.is_some() {
+        job.inspect_contents(input, &mut facts).await?;
+        require_fit(job, args, &facts).await?;
+    }
+    if let Some(role) = args.app_role.as_ref().filter(|_| facts.has_policies) {
+        ui::say(format!(
+            "Policies that applied to {role} will also apply to migrations, views and SECURITY DEFINER functions."
+        ));
+    }
+    if args.dry_run {
+        return Ok(());
+    }
+    let mode = if args.follow { Mode::Follow } else { Mode::Load };
+    import::prepare(job, state, mode, &facts).await?;
+    job.start(input, mode, &import::admit(session, node, name).await?).await
+}
+
+fn describe(name: &str, facts: &Facts) {
     let extensions: Vec<&str> = facts.extensions.iter().map(|(name, _)| name.as_str()).collect();
     let extensions = if extensions.is_empty() { "none".to_owned() } else { extensions.join(", ") };
-    ui::say(format!(
-        "{name}: {}; sorted by {order}; extensions: {extensions}. Owners and grants are left out.",
-        size(facts.bytes)
-    ));
-    let mut obstacles = import::obstacles(session, node, name, &facts).await?;
+    let size = size(facts.bytes);
+    ui::say(format!("{name}: {size}; extensions: {extensions}. Owners and grants are left out."));
+    ui::say(match &facts.order_name {
+        Some(order) => format!("Text is sorted by {order}."),
+        None => "The dump has neither the database's sort order nor its settings, so the platform's apply; \
+                 `pg_dump --create` includes them."
+            .to_owned(),
+    });
+}
+
+async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<(), CommandError> {
+    let Job { session, node, name } = *job;
+    let mut obstacles = import::obstacles(session, node, name, facts).await?;
     if args.follow {
         obstacles.extend(facts.no_follow.iter().map(|why| format!("it cannot be followed: {why}")));
     } else if args.dry_run {
         facts.no_follow.iter().for_each(|why| ui::say(format!("It cannot be followed: {why}")));
     }
-    if !obstacles.is_empty() {
-        let error = CommandError::new(
-            Exit::Blocked,
-            format!("the source does not fit into {name}; nothing was changed"),
-        );
-        return Err(obstacles.into_iter().fold(error, CommandError::hint));
-    }
-    if args.dry_run {
+    if obstacles.is_empty() {
         return Ok(());
     }
-    let schemas: Vec<&str> = facts.extensions.iter().map(|(_, schema)| schema.as_str()).collect();
-    let mode = if args.follow { Mode::Follow } else { Mode::Load };
-    import::prepare(job, state, mode, &facts).await?;
-    job.start(mode, &import::admit(session, node, name).await?, &schemas).await
+    let message = format!("the source does not fit into {name}; nothing was changed");
+    Err(obstacles.into_iter().fold(CommandError::new(Exit::Blocked, message), CommandError::hint))
 }
 
 async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
     if !yes {
-        ui::say("This makes the source read-only for good, and disconnects its clients.");
+        ui::say("This makes the source refuse writes for good, and disconnects its clients.");
         confirm(name)?;
     }
     // A job on a former primary would fail later, and then open the source for writes again.
@@ -183,8 +218,9 @@ async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {
         import::loader(name)
     );
     let source = Source::from_connection_string(&query(session, node, "postgres", &sql).await?);
-    job.begin(Some(&source)).await?;
-    job.start(Mode::Finish, &import::admit(session, node, name).await?, &[]).await
+    let input = Input::Server(&source);
+    job.begin(input).await?;
+    job.start(input, Mode::Finish, &import::admit(session, node, name).await?).await
 }
 
 async fn read_source() -> Result<Source, CommandError> {

@@ -1,12 +1,15 @@
 //! `ennead database list`, `export`, `drop` and `tunnel`.
 
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use ennead_components::postgres;
+use ennead_host::clock::pause_for;
 use ennead_host::{Command, environment, terminal};
 use ennead_model::{NodeName, sha256_hex};
 use ennead_spec::vault::random_password;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::timeout;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -18,6 +21,9 @@ use crate::ui;
 
 /// How long the role of a tunnel can log in.
 const TUNNEL_LIFE: &str = "8 hours";
+/// How often a tunnel checks that its node is the primary, and how long the answer may take.
+const TUNNEL_CHECK: Duration = Duration::from_secs(2);
+const TUNNEL_SILENCE: Duration = Duration::from_secs(20);
 
 pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
     let sql = "SELECT datname, pg_get_userbyid(datdba), pg_size_pretty(pg_database_size(oid)), coalesce(datlocale, datcollate) \
@@ -57,7 +63,9 @@ pub(super) async fn export(session: &Session, name: &str) -> Result<(), CommandE
         "--no-acl",
         "--no-subscriptions",
     ]);
-    let dump = dump.args(["--exclude-extension=pg_cron", "--username", &role, name]);
+    // The role may do what the owner may. As itself, it also sees the rows that policies hide from the owner.
+    let dump = dump.args(["--exclude-extension=pg_cron", "--exclude-schema=ennead_import"]);
+    let dump = postgres::log_in(dump.args(["--role", &role, "--dbname", name]), Some(&role));
     let command = [vec![dump.program], dump.args].concat();
     let run = async {
         match crate::progress::tell_while("exporting", session.shell(&node, &command)).await? {
@@ -129,8 +137,31 @@ pub(super) async fn tunnel(session: &Session, name: &str, write: bool) -> Result
         "postgresql://{role}:{password}@127.0.0.1:{}/{name}?sslmode=require",
         forward.port()
     ));
-    interrupt.recv().await;
+    let is_lost = tokio::select! {
+        _ = interrupt.recv() => false,
+        () = while_primary(session, &node) => true,
+    };
     forward.close().await;
-    run_script(session, &primary(session).await?, &variables, include_str!("close-tunnels.sql"))
-        .await
+    let close = async {
+        let script = include_str!("close-tunnels.sql");
+        run_script(session, &primary(session).await?, &variables, script).await
+    };
+    let closed = close.await;
+    if is_lost {
+        let message =
+            format!("the tunnel has ended, because {node} no longer answers as the primary");
+        return Err(CommandError::new(Exit::ApplyFailed, message).hint("open a new one"));
+    }
+    closed
+}
+
+/// Returns once a node is not the primary, or does not answer. A tunnel to a replica would show old rows.
+async fn while_primary(session: &Session, node: &NodeName) {
+    loop {
+        pause_for(TUNNEL_CHECK).await;
+        let asked = query(session, node, "postgres", "SELECT pg_is_in_recovery()");
+        if !matches!(timeout(TUNNEL_SILENCE, asked).await, Ok(Ok(answer)) if answer.trim() == "f") {
+            return;
+        }
+    }
 }

@@ -8,7 +8,6 @@ use std::process::ExitCode;
 use ennead_components::haproxy::WRITE_PORT;
 use ennead_components::postgres::{self, interactive_psql};
 use ennead_components::{Context, leaf};
-use ennead_host::Command;
 use ennead_model::{Inventory, NodeName};
 use ennead_planner::plan::{promote_plan, switchover_plan};
 use ennead_spec::vault::random_password;
@@ -40,9 +39,7 @@ pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCod
     let role = if is_needless { None } else { role_of(&session, &node, stand_in).await? };
     let role = role.as_deref();
     let psql = if args.copy { copy.psql(name, role) } else { interactive_psql(name, role) };
-    let Command { program, args: own, user, .. } = psql;
-    let user = ["runuser", "-u", user.as_deref().unwrap_or("root"), "--"].map(str::to_owned);
-    let command = [user.to_vec(), vec![program], own, args.arguments.clone()].concat();
+    let command = [vec![psql.program], psql.args, args.arguments.clone()].concat();
     session
         .note_access(&format!("psql {name}{}", if role.is_none() { " as superuser" } else { "" }))
         .await;

@@ -11,7 +11,10 @@ ALTER ROLE :"role" SET role = :'name';
 ALTER ROLE :"role" BYPASSRLS;
 ALTER ROLE :"role" SET default_transaction_read_only = on;
 GRANT CONNECT ON DATABASE :"name" TO :"role";
-SELECT format('GRANT USAGE ON SCHEMA %1$I TO %2$I; GRANT SELECT ON ALL TABLES IN SCHEMA %1$I TO %2$I', nspname, :'role')
+SELECT format('GRANT USAGE ON SCHEMA %1$I TO %2$I; GRANT SELECT ON ALL TABLES IN SCHEMA %1$I TO %2$I;
+    GRANT SELECT ON ALL SEQUENCES IN SCHEMA %1$I TO %2$I', nspname, :'role')
 FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$' \gexec
+SELECT format('GRANT SELECT ON LARGE OBJECT %s TO %I', string_agg(oid::text, ', '), :'role')
+FROM pg_largeobject_metadata GROUP BY oid::bigint / 1000 \gexec
 \endif
 COMMIT;

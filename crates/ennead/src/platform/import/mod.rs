@@ -1,17 +1,20 @@
 //! Brings a database in from a dump or from another PostgreSQL.
 //!
 //! The work runs in a unit on the primary's node, so it goes on without the operator. Nothing privileged touches the dump:
-//! a plain one can run shell commands, and any one its own functions.
+//! a plain one can run shell commands, and any one its own functions. Each import ends with a comparison, which reads the
+//! catalogs and rows of both sides, and uses none of the programs that copy. `tests/lab/import.py` tests the scripts.
 
 mod job;
 mod source;
+mod unit;
 
 use ennead_components::{Context, postgres};
 use ennead_model::{Inventory, NodeName};
 use ennead_spec::vault::random_password;
 
-pub(crate) use self::job::{Job, Mode};
-pub(crate) use self::source::{Facts, Source};
+pub(crate) use self::job::{Input, Job};
+pub(crate) use self::source::{Facts, OPEN_SOURCE, Source};
+pub(crate) use self::unit::Mode;
 use super::database::{NO_ADOPTION, create_extensions, limits, query, run_script};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -46,28 +49,23 @@ pub(crate) async fn state(
     primary: &NodeName,
     name: &str,
 ) -> Result<State, CommandError> {
-    let sql = format!(
-        "SELECT CASE WHEN NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setdatabase = d.oid AND setrole = r.oid) THEN 'other' \
-         WHEN follows THEN 'following' WHEN ('application_name=complete' = ANY (rolconfig)) IS NOT TRUE THEN 'unfinished' \
-         WHEN NOT follows THEN 'finishing' ELSE 'loaded' END \
-         FROM pg_database d LEFT JOIN pg_roles r ON rolname = '{}', \
-         LATERAL (SELECT bool_or(subenabled) AS follows FROM pg_subscription WHERE subdbid = d.oid AND subowner = r.oid) s \
-         WHERE datname = '{name}'",
-        loader(name)
-    );
-    Ok(match query(session, primary, "postgres", &sql).await?.trim() {
-        "" => State::Missing,
+    let exists = format!("SELECT 1 FROM pg_database WHERE datname = '{name}'");
+    if query(session, primary, "postgres", &exists).await?.trim().is_empty() {
+        return Ok(State::Missing);
+    }
+    let seen = query(session, primary, name, include_str!("state.sql")).await?;
+    Ok(match seen.trim() {
+        "empty" => State::Empty,
         "following" => State::Following,
-        "unfinished" => State::Unfinished,
-        "finishing" => State::Finishing,
-        "loaded" => State::Loaded,
-        _ => {
-            let sql = "SELECT FROM pg_class c WHERE oid >= 16384 AND relkind IN ('r', 'p', 'f', 'm') AND NOT EXISTS \
-                       (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')";
-            let has_tables =
-                query(session, primary, name, &format!("SELECT EXISTS ({sql})")).await?;
-            if has_tables.trim() == "f" { State::Empty } else { State::InUse }
+        "imports" | "unsubscribes" => {
+            let is_complete = "SELECT is_complete FROM ennead_import.state";
+            match (query(session, primary, name, is_complete).await?.trim(), seen.trim()) {
+                ("t", "unsubscribes") => State::Finishing,
+                ("t", _) => State::Loaded,
+                _ => State::Unfinished,
+            }
         }
+        _ => State::InUse,
     })
 }
 
@@ -106,9 +104,11 @@ pub(crate) async fn obstacles(
     }) {
         found.push(format!("a policy names the role {role}: create it with `ennead psql`"));
     }
-    for table in &facts.hidden {
+    found.extend(facts.no_import.iter().cloned());
+    if let (None, Some(why)) = (&facts.app_role, facts.depends_on_role.first()) {
         found.push(format!(
-            "row-level security hides rows of {table} from the source's user: use one with BYPASSRLS"
+            "{why}: name the role with which the application logs in at the source, with --app-role. \
+             Its settings and policies then apply here too"
         ));
     }
     if facts.version > spec.options.postgres.version {
@@ -137,8 +137,11 @@ pub(crate) async fn prepare(
     }
     let role = loader(name);
     let follows = if mode == Mode::Follow { "on" } else { "off" };
+    let settings = facts.settings.iter().map(String::as_str).collect::<Vec<_>>().join(",");
     let variables = [
         ("name", name),
+        ("app_role", facts.app_role.as_deref().unwrap_or_default()),
+        ("settings", settings.as_str()),
         ("loader", role.as_str()),
         ("order", facts.order.as_str()),
         ("follows", follows),
@@ -169,14 +172,18 @@ pub(crate) async fn admit(
     Ok(password)
 }
 
-/// Removes the role that has loaded a database.
+/// Removes the role that has loaded a database, and its state. Returns the number of differences from the source, or `None`
+/// if they could not be compared.
 pub(crate) async fn conclude(
     session: &Session,
     primary: &NodeName,
     name: &str,
-) -> Result<(), CommandError> {
-    let script = "\\connect :name\nREASSIGN OWNED BY :\"loader\" TO :\"name\";\nDROP OWNED BY :\"loader\";\nDROP ROLE :\"loader\";";
-    run_script(session, primary, &[("name", name), ("loader", &loader(name))], script).await
+) -> Result<Option<u32>, CommandError> {
+    let found =
+        query(session, primary, name, "SELECT differences FROM ennead_import.state").await?;
+    let variables = [("name", name), ("loader", &loader(name))];
+    run_script(session, primary, &variables, include_str!("conclude.sql")).await?;
+    Ok(found.trim().parse().ok())
 }
 
 /// Fails while a database is half loaded: the next import would delete what an application writes into it.

@@ -81,6 +81,10 @@ fn decoded(text: &str) -> String {
         .unwrap_or_default()
 }
 
+/// How to undo what `--finish` does to a source.
+pub(crate) const OPEN_SOURCE: &str = "to open it again, run there: BEGIN READ WRITE; DROP SCHEMA ennead_moved CASCADE; \
+                                      ALTER DATABASE ... RESET default_transaction_read_only; COMMIT";
+
 /// What `inspect.sh` has found.
 #[derive(Debug, Default)]
 pub(crate) struct Facts {
@@ -97,42 +101,63 @@ pub(crate) struct Facts {
     pub(super) locales: BTreeSet<String>,
     /// The roles that its policies name.
     pub(super) roles: Vec<String>,
-    /// The tables in which row-level security hides rows from its user.
-    pub(super) hidden: Vec<String>,
+    /// The role with which the application logged in there, if the operator has named it.
+    pub(super) app_role: Option<String>,
+    /// What would differ here, depending on that role.
+    pub(super) depends_on_role: Vec<String>,
+    /// Whether row-level security may apply to the application.
+    pub(crate) has_policies: bool,
+    /// The names of the settings of the database and its roles.
+    pub(super) settings: BTreeSet<String>,
+    /// Why it cannot be imported as it is.
+    pub(super) no_import: Vec<String>,
     /// Why it cannot be followed.
     pub(crate) no_follow: Vec<String>,
 }
 
 impl Facts {
-    pub(super) fn read(text: &str) -> Self {
-        let mut facts = Self { order: SORT_ORDER.to_owned(), ..Self::default() };
+    pub(crate) fn new(app_role: Option<String>) -> Self {
+        Self { order: SORT_ORDER.to_owned(), app_role, ..Self::default() }
+    }
+
+    /// Adds the output of `inspect.sh`.
+    pub(super) fn read(&mut self, text: &str) {
         for line in text.lines() {
             match line.split('\t').collect::<Vec<_>>()[..] {
-                ["bytes", bytes] => facts.bytes = bytes.parse().unwrap_or_default(),
-                ["version", version] => facts.version = version.parse().unwrap_or_default(),
-                ["extension", name, schema] => facts.extensions.push((name.to_owned(), schema.to_owned())),
-                ["locale", name] => drop(facts.locale(name)),
-                ["role", role] => facts.roles.push(role.to_owned()),
-                ["no-follow", why] => facts.no_follow.push(why.to_owned()),
-                ["hidden", table] => facts.hidden.push(table.to_owned()),
-                ["forced", table] => facts.no_follow.push(format!(
-                    "{table} forces row-level security on its owner; run `ALTER TABLE {table} NO FORCE ROW LEVEL SECURITY` in the source"
+                ["bytes", bytes] => self.bytes = bytes.parse().unwrap_or_default(),
+                ["version", version] => self.version = version.parse().unwrap_or_default(),
+                ["extension", name, schema] => self.extensions.push((name.to_owned(), schema.to_owned())),
+                ["locale", name] => drop(self.locale(name)),
+                ["role", role] => self.roles.push(role.to_owned()),
+                ["no-follow", why] => self.no_follow.push(why.to_owned()),
+                ["setting", name] => drop(self.settings.insert(plain(name))),
+                ["hidden", table] => self.no_import.push(format!(
+                    "row-level security hides rows of {table} from the source's user: use one with BYPASSRLS"
                 )),
-                ["keyless", table] => facts.no_follow.push(format!(
+                ["closed"] => self.no_import.push(format!("an earlier import has closed the source; {OPEN_SOURCE}")),
+                ["no-app-role"] => self.no_import.push("the source has no such role as --app-role names".to_owned()),
+                ["secured", table] => {
+                    self.has_policies = true;
+                    self.depends_on_role.push(format!("{table} has row-level security"));
+                }
+                ["role-with-settings", role] => self.depends_on_role.push(format!("the role {role} has settings")),
+                ["keyless", table] => self.no_follow.push(format!(
                     "{table} has no primary key; add one, or run `ALTER TABLE {table} REPLICA IDENTITY FULL` in the source"
                 )),
+                ["incomparable", table] => self.no_follow.push(format!(
+                    "{table} has no primary key, and a column whose values cannot be compared, such as json; add a primary key"
+                )),
                 ["order", provider, name, characters] => {
-                    facts.order = match provider {
+                    self.order = match provider {
                         "i" => format!("LOCALE_PROVIDER icu ICU_LOCALE '{}'", plain(name)),
                         "b" => format!("LOCALE_PROVIDER builtin BUILTIN_LOCALE '{}'", plain(name)),
-                        _ => format!("LOCALE_PROVIDER libc LC_COLLATE '{}' LC_CTYPE '{}'", facts.locale(name), facts.locale(characters)),
+                        _ => format!("LOCALE_PROVIDER libc LC_COLLATE '{}' LC_CTYPE '{}'", self.locale(name), self.locale(characters)),
                     };
-                    facts.order_name = Some(name.to_owned());
+                    self.order_name = Some(name.to_owned());
                 }
                 _ => {}
             }
         }
-        facts
     }
 
     /// Notes a locale, and returns its name on the platform, where all text is UTF-8.
@@ -149,7 +174,7 @@ impl Facts {
     }
 }
 
-/// Keeps the characters of a locale's name. It comes from the source, and a superuser's statement gets it.
+/// Keeps the characters of a locale's or a setting's name. It comes from the source, and a superuser's statement gets it.
 fn plain(name: &str) -> String {
     name.chars().filter(|c| c.is_ascii_alphanumeric() || "._-@=".contains(*c)).collect()
 }

@@ -1,0 +1,9 @@
+# shellcheck shell=sh
+# client.sh ACCOUNT COMMAND...
+account=$1; shift
+exists() { id "$account" > /dev/null 2>&1; }
+exists || useradd --system --user-group --home-dir /nonexistent --shell /usr/sbin/nologin "$account" || exists
+# PostgreSQL knows the account by its name, so it cannot be a dynamic one. Without a description, the journal gets the arguments.
+exec systemd-run --quiet --pty --pipe --wait --collect --background= --expand-environment=no --description='A database client' \
+    --uid "$account" --setenv LANG=C.UTF-8 --setenv PSQL_HISTORY=/dev/null --property ProtectSystem=strict --property ProtectHome=true \
+    --property PrivateNetwork=true --property PrivateTmp=true --property PrivateIPC=true --property NoNewPrivileges=true -- "$@"

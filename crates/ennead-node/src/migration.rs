@@ -1,0 +1,118 @@
+//! Looks after a database while a migration runs, with the rights of that migration.
+//!
+//! PostgreSQL's `lock_timeout` would also cancel waits that hurt nobody. That leaves the index of a concurrent build
+//! invalid, and tools such as golang-migrate refuse to go on after any failure.
+
+use std::time::Duration;
+
+use ennead_components::leaf::CA_PATH;
+use ennead_host::clock::{Stopwatch, pause_for, wait_until};
+use ennead_host::{files, with_causes};
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+use tokio_postgres::config::SslMode;
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{Client, Config};
+
+const CONNECT_MAX: Duration = Duration::from_secs(8);
+/// How long a migration's start is put off for open transactions.
+const OPEN_MAX: Duration = Duration::from_secs(20);
+/// How long one request watches a migration. It is short, because nothing ends it when the migration ends.
+const WATCH: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The transactions of clients that use this database's tables.
+const OPEN: &str = "SELECT DISTINCT virtualtransaction FROM pg_locks JOIN pg_stat_activity USING (pid)
+    WHERE database = datid AND datname = current_database() AND relation >= 16384 AND usesysid IS NOT NULL";
+
+/// Cancels a migration that waits for a lock, once another role's query has waited behind it for `$1` seconds. Concurrent
+/// builds wait for transactions, and hold up only other changes of the schema.
+const CANCEL: &str = "SELECT pg_cancel_backend(pid)::text FROM pg_stat_activity JOIN pg_locks own USING (pid)
+    WHERE usename = session_user AND CASE WHEN NOT granted AND locktype <> 'virtualxid' THEN EXISTS (
+        SELECT FROM pg_locks queued JOIN pg_stat_activity client USING (pid)
+        WHERE CASE WHEN NOT granted AND client.usename <> session_user AND mode <> 'ShareUpdateExclusiveLock'
+            AND greatest(queued.waitstart, own.waitstart) < clock_timestamp() - make_interval(secs => $1)
+            THEN own.pid = ANY (pg_blocking_pids(queued.pid)) END) END";
+
+/// The indexes that are neither valid nor being built. What a failed `REINDEX` leaves has a valid twin.
+const INVALID: &str = "SELECT indexrelid::regclass::text FROM pg_index JOIN pg_class c ON c.oid = indexrelid
+    WHERE NOT indisvalid AND relkind = 'i' AND relname !~ '_cc(new|old)[0-9]*$' AND NOT EXISTS (
+        SELECT FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE database = datid AND datname = current_database()
+            AND relation = indrelid AND mode = 'ShareUpdateExclusiveLock' AND usesysid IS NOT NULL)
+    ORDER BY 1";
+
+/// The input of `ennead node migration`. Its output is a list of texts.
+#[derive(Serialize, Deserialize)]
+pub struct Request {
+    /// The migration's own URL, with its password.
+    pub url: String,
+    pub task: Task,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub enum Task {
+    /// Waits a while for the transactions that are open now. Lists those that are still open.
+    WaitForTransactions,
+    /// Watches for a moment, and cancels the migration if it holds up queries. The list is empty unless it did.
+    Watch {
+        lock_timeout_s: u32,
+    },
+    ListInvalidIndexes,
+}
+
+/// Carries out a request.
+///
+/// # Errors
+/// Why the database cannot be asked.
+pub(crate) async fn carry_out(request: &Request) -> Result<Vec<String>, String> {
+    let connected = timeout(CONNECT_MAX, connect(&request.url)).await;
+    let client = &connected.map_err(|_| "it does not answer".to_owned())??;
+    match request.task {
+        Task::WaitForTransactions => {
+            let open = ask(client, OPEN, &[]).await?;
+            let still_open = || async {
+                let mut now = ask(client, OPEN, &[]).await?;
+                now.retain(|transaction| open.contains(transaction));
+                Ok::<_, String>(now)
+            };
+            let ended = wait_until(OPEN_MAX, PAUSE, || async {
+                still_open().await?.is_empty().then_some(()).ok_or_else(String::new)
+            });
+            if ended.await.is_ok() { Ok(Vec::new()) } else { still_open().await }
+        }
+        Task::Watch { lock_timeout_s } => {
+            // A cancellation must not be cut off by the deadline, or nobody would learn of it.
+            let watch = Stopwatch::start();
+            loop {
+                let cancelled = ask(client, CANCEL, &[&f64::from(lock_timeout_s)]).await?;
+                if !cancelled.is_empty() || watch.elapsed() >= WATCH {
+                    return Ok(cancelled);
+                }
+                pause_for(PAUSE).await;
+            }
+        }
+        Task::ListInvalidIndexes => ask(client, INVALID, &[]).await,
+    }
+}
+
+async fn connect(url: &str) -> Result<Client, String> {
+    let mut login: Config = url.parse().map_err(|_| "its URL is not valid".to_owned())?;
+    let authority = files::read_text(CA_PATH.into()).map_err(|error| error.to_string())?;
+    let tls = crate::probe::tls(authority.unwrap_or_default().as_bytes())?;
+    let connected = login.ssl_mode(SslMode::Require).connect(tls).await;
+    let (client, connection) = connected.map_err(|error| with_causes(&error))?;
+    tokio::spawn(connection);
+    // Only the role that has logged in may cancel its sessions.
+    let prepared = client.batch_execute("SET ROLE NONE; SET search_path = pg_catalog").await;
+    prepared.map_err(|error| with_causes(&error))?;
+    Ok(client)
+}
+
+async fn ask(
+    client: &Client,
+    sql: &str,
+    parameters: &[&(dyn ToSql + Sync)],
+) -> Result<Vec<String>, String> {
+    let rows = client.query(sql, parameters).await.map_err(|error| with_causes(&error))?;
+    Ok(rows.iter().filter_map(|row| row.try_get(0).ok()).collect())
+}

@@ -1,0 +1,10 @@
+-- Prints what an import finds in this database. It reads only catalogs: an application could make a schema of that name too.
+SELECT CASE
+    WHEN NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'ennead_import' AND nspowner = 'postgres'::regrole) THEN
+        CASE WHEN EXISTS (SELECT FROM pg_class c WHERE oid >= 16384 AND relkind IN ('r', 'p', 'f', 'm')
+            AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e'))
+        THEN 'in-use' ELSE 'empty' END
+    WHEN bool_or(subenabled) THEN 'following'
+    WHEN count(*) > 0 THEN 'unsubscribes'
+    ELSE 'imports' END
+FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()

@@ -1,0 +1,65 @@
+//! What an application's sessions and migrations meet in its database.
+
+use ennead_components::kubelet::PODS_ADDRESS;
+
+use super::core::sql;
+use super::lab::{TestLab, wait_until};
+
+/// The worker, which has `psql` for its pooler.
+const WORKER: &str = "core-4";
+
+/// Returns a `psql` for the worker that connects as the application does.
+fn client(lab: &TestLab, variable: &str) -> String {
+    let print =
+        ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
+    let url = lab.place.ennead(&print).expect_code(0).out;
+    format!(
+        "psql -qAt '{}?sslmode=require'",
+        url.trim().replace("pooler.core.internal", PODS_ADDRESS)
+    )
+}
+
+pub(super) fn share_a_connection(lab: &TestLab) {
+    let psql = client(lab, "DATABASE_URL");
+    let first = "CREATE TEMPORARY TABLE people (); PREPARE left_over AS SELECT; SET ROLE NONE; SELECT pg_backend_pid()";
+    let next = "SELECT pg_backend_pid(), current_user, (SELECT count(*) FROM people), (SELECT count(*) FROM pg_prepared_statements)";
+    let seen = lab.on_ok(WORKER, &format!("{psql} -c '{first}'; {psql} -c '{next}'"));
+    let (backend, seen) = seen.split_once('\n').unwrap();
+    assert_eq!(seen, format!("{backend}|visits|5|0\n"));
+    // The same prepared statement, from a new connection, after a migration.
+    let prepared =
+        psql.replace("psql -qAt", "echo 'TABLE scratch' | pgbench -n -t 1 -M prepared -f -");
+    lab.on_ok(WORKER, &prepared);
+    sql(lab, "ALTER TABLE scratch ADD added int");
+    lab.on_ok(WORKER, &prepared);
+}
+
+pub(super) fn meet_an_open_transaction(lab: &TestLab) {
+    let psql = client(lab, "DIRECT_DATABASE_URL");
+    let waits = |seconds: u32| {
+        let waiting = format!(
+            "SELECT count(*) FROM pg_locks WHERE NOT granted AND waitstart < now() - '{seconds} s'::interval"
+        );
+        wait_until("the migration waits", || sql(lab, &waiting) != "0\n");
+    };
+    // The application's own migration creates an index on `visits`, which waits for this transaction.
+    let open = format!("(echo 'BEGIN; INSERT INTO visits DEFAULT VALUES;'; sleep 600) | {psql}");
+    lab.place
+        .ennead(&["ssh", WORKER, "--", "systemd-run", "--unit=open", "sh", "-c", &open])
+        .expect_code(0);
+    let deployed = std::thread::scope(|scope| {
+        let deploy = scope.spawn(|| lab.place.ennead(&["deploy"]));
+        waits(5);
+        let wrote =
+            lab.on(WORKER, &format!("timeout 60 {psql} -c 'INSERT INTO visits DEFAULT VALUES'"));
+        lab.on_ok(WORKER, "systemctl stop open");
+        wrote.expect_code(0);
+        deploy.join().unwrap()
+    });
+    assert_eq!(deployed.expect_code(0).err.matches("queries queued up").count(), 1);
+
+    let duplicates = "CREATE UNIQUE INDEX CONCURRENTLY one_note ON people (note)";
+    assert!(lab.on(WORKER, &format!("{psql} -c '{duplicates}'")).err.contains("is duplicated"));
+    lab.place.ennead(&["deploy"]).expect_error("these indexes are invalid: public.one_note");
+    sql(lab, "DROP INDEX one_note");
+}
