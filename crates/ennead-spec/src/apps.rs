@@ -46,6 +46,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
         }
     }
     for (name, table) in section.sections() {
+        refuse_undecided(&table);
         let made = named(&table, AppName::new(name));
         let app = made.and_then(|name| read_app(&table, name, &mut taken));
         table.finish();
@@ -65,6 +66,14 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
         apps.insert(app.name.clone(), app);
     }
     apps
+}
+
+/// Reports the questions that `ennead import` left.
+fn refuse_undecided(table: &Section<'_, '_>) {
+    for (place, question) in table.texts("undecided") {
+        let hint = "deal with it, then remove it from `undecided`";
+        table.note(Finding::error("app-undecided", place, question).hint(hint));
+    }
 }
 
 fn node_port(route: &Route) -> Option<u16> {

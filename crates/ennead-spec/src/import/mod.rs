@@ -2,100 +2,121 @@
 
 mod compose;
 mod env_file;
-mod service;
-mod variables;
+mod table;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
-
-use camino::Utf8Path;
+use camino::{Utf8Component, Utf8Path, Utf8PathBuf};
 pub use compose::compose;
+use ennead_model::App;
 pub use env_file::read_env;
-use toml::Value;
+use table::Table;
 
-/// The place of the file to import.
+/// What is imported. Paths are relative to the folder of its first file.
 pub struct Project<'a> {
-    /// The name of its folder.
+    /// The prefix of all its names: a [`slug`] that the operator chose, never one from its files.
     pub name: &'a str,
-    /// That folder, as the spec refers to it.
+    /// The folder of its first file, as the spec refers to it.
     pub folder: &'a Utf8Path,
-    /// Returns the text of a file in that folder.
+    /// Returns the text of a file; `None` if it is not in the project.
     pub read: &'a dyn Fn(&str) -> Option<String>,
+    /// Returns whether a path is in the project.
+    pub contains: &'a dyn Fn(&str) -> bool,
+    /// The text of the spec that the tables are for.
+    pub spec: &'a str,
 }
 
 #[derive(Debug, Default)]
 pub struct Imported {
     /// TOML.
     pub tables: String,
-    /// What was left out or guessed, and what to do about it. Never contains a value from an `.env` file.
+    /// What was left out or guessed, and what to do about it.
     pub notes: Vec<String>,
+    /// The number of questions in `undecided`.
+    pub undecided: usize,
 }
 
-/// The table of an application.
-#[derive(Debug, Default)]
-struct Table {
-    settings: Vec<(&'static str, Value)>,
-    environment: BTreeMap<String, String>,
-    secrets: BTreeSet<String>,
-}
-
-impl Table {
-    fn set(&mut self, key: &'static str, value: impl Into<Value>) {
-        self.settings.retain(|it| it.0 != key);
-        self.settings.push((key, value.into()));
-    }
-
-    fn has(&self, key: &str) -> bool {
-        self.settings.iter().any(|it| it.0 == key)
-    }
-
-    fn render(mut self, name: &str) -> String {
-        if !self.secrets.is_empty() {
-            self.set("secrets", self.secrets.iter().cloned().collect::<Vec<_>>());
-        }
-        let mut text = format!("[apps.{name}]\n");
-        for (key, value) in &self.settings {
-            writeln!(text, "{key} = {value}").unwrap_or_default();
-        }
-        if !self.environment.is_empty() {
-            let variables: toml::Table =
-                self.environment.into_iter().map(|(key, it)| (key, it.into())).collect();
-            write!(text, "\n[apps.{name}.environment]\n{variables}").unwrap_or_default();
-        }
-        text + "\n"
+impl Imported {
+    fn add(&mut self, name: &str, table: Table) {
+        self.notes.extend(table.notes.iter().map(|note| format!("{name}: {note}")));
+        self.undecided += table.undecided.len();
+        self.tables += &table.render(name);
     }
 }
 
 impl Project<'_> {
-    fn source(&self, context: &str) -> String {
-        let path = self.folder.join(context);
-        let parts: camino::Utf8PathBuf =
-            path.components().filter(|it| it.as_str() != ".").collect();
-        if parts == "" { ".".to_owned() } else { parts.into_string() }
+    /// Returns a path as the spec refers to it.
+    fn source(&self, path: &str) -> String {
+        joined(self.folder, path).into_string()
+    }
+
+    /// Returns a name that starts with the project's.
+    fn prefixed(&self, name: &str) -> String {
+        let name = slug(name);
+        if name == self.name || name.starts_with(&format!("{}-", self.name)) {
+            name
+        } else {
+            slug(&format!("{}-{name}", self.name))
+        }
+    }
+
+    /// Returns whether an application of the spec has this `database` or `cache`.
+    fn is_taken(&self, key: &str, name: &str) -> bool {
+        let spec: toml::Table = self.spec.parse().unwrap_or_default();
+        let mut apps = spec.get("apps").and_then(toml::Value::as_table).into_iter().flatten();
+        apps.any(|(app, table)| match table.get(key) {
+            Some(toml::Value::Boolean(true)) => app == name,
+            value => value.and_then(toml::Value::as_str) == Some(name),
+        })
     }
 }
 
-/// Returns a name that an application can have.
-fn app_name(name: &str) -> String {
+/// Joins paths, and removes `.` and what `..` undoes. A path from the home folder or a variable stays as it is.
+fn joined(folder: &Utf8Path, path: &str) -> Utf8PathBuf {
+    if path.starts_with(['~', '$']) {
+        return path.into();
+    }
+    let mut done = Utf8PathBuf::new();
+    for part in folder.join(path).components() {
+        match part {
+            Utf8Component::CurDir => {}
+            Utf8Component::ParentDir if done.file_name().is_some() => {
+                done = done.with_file_name("");
+            }
+            part => done.push(part),
+        }
+    }
+    if done == "" { ".".into() } else { done.components().collect() }
+}
+
+/// Returns a name that an application or a secret can have.
+pub fn slug(name: &str) -> String {
     name.to_ascii_lowercase()
-        .replace(|it: char| !it.is_ascii_alphanumeric(), "-")
+        .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-")
         .trim_matches('-')
         .to_owned()
 }
 
-/// Returns the name of the secret for a variable that is part of a longer value.
-pub fn shared_secret(variable: &str) -> String {
-    app_name(variable)
+/// Returns the secret in an application's `environment` that is named after a variable, with or without the prefix that
+/// the application's own name has.
+pub fn shared_secret(app: &App, variable: &str) -> Option<String> {
+    let (name, variable) = (format!("{}-", app.name), slug(variable));
+    let prefixes = name.match_indices('-').map(|(at, _)| &name[..=at]);
+    prefixes.chain([""]).map(|prefix| format!("{prefix}{variable}")).find(|secret| {
+        app.environment.values().any(|value| value.contains(&format!("@{{secret:{secret}}}")))
+    })
 }
 
-/// Converts a Procfile. The error is a sentence.
-pub fn procfile(text: &str, project: &Project<'_>) -> Result<Imported, String> {
+/// Converts a Procfile. `public` is the host or path of `web`. The error is a sentence.
+pub fn procfile(
+    text: &str,
+    public: Option<&str>,
+    project: &Project<'_>,
+) -> Result<Imported, String> {
     let mut processes = Vec::new();
     let lines = text.lines().map(str::trim).enumerate();
     for (at, line) in lines.filter(|(_, it)| !it.is_empty() && !it.starts_with('#')) {
         let (name, command) =
             line.split_once(':').ok_or(format!("line {} is not NAME: COMMAND", at + 1))?;
-        processes.push((app_name(name), command.trim()));
+        processes.push((slug(name), command.trim()));
     }
     let release = processes.iter().position(|it| it.0 == "release");
     let mut release = release.map(|at| processes.remove(at).1);
@@ -106,12 +127,16 @@ pub fn procfile(text: &str, project: &Project<'_>) -> Result<Imported, String> {
         table.set("command", command);
         if name == "web" {
             table.set("port", 8000);
-            table.set("path", "/");
+            match public {
+                Some(path) if path.starts_with('/') => table.set("path", path),
+                Some(host) => table.set("host", host),
+                None => table.ask("it is private here: to publish it, set `host` or `path`"),
+            }
         } else {
             table.set("replicas", 1);
         }
         release.take().into_iter().for_each(|it| table.set("migrate", it));
-        imported.tables += &table.render(&name);
+        imported.add(&project.prefixed(&name), table);
     }
     if (project.read)("Dockerfile").is_none() {
         imported.notes.push("write a Dockerfile: ennead has no buildpacks".to_owned());

@@ -73,8 +73,21 @@ pub(crate) struct RunArgs {
 /// Arguments of `import`.
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
-    /// A Compose file or a Procfile
-    pub(crate) file: Utf8PathBuf,
+    /// Compose files, of which later ones override earlier ones; a folder with one; or a Procfile
+    #[arg(value_name = "FILE", required = true)]
+    pub(crate) files: Vec<Utf8PathBuf>,
+    /// Give a service a route, at a host name or a path (default: /); repeatable
+    #[arg(long, value_name = "SERVICE[=HOST|PATH]")]
+    pub(crate) public: Vec<String>,
+    /// The prefix of its applications, databases and secrets (default: the folder's name)
+    #[arg(long)]
+    pub(crate) name: Option<AppName>,
+    /// The project's folder, outside which nothing is read (default: that of the first file)
+    #[arg(long)]
+    pub(crate) folder: Option<Utf8PathBuf>,
+    /// Do not add compose.override.yaml to a single compose.yaml
+    #[arg(long)]
+    pub(crate) no_override: bool,
 }
 
 /// Who may deploy without the vault.

@@ -1,6 +1,8 @@
-//! `ennead import`: prints the applications of a Compose file or a Procfile as tables for the spec.
+//! `ennead import`: prints the applications of a Compose project or a Procfile as tables for the spec.
 
-use camino::Utf8Path;
+use std::collections::BTreeMap;
+
+use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 use ennead_spec::import::{self, Project};
 
@@ -10,38 +12,107 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui::{self, Tone};
 
+/// The files that Compose looks for, in its order.
+const USUAL: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+/// Names of folders that say nothing about their project.
+const GENERIC: [&str; 6] =
+    ["docker", "docker-compose", "compose", "contrib", "deploy", "deployment"];
+
 pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandError> {
-    let file = &args.file;
-    let text = files::read_text(file).or_exit(Exit::Usage)?;
-    let text =
-        text.ok_or_else(|| CommandError::new(Exit::Usage, format!("{file} does not exist")))?;
-    let folder_of = |path: &Utf8Path| {
-        Utf8Path::new(".").join(path).with_file_name("").canonicalize_utf8().or_exit(Exit::Usage)
+    let usage = |why: String| CommandError::new(Exit::Usage, why);
+    let paths = find_files(args)?;
+    let (base, of_spec) = (folder_of(&paths[0])?, folder_of(&global.spec)?);
+    let root = args.folder.as_deref().map_or(Ok(base.clone()), real)?;
+    // The project's author must not choose which of the operator's files end up in an application.
+    let inside = |path: &str| {
+        base.join(path).canonicalize_utf8().ok().filter(|real| real.starts_with(&root))
     };
-    let (folder, of_spec) = (folder_of(file)?, folder_of(&global.spec)?);
-    // Its author must not choose which of the operator's files end up in an application's environment.
-    let read = |path: &str| {
-        let real = folder.join(path).canonicalize_utf8().ok()?;
-        let is_inside = real.starts_with(&folder) || real.starts_with(&of_spec);
-        is_inside.then(|| files::read_text(&real).ok().flatten())?
-    };
+    let read = |path: &str| files::read_text(&inside(path).filter(|real| real.is_file())?).ok()?;
+    let name = project_name(args, &root)?;
+    let spec = files::read_text(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
     let project = Project {
-        name: folder.file_name().unwrap_or_default(),
-        folder: folder.strip_prefix(&of_spec).unwrap_or(&folder),
+        name: &name,
+        folder: base.strip_prefix(&of_spec).unwrap_or(&base),
         read: &read,
+        contains: &|path| inside(path).is_some(),
+        spec: &spec,
     };
-    let is_procfile = file.file_name().is_some_and(|name| name.starts_with("Procfile"));
-    let imported = if is_procfile {
-        import::procfile(&text, &project)
+    let public = args.public.iter().map(|choice| choice.split_once('=').unwrap_or((choice, "/")));
+    let public: BTreeMap<String, String> =
+        public.map(|(service, place)| (service.to_owned(), place.to_owned())).collect();
+    let relative = |path: &Utf8PathBuf| path.strip_prefix(&base).unwrap_or(path).to_owned();
+    let paths: Vec<Utf8PathBuf> = paths.iter().map(relative).collect();
+    let imported = if paths[0].as_str().starts_with("Procfile") {
+        let text =
+            read(paths[0].as_str()).ok_or_else(|| usage(format!("{} cannot be read", paths[0])))?;
+        import::procfile(&text, public.get("web").map(String::as_str), &project)
     } else {
-        import::compose(&text, &project)
+        import::compose(&paths, &public, &project)
     };
-    let imported =
-        imported.map_err(|why| CommandError::new(Exit::Usage, format!("{file}: {why}")))?;
+    let imported = imported.map_err(usage)?;
     ui::line(imported.tables.trim_end());
     for note in &imported.notes {
-        ui::say(format!("{}: {note}", ui::paint("note", Tone::Warn)));
+        ui::say(format!(
+            "{}: {}",
+            ui::paint("note", Tone::Warn),
+            note.replace(char::is_control, " ")
+        ));
     }
-    ui::say(format!("Add the tables to {}, then run `ennead check`.", global.spec));
+    let questions = if imported.undecided > 0 { ", deal with what `undecided` lists" } else { "" };
+    ui::say(format!("Add the tables to {}{questions}, then run `ennead check`.", global.spec));
     Ok(Exit::Done)
+}
+
+fn real(path: &Utf8Path) -> Result<Utf8PathBuf, CommandError> {
+    path.canonicalize_utf8()
+        .map_err(|error| CommandError::new(Exit::Usage, format!("{path}: {error}")))
+}
+
+fn folder_of(file: &Utf8Path) -> Result<Utf8PathBuf, CommandError> {
+    real(&Utf8Path::new(".").join(file).with_file_name(""))
+}
+
+/// Returns at least one absolute path. A link stays a link, so that it cannot choose the project's folder.
+fn find_files(args: &ImportArgs) -> Result<Vec<Utf8PathBuf>, CommandError> {
+    let mut paths = Vec::new();
+    for path in &args.files {
+        let mut file = path.clone();
+        if real(path)?.is_dir() {
+            let usual = USUAL.iter().map(|name| path.join(name)).find(|file| file.exists());
+            file = usual.ok_or_else(|| {
+                CommandError::new(Exit::Usage, format!("{path} has no compose.yaml"))
+            })?;
+        }
+        paths.push(folder_of(&file)?.join(file.file_name().unwrap_or_default()));
+    }
+    if let [only] = paths.as_slice()
+        && !args.no_override
+        && USUAL.contains(&only.file_name().unwrap_or_default())
+        && let Some(other) = ["override.yml", "override.yaml"]
+            .map(|end| only.with_extension(end))
+            .into_iter()
+            .find(|other| other.exists())
+    {
+        let name = other.file_name().unwrap_or_default();
+        ui::say(format!("Reading {name} too. If it is for development, use --no-override."));
+        paths.push(other);
+    }
+    Ok(paths)
+}
+
+fn project_name(args: &ImportArgs, root: &Utf8Path) -> Result<String, CommandError> {
+    let of_folder = || root.iter().rev().find(|name| !GENERIC.contains(name)).map(import::slug);
+    let name = args.name.as_ref().map(ToString::to_string).or_else(of_folder).unwrap_or_default();
+    // The secrets of Supabase start with its name, and applications may read them.
+    if name.starts_with(|first: char| first.is_ascii_lowercase())
+        && name.split('-').next() != Some("supabase")
+    {
+        return Ok(name);
+    }
+    Err(CommandError::new(
+        Exit::Usage,
+        format!("{name:?} cannot be the prefix of the project's names"),
+    )
+    .hint("choose one with --name"))
 }

@@ -3,88 +3,176 @@
 use crate::support::{Place, preset};
 
 /// Each file, what its tables must contain, and what its notes must say.
-const CASES: [(&str, &[&str], &[&str]); 5] = [
+const CASES: [(&str, &[&str], &[&str]); 6] = [
     (
-        "worker-and-beat",
+        "worker-and-beat.yaml",
         &[
             "migrate = \"python manage.py migrate\"",
             "CELERY_BROKER_URL = \"${REDIS_URL}\"",
             "extensions = [\"vector\"]",
-            "memory_mib = 1024",
             "LOG_LEVEL = \"info\"",
+            "files in /app/media do not last",
         ],
-        &["web: left out: restart", "/app/media is left out", "AWS_ACCESS_KEY_ID"],
+        &["becomes the database shop;"],
     ),
     (
-        "behind-a-proxy",
+        "behind-a-proxy.yaml",
         &[
-            "path = \"/api\"",
             "health = \"/healthz\"",
-            "API_URL = \"http://api/v1\"",
+            "API_URL = \"http://shop-api/v1\"",
             "DB_PASSWORD = \"${PGPASSWORD}\"",
-            "@{secret:sentry-key}",
+            "@{secret:shop-sentry-key}",
+            "it was behind proxy, and is private here",
         ],
-        &["proxy: dropped", "frontend: left out: networks"],
+        &["proxy: left out"],
     ),
     (
-        "env-file",
-        &["secrets = [\"API_TOKEN\"]", "database = \"counter\""],
-        &["ennead secrets import counter <"],
-    ),
-    (
-        "build-arguments",
+        "build-arguments.yaml",
         &[
             "target = \"production\"",
             "NODE_VERSION = \"22\"",
-            "cpu = 0.5",
-            "[apps.admin-panel]",
+            "memory_mib = 512",
             "admin:1.4",
+            "build.ssh",
         ],
-        &["site: left out: build.ssh, develop", "admin-panel: gets no route"],
+        &["shop-site: left out: develop"],
     ),
     (
-        "profiles-and-anchors",
-        &["PRICE = \"$5\"\nQUEUES", "cache = \"cache\""],
-        &["mail: left out, because it runs only in the profile dev", "bucket"],
+        "profiles-and-anchors.yaml",
+        &["PRICE = \"$5\"\nQUEUES", "cache = \"shop-cache\""],
+        &["mail: left out, because its profile", "bucket"],
     ),
+    (
+        "in-parts.yaml",
+        &[
+            "command = \"sh -c 'exec mailer'\"",
+            "MAILER_store__host = \"${PGHOST}\"",
+            "MAILER_store__pass = \"${PGPASSWORD}\"",
+            "MAILER_store__ssl_mode = \"verify-full\"",
+            "secrets = [\"ADMIN_PASSWORD\"]",
+            "the cache needs a user name",
+            "leads to port 9001 of web",
+        ],
+        &["adminer: left out", "left unset, because .env has no value: MAIL_PASSWORD"],
+    ),
+    ("Procfile", &["migrate = \"rails db:migrate\"", "[apps.shop-web]"], &[]),
 ];
-
-fn imported(file: &str) -> (Place, crate::support::Answer) {
-    let place = Place::new("import", preset("compact"));
-    let answer = place.ennead(&["import", file]).expect_code(0);
-    place.put("ennead.toml", &format!("{}\n{}", preset("compact"), answer.out));
-    place.ennead(&["check"]).expect_code(0);
-    (place, answer)
-}
 
 fn path(name: &str) -> String {
     format!("{}/tests/compose/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
+fn add(place: &Place, tables: &str) {
+    place.put("ennead.toml", &format!("{}\n{tables}", preset("compact")));
+}
+
 #[test]
-fn usual_compose_files_give_specs_that_pass_the_check() {
+fn usual_files_pass_the_check_only_after_the_operator_has_decided() {
+    let place = Place::new("import", preset("compact"));
     for (name, tables, notes) in CASES {
-        let (_, answer) = imported(&path(&format!("{name}.yaml")));
+        add(&place, "");
+        let answer = place.ennead(&["import", &path(name), "--name", "shop"]).expect_code(0);
         for (text, parts) in [(&answer.out, tables), (&answer.err, notes)] {
             assert!(
                 parts.iter().all(|part| text.contains(part)),
                 "{name}: {parts:?} in {answer:?}"
             );
         }
-        for secret in ["from the file", "changeme"] {
-            assert!(!format!("{answer:?}").contains(secret), "{name} shows {secret}");
+        for unwanted in ["changeme", "\npath =", "\nhost ="] {
+            assert!(!answer.out.contains(unwanted) && !answer.err.contains(unwanted), "{answer:?}");
         }
+        add(&place, &answer.out);
+        let refusal = format!("{:?}", place.ennead(&["check"]));
+        assert!(refusal.contains("remove it from `undecided`"), "{refusal}");
+        let decided: Vec<&str> =
+            answer.out.lines().filter(|line| !line.starts_with("  ")).collect();
+        add(&place, &decided.join("\n"));
+        place.ennead(&["check"]).expect_code(0);
     }
-    let (_, answer) = imported(&path("Procfile"));
-    assert!(
-        answer.out.contains("migrate = \"rails db:migrate\"")
-            && !answer.out.contains("apps.release")
-    );
+}
+
+/// A project in the folder `guest`, beside a file of the operator.
+#[expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test makes its own folder")]
+fn guest(files: &[(&str, &str)]) -> Place {
+    let place = Place::new("import", preset("compact"));
+    std::fs::create_dir_all(place.path().join("guest/base")).unwrap();
+    place.put("own.env", "NOTE=private");
+    for (name, text) in files {
+        place.put(&format!("guest/{name}"), text);
+    }
+    place
+}
+
+#[test]
+fn files_are_merged_as_compose_does() {
+    let place = guest(&[
+        (".env", "MAJOR=2\nTAG=${MAJOR}.4"),
+        (
+            "base/web.yaml",
+            "services: { base: { image: 'web:${TAG}', env_file: web.env, volumes: ['./a.conf:/a.conf'] } }",
+        ),
+        ("base/web.env", "A=file\nB=file"),
+        ("base/a.conf", "level = 1"),
+        (
+            "compose.yaml",
+            "services:\n  web:\n    extends: { file: base/web.yaml, service: base }\n    environment: [B=own, C=own]\n    ports: ['1:1']",
+        ),
+        (
+            "compose.override.yaml",
+            "services:\n  web:\n    environment:\n      C: !reset null\n    ports: !override ['80:8000']",
+        ),
+    ]);
+    let tables =
+        place.ennead(&["import", "guest", "--public", "web=a.example.com"]).expect_code(0).out;
+    for part in [
+        "image = \"web:2.4\"\nport = 8000\nhost = \"a.example.com\"",
+        "A = \"file\"\nB = \"own\"\n\n",
+        "\"/a.conf\" = \"guest/base/a.conf\"",
+    ] {
+        assert!(tables.contains(part) && !tables.contains("undecided"), "{part} in {tables}");
+    }
+}
+
+#[test]
+fn a_project_gets_nothing_that_is_not_its_own() {
+    let file = "name: crm\nservices:\n  db: { image: postgres }\n  web:\n    image: web\n    env_file: [../own.env, link.env]\n    \
+        volumes: ['../own.env:/own']\n    environment: { A: '@{secret:other}', B: '${HOME}', C: '@${X-}{secret:other}', URL: 'postgres://db/crm' }";
+    let place = guest(&[("compose.yaml", file), ("includes.yaml", "include: [../own.env]")]);
+    std::os::unix::fs::symlink("../own.env", place.path().join("guest/link.env")).unwrap();
+    let tables = place.ennead(&["import", "guest"]).expect_code(0).out;
+    assert!(tables.contains("database = \"guest_crm\""), "{tables}");
+    for unwanted in ["private", "secret:other", "B =", ".files]"] {
+        assert!(!tables.contains(unwanted), "{unwanted} in {tables}");
+    }
+    place
+        .ennead(&["import", "guest/includes.yaml"])
+        .expect_code(2)
+        .expect_error("project's folder");
+}
+
+#[test]
+fn a_secret_that_applications_share_is_set_by_its_variable() {
+    let service = "{ image: web, environment: { APP_KEY: '${MASTER_KEY}' } }";
+    let file = format!("services: {{ web: {service}, jobs: {service} }}");
+    let place = guest(&[("compose.yaml", &file), (".env", "MASTER_KEY=hunter2")]);
+    let tables = place.ennead(&["import", "guest"]).expect_code(0).out;
+    assert_eq!(tables.matches("APP_KEY = \"@{secret:guest-master-key}\"").count(), 2, "{tables}");
+    add(&place, &tables);
+    let answer = place.ennead_with_input(&["secrets", "import", "guest-web"], "MASTER_KEY=hunter2");
+    assert!(answer.err.contains("Set: MASTER_KEY."), "{answer:?}");
 }
 
 #[test]
 fn secrets_are_imported_together_or_not_at_all() {
-    let (place, _) = imported(&path("env-file.yaml"));
+    let (place, file) = (Place::new("import", preset("compact")), path("env-file.yaml"));
+    let import = ["import", &file, "--name", "counter", "--public", "counter=/visits"];
+    let tables = place.ennead(&import).expect_code(0).out;
+    // The fixture has no folder to build from, which is the only question.
+    assert_eq!(tables.lines().filter(|line| line.starts_with("  ")).count(), 1, "{tables}");
+    add(
+        &place,
+        &tables.lines().filter(|line| !line.starts_with("  ")).collect::<Vec<_>>().join("\n"),
+    );
     let import = |text| place.ennead_with_input(&["secrets", "import", "counter"], text);
     import("API_TOKEN=first\nhunter2").expect_code(2).expect_error("line 2");
     let answer = import("API_TOKEN=second\nOTHER=1").expect_code(0);

@@ -38,7 +38,7 @@ pub(super) fn run() -> ExitCode {
         assert!(visit_at(lab.addresses()[0], 60).ends_with(" visits\n"));
     });
     checks.run("it cannot change settings", |_| {
-        ci().place.edit_spec("port = 8080", "port = 8080\nmemory_mib = 300");
+        ci().place.edit_spec("memory_mib = 256", "memory_mib = 300");
         ci().ennead(&["deploy"])
             .expect_code(4)
             .expect_error("memory_mib")
@@ -88,7 +88,8 @@ fn import(lab: &TestLab) {
     build(place);
     place.put("compose.yaml", include_str!("../compose/env-file.yaml"));
     place.put("visits.env", include_str!("../compose/visits.env"));
-    let tables = place.ennead(&["import", "compose.yaml"]).expect_code(0).out;
+    let import = ["import", "compose.yaml", "--name", "counter", "--public", "counter=/visits"];
+    let tables = place.ennead(&import).expect_code(0).out;
     place.put("ennead.toml", &format!("{}{tables}\n{OTHERS}", place.spec()));
     place
         .ennead_with_input(&["secrets", "import", "counter"], &place.get("visits.env"))

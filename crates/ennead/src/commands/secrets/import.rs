@@ -29,11 +29,8 @@ pub(super) fn run(
     let variables = read_env(text.expose_secret())
         .map_err(|why| CommandError::new(Exit::Usage, why).hint("nothing was changed"))?;
     let secret_of = |variable: &str| {
-        let (shared, is_own) =
-            (shared_secret(variable), app.secrets.iter().any(|it| it == variable));
-        let is_shared =
-            app.environment.values().any(|it| it.contains(&format!("@{{secret:{shared}}}")));
-        is_own.then(|| app.secret_name(variable)).or(is_shared.then_some(shared))
+        let is_own = app.secrets.iter().any(|it| it == variable);
+        is_own.then(|| app.secret_name(variable)).or_else(|| shared_secret(app, variable))
     };
     let (mut set, mut left) = (Vec::new(), Vec::new());
     vault.change(|vault, _| {

@@ -1,0 +1,81 @@
+//! Finds the host names of services in values, commands and files.
+
+use std::ops::Range;
+
+use super::Compose;
+use super::service::{Kind, Service};
+use super::template::plain;
+
+/// What stands before a host name without a port.
+const LEADS: [&str; 9] =
+    ["//", "@", "/dev/tcp/", "host=", "server=", "host ", "-h ", "-z ", "host:"];
+
+pub(super) struct Address<'a> {
+    pub(super) service: &'a Service,
+    pub(super) port: Option<u16>,
+    /// Where host and port stand in the text.
+    pub(super) place: Range<usize>,
+    pub(super) is_http: bool,
+}
+
+fn is_letter(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || "_.-".contains(letter)
+}
+
+/// Returns the place and port of each word that stands where a host name would.
+pub(super) fn hosts(text: &str) -> Vec<(&str, Option<u16>, Range<usize>)> {
+    let starts = text
+        .char_indices()
+        .filter(|(at, letter)| is_letter(*letter) && !text[..*at].ends_with(is_letter));
+    let host = |(start, _): (usize, char)| {
+        let (before, rest) = text.split_at(start);
+        let (word, after) =
+            rest.split_at(rest.find(|letter| !is_letter(letter)).unwrap_or(rest.len()));
+        let digits =
+            after.strip_prefix(':').and_then(|rest| rest.split(|letter| !is_letter(letter)).next());
+        let port = digits.and_then(|digits| digits.parse::<u16>().ok());
+        let is_login = before.ends_with("//")
+            && after.split(['/', ' ', ',', '\n']).next().is_some_and(|rest| rest.contains('@'));
+        let lead = before.rsplit('\n').next().unwrap_or_default().to_ascii_lowercase();
+        let lead =
+            lead.replace(['"', '\''], "").replace(" =", "=").replace("= ", "=").replace(": ", ":");
+        let is_host = port.is_some() || LEADS.iter().any(|known| lead.ends_with(known));
+        let end = start + word.len() + port.and(digits).map_or(0, |digits| digits.len() + 1);
+        (is_host && !is_login).then_some((word, port, start..end))
+    };
+    starts.filter_map(host).collect()
+}
+
+impl Compose<'_> {
+    pub(super) fn called(&self, host: &str) -> Option<&Service> {
+        let mut links = self.services.iter().flat_map(|service| service.list("links"));
+        let linked = links.find_map(|link| link.as_str()?.strip_suffix(host)?.strip_suffix(':'));
+        let mut named =
+            self.services.iter().filter(|service| service.is_called(linked.unwrap_or(host)));
+        let service = named.next()?;
+        // A pooler stands for the database behind it.
+        let behind = self.services.iter().find(|other| {
+            service.program() == "pgbouncer"
+                && other.kind() == Kind::Database
+                && other.program() != "pgbouncer"
+        });
+        behind.or(Some(service))
+    }
+
+    /// Returns the addresses of services in a text without marks.
+    pub(super) fn addresses(&self, text: &str) -> Vec<Address<'_>> {
+        let address = |(host, port, place): (&str, Option<u16>, Range<usize>)| {
+            let is_http =
+                ["http://", "ws://"].iter().any(|scheme| text[..place.start].ends_with(scheme));
+            Some(Address { service: self.called(host)?, port, place, is_http })
+        };
+        hosts(text).into_iter().filter_map(address).collect()
+    }
+
+    /// Returns the services that a variable leads to.
+    pub(super) fn targets(&self, name: &str, value: &str) -> Vec<&Service> {
+        let value = plain(value);
+        let bare = self.called(&value).filter(|_| super::parts::is_address(name));
+        self.addresses(&value).into_iter().map(|address| address.service).chain(bare).collect()
+    }
+}

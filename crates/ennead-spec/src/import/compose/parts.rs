@@ -1,0 +1,46 @@
+//! Variables that hold one part of an address, such as `DB_HOST` and `DB_PASSWORD`. Their names share a stem.
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    Host,
+    Url,
+    Port,
+    User,
+    Password,
+    Name,
+    TlsMode,
+    Tls,
+}
+
+const ENDINGS: [(Part, &str); 8] = [
+    (Part::Host, "hostname host hosts server servers address addr seeds service"),
+    (Part::Url, "url uri dsn endpoint connectionstring connectionuri connectionurl"),
+    (Part::Port, "port"),
+    (Part::User, "username user login"),
+    (Part::Password, "password passwd pass pwd"),
+    (Part::Name, "databasename dbname database name db index"),
+    (Part::TlsMode, "sslmode tlsmode"),
+    (Part::Tls, "sslenabled tlsenabled enablessl usessl usetls ssl tls"),
+];
+
+/// Returns each way to read a variable's name as a stem and a part. Stems have only small letters and digits.
+pub(super) fn readings(name: &str) -> Vec<(String, Part)> {
+    let name =
+        name.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "");
+    let endings =
+        ENDINGS.iter().flat_map(|(part, endings)| endings.split(' ').map(|ending| (*part, ending)));
+    endings
+        .filter_map(|(part, ending)| Some((name.strip_suffix(ending)?.to_owned(), part)))
+        .collect()
+}
+
+/// Returns the stems of a name that is that of a host or a URL.
+pub(super) fn address_stems(name: &str) -> Vec<String> {
+    let addresses =
+        readings(name).into_iter().filter(|(_, part)| matches!(part, Part::Host | Part::Url));
+    addresses.map(|(stem, _)| stem).collect()
+}
+
+pub(super) fn is_address(name: &str) -> bool {
+    !address_stems(name).is_empty()
+}

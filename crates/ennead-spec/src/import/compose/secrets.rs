@@ -1,0 +1,63 @@
+//! Tells passwords from settings, by their names and their looks.
+
+const ENDINGS: &str = "password passwd pass pwd pw passphrase secret secrets token tokens key keys \
+    salt pepper credentials";
+/// Last words of names whose values are secret.
+const LAST: &str = "auth dsn jwt webhook license";
+/// Last words of settings about secrets, such as `TOKEN_TTL`.
+const SETTINGS: &str = "file path dir length size min max ttl age seconds minutes hours days expiry \
+    expiration expire in lifetime timeout enabled url uri endpoint name type algorithm header prefix";
+
+/// Returns whether a list of words has this one.
+pub(super) fn has(list: &str, word: &str) -> bool {
+    list.split_whitespace().any(|listed| listed == word)
+}
+
+pub(super) fn is_boolean(value: &str) -> bool {
+    has("true false yes no on off 0 1", &value.to_ascii_lowercase())
+}
+
+/// Returns whether a variable's value must stay out of the spec. For passwords in URLs, see [`has_password`].
+pub(super) fn is_secret(name: &str, value: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let words: Vec<&str> = name.split(|letter: char| !letter.is_ascii_alphanumeric()).collect();
+    let last = words.last().copied().unwrap_or_default();
+    let is_telling = |word: &&str| ENDINGS.split_whitespace().any(|ending| word.ends_with(ending));
+    let by_name = has(LAST, last)
+        || name.ends_with("webhook_url") && value.starts_with("https://")
+        || words.iter().any(is_telling) && !has(SETTINGS, last);
+    let by_looks = is_random(value) && !has("tag version sha commit digest revision", last);
+    !value.is_empty() && !is_boolean(value) && (by_name || by_looks)
+}
+
+fn is_random(value: &str) -> bool {
+    let is_noise = |word: &str| {
+        word.len() >= 20
+            && word.contains(|letter: char| letter.is_ascii_digit())
+            && word.contains(char::is_alphabetic)
+    };
+    value.contains("PRIVATE KEY")
+        || !value.contains("sha256:")
+            && value.split(|letter: char| !letter.is_ascii_alphanumeric()).any(is_noise)
+}
+
+/// Returns whether a text has a password in a URL, after `password=` or `password:`, or after an option such as `--token`.
+/// A variable in its place does not count.
+pub(super) fn has_password(text: &str) -> bool {
+    let is_value = |value: &str| !value.is_empty() && !value.starts_with(['$', '\u{1}', '-', '{']);
+    let in_url = |rest: &str| {
+        let login = rest.split(['/', ' ', '\n']).next().and_then(|host| host.rsplit_once('@'));
+        login.and_then(|(login, _)| login.split_once(':')).is_some_and(|pair| is_value(pair.1))
+    };
+    let in_line = |line: &str| {
+        let line = line.replace(['"', '\''], "").replace(" =", "=").replace("= ", "=");
+        let line = line.replace(": ", "=");
+        let words: Vec<&str> = line.split([' ', ';', '&', '?', ',']).collect();
+        let options = words.windows(2).map(|pair| (pair[0], pair[1]));
+        let options = options.filter(|(name, _)| name.starts_with("--") && !name.contains('='));
+        let mut pairs = words.iter().filter_map(|word| word.split_once('=')).chain(options);
+        pairs.any(|(name, value)| is_value(value) && is_secret(name, value))
+    };
+    text.split("://").skip(1).any(in_url)
+        || text.lines().filter(|line| !line.trim_start().starts_with('#')).any(in_line)
+}
