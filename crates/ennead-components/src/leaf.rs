@@ -27,6 +27,11 @@ pub fn database_name(context: &Context<'_>) -> String {
     internal_name(context, "db")
 }
 
+/// Returns the name under which pods reach PostgreSQL itself, through their own worker.
+pub fn sessions_name(context: &Context<'_>) -> String {
+    internal_name(context, "postgres")
+}
+
 /// Returns the DNS name that only certificates of this name have.
 fn identity(name: &str) -> String {
     let is_of_etcd = etcd::DATABASE.identities.contains(&name);
@@ -86,9 +91,9 @@ pub fn leaf(context: &Context<'_>, node: &Node, purpose: &Purpose<'_>) -> Certif
     }
 }
 
-/// Returns a certificate that is also valid for the database's own name.
+/// Returns a certificate that is also valid for the database's own names.
 pub fn database_leaf(context: &Context<'_>, node: &Node, purpose: &Purpose<'_>) -> Certificate {
     let mut certificate = leaf(context, node, purpose);
-    certificate.dns_names.push(database_name(context));
+    certificate.dns_names.extend([database_name(context), sessions_name(context)]);
     certificate
 }

@@ -29,6 +29,17 @@ pub struct Build {
     pub args: BTreeMap<String, String>,
 }
 
+/// What an application's connections to its database are.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Pooling {
+    /// Sessions of PostgreSQL itself, which end when the primary changes.
+    #[default]
+    None,
+    /// Connections to a pooler, which outlive the primary but keep nothing from one transaction to the next.
+    Transaction,
+}
+
 /// A stateless application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct App {
@@ -59,12 +70,20 @@ pub struct App {
     pub cpu_millis: u32,
     /// Disk for the files and the log of each replica, in GiB.
     pub disk_gib: u32,
+    /// The volumes of its image whose files may be lost.
+    #[serde(default)]
+    pub ephemeral: Vec<String>,
+    /// Configuration files: from the path in a replica to the path relative to the spec's folder.
+    #[serde(default)]
+    pub files: BTreeMap<String, String>,
     /// Environment variables. Values may contain references to secrets, like orders.
     pub environment: BTreeMap<String, String>,
     /// Environment variables whose values are in the vault.
     pub secrets: Vec<String>,
     /// The database that `DATABASE_URL` points to.
     pub database: Option<String>,
+    #[serde(default)]
+    pub pooling: Pooling,
     /// The extensions that a deploy creates in that database.
     #[serde(default)]
     pub extensions: Vec<String>,

@@ -22,7 +22,7 @@ pub mod route;
 pub mod timing;
 pub mod user_data;
 
-pub use app::{App, AppSource, Build};
+pub use app::{App, AppSource, Build, Pooling};
 pub use catalogue::Catalogue;
 pub use cloud::CloudAction;
 pub use digest::{Digest, sha256_hex};

@@ -8,7 +8,8 @@ use ennead_components::supabase::KEY_ROLES;
 use ennead_components::vpn::gateways;
 use ennead_model::reference::references;
 use ennead_model::{
-    App, AppName, AppSource, Backends, Build, Finding, Fleet, Ref, RefKind, Route, RouteName,
+    App, AppName, AppSource, Backends, Build, Finding, Fleet, Pooling, Ref, RefKind, Route,
+    RouteName,
 };
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
@@ -31,6 +32,8 @@ const DISK_GIB_MAX: u32 = 1000;
 /// No migration may run longer.
 const LOCK_TIMEOUT_S_MAX: u32 = 1800;
 const MEMORY_MIB_MAX: u32 = 1 << 20;
+/// Where replicas have files of the platform or the kernel.
+const PLATFORM_FOLDERS: [&str; 5] = ["/etc/ennead/", "/ennead/", "/proc/", "/sys/", "/dev/"];
 /// Maximum length of a role's name; PostgreSQL truncates longer ones.
 const NAME_BYTES_MAX: usize = 63;
 
@@ -119,6 +122,9 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
         environment: environment.into_iter().flatten().map(texts).collect(),
         secrets: table.texts("secrets").into_iter().map(|(_, name)| name.to_owned()).collect(),
         database,
+        pooling: read_pooling(table),
+        ephemeral: table.texts("ephemeral").into_iter().map(|(_, path)| path.to_owned()).collect(),
+        files: read_files(table),
         extensions: table
             .texts("extensions")
             .into_iter()
@@ -223,6 +229,38 @@ fn check_references(table: &Section<'_, '_>, app: &App) {
         let place = table.place("environment");
         table.note(Finding::error("bad-reference", place, message).hint(hint));
     }
+}
+
+fn read_pooling(table: &Section<'_, '_>) -> Pooling {
+    match table.text("pooling") {
+        None | Some("none") => Pooling::None,
+        Some("transaction") => Pooling::Transaction,
+        Some(other) => {
+            let message = format!("{other:.40} is no kind of pooling");
+            let hint = "write \"transaction\", or leave it out for ordinary sessions";
+            table.note(Finding::error("app-pooling", table.place("pooling"), message).hint(hint));
+            Pooling::None
+        }
+    }
+}
+
+fn read_files(table: &Section<'_, '_>) -> BTreeMap<String, String> {
+    let files = table.section("files").map(|files| files.all_texts()).unwrap_or_default();
+    for (target, _) in &files {
+        let is_plain = |part: &str| !["", ".", ".."].contains(&part) && !part.contains(':');
+        let is_absolute =
+            target.strip_prefix('/').is_some_and(|path| path.split('/').all(is_plain));
+        let message = if !is_absolute {
+            format!("{target:.80} is not the whole path of a file in a replica")
+        } else if PLATFORM_FOLDERS.iter().any(|folder| format!("{target}/").starts_with(folder)) {
+            format!("{target:.80} is in a folder of the platform")
+        } else {
+            continue;
+        };
+        let hint = "write it as \"/etc/shop.conf\" = \"conf/shop.conf\"";
+        table.note(Finding::error("app-file", table.place("files"), message).hint(hint));
+    }
+    files.into_iter().map(|(target, source)| (target.to_owned(), source.to_owned())).collect()
 }
 
 /// Reads `cache`: `true` gives the application its own keys, and a name the keys of that application.

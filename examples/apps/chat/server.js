@@ -3,8 +3,7 @@ import { createServer } from "node:http";
 import pg from "pg";
 import { WebSocketServer } from "ws";
 
-// The pooler behind DATABASE_URL does not support LISTEN.
-const db = new pg.Client(process.env.DIRECT_DATABASE_URL);
+const db = new pg.Client(process.env.DATABASE_URL);
 db.on("error", (error) => {
   console.error(error);
   process.exit(1); // After its restart, it connects to the new primary.

@@ -10,6 +10,7 @@ use ennead_model::{ComponentName, Node};
 use crate::access::{
     admits_containers, interfaces, members, openings, operator_prefixes, private_prefixes,
 };
+use crate::kubelet::PODS_ADDRESS;
 use crate::render::render;
 use crate::{Context, Interface, Peers, Port, Protocol, kubernetes, postgres};
 
@@ -93,7 +94,12 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     for opening in openings(context, node) {
         let rule = |from: &str| rule(opening.component, &opening.port, from);
         if admits_containers(context, &opening.port, node, node) {
-            rules.for_containers.push(rule(""));
+            let mut rule = rule("");
+            // Another program may have the same port on the node's private address.
+            if opening.port.peers == Peers::Own {
+                rule.packets = format!("ip daddr {PODS_ADDRESS} {}", rule.packets);
+            }
+            rules.for_containers.push(rule);
         }
         match &opening.port.peers {
             Peers::World => rules.for_world.push(rule("")),

@@ -352,8 +352,11 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
     let service = |name: &str, text| file(&format!("{SYSTEM}/{name}.service"), text);
     let caches: Vec<&Node> = context.fleet.running(valkey::NAME).collect();
     let cache = (!caches.is_empty()).then(|| valkey::host(context));
-    let pooler = node.components.contains(pooler::NAME).then(|| pooler::host(context));
-    let local = cache.into_iter().chain(pooler).collect();
+    let pooler = node
+        .components
+        .contains(pooler::NAME)
+        .then(|| [pooler::host(context), crate::leaf::sessions_name(context)]);
+    let local = cache.into_iter().chain(pooler.into_iter().flatten()).collect();
     let balancer = LocalBalancer {
         names: PODS_ADDRESS,
         caches,

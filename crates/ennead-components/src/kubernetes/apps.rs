@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use ennead_model::reference::references;
-use ennead_model::{App, Backends, Ref, RefKind, sha256_hex};
+use ennead_model::{App, Backends, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::shell;
-use crate::leaf::{CA_PATH, database_name};
+use super::variables::{self, Piece};
+use crate::leaf::{CA_PATH, database_name, sessions_name};
 use crate::{Context, SET_BY_YOU, SecretRequest, haproxy, pooler, supabase, valkey};
 
 /// Annotation with the time when a version of an application was deployed.
@@ -22,17 +23,18 @@ pub const DRAIN_S: u32 = 3;
 const STOP_MAX_S: u32 = 60;
 /// Name of the container port. Services refer to it, so that each version can use a different number.
 const PORT_NAME: &str = "http";
+const FILES_VOLUME: &str = "files";
 /// Label of the pods of internal applications.
 const INTERNAL: &str = "ennead/internal";
 /// Timeout of a scheduled run in seconds: for schedules that run hourly or more often, and for others.
 const RUN_MAX_S: [u32; 2] = [3_600, 86_400];
 /// Timeout for pulling an image ahead of its use, in seconds.
 const PULL_MAX_S: u32 = 600;
-/// URL of the application's database, through the pooler.
+/// URL of the application's database.
 pub const DATABASE_URL: &str = "DATABASE_URL";
-/// URL of the same database, without the pooler.
+/// URL of the same database through the load balancers, without a pooler.
 pub const DIRECT_URL: &str = "DIRECT_DATABASE_URL";
-/// The parts of `DATABASE_URL`, under libpq's names. Other variables can contain them as `${NAME}`.
+/// The parts of `DATABASE_URL`, under libpq's names.
 const PARTS: [&str; 5] = ["PGHOST", "PGPORT", "PGUSER", "PGPASSWORD", "PGDATABASE"];
 /// How a secret's purpose ends if only applications read the secret. The operator may set such a secret to any value.
 pub const UNTIL_SET: &str = "random until set";
@@ -148,14 +150,20 @@ pub fn platform_variables(
     let mut variables = BTreeMap::new();
     if let Some(name) = &app.database {
         let password = secret(&database_secret(name));
-        let (near, balancers) = (pooler::host(context), database_name(context));
+        let (own, balancers) = (sessions_name(context), database_name(context));
+        let (host, port, read_host, read_port) = match app.pooling {
+            Pooling::None => (own.clone(), pooler::SESSIONS_PORT, &own, pooler::READ_SESSIONS_PORT),
+            Pooling::Transaction => {
+                (pooler::host(context), pooler::PORT, &balancers, haproxy::READ_PORT)
+            }
+        };
         let login = login_role(name, &password);
-        let parts = [&near, &pooler::PORT.to_string(), &login, &password, name];
+        let parts = [&host, &port.to_string(), &login, &password, name];
         variables.extend(PARTS.map(str::to_owned).into_iter().zip(parts.map(String::clone)));
         for (variable, host, port) in [
-            (DATABASE_URL, &near, pooler::PORT),
+            (DATABASE_URL, &host, port),
             (DIRECT_URL, &balancers, haproxy::DIRECT_PORT),
-            ("READ_DATABASE_URL", &balancers, haproxy::READ_PORT),
+            ("READ_DATABASE_URL", read_host, read_port),
         ] {
             let url = format!("postgresql://{login}:{password}@{host}:{port}/{name}");
             variables.insert(variable.to_owned(), url);
@@ -172,7 +180,7 @@ pub fn platform_variables(
         }
     }
     if let Some(name) = &app.cache {
-        variables.insert("REDIS_URL".to_owned(), valkey::url(context, name, secret));
+        variables.extend(valkey::variables(context, name, &secret));
     }
     variables
 }
@@ -238,7 +246,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
         annotations["prometheus.io/path"] = path.as_str().into();
         annotations["prometheus.io/port"] = port.to_string().into();
     }
-    let mut pod = pod(&container);
+    let mut pod = pod_with_files(release, &container);
     pod["terminationGracePeriodSeconds"] = STOP_MAX_S.into();
     pod["topologySpreadConstraints"] = ["kubernetes.io/hostname", "topology.kubernetes.io/zone"]
         .map(|key| spread(key, &labels))
@@ -266,7 +274,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
 /// Returns the `CronJob` that runs a release on its schedule, never twice at the same time.
 fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
     let labels = mark(release.app, json!({ "app": release.app.name }));
-    let mut pod = pod(&container(release));
+    let mut pod = pod_with_files(release, &container(release));
     pod["restartPolicy"] = "Never".into();
     let annotations = release.annotations();
     let metadata = json!({ "labels": labels, "annotations": annotations });
@@ -334,7 +342,7 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
     let release = &release;
     let mut container = container(release);
     container["command"] = json!(shell::run(&verbatim(command)));
-    let mut pod = pod(&container);
+    let mut pod = pod_with_files(release, &container);
     pod["restartPolicy"] = "Never".into();
     let job = json!({
         "apiVersion": "batch/v1", "kind": "Job",
@@ -392,12 +400,8 @@ fn secret(release: &Release<'_>) -> Value {
 }
 
 fn container(release: &Release<'_>) -> Value {
-    // Kubernetes fills in the parts, so the password stays in the Secret.
-    let refer =
-        |text: String, part: &&str| text.replace(&format!("$${{{part}}}"), &format!("$({part})"));
-    let parts = PARTS.iter().filter(|_| release.app.database.is_some());
-    let parts = parts.chain(release.app.cache.as_ref().map(|_| &"REDIS_URL"));
-    let variable = |name: &str, value: &str| json!({ "name": name, "value": parts.clone().fold(verbatim(value), refer) });
+    let variable =
+        |name: &str, value: &str| json!({ "name": name, "value": for_kubernetes(release, value) });
     // Values that refer to secrets are in the release's Secret instead.
     let own = release.app.environment.iter().filter(|(_, value)| !value.contains("@{"));
     let own = own.map(|(name, value)| variable(name, value));
@@ -409,7 +413,14 @@ fn container(release: &Release<'_>) -> Value {
     // Otherwise, Python's servers ignore `X-Forwarded-Proto`. The load balancers remove forged headers.
     let trusts = release.app.port.is_some() && !is_set("FORWARDED_ALLOW_IPS");
     let trusts = trusts.then(|| variable("FORWARDED_ALLOW_IPS", "*"));
-    let variables: Vec<Value> = own.chain(port).chain(trusts).collect();
+    // The Secret has the files too, but they do not belong in the environment.
+    let hidden = (0..release.app.files.len()).map(|index| variable(&file_key(index), ""));
+    let variables: Vec<Value> = own.chain(port).chain(trusts).chain(hidden).collect();
+    let files = release.app.files.keys().enumerate().map(|(index, path)| {
+        json!({ "name": FILES_VOLUME, "mountPath": path, "subPath": file_key(index), "readOnly": true })
+    });
+    let platform = json!({ "name": "platform", "mountPath": "/etc/ennead", "readOnly": true });
+    let mounts: Vec<Value> = [platform, shell::mount()].into_iter().chain(files).collect();
     let memory = format!("{}Mi", release.app.memory_mib);
     let cpu = format!("{}m", release.app.cpu_millis);
     let mut container = json!({
@@ -420,9 +431,7 @@ fn container(release: &Release<'_>) -> Value {
             "requests": { "memory": memory, "cpu": cpu, "ephemeral-storage": "0" },
             "limits": { "memory": memory, "ephemeral-storage": format!("{}Gi", release.app.disk_gib) },
         },
-        "volumeMounts": [
-            { "name": "platform", "mountPath": "/etc/ennead", "readOnly": true }, shell::mount(),
-        ],
+        "volumeMounts": mounts,
         // With raw sockets, a pod could use its neighbours' addresses, and so get round the limits for each pod.
         "securityContext": { "allowPrivilegeEscalation": false, "capabilities": { "drop": ["NET_RAW"] } },
     });
@@ -430,6 +439,32 @@ fn container(release: &Release<'_>) -> Value {
         container["command"] = json!(shell::run(&verbatim(&stoppable(command))));
     }
     container
+}
+
+/// Returns a value in which Kubernetes fills in the variables, so that passwords stay in the Secret.
+fn for_kubernetes(release: &Release<'_>, value: &str) -> String {
+    let convert = |piece| match (piece, release.app.port) {
+        (Piece::Text(text), _) => verbatim(text),
+        (Piece::Variable(variables::PORT), Some(port)) => port.to_string(),
+        (Piece::Variable(name), _) => format!("$({name})"),
+    };
+    variables::pieces(value).into_iter().map(convert).collect()
+}
+
+/// Returns the key in a release's secrets under which the text of one of its `files` is.
+pub fn file_key(index: usize) -> String {
+    format!("ENNEAD_FILE_{index}")
+}
+
+/// Returns the spec of a pod with a container of a release.
+fn pod_with_files(release: &Release<'_>, container: &Value) -> Value {
+    let mut pod = pod(container);
+    if let Some(volumes) = pod["volumes"].as_array_mut().filter(|_| !release.app.files.is_empty()) {
+        // Some of them are scripts.
+        let secret = json!({ "secretName": secret_object_name(release), "defaultMode": 0o555 });
+        volumes.push(json!({ "name": FILES_VOLUME, "secret": secret }));
+    }
+    pod
 }
 
 /// Changes a shell command so that SIGTERM reaches its programs: a shell that is a container's first process ignores

@@ -7,6 +7,8 @@ use crate::Context;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = super::secrets::check(context);
+    findings
+        .extend(context.fleet.apps.values().flat_map(|app| super::variables::check(context, app)));
     let has = |component: &str| context.fleet.running(component).next().is_some();
     if has(NAME) && !has("kubelet") {
         let message = "no node runs kubelet, so no pod can run";

@@ -12,6 +12,7 @@ mod secrets;
 pub mod shell;
 mod spec;
 mod spread;
+pub mod variables;
 
 pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
-use super::{HOLD_PORT, NAME, PORT, USER, host};
+use super::{HOLD_PORT, NAME, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, USER, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::kubelet::PODS_ADDRESS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -20,6 +20,9 @@ const ROUTE_PATH: &str = "/etc/ennead-pooler/route.cfg";
 const KEY_PATH: &str = "/etc/ennead-pooler/pooler.pem.key";
 /// The port on loopback that leads to the primary.
 const ROUTE_PORT: u16 = 5004;
+/// How many sessions a worker's pods may have with the primary, and with replicas. The pooler needs the remaining connections.
+const SESSIONS_MAX: u32 = 1500;
+const ROUTE_SOCKET: &str = "/var/lib/ennead-pooler/route.sock";
 const SECRET: &str = "pooler-lookup";
 
 const OWN: Purpose<'static> = Purpose {
@@ -46,6 +49,10 @@ struct Route<'a> {
     node: &'a Node,
     instances: Vec<&'a Node>,
 }
+
+#[derive(Template)]
+#[template(path = "pooler/templates/hold", escape = "none")]
+struct Hold;
 
 fn config(context: &Context<'_>) -> String {
     let shares = Shares::of(context);
@@ -74,6 +81,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         secret_file(USERS_PATH, users, "root", USER),
         file(ROUTE_PATH, render(&route)),
         script("/etc/ennead-pooler/console", console),
+        script("/etc/ennead-pooler/hold", render(&Hold)),
         system(".service", include_str!("templates/pooler.service")),
         system("-route.service", include_str!("templates/route.service")),
         system("-hold.socket", include_str!("templates/hold.socket")),
@@ -100,6 +108,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     ];
     units.extend(own);
     let answers = |address: &str, port| Condition::Tcp { address: format!("{address}:{port}") };
+    let sessions = postgres::Limits::of(context).for_one_pod;
     let client = format!("postgresql-client-{}", context.options.postgres.version);
     Declaration {
         packages: vec!["haproxy".to_owned(), "pgbouncer".to_owned(), client],
@@ -108,7 +117,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             home: "/nonexistent".into(),
             groups: Vec::new(),
         }],
-        directories: vec![directory(OWN.directory, "root", USER, 0o750)],
+        directories: vec![
+            directory(OWN.directory, "root", USER, 0o750),
+            directory("/var/lib/ennead-pooler", USER, USER, 0o700),
+        ],
         certificates: vec![certificate],
         secrets: vec![SecretRequest {
             name: SECRET.to_owned(),
@@ -122,6 +134,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ports: vec![
             tcp(PORT, Peers::Own, "the primary for pods")
                 .for_containers_up_to(context.options.pgbouncer.clients_max),
+            tcp(SESSIONS_PORT, Peers::Own, "pods' sessions").for_containers_up_to(sessions),
+            tcp(READ_SESSIONS_PORT, Peers::Own, "pods' sessions with replicas")
+                .for_containers_up_to(sessions),
             tcp(HOLD_PORT, peers(&[postgres::NAME]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],

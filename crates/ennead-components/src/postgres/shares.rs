@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
-use ennead_model::Finding;
+use ennead_model::{App, Finding, Pooling};
 
 use super::{APP, connections_max};
 use crate::kubernetes::apps::LOGIN_DIGITS;
 use crate::render::render;
 use crate::{Context, pooler, supabase};
+
+/// Fewer sessions for a replica are worth a warning: SQLAlchemy and Rails keep 5 open by default.
+const SESSIONS_LEAST: u32 = 5;
 
 /// How many connections the logins of each database may have.
 #[derive(Template)]
@@ -93,4 +96,30 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         findings.push(Finding::error("postgres-connections", place, message).hint(hint));
     }
     findings
+        .extend(shares.named.iter().filter_map(|(name, share)| sessions(context, name, *share)));
+    findings
+}
+
+/// Says how many sessions each replica of a database's applications may open; `None` if they all use the pooler.
+fn sessions(context: &Context<'_>, database: &str, share: u32) -> Option<Finding> {
+    let apps = context.fleet.apps.values().filter(|app| app.database.as_deref() == Some(database));
+    let (pooled, direct): (Vec<&App>, Vec<&App>) =
+        apps.partition(|app| app.pooling == Pooling::Transaction);
+    let place = format!("apps.{}.database", direct.first()?.name);
+    let poolers = context.fleet.running(pooler::NAME).count();
+    let pools = Shares::pool(share, poolers) * u32::try_from(poolers).unwrap_or_default();
+    let left = if pooled.is_empty() { share } else { share.saturating_sub(pools) };
+    let running = |app: &&App| if app.schedule.is_some() { 1 } else { app.replicas };
+    let replicas: u32 = direct.iter().map(running).sum();
+    // A database's applications are deployed one at a time. Old replicas keep their sessions while they stop.
+    let new = direct.iter().map(running).max()?;
+    let (usual, in_deploy) = (left.checked_div(replicas)?, left / (replicas + new));
+    let message = format!(
+        "{database} has {left} connections: {usual} for each replica, {in_deploy} during a deploy"
+    );
+    if in_deploy >= SESSIONS_LEAST {
+        return Some(Finding::note("database-sessions", place, message));
+    }
+    let hint = "raise `connections` of [components.postgres], or use pooling = \"transaction\"";
+    Some(Finding::warning("database-sessions", place, message).hint(hint))
 }

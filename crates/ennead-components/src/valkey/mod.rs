@@ -9,9 +9,10 @@ mod users;
 
 pub use plan::console;
 pub use spec::Options;
+pub use users::ADMIN_SECRET;
 pub(crate) use users::cache_secret;
 pub(crate) use users::host;
-pub use users::{ADMIN_SECRET, url};
+pub(crate) use users::variables;
 
 use crate::{Component, Context};
 

@@ -51,11 +51,24 @@ pub(super) fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
     secrets
 }
 
-/// Returns the value of `REDIS_URL`. It leads to the primary through the worker's own load balancer. `secret` reads a
+/// Returns `REDIS_URL` and its parts. They lead to the primary through the worker's own load balancer. `secret` reads a
 /// secret from the vault.
-pub fn url(context: &Context<'_>, name: &AppName, secret: impl Fn(&str) -> String) -> String {
+pub(crate) fn variables(
+    context: &Context<'_>,
+    name: &AppName,
+    secret: impl Fn(&str) -> String,
+) -> [(String, String); 6] {
     let (user, password) = (user_name(name), secret(&cache_secret(name)));
-    format!("redis://{user}:{password}@{}:{PORT}/{}", host(context), database(name))
+    let (host, database) = (host(context), database(name));
+    [
+        ("REDIS_URL", format!("redis://{user}:{password}@{host}:{PORT}/{database}")),
+        ("REDIS_HOST", host),
+        ("REDIS_PORT", PORT.to_string()),
+        ("REDIS_USERNAME", user),
+        ("REDIS_PASSWORD", password),
+        ("REDIS_DB", database.to_string()),
+    ]
+    .map(|(variable, value)| (variable.to_owned(), value))
 }
 
 /// Returns the host name of the cache for pods.

@@ -19,9 +19,11 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::{TELL_EVERY, say_with_time};
 use crate::session::Session;
+use crate::ui;
 
 /// Timeout for each replica of a new version to become ready: some programs load for minutes.
 const ROLLOUT_MAX: Duration = Duration::from_mins(10);
+const WAITING_LOG_LINES: &str = "--tail=8";
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(300);
 
@@ -169,6 +171,7 @@ impl Cluster {
         // Both timeouts start again for each replica.
         let (mut watch, mut stuck, mut pod) =
             (Stopwatch::start(), Stopwatch::start(), String::new());
+        let mut shown = String::new();
         loop {
             let ended = wait_sparingly(self.timing.look, PAUSE, || async {
                 match look().await {
@@ -205,7 +208,21 @@ impl Cluster {
                 "{app}: not ready yet ({} s): {why}",
                 watch.elapsed().as_secs()
             ));
+            if matches!(wait.state, PodState::Runs { .. }) {
+                self.show_new_lines(app, &wait.pod, &mut shown).await;
+            }
         }
+    }
+
+    /// Prints the last lines of a pod's log, without those that were printed the time before.
+    async fn show_new_lines(&self, app: &AppName, pod: &str, shown: &mut String) {
+        if pod.is_empty() {
+            return;
+        }
+        let log = self.kubectl(&["logs", pod, WAITING_LOG_LINES]).await.unwrap_or_default();
+        let new = log.lines().filter(|line| !shown.lines().any(|old| old == *line));
+        new.for_each(|line| ui::say(format!("  {app}: {line:.300}")));
+        *shown = log;
     }
 
     /// Finds out why a pod is not ready: from its program's answer to a request, or from the pod's last event.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use ennead_components::Context;
 use ennead_components::kubernetes::apps;
+use ennead_components::kubernetes::variables::{self, Piece};
 use ennead_model::reference::resolve_text;
 use ennead_model::{App, Inventory, Ref, RefKind, RefResolver as _, sha256_hex};
 use futures::{StreamExt as _, stream};
@@ -98,13 +99,33 @@ fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     for (name, value) in apps::platform_variables(&context, app, of_vault) {
         secrets.entry(name).or_insert(value);
     }
+    let mut known = secrets.clone();
+    known.extend(app.port.map(|port| (variables::PORT.to_owned(), port.to_string())));
+    let mut environment = known.clone();
     for (name, value) in &app.environment {
-        let resolved = resolve_text(value, session.vault()).or_exit(Exit::Internal)?;
-        if resolved != *value {
-            secrets.insert(name.clone(), resolved);
+        let expanded = expand(session, value, &known)?;
+        // Kubernetes fills in the other values itself.
+        if value.contains("@{") {
+            secrets.insert(name.clone(), expanded.clone());
         }
+        environment.insert(name.clone(), expanded);
     }
+    let project = session.spec_path().parent().unwrap_or(".".into());
+    secrets.extend(super::files::read(project, app, &environment)?);
     let authorities = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
     let authorities = sha256_hex(authorities.or_exit(Exit::Internal)?);
     Ok(Settings { app: app.clone(), host: apps::host(&context, app), authorities, secrets })
+}
+
+/// Returns a value of the environment with its variables and secrets filled in.
+fn expand(
+    session: &Session,
+    value: &str,
+    known: &BTreeMap<String, String>,
+) -> Result<String, CommandError> {
+    let fill_in = |piece| match piece {
+        Piece::Text(text) => resolve_text(text, session.vault()).or_exit(Exit::Internal),
+        Piece::Variable(name) => Ok(known.get(name).cloned().unwrap_or_default()),
+    };
+    variables::pieces(value).into_iter().map(fill_in).collect()
 }

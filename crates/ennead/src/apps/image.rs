@@ -148,7 +148,7 @@ async fn build(
 
 /// Returns the real paths of a build's context and Dockerfile. The spec may name any place, but the application's author
 /// makes the links: they must stay in the project, or in the context.
-fn follow_links(
+pub(super) fn follow_links(
     project: &Utf8Path,
     context: &Utf8Path,
     dockerfile: &Utf8Path,
@@ -252,16 +252,28 @@ async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
     })
 }
 
-/// Refuses images with volumes: each replica would have its own volume, and lose it when it ends.
+/// Refuses images with volumes, unless the spec says that their files may be lost: each replica has its own, until it ends.
 fn refuse_volumes(app: &App, facts: &Value) -> Result<(), CommandError> {
     let volumes = facts["OCIv1"]["config"]["Volumes"].as_object().into_iter().flatten();
-    let is_kept = |path: &&String| !EPHEMERAL.contains(&path.trim_end_matches('/'));
-    let Some(path) = volumes.map(|(path, _)| path).find(is_kept) else { return Ok(()) };
+    let accepted = || app.ephemeral.iter().map(String::as_str);
+    let may_be_lost = |path: &str| {
+        EPHEMERAL
+            .into_iter()
+            .chain(accepted())
+            .any(|folder| Utf8Path::new(path) == Utf8Path::new(folder))
+    };
+    let kept: Vec<&str> =
+        volumes.map(|(path, _)| path.as_str()).filter(|path| !may_be_lost(path)).collect();
+    if kept.is_empty() {
+        return Ok(());
+    }
     let message = format!(
-        "{}: the image keeps files in {path} (VOLUME), which an application here would lose",
-        app.name
+        "{}: the image keeps files in {} (VOLUME), which a replica loses when it stops",
+        app.name,
+        kept.join(", ")
     );
-    Err(CommandError::new(Exit::Usage, message).hint(format!(
-        "keep them in the database or in an object store, and remove VOLUME {path} from the Dockerfile"
-    )))
+    let all: Vec<&str> = accepted().chain(kept).collect();
+    Err(CommandError::new(Exit::Usage, message)
+        .hint("keep files that must last in the database or in a bucket")
+        .hint(format!("then add this line to [apps.{}]: ephemeral = {all:?}", app.name)))
 }

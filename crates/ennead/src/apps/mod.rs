@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod deploy;
 mod dockerfile;
+mod files;
 pub(crate) mod image;
 pub(crate) mod listing;
 mod migration;

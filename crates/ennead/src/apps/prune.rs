@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{DATABASE_URL, migration_name};
-use ennead_model::{App, AppSource, Backends, Route};
+use ennead_model::{App, AppSource, Backends, Pooling, Route};
 
 use super::cluster::Cluster;
 use super::objects::{Kind, Objects};
@@ -57,6 +57,9 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         secrets: Vec::new(),
         database: variable(DATABASE_URL).and_then(|url| Some(url.rsplit_once('/')?.1.to_owned())),
         cache: variable("REDIS_URL").and_then(cache),
+        pooling: Pooling::None,
+        ephemeral: Vec::new(),
+        files: BTreeMap::new(),
         extensions: Vec::new(),
         migrate: None,
         lock_timeout_s: None,

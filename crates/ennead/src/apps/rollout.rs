@@ -95,6 +95,7 @@ pub(super) fn of_job(seen: &Objects) -> Rollout {
     }
     let runs = || Wait {
         state: PodState::Runs { probe: Vec::new() },
+        pod: seen.pods.first().map(|pod| pod.metadata.name.clone()).unwrap_or_default(),
         ..Wait::of("its command is still running")
     };
     Rollout::Waits(seen.pods.iter().find_map(unready).unwrap_or_else(runs))

@@ -16,6 +16,7 @@ source = "visits"
 port = 8080
 path = "/visits"
 database = "visits"
+pooling = "transaction"
 migrate = "/visits migrate"
 "#;
 

@@ -44,8 +44,6 @@ TEMPLATES = [
 ]
 ROOT_URLCONF = "mysite.urls"
 DATABASES = {"default": dj_database_url.config(default="sqlite:///db.sqlite3")}
-# The pooler gives each transaction another connection.
-DATABASES["default"]["DISABLE_SERVER_SIDE_CURSORS"] = True
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 USE_TZ = True
 

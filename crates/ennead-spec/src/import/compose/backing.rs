@@ -139,6 +139,9 @@ impl Backing<'_> {
                 Some(Part::Port) => port,
                 Some(Part::User) => user,
                 Some(Part::Password) => password,
+                Some(Part::Name) if !self.is_database() && text.parse::<u32>().is_ok() => {
+                    "${REDIS_DB}"
+                }
                 _ if !self.is_database() => return None,
                 Some(Part::Url) if text.is_empty() && hidden(value).is_some() => "${DATABASE_URL}",
                 Some(Part::Name) => "${PGDATABASE}",
@@ -206,7 +209,7 @@ impl Backing<'_> {
         if self.is_database() {
             self.add_database(table);
         } else if self.has_part(Part::Host) {
-            table.ask("the cache needs a user name, a password and the number of its database: give the program ${REDIS_URL}, or else ${REDIS_USERNAME}, ${REDIS_PASSWORD} and the number at the end of that URL");
+            table.ask("the cache needs a user name, a password and the number of its database: give the program ${REDIS_URL}, or else ${REDIS_USERNAME}, ${REDIS_PASSWORD} and ${REDIS_DB}");
         }
     }
 

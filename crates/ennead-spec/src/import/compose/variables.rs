@@ -18,7 +18,7 @@ const OURS: [(&str, &str); 2] = [
         "database",
         "DATABASE_URL DIRECT_DATABASE_URL READ_DATABASE_URL PGHOST PGPORT PGUSER PGPASSWORD PGDATABASE PGSSLMODE",
     ),
-    ("cache", "REDIS_URL REDIS_HOST REDIS_PORT REDIS_USERNAME REDIS_PASSWORD"),
+    ("cache", "REDIS_URL REDIS_HOST REDIS_PORT REDIS_USERNAME REDIS_PASSWORD REDIS_DB"),
 ];
 /// Last words of variables whose values only happen to be names of services: `DB_TYPE=postgres`.
 const CHOICES: &str = "type driver engine client connection adapter dialect backend provider vendor store storage \

@@ -1,0 +1,74 @@
+//! Configuration files from beside the spec, which replicas get with their variables filled in.
+
+use std::collections::BTreeMap;
+
+use camino::Utf8Path;
+use ennead_components::kubernetes::apps::file_key;
+use ennead_host::files;
+use ennead_model::App;
+
+use super::image::follow_links;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+
+/// Limit for all files of an application. Kubernetes notes what was applied in an annotation of at most 256 KiB.
+const KIB_MAX: usize = 100;
+const PLACEHOLDER: &str = "@{env:";
+
+/// Returns the texts of an application's files, each under its [`file_key`]. Whoever wrote a file may not be trusted with
+/// the vault, so it can contain only `variables`, which the application gets anyway.
+pub(super) fn read(
+    project: &Utf8Path,
+    app: &App,
+    variables: &BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, CommandError> {
+    let mut texts = BTreeMap::new();
+    for (index, source) in app.files.values().enumerate() {
+        let path = project.join(source);
+        let refuse =
+            |why: String| CommandError::new(Exit::Usage, format!("{}: {path} {why}", app.name));
+        if !path.is_file() {
+            return Err(refuse("is not a file".to_owned())
+                .hint("`files` names single files, relative to the folder of the spec"));
+        }
+        let (_, real) = follow_links(project, project, &path)?;
+        let text = files::read_text(&real).ok().flatten().filter(|text| !text.contains('\0'));
+        let text = text.ok_or_else(|| {
+            refuse("is not readable text".to_owned()).hint("put other files into the image")
+        })?;
+        let filled = fill_in(&text, variables).map_err(|name| {
+            refuse(format!("contains the variable {name:.60}, which the application does not have"))
+                .hint("add it to `secrets` or `environment`")
+        })?;
+        texts.insert(file_key(index), filled);
+    }
+    if texts.values().map(String::len).sum::<usize>() > KIB_MAX * 1024 {
+        let message = format!("{}: its `files` are larger than {KIB_MAX} KiB", app.name);
+        return Err(CommandError::new(Exit::Usage, message).hint("put large files into the image"));
+    }
+    Ok(texts)
+}
+
+/// Replaces each `@{env:NAME}`, or returns the first unknown name.
+fn fill_in<'a>(text: &'a str, variables: &BTreeMap<String, String>) -> Result<String, &'a str> {
+    let mut parts = text.split(PLACEHOLDER);
+    let mut filled = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once('}').ok_or(part)?;
+        filled.extend([variables.get(name).ok_or(name)?, rest]);
+    }
+    Ok(filled)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_gets_only_the_applications_own_variables() {
+        let variables = BTreeMap::from([("KEY".to_owned(), "@{env:OTHER}".to_owned())]);
+        let filled = fill_in("@{env:KEY} ${host} @{secret:valkey-admin}", &variables);
+        assert_eq!(filled.unwrap(), "@{env:OTHER} ${host} @{secret:valkey-admin}");
+        assert_eq!(fill_in("@{env:OTHER}", &variables), Err("OTHER"));
+    }
+}
