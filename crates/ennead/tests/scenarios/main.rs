@@ -21,6 +21,7 @@ mod core;
 mod deploy;
 mod disks;
 mod doors;
+mod drivers;
 mod examples;
 mod harm;
 mod intruder;
@@ -50,6 +51,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("backups", backups::run),
     ("changes", changes::run),
     ("disks", disks::run),
+    ("drivers", drivers::run),
     ("examples", examples::run),
     ("harm", harm::run),
     ("intruder", intruder::run),

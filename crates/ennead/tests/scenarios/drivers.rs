@@ -1,0 +1,85 @@
+//! Runs the programs of `tests/drivers` with real sessions and through the pooler. The guide's table must be what they print.
+
+use std::path::PathBuf;
+use std::process::{Command, ExitCode};
+
+use super::checks::Checks;
+use super::intruder::deploy_pages;
+use super::lab::{TestLab, in_repository, require_packages};
+use crate::support::Answer;
+
+const CA_PATH: &str = "/etc/ennead/ca.pem";
+
+/// Where the drivers stay between runs.
+const INSTALLED: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/drivers");
+
+/// Resolves names as the pod does, and runs its arguments in the network namespace `$0`.
+const AS_THE_POD: &str = r#"mount --bind resolv.conf /etc/resolv.conf && mount --bind hosts /etc/hosts && exec nsenter --net="$0" "$@""#;
+
+pub(super) fn run() -> ExitCode {
+    let mut checks = Checks::new(TestLab::new("drivers", include_str!("drivers.toml")));
+    checks.require("the drivers are installed", |_| {
+        require_packages(&["default-jdk-headless", "libpostgresql-jdbc-java"]);
+        output(Command::new(script("install")).arg(INSTALLED));
+    });
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("two applications are deployed", deploy_pages);
+    checks.run("with sessions, drivers do what the guide says", |lab| {
+        expect_the_guides_rows(lab, "plain", "sessions");
+    });
+    checks.run("through the pooler too", |lab| {
+        // With more connections, the programs could not force a client from one to the other.
+        lab.on_ok("rest", "grep '^pooled = .* pool_size=2 ' /etc/ennead-pooler/pgbouncer.ini");
+        expect_the_guides_rows(lab, "pooled", "pooler");
+    });
+    checks.finish()
+}
+
+/// Runs the drivers as an application, and compares their rows with those that the guide has for this `way`.
+fn expect_the_guides_rows(lab: &TestLab, app: &str, way: &str) {
+    let in_pod = |command: &[&str]| {
+        let exec = [&["exec", app, "--", "/ennead/busybox"], command].concat();
+        lab.place.ennead(&exec).expect_code(0).out
+    };
+    for path in ["/etc/resolv.conf", "/etc/hosts", CA_PATH] {
+        lab.place.put(path.rsplit('/').next().unwrap(), &in_pod(&["cat", path]));
+    }
+    let variables = in_pod(&["env"]).replace(CA_PATH, "ca.pem");
+    let network = find_namespace(in_pod(&["readlink", "/proc/self/ns/net"]).trim());
+    let seen = output(
+        Command::new("unshare")
+            .current_dir(lab.place.path())
+            .env_clear()
+            .envs(variables.lines().filter_map(|line| line.split_once('=')))
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .args(["--mount", "sh", "-c", AS_THE_POD])
+            .args([network, script("run")])
+            .args([INSTALLED, way]),
+    );
+    let promised = rows_of_the_guide(way);
+    assert!(seen.out == promised, "the guide:\n{promised}seen:\n{}{}", seen.out, seen.err);
+}
+
+fn rows_of_the_guide(way: &str) -> String {
+    let guide = std::fs::read_to_string(in_repository("docs/guide/database.md")).unwrap();
+    let (_, section) = guide.split_once("# Sessions or a pooler\n").unwrap();
+    let section = section.split("\n#").next().unwrap();
+    section.split_inclusive('\n').filter(|line| line.starts_with(&format!("| {way} |"))).collect()
+}
+
+/// Returns a path on this machine for a network namespace such as `net:[4026532001]`.
+fn find_namespace(name: &str) -> PathBuf {
+    let processes = std::fs::read_dir("/proc").unwrap().flatten();
+    let mut paths = processes.map(|process| process.path().join("ns/net"));
+    let found = paths.find(|path| path.read_link().is_ok_and(|link| link.as_os_str() == name));
+    found.unwrap_or_else(|| panic!("no process is in {name}"))
+}
+
+fn script(name: &str) -> PathBuf {
+    in_repository("crates/ennead/tests/drivers").join(name)
+}
+
+#[track_caller]
+fn output(command: &mut Command) -> Answer {
+    Answer::from(command.output().unwrap()).expect_code(0)
+}
