@@ -58,9 +58,9 @@ pub(crate) fn before_every_start(
     root: &Utf8Path,
     record: &ServerRecord,
     private_networks: &[String],
-    name_servers: Option<String>,
+    name_servers: &str,
 ) -> Result<(), Cause> {
-    name_servers.map_or(Ok(()), |text| put(root, "/etc/resolv.conf", text, 0o644))?;
+    put(root, "/etc/resolv.conf", name_servers.to_owned(), 0o644)?;
     let seed = &record.seed;
     // Without its template, cloud-init leaves the file alone.
     if let Ok(template) = read(root, "etc/cloud/templates/hosts.debian.tmpl")

@@ -188,10 +188,10 @@ impl Inner {
         let prepared = first_start::prepare(&place, &name, record);
         let connected = network::connect(&self.place, record);
         let ((), private_networks) = tokio::try_join!(prepared, connected)?;
-        let name_servers = super::egress::name_servers(&self.place.state)?;
+        let name_servers = super::egress::name_servers(&self.place)?;
         // A full disk must not keep a server from starting.
         if let Err(why) =
-            first_start::before_every_start(&place.root(), record, &private_networks, name_servers)
+            first_start::before_every_start(&place.root(), record, &private_networks, &name_servers)
         {
             tracing::warn!(server = record.seed.name, %why, "its boot is not prepared");
         }
