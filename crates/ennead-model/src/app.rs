@@ -27,6 +27,9 @@ pub struct Build {
     pub target: Option<String>,
     /// Values for the Dockerfile's `ARG`s.
     pub args: BTreeMap<String, String>,
+    /// The IDs of the secrets that `RUN --mount=type=secret` can use.
+    #[serde(default)]
+    pub secrets: Vec<String>,
 }
 
 /// What an application's connections to its database are.
@@ -105,6 +108,20 @@ impl App {
     /// Returns the path for health checks.
     pub fn health(&self) -> &str {
         self.health.as_deref().unwrap_or("/")
+    }
+
+    /// Returns the IDs of the secrets for its build.
+    pub fn build_secrets(&self) -> &[String] {
+        match &self.source {
+            AppSource::Build(build) => &build.secrets,
+            AppSource::Image(_) => &[],
+        }
+    }
+
+    /// Returns its secret variables, and the secrets for its build that are not among them.
+    pub fn all_secrets(&self) -> impl Iterator<Item = &String> {
+        let for_build = self.build_secrets().iter().filter(|id| !self.secrets.contains(id));
+        self.secrets.iter().chain(for_build)
     }
 
     /// Returns the name of one of its secrets in the vault.

@@ -197,6 +197,25 @@ pub enum CloudAction {
         floating_ips: Vec<String>,
         labels: BTreeMap<String, String>,
     },
+    /// A name in a zone has a CNAME record with this target.
+    SetAlias {
+        /// The zone's name.
+        zone: String,
+        /// The name relative to the zone.
+        name: String,
+        /// A full name, without a final dot.
+        target: String,
+        /// The TTL of a new record, in seconds.
+        ttl_s: u32,
+        labels: BTreeMap<String, String>,
+    },
+    /// The CNAME record of a name in a zone is deleted.
+    DeleteAlias {
+        /// The zone's name.
+        zone: String,
+        /// The name relative to the zone.
+        name: String,
+    },
     /// A name in a zone has this TTL.
     SetRecordsTtl {
         /// The zone's name.
@@ -332,6 +351,9 @@ impl CloudAction {
             Self::CreateRecords { zone, name, floating_ips, .. } => {
                 format!("point {name} in zone {zone} to {}", floating_ips.join(", "))
             }
+            Self::SetAlias { zone, name, target, .. } => {
+                format!("point {name} in zone {zone} to {target}")
+            }
             Self::SetRecordsTtl { zone, name, ttl_s } => {
                 format!("set the TTL of {name} in zone {zone} to {ttl_s} s")
             }
@@ -344,7 +366,9 @@ impl CloudAction {
             }
             Self::DeleteFloatingIp { name } => format!("delete floating IP {name} and its address"),
             Self::DeleteVolume { name } => format!("delete volume {name} and its data"),
-            Self::DeleteRecords { zone, name } => format!("delete {name} in zone {zone}"),
+            Self::DeleteRecords { zone, name } | Self::DeleteAlias { zone, name } => {
+                format!("delete {name} in zone {zone}")
+            }
             Self::DeleteZone { name } => format!("delete zone {name}"),
             _ => String::new(),
         }

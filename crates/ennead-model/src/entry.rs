@@ -79,6 +79,13 @@ pub struct Volume {
 }
 
 impl Fleet {
+    /// Returns the host names of the routes that are open to the internet.
+    pub fn public_hosts(&self) -> BTreeSet<&str> {
+        let of_apps = self.apps.values().filter(|app| app.is_public());
+        let routes = self.routes.values().chain(of_apps.filter_map(|app| app.route.as_ref()));
+        routes.flat_map(|route| &route.hosts).map(String::as_str).collect()
+    }
+
     /// Returns the nodes of a site that can hold an entry's floating IP, ordered by name. A new floating IP goes to
     /// the first one.
     pub fn holders<'a>(

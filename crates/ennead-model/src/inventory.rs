@@ -82,7 +82,7 @@ pub struct VolumeFacts {
 }
 
 /// A DNS zone as the cloud reports it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneFacts {
     /// The cloud's ID.
     pub id: u64,
@@ -91,6 +91,12 @@ pub struct ZoneFacts {
     /// Address records by name relative to the zone: those of the platform, and others with a name that the platform
     /// wants.
     pub records: BTreeMap<String, RecordFacts>,
+    /// The platform's CNAME records: the full name of the target, by name relative to the zone.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub aliases: BTreeMap<String, String>,
+    /// The host names of routes that have other records, relative to the zone.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub occupied: BTreeSet<String>,
 }
 
 /// The address records of one name.

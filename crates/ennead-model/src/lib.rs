@@ -42,5 +42,5 @@ pub use order::{Condition, NodeAction, NodeOrder, OnChange};
 pub use outcome::{ActionReport, NodeReport, Outcome};
 pub use plan::{Blocked, Gate, Plan, Risk, Step, StepAction, StepId, Task};
 pub use reference::{Fingerprints, Ref, RefKind, RefResolver, ResolveError};
-pub use route::{Backends, Route};
+pub use route::{Backends, HostMatch, Route, wildcard_domain};
 pub use timing::Timing;

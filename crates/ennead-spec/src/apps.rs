@@ -14,9 +14,8 @@ use ennead_model::{
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
 
-use crate::entries::read_name;
 use crate::fleet::named;
-use crate::routes::{check_free, read_path};
+use crate::routes::{check_free, read_hosts, read_path};
 use crate::text::Section;
 
 /// Ports on which every worker serves applications: the node ports of Kubernetes.
@@ -82,7 +81,7 @@ fn refuse_undecided(table: &Section<'_, '_>) {
 fn node_port(route: &Route) -> Option<u16> {
     match route.backends {
         Backends::NodePort(port) => Some(port),
-        Backends::Addresses(_) | Backends::App(_) => None,
+        Backends::Addresses(_) | Backends::App(_) | Backends::Redirect(_) => None,
     }
 }
 
@@ -92,7 +91,7 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
     let route = port.and_then(|_| read_route(table, &name, taken));
     if port.is_none() {
         for key in ["host", "path", "health", "metrics"] {
-            if table.text(key).is_some() {
+            if table.value(key).is_some() {
                 let message = "needs `port`, on which the application answers HTTP";
                 table.note(Finding::error("app-without-port", table.place(key), message));
             }
@@ -150,8 +149,9 @@ fn read_source(table: &Section<'_, '_>) -> Option<AppSource> {
         let args = table.section("build_args").map(|args| args.all_texts()).unwrap_or_default();
         let args = args.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
         let args = args.collect();
+        let secrets = read_build_secrets(table);
         let folder = table.required_text("source", "services/api")?.to_owned();
-        return Some(AppSource::Build(Build { folder, dockerfile, target, args }));
+        return Some(AppSource::Build(Build { folder, dockerfile, target, args, secrets }));
     };
     if table.text("source").is_some() {
         let message = "cannot be combined with `source`";
@@ -160,21 +160,33 @@ fn read_source(table: &Section<'_, '_>) -> Option<AppSource> {
     Some(AppSource::Image(image.to_owned()))
 }
 
+fn read_build_secrets(table: &Section<'_, '_>) -> Vec<String> {
+    let read = |(place, id): (String, &str)| {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+        if id.starts_with(|c: char| c.is_ascii_alphabetic()) && id.chars().all(is_plain) {
+            return Some(id.to_owned());
+        }
+        let hint = "write the `id` of its mount, such as NPM_TOKEN: a letter, then letters, digits, _ and -";
+        table.note(Finding::error("bad-name", place, "is not the ID of a secret").hint(hint));
+        None
+    };
+    table.texts("build_secrets").into_iter().filter_map(read).collect()
+}
+
 fn read_route(table: &Section<'_, '_>, name: &AppName, taken: &mut BTreeSet<u16>) -> Option<Route> {
-    let host = table.text("host");
     // Without both, only other applications can reach it.
-    if host.is_none() && table.text("path").is_none() {
+    if table.value("host").is_none() && table.text("path").is_none() {
         return None;
     }
     // Reads both, even if one is wrong.
     let path = read_path(table, "path");
-    let host = host.map(|host| read_name(table, "host", host).ok_or(())).transpose().ok()?;
+    let hosts = read_hosts(table)?;
     let path = path?;
     let name = RouteName::new(name.as_str()).ok()?;
     let backends = Backends::App(free_port(name.as_str(), taken)?);
     let is_set = |key| table.boolean(key).unwrap_or(false);
     let [strip_path, cors, api_key] = ["strip_path", "cors", "api_key"].map(is_set);
-    Some(Route { name, host, path, strip_path, cors, api_key, backends })
+    Some(Route { name, hosts, path, strip_path, cors, api_key, backends })
 }
 
 /// Derives a port from the application's name, so that it rarely changes when other applications are added or removed.

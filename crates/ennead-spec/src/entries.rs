@@ -148,8 +148,8 @@ fn read_ttl(table: &Section<'_, '_>) -> u32 {
     })
 }
 
-/// Reads a host name. Source: RFC 1123, section 2.1.
-pub(crate) fn read_name(table: &Section<'_, '_>, key: &'static str, text: &str) -> Option<String> {
+/// Returns whether a text is a host name. Source: RFC 1123, section 2.1.
+pub(crate) fn is_name(text: &str) -> bool {
     let is_good = |part: &str| {
         (1..=DNS_PART_CHARS_MAX).contains(&part.len())
             && part.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
@@ -157,11 +157,15 @@ pub(crate) fn read_name(table: &Section<'_, '_>, key: &'static str, text: &str) 
             && !part.ends_with('-')
     };
     let is_number = |part: &str| part.chars().all(|c| c.is_ascii_digit());
-    let good = text.len() <= DNS_CHARS_MAX
+    text.len() <= DNS_CHARS_MAX
         && text.contains('.')
         && text.split('.').all(is_good)
-        && !text.rsplit('.').next().is_some_and(is_number);
-    if good {
+        && !text.rsplit('.').next().is_some_and(is_number)
+}
+
+/// Reads a host name.
+pub(crate) fn read_name(table: &Section<'_, '_>, key: &'static str, text: &str) -> Option<String> {
+    if is_name(text) {
         return Some(text.to_owned());
     }
     let shown: String = text.chars().take(80).collect();

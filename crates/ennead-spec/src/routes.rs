@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
-use ennead_model::{Backends, Finding, Fleet, Route, RouteName};
+use ennead_model::{Backends, Finding, Fleet, Route, RouteName, wildcard_domain};
 
-use crate::entries::read_name;
+use crate::entries::{is_name, read_name};
 use crate::fleet::named;
 use crate::text::Section;
 
@@ -19,21 +19,50 @@ pub(crate) fn read_routes(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<
     }
     for (name, table) in section.sections() {
         let made = named(&table, RouteName::new(name));
-        let host = table.text("host").map(|host| read_name(&table, "host", host));
+        let hosts = read_hosts(&table);
         let path = read_path(&table, "path");
         let backends = read_backends(&table, fleet);
         table.finish();
-        let host = host.map_or(Some(None), |host| host.map(Some));
-        let (Some(name), Some(host), Some(path), Some(backends)) = (made, host, path, backends)
+        let (Some(name), Some(hosts), Some(path), Some(backends)) = (made, hosts, path, backends)
         else {
             continue;
         };
         let [strip_path, cors, api_key] = [false; 3];
-        let route = Route { name: name.clone(), host, path, strip_path, cors, api_key, backends };
+        let route = Route { name: name.clone(), hosts, path, strip_path, cors, api_key, backends };
         check_free(&table, &route, routes.values());
         routes.insert(name, route);
     }
     routes
+}
+
+/// Reads `host`: a name or a list of names, empty if the key is absent. Returns `None` if one is invalid, and reports it
+/// as a finding.
+pub(crate) fn read_hosts(table: &Section<'_, '_>) -> Option<Vec<String>> {
+    let Some(value) = table.value("host") else { return Some(Vec::new()) };
+    let texts = match value.as_array() {
+        Some(list) if list.is_empty() => {
+            let finding = Finding::error("bad-dns-name", table.place("host"), "lists no name");
+            table.note(finding.hint("add a name, or remove the key"));
+            return None;
+        }
+        Some(_) => table.texts("host").into_iter().map(|(_, text)| text).collect(),
+        None => vec![table.text("host")?],
+    };
+    let read = |text: &str| {
+        if !text.contains('*') {
+            return read_name(table, "host", text);
+        }
+        if wildcard_domain(text).is_some_and(is_name) {
+            return Some(text.to_owned());
+        }
+        let shown: String = text.chars().take(80).collect();
+        let message = format!("{shown:?} is not a wildcard");
+        let hint = "write `*.` and a whole name, such as *.example.com";
+        table.note(Finding::error("bad-dns-name", table.place("host"), message).hint(hint));
+        None
+    };
+    let hosts: Vec<String> = texts.iter().copied().filter_map(read).collect();
+    (hosts.len() == texts.len()).then_some(hosts)
 }
 
 /// Reports a route with the same host and path as another.
@@ -42,7 +71,10 @@ pub(crate) fn check_free<'r>(
     route: &Route,
     mut others: impl Iterator<Item = &'r Route>,
 ) {
-    if let Some(other) = others.find(|it| it.host == route.host && it.path == route.path) {
+    let shares_host = |other: &Route| {
+        other.hosts == route.hosts || other.hosts.iter().any(|host| route.hosts.contains(host))
+    };
+    if let Some(other) = others.find(|other| shares_host(other) && other.path == route.path) {
         let message = format!("{} has the same host and path", other.name);
         let hint = "give one of them another host or path";
         table.note(Finding::error("route-taken", table.path(), message).hint(hint));
@@ -66,9 +98,16 @@ pub(crate) fn read_path(table: &Section<'_, '_>, key: &'static str) -> Option<St
 
 fn read_backends(table: &Section<'_, '_>, fleet: &Fleet) -> Option<Backends> {
     let (to, port) = (table.texts("to"), table.integer("node_port"));
-    match (to.is_empty(), port) {
-        (false, None) => read_addresses(table, &to, fleet).map(Backends::Addresses),
-        (true, Some(number)) => {
+    match (to.is_empty(), port, table.text("redirect")) {
+        (true, None, Some(target)) => {
+            if table.value("host").is_none() {
+                table.missing("host", "host = \"www.example.com\", the name that is redirected");
+                return None;
+            }
+            read_name(table, "redirect", target).map(Backends::Redirect)
+        }
+        (false, None, None) => read_addresses(table, &to, fleet).map(Backends::Addresses),
+        (true, Some(number), None) => {
             let port = u16::try_from(number).ok().filter(|port| *port > 0);
             if port.is_none() {
                 let message = format!("{number} is not a port");
@@ -77,8 +116,8 @@ fn read_backends(table: &Section<'_, '_>, fleet: &Fleet) -> Option<Backends> {
             port.map(Backends::NodePort)
         }
         _ => {
-            let message = "needs either `to` or `node_port`";
-            let hint = "write to = [\"10.1.0.21:8080\"], or node_port = 30080 for Kubernetes";
+            let message = "needs one of `to`, `node_port` and `redirect`";
+            let hint = "write to = [\"10.1.0.21:8080\"], node_port = 30080 for Kubernetes, or redirect = \"example.com\"";
             table.note(Finding::error("route-backends", table.path(), message).hint(hint));
             None
         }

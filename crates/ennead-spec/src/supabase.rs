@@ -100,6 +100,6 @@ mod tests {
         assert_eq!((rest.replicas, rest.port), (4, Some(3000)));
         assert_eq!(rest.environment["PGRST_DB_SCHEMAS"], "api");
         assert!(rest.environment["PGRST_DB_URI"].contains("@db.crm.internal:5002/supabase?"));
-        assert_eq!(rest.route.as_ref().unwrap().host.as_deref(), Some("api.example.com"));
+        assert_eq!(rest.route.as_ref().unwrap().hosts, ["api.example.com"]);
     }
 }

@@ -9,6 +9,7 @@
 mod support;
 
 mod lab {
+    mod builds;
     mod faults;
     mod image;
     mod limits;

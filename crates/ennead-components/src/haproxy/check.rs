@@ -17,6 +17,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             "connections_max must be at least 1",
         ));
     }
+    findings.extend(super::hosts::check(context));
     findings.extend(check_acme(&context.options.haproxy));
     for network in context.options.haproxy.proxies.iter().filter(|it| !is_network(it)) {
         let place = "components.haproxy.proxies";

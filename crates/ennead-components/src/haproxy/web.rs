@@ -7,7 +7,7 @@ use std::net::SocketAddrV4;
 use askama::Template;
 use ennead_model::{Backends, Entry, Fleet, Node, NodeAction, Route};
 
-use super::{NAME, Options};
+use super::{NAME, Options, hosts};
 use crate::access::members;
 use crate::action::{directory, file, peers, secret_file, tcp};
 use crate::leaf::{Purpose, leaf};
@@ -40,8 +40,13 @@ const SERVER: Purpose<'static> = Purpose {
 };
 
 struct RouteConfig<'a> {
-    name: &'a str,
-    host: Option<&'a str>,
+    /// The name of its backend.
+    name: String,
+    hosts: Vec<&'a str>,
+    /// Regular expressions for host names.
+    wildcards: Vec<String>,
+    /// The host name to which users are sent instead.
+    redirect: Option<&'a str>,
     path: &'a str,
     servers: Vec<(String, SocketAddrV4)>,
     /// The port on which servers report whether they have a replica.
@@ -63,17 +68,6 @@ struct Prefix<'a> {
     regex: String,
 }
 
-impl RouteConfig<'_> {
-    /// Returns the names of the rules that a request must match, if any.
-    fn condition(&self) -> Option<String> {
-        let host = self.host.map(|_| format!("host_{}", self.name));
-        let path = (self.path != "/").then(|| format!("path_{}", self.name));
-        let people = self.internal.then(|| "in_vpn".to_owned());
-        let rules: Vec<String> = host.into_iter().chain(path).chain(people).collect();
-        (!rules.is_empty()).then(|| rules.join(" "))
-    }
-}
-
 #[derive(Template)]
 #[template(path = "haproxy/templates/web.cfg", escape = "none")]
 struct Config<'a> {
@@ -87,6 +81,8 @@ struct Config<'a> {
     /// The addresses of people on the VPN: their own on a gateway, the gateway's elsewhere.
     people: String,
     routes: Vec<RouteConfig<'a>>,
+    /// Backends in the order in which they are tried, each with its condition.
+    rules: Vec<(String, Option<String>)>,
     options: &'a Options,
 }
 
@@ -111,13 +107,14 @@ pub fn entries<'a>(fleet: &'a Fleet, node: &'a Node) -> impl Iterator<Item = &'a
 pub fn public_names(fleet: &Fleet) -> BTreeSet<&str> {
     let entries =
         fleet.entries.values().filter_map(|entry| Some(entry.dns.as_ref()?.name.as_str()));
-    entries.chain(fleet.all_routes().filter_map(|route| route.host.as_deref())).collect()
+    entries.chain(fleet.all_routes().flat_map(|route| &route.hosts).map(String::as_str)).collect()
 }
 
 /// Returns the servers that answer the requests of a route.
 pub fn backends(context: &Context<'_>, route: &Route) -> Vec<SocketAddrV4> {
     match &route.backends {
         Backends::Addresses(addresses) => addresses.clone(),
+        Backends::Redirect(_) => Vec::new(),
         Backends::NodePort(port) | Backends::App(port) => {
             members(context, WORKERS).map(|node| SocketAddrV4::new(node.address, *port)).collect()
         }
@@ -128,7 +125,7 @@ pub fn backends(context: &Context<'_>, route: &Route) -> Vec<SocketAddrV4> {
 fn health_port(route: &Route) -> Option<u16> {
     match route.backends {
         Backends::App(port) => Some(port + 1),
-        Backends::NodePort(_) | Backends::Addresses(_) => None,
+        Backends::NodePort(_) | Backends::Addresses(_) | Backends::Redirect(_) => None,
     }
 }
 
@@ -144,9 +141,9 @@ pub fn route_ports(context: &Context<'_>, node: &Node) -> Vec<Port> {
 }
 
 pub(super) fn config(context: &Context<'_>) -> String {
-    let mut routes: Vec<RouteConfig<'_>> =
+    let routes: Vec<RouteConfig<'_>> =
         context.fleet.all_routes().map(|route| route_config(context, route)).collect();
-    routes.sort_by_key(|it| (it.host.is_none(), !it.internal, std::cmp::Reverse(it.path.len())));
+    let rules = hosts::rules(context.fleet).into_iter();
     let gateways = vpn::gateways(context.fleet).into_iter().map(|node| node.address.to_string());
     let people: Vec<String> =
         iter::once(context.options.vpn.prefix.to_string()).chain(gateways).collect();
@@ -160,6 +157,7 @@ pub(super) fn config(context: &Context<'_>) -> String {
         has_internal: routes.iter().any(|it| it.internal),
         people: people.join(" "),
         routes,
+        rules: rules.map(|rule| (hosts::backend(rule.route), rule.condition())).collect(),
         options: &context.options.haproxy,
     })
 }
@@ -173,14 +171,28 @@ fn route_config<'a>(context: &'a Context<'_>, route: &'a Route) -> RouteConfig<'
         let name = name.filter(|name| servers.iter().all(|(other, _)| other != name));
         servers.push((name.unwrap_or_else(|| address.to_string()), address));
     }
-    let (name, host, path) = (route.name.as_str(), route.host.as_deref(), route.path.as_str());
+    let path = route.path.as_str();
     let app = context.fleet.apps.values().find(|app| app.route.as_ref() == Some(route));
     let metrics = app.and_then(|app| app.metrics.as_deref()).map(spellings);
     let prefix =
         (route.strip_path && path != "/").then(|| Prefix { path, regex: path.replace('.', "[.]") });
-    let (health_port, cors, api_key) = (health_port(route), route.cors, route.api_key);
-    let internal = app.is_some_and(|app| app.internal);
-    RouteConfig { name, host, path, servers, health_port, prefix, cors, api_key, metrics, internal }
+    RouteConfig {
+        name: hosts::backend(route),
+        hosts: hosts::exact(route).collect(),
+        wildcards: hosts::wildcards(route).collect(),
+        redirect: match &route.backends {
+            Backends::Redirect(target) => Some(target),
+            _ => None,
+        },
+        path,
+        servers,
+        health_port: health_port(route),
+        prefix,
+        cors: route.cors,
+        api_key: route.api_key,
+        metrics,
+        internal: app.is_some_and(|app| app.internal),
+    }
 }
 
 /// Returns a regular expression for all spellings of a path, and of paths below it, that an application may accept:

@@ -89,7 +89,7 @@ impl Release<'_> {
 /// Returns the host name that requests to an application contain. Many frameworks reject requests with other names,
 /// even health checks.
 pub fn host(context: &Context<'_>, app: &App) -> String {
-    let own = app.route.as_ref().and_then(|route| route.host.clone());
+    let own = app.route.as_ref().and_then(ennead_model::Route::main_host);
     let mut entries = context.fleet.entries.values();
     let entry = || entries.find_map(|entry| Some(entry.dns.as_ref()?.name.clone()));
     own.or_else(entry).unwrap_or_else(|| "localhost".to_owned())
@@ -105,8 +105,7 @@ pub(super) fn secret_requests(context: &Context<'_>) -> Vec<SecretRequest> {
     let request = |name, purpose| SecretRequest { name, purpose };
     let of_app = |app: &App| {
         let mut requests: Vec<_> = app
-            .secrets
-            .iter()
+            .all_secrets()
             .map(|it| request(app.secret_name(it), format!("{it} of {}; {UNTIL_SET}", app.name)))
             .collect();
         requests.extend(app.database.as_ref().map(|name| {
@@ -178,6 +177,11 @@ pub fn platform_variables(
         ] {
             variables.insert(variable.to_owned(), value.to_owned());
         }
+    }
+    if context.options.haproxy.acme_contact.is_none() && !context.fleet.entries.is_empty() {
+        // Public names have the platform's own certificate. Unlike `SSL_CERT_FILE`, these keep the usual authorities.
+        let names = ["NODE_EXTRA_CA_CERTS", "DENO_CERT"];
+        variables.extend(names.map(|name| (name.to_owned(), CA_PATH.to_owned())));
     }
     if let Some(name) = &app.cache {
         variables.extend(valkey::variables(context, name, &secret));

@@ -18,7 +18,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         findings.push(Finding::error("foreign-secret", place, message).hint(hint));
     };
     for app in apps.values() {
-        for secret in app.secrets.iter().map(|variable| app.secret_name(variable)) {
+        for secret in app.all_secrets().map(|variable| app.secret_name(variable)) {
             if let Some(owner) = owners.get(&secret) {
                 refuse(app, "secrets", &secret, owner, "rename the variable or the application");
             }

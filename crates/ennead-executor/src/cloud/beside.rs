@@ -8,7 +8,7 @@ use ennead_model::CloudAction;
 use ennead_model::inventory::with_maintenance;
 
 use super::apply::{Cause, Scope};
-use super::observe_zones::ADDRESS;
+use super::observe_zones::{ADDRESS, ALIAS};
 
 /// The file system of new volumes.
 const FILE_SYSTEM: &str = "ext4";
@@ -128,6 +128,21 @@ impl Scope<'_> {
                 };
                 client.ensure_rrset(self.zone_id(zone).await?, &body, owner).await?.changed
             }
+            CloudAction::SetAlias { zone, name, target, ttl_s, labels } => {
+                let record = ResourceRecord { value: format!("{target}."), comment: String::new() };
+                let body = CreateRrSet {
+                    name: name.clone(),
+                    kind: ALIAS.to_owned(),
+                    ttl: Some(*ttl_s),
+                    records: vec![record],
+                    labels: labels.clone(),
+                };
+                self.set_alias(self.zone_id(zone).await?, &body).await?
+            }
+            CloudAction::DeleteAlias { zone, name } => match client.zone_named(zone).await? {
+                Some(zone) => client.ensure_no_rrset(zone.id, (name, ALIAS), owner).await?,
+                None => false,
+            },
             CloudAction::SetRecordsTtl { zone, name, ttl_s } => {
                 let zone = self.zone_id(zone).await?;
                 client.ensure_rrset_ttl(zone, (name, ADDRESS), *ttl_s, owner).await?
@@ -145,6 +160,17 @@ impl Scope<'_> {
             CloudAction::DeleteZone { name } => client.ensure_no_zone(name, owner).await?,
             _ => false,
         })
+    }
+
+    async fn set_alias(&self, zone: u64, wanted: &CreateRrSet) -> Result<bool, Cause> {
+        let found = self.client.ensure_rrset(zone, wanted, &self.owner).await?;
+        if found.object.records == wanted.records {
+            return Ok(found.changed);
+        }
+        self.client
+            .change_records(zone, (&wanted.name, ALIAS), Change::Set, &wanted.records)
+            .await?;
+        Ok(true)
     }
 
     async fn volume_id(&self, name: &str) -> Result<u64, Cause> {

@@ -11,6 +11,8 @@ use super::wanted::WantedNames;
 
 /// The type of DNS records with IPv4 addresses.
 pub(super) const ADDRESS: &str = "A";
+/// The type of DNS records that point to another name.
+pub(super) const ALIAS: &str = "CNAME";
 
 /// Returns the zones that contain wanted names, and the wanted zones, by name; and the labels of others' records
 /// of wanted names, by `records/NAME`.
@@ -22,20 +24,21 @@ pub(super) async fn observe_zones(
     owner: &Owner,
     wanted: &WantedNames,
 ) -> Result<(BTreeMap<String, ZoneFacts>, Vec<(String, Labels)>), CloudError> {
-    if wanted.dns.is_empty() {
+    if wanted.dns.is_empty() && wanted.hosts.is_empty() {
         return Ok(Default::default());
     }
     let matters = |zone: &Zone| {
         wanted.zones.contains(&zone.name)
-            || wanted.dns.iter().any(|name| relative(name, &zone.name).is_some())
+            || wanted.dns.union(&wanted.hosts).any(|name| relative(name, &zone.name).is_some())
     };
     let zones: Vec<Zone> = client.zones("").await?.into_iter().filter(matters).collect();
-    let sets = zones.iter().map(|zone| client.rrsets(zone.id, ADDRESS));
+    let sets = zones.iter().map(|zone| client.all_rrsets(zone.id));
     let sets = futures::future::try_join_all(sets).await?;
     let mut taken = Vec::new();
     for (zone, sets) in zones.iter().zip(&sets) {
         for name in &wanted.dns {
-            let set = sets.iter().find(|set| relative(name, &zone.name) == Some(set.name.as_str()));
+            let mut sets = sets.iter().filter(|set| set.kind == ADDRESS);
+            let set = sets.find(|set| relative(name, &zone.name) == Some(set.name.as_str()));
             let set = set.filter(|set| !owner.owns(&set.labels));
             taken.extend(set.map(|set| (format!("records/{name}"), set.labels.clone())));
         }
@@ -48,7 +51,15 @@ fn facts(zone: Zone, sets: Vec<RrSet>, owner: &Owner, wanted: &WantedNames) -> (
     let is_wanted = |set: &RrSet| {
         wanted.dns.iter().any(|name| relative(name, &zone.name) == Some(set.name.as_str()))
     };
-    let matters = |set: &RrSet| owner.owns(&set.labels) || is_wanted(set);
+    let matters = |set: &RrSet| set.kind == ADDRESS && (owner.owns(&set.labels) || is_wanted(set));
+    let (aliases, sets): (Vec<RrSet>, Vec<RrSet>) =
+        sets.into_iter().partition(|set| set.kind == ALIAS && owner.owns(&set.labels));
+    let alias =
+        |set: RrSet| Some((set.name, set.records.first()?.value.trim_end_matches('.').to_owned()));
+    let aliases = aliases.into_iter().filter_map(alias).collect();
+    let hosts = wanted.hosts.iter().filter_map(|host| relative(host, &zone.name));
+    let occupied =
+        hosts.filter(|host| sets.iter().any(|set| set.name == *host)).map(str::to_owned).collect();
     let record = |set: RrSet| {
         let facts = RecordFacts {
             ours: owner.owns(&set.labels),
@@ -58,6 +69,7 @@ fn facts(zone: Zone, sets: Vec<RrSet>, owner: &Owner, wanted: &WantedNames) -> (
         (set.name, facts)
     };
     let records = sets.into_iter().filter(matters).map(record).collect();
-    let facts = ZoneFacts { id: zone.id, ours: owner.owns(&zone.labels), records };
+    let facts =
+        ZoneFacts { id: zone.id, ours: owner.owns(&zone.labels), records, aliases, occupied };
     (zone.name, facts)
 }

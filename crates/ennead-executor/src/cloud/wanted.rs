@@ -19,8 +19,10 @@ pub struct WantedNames {
     pub servers: BTreeSet<String>,
     pub floating_ips: BTreeSet<String>,
     pub volumes: BTreeSet<String>,
-    /// Full DNS names.
+    /// Full DNS names of entries.
     pub dns: BTreeSet<String>,
+    /// Host names of routes. Others may have records for them.
+    pub hosts: BTreeSet<String>,
     /// Zones that are created if they do not exist.
     pub zones: BTreeSet<String>,
 }
@@ -50,6 +52,7 @@ impl WantedNames {
             floating_ips: addresses.collect(),
             volumes: fleet.volumes.keys().map(|it| volume_name(&fleet.platform, it)).collect(),
             dns: names().map(|dns| dns.name.clone()).collect(),
+            hosts: fleet.all_routes().flat_map(|route| route.hosts.clone()).collect(),
             zones: names().filter_map(|dns| dns.make_zone.clone()).collect(),
         }
     }

@@ -35,6 +35,11 @@ impl Client {
         self.whole_list(&format!("/zones/{zone}/rrsets"), "rrsets", &[("type", kind)]).await
     }
 
+    /// Returns the record sets of all types in a zone.
+    pub async fn all_rrsets(&self, zone: u64) -> Result<Vec<RrSet>, CloudError> {
+        self.whole_list(&format!("/zones/{zone}/rrsets"), "rrsets", &[]).await
+    }
+
     /// Returns a record set.
     pub async fn rrset(
         &self,
@@ -72,9 +77,7 @@ impl Client {
             let Some(found) = self.find_named::<Zone>(name).await? else { return Ok(changed) };
             let zone = owner.take(found)?;
             let path = format!("/zones/{}", zone.id);
-            let sets: Vec<RrSet> =
-                self.whole_list(&format!("{path}/rrsets"), "rrsets", &[]).await?;
-            if sets.iter().any(is_of_others) {
+            if self.all_rrsets(zone.id).await?.iter().any(is_of_others) {
                 return Ok(changed);
             }
             changed = true;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, now, pause_for};
 use ennead_host::files;
+use ennead_model::wildcard_domain;
 use instant_acme::Account;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -145,6 +146,11 @@ impl Certificates {
         let zones = client.zones("").await.map_err(|error| early_failure(chain(&error)))?;
         let account = self.account(acme).await.map_err(|why| Failure::new(ORDER_AGAIN, why))?;
         if zone_of(&zones, name).is_none() {
+            if wildcard_domain(name).is_some() {
+                return Err(early_failure(
+                    "a wildcard needs its DNS zone in the cloud project".to_owned(),
+                ));
+            }
             let thumbprint = account.key_thumbprint();
             self.publish(acme, thumbprint).await.map_err(early_failure)?;
             challenge::require_here(name, thumbprint).await.map_err(early_failure)?;
@@ -237,7 +243,7 @@ fn life_left(pem: &str) -> f64 {
 /// Loads a certificate into the running HAProxy, without closing connections, and stores it for the next start. The
 /// file is written last: if the file has this content, HAProxy has the certificate.
 async fn install(acme: &Acme, name: &str, pem: &str) -> Result<(), String> {
-    let path = acme.folder.join(format!("{name}.pem"));
+    let path = acme.folder.join(format!("{}.pem", name.replace('*', "_")));
     if files::read_text(&path).map_err(|error| chain(&error))?.as_deref() == Some(pem) {
         return Ok(());
     }

@@ -158,6 +158,22 @@ mod tests {
     }
 
     #[test]
+    fn wildcards_need_a_zone_and_redirects_an_end() {
+        let places = |routes: &str| {
+            let text = [preset("compact").unwrap().text, routes].concat();
+            let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
+            let findings = check_spec(&spec, &Places::default()).into_iter();
+            let ours = findings.filter(|it| it.place.starts_with("routes."));
+            ours.map(|it| format!("{} {}", it.code, it.place)).collect::<Vec<_>>()
+        };
+        let all = "[routes.all]\nhost = \"*.example.com\"\nredirect = \"www.example.com\"\n";
+        assert_eq!(places(all), ["redirect-loop routes.all.redirect"]);
+        let www =
+            "[routes.www]\nhost = [\"www.example.com\", \"*.example.org\"]\nnode_port = 30080\n";
+        assert_eq!(places(&[all, www].concat()), ["wildcard-zone routes.www.host"]);
+    }
+
+    #[test]
     fn names_in_the_cloud_are_not_too_long() {
         let long = "a".repeat(60);
         let found = messages(&format!("[volumes.{long}]\nnode = \"seed-1\"\nsize_gb = 10\n"));

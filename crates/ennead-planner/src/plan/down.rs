@@ -42,6 +42,10 @@ pub fn down_plan(platform: &str, inventory: &Inventory) -> Plan {
             let (zone, name) = (zone.clone(), name.clone());
             delete("records", &whole, CloudAction::DeleteRecords { zone, name });
         }
+        for name in facts.aliases.keys() {
+            let action = CloudAction::DeleteAlias { zone: zone.clone(), name: name.clone() };
+            delete("alias", &format!("{name}.{zone}"), action);
+        }
     }
     for name in cloud.networks.keys() {
         delete("network", name, CloudAction::DeleteNetwork { name: name.clone() });

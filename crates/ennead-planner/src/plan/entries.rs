@@ -9,13 +9,14 @@ use ennead_model::{
     StepId, Volume, VolumeFacts,
 };
 
-use super::PlanInput;
 use super::cloud::{CloudPart, owner};
 use super::objects::{floating_ip_labels, floating_ip_name, platform_labels, volume_name};
 use super::step::{cloud_step, object_id, server_id};
+use super::{PlanInput, aliases};
 
 /// Plans floating IPs, names and volumes, after the servers' steps.
 pub(super) fn plan_beside_servers(input: &PlanInput<'_>, part: &mut CloudPart) {
+    aliases::plan_deletions(input, part);
     for entry in input.fleet.entries.values() {
         for site in &entry.sites {
             plan_floating_ip(input, entry, site, part);
@@ -24,6 +25,7 @@ pub(super) fn plan_beside_servers(input: &PlanInput<'_>, part: &mut CloudPart) {
             plan_name(input, entry, dns, part);
         }
     }
+    aliases::plan_aliases(input, part);
     for volume in input.fleet.volumes.values() {
         plan_volume(input, volume, part);
     }
@@ -111,6 +113,7 @@ fn plan_name(input: &PlanInput<'_>, entry: &Entry, dns: &EntryDns, part: &mut Cl
     let floating_ips: Vec<String> = entry.sites.iter().map(of_site).collect();
     let made = |name: &String| object_id("floating-ip", name);
     after.extend(part.planned(floating_ips.iter().map(made).collect()));
+    after.extend(part.planned(vec![aliases::deletion_id(&dns.name)]));
     let labels = platform_labels(platform);
     let action = CloudAction::CreateRecords { zone, name, ttl_s: dns.ttl_s, floating_ips, labels };
     let why = format!("users of {} need its DNS name", entry.name);

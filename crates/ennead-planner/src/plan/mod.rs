@@ -21,6 +21,7 @@
 //! until it can be reached; the next plan decides what it needs. So the response to every crash and
 //! every uncertainty is the same: observe and plan again.
 
+mod aliases;
 mod cloud;
 mod doubt;
 mod down;

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use super::build_secrets::rewrite_mounts;
+
 /// A rewritten Dockerfile, and the files from its here-documents.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Dockerfile {
@@ -117,6 +119,10 @@ pub(super) fn rewrite(
                 }
                 if !documents.is_empty() {
                     instruction = run(rest, &shell, &documents);
+                }
+                let (options, command) = split_options(instruction.trim_start_matches("RUN "));
+                if options.contains("type=secret") {
+                    instruction = rewrite_mounts(options, command);
                 }
             }
             "COPY" | "ADD" => instruction = copy(keyword, rest, documents, &mut out.files, &paths)?,

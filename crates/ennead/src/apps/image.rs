@@ -8,8 +8,10 @@ use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, environment, file
 use ennead_model::AppSource;
 use ennead_model::{App, Build};
 use ennead_spec::Spec;
+use ennead_spec::vault::Vault;
 use serde_json::Value;
 
+use super::build_secrets::BuildSecrets;
 use super::dockerfile::{FILES, bases, rewrite};
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
@@ -39,13 +41,14 @@ pub(crate) async fn make_all(
     global: &Global,
     spec: &Spec,
     apps: &[&App],
+    vault: Option<&Vault>,
 ) -> Result<Vec<String>, CommandError> {
     let mut images: Vec<String> = Vec::new();
     for app in apps {
         let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source);
         let image = match same {
             Some((_, image)) => image.clone(),
-            None => make(global, spec, app).await?,
+            None => make(global, spec, app, vault).await?,
         };
         images.push(image);
     }
@@ -53,12 +56,17 @@ pub(crate) async fn make_all(
 }
 
 /// Builds or pulls the image of an application on this machine, and returns its local ID.
-pub(crate) async fn make(global: &Global, spec: &Spec, app: &App) -> Result<String, CommandError> {
+pub(crate) async fn make(
+    global: &Global,
+    spec: &Spec,
+    app: &App,
+    vault: Option<&Vault>,
+) -> Result<String, CommandError> {
     let built = match &app.source {
         AppSource::Build(source) => {
             let project = global.spec.parent().unwrap_or(".".into());
             say_with_time(&format!("{}: building {}", app.name, project.join(&source.folder)));
-            build(&spec.platform, app, source, project).await?
+            build(&spec.platform, app, source, project, &BuildSecrets::read(app, vault)?).await?
         }
         AppSource::Image(image) => {
             say_with_time(&format!("{}: pulling {image}", app.name));
@@ -79,6 +87,7 @@ async fn build(
     app: &App,
     source: &Build,
     project: &Utf8Path,
+    secrets: &BuildSecrets,
 ) -> Result<String, CommandError> {
     let folder = &project.join(&source.folder);
     let names =
@@ -105,6 +114,7 @@ async fn build(
         files::make_directory(path.parent().unwrap_or(&files)).or_exit(Exit::Internal)?;
         files::write(&path, text).or_exit(Exit::Internal)?;
     }
+    secrets.write(work.path())?;
     let script = work.path().join("sandbox.sh");
     files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
     // Return the ID, because a concurrent build may take over the name.
@@ -129,7 +139,11 @@ async fn build(
         let id = files::read_text(&id).or_exit(Exit::Internal)?.unwrap_or_default();
         return Ok(id.trim().to_owned());
     }
-    let log = output.stdout_text();
+    Err(failed(app, &secrets.hide(&output.stdout_text()), output.status))
+}
+
+/// Prints the last lines of a failed build, and returns its error.
+fn failed(app: &App, log: &str, status: i32) -> CommandError {
     let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
     let last = lines.last().copied().unwrap_or_default().trim_start_matches("Error: ");
     let last = last.trim_start_matches("\": ");
@@ -142,8 +156,8 @@ async fn build(
         format!("{}: the image was not built: {last}", app.name),
     );
     // A failed step can end with the same status.
-    let is_missing = output.status == MISSING && !log.contains("STEP ");
-    Err(if is_missing { error.hint(PACKAGES) } else { error })
+    let is_missing = status == MISSING && !log.contains("STEP ");
+    if is_missing { error.hint(PACKAGES) } else { error }
 }
 
 /// Returns the real paths of a build's context and Dockerfile. The spec may name any place, but the application's author

@@ -34,9 +34,9 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
     let service = seen.services.iter().find(|it| it.metadata.app() == name);
     let route = service.and_then(|service| {
         let port = service.spec.health_check_node_port.checked_sub(1)?;
-        let (host, path, backends) = (None, String::new(), Backends::App(port));
+        let (hosts, path, backends) = (Vec::new(), String::new(), Backends::App(port));
         let name = name.parse().ok()?;
-        Some(Route { name, host, path, strip_path: false, cors: false, api_key: false, backends })
+        Some(Route { name, hosts, path, strip_path: false, cors: false, api_key: false, backends })
     });
     let cache = |url: String| url.strip_prefix("redis://app-")?.split_once(':')?.0.parse().ok();
     Some(App {
@@ -81,7 +81,7 @@ pub(crate) async fn remove(
     super::one_off::end(cluster, super::one_off::APP, name.as_str()).await?;
     let others = || session.spec().fleet.apps.values();
     let is_used = |secret: &str| {
-        others().any(|app| app.secrets.iter().any(|it| app.secret_name(it) == secret))
+        others().any(|app| app.all_secrets().any(|it| app.secret_name(it) == secret))
     };
     let secrets =
         session.vault().secrets().filter(|it| it.purpose.contains(&format!(" of {name};")));

@@ -1,4 +1,5 @@
-//! Configures nodes for applications: routes on load balancers, open ports on workers, users in the cache.
+//! Configures nodes for applications: routes on load balancers and their DNS records, open ports on workers, users in the
+//! cache.
 //!
 //! `deploy` changes nothing else on nodes, because the operator has not seen the full plan.
 
@@ -7,7 +8,9 @@ use std::time::Duration;
 
 use ennead_components::{Context, find, haproxy, order_for, pgbouncer, pooler, valkey};
 use ennead_host::clock;
-use ennead_model::{App, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId};
+use ennead_model::{
+    App, CloudAction, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId,
+};
 use ennead_planner::plan::{PlanInput, plan};
 use ennead_spec::Spec;
 use futures::future::join_all;
@@ -233,11 +236,17 @@ fn lacks_any(inventory: &Inventory, plan: &Plan, pick: fn(&str) -> bool) -> bool
             let component = order.component.as_str();
             KNOW_APPS.contains(&component) && pick(component) && answers(&order.node)
         }
-        _ => false,
+        _ => is_alias(step) && pick(BALANCER),
     })
 }
 
-/// Keeps only the orders that depend on applications, and the steps that connect to their nodes.
+/// Returns whether a step changes the DNS record of a route. These move together with the routes.
+fn is_alias(step: &Step) -> bool {
+    let StepAction::Cloud { action } = &step.action else { return false };
+    matches!(action, CloudAction::SetAlias { .. } | CloudAction::DeleteAlias { .. })
+}
+
+/// Keeps only the orders and DNS records that depend on applications, and the steps that connect to their nodes.
 fn only_for_apps(
     spec: &Spec,
     inventory: &Inventory,
@@ -267,7 +276,7 @@ fn only_for_apps(
         .collect();
     plan.steps.retain(|step| match &step.action {
         StepAction::Reach { node } => nodes.contains(node),
-        _ => is_for_apps(step),
+        _ => is_for_apps(step) || is_alias(step) && pick(BALANCER),
     });
     let left: BTreeSet<StepId> = plan.steps.iter().map(|step| step.id.clone()).collect();
     for step in &mut plan.steps {
@@ -286,7 +295,7 @@ mod tests {
 
     #[test]
     fn a_deploy_changes_only_what_nodes_know_of_applications() {
-        let page = "[apps.page]\nimage = \"page\"\nport = 80\npath = \"/page\"\n";
+        let page = "[apps.page]\nimage = \"page\"\nport = 80\nhost = \"page.example.com\"\n";
         let text = [include_str!("../../../../examples/compact.toml"), page].concat();
         let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
         let inventory = Inventory::empty();
@@ -302,6 +311,7 @@ mod tests {
         let sent: BTreeSet<&str> =
             part.steps.iter().filter_map(|step| Some(step.component()?.as_str())).collect();
         assert_eq!(sent, BTreeSet::from(["firewall", "haproxy", "pgbouncer", "pooler", "valkey"]));
+        assert_eq!(part.steps.iter().filter(|step| is_alias(step)).count(), 1);
         let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
         assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));
     }

@@ -5,7 +5,8 @@
 #
 #   sandbox.sh STORE WORK CONTEXT IMAGE [BASE...] -- OPTION...
 #
-# Runs as root or under `buildah unshare`. Writes the image's ID to WORK/id.
+# Runs as root or under `buildah unshare`. Writes the image's ID to WORK/id. Build steps can mount the secrets in
+# WORK/secrets/values. The image must not contain the texts in WORK/secrets/searched.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 stage=outside
@@ -41,6 +42,7 @@ inputs() {
         cat "$0" "$work/Dockerfile"
         find "$work/files" -type f -print0 | sort -z | xargs -0r cat
         printf '%s\0' "${options[@]}"
+        [ ! -e "$work/secrets" ] || ls "$work/secrets/values"
         find "$context/" -printf '%P %y %i %s %C@\0' | sort -z
         # What `ADD` downloads may change at any time. Its address may be in a variable.
         ! grep -qi '^\s*ADD\s' "$work/Dockerfile" || ! grep -qE '://|git@|[$]' "$work/Dockerfile" || date +%s%N
@@ -85,6 +87,10 @@ make_root() {
     echo 'unqualified-search-registries = ["docker.io"]' > "$root/etc/containers/registries.conf"
     echo 'nameserver 10.0.2.3' > "$root/etc/resolv.conf"
     echo 'root:x:0:0::/root:/bin/sh' > "$root/etc/passwd"
+    if [ -e "$work/secrets" ]; then
+        cp -r "$work/secrets" "$root/run/ennead-secrets"
+        chown -R "$first:$first" "$root/run/ennead-secrets"
+    fi
     show "$store/images" /store rw
     show "$store/exchange" /exchange rw
     show "$store/exchange/tmp" /var/tmp rw
@@ -120,13 +126,28 @@ build() {
 
 inside() {
     buildah() { command buildah --root /store --runroot /run/store "$@"; }
+    # Layers may be compressed or not.
+    holds() { gzip -cdf "${@:2}" | LC_ALL=C grep -qaFf "$1"; }
     for base in /exchange/*/manifest.json; do
         [ ! -e "$base" ] || buildah tag "$(buildah pull --quiet "dir:${base%/*}")" "localhost/base:$(basename "${base%/*}")"
     done
     touch /exchange/has-bases
+    # The builder would copy a secret from a file to the store on disk; one from a variable stays in memory.
+    for secret in /run/ennead-secrets/values/*; do
+        [ -e "$secret" ] || continue
+        IFS= read -r -d '' "SECRET_$#" < "$secret" || export "SECRET_$#"
+        set -- "$@" "--secret=id=${secret##*/},env=SECRET_$#"
+    done
     # The name keeps the image as a cache for the next build.
     buildah build --label ennead=application --tag localhost/built --iidfile /exchange/id --file /Dockerfile "$@" /context
     [ "$(cat /exchange/id)" = "sha256:$last" ] || buildah push --quiet localhost/built dir:/exchange/built
+    for secret in /run/ennead-secrets/searched/*; do
+        if [ -e "$secret" ] && [ -e /exchange/built ] && holds "$secret" /exchange/built/*; then
+            touch /exchange/has-secret
+            echo "a step wrote the secret ${secret##*/} into the image: remove it in the same step, or use build_args if it is public"
+            return 1
+        fi
+    done
 }
 
 if [ $stage = build ]; then
@@ -166,6 +187,8 @@ driver=overlay
 unshare --pid --fork --kill-child --mount-proc bash "$0" --build "$store" "$work" "$context" "$image" \
     "$driver" "$last" "${options[@]}" {lock}>&- || status=$?
 [ ! -e "$store/exchange/has-bases" ] || for id in "${bases[@]}"; do touch "$store/has-$id"; done
+# Cached layers have the secret too, and nobody would search for it after it has changed.
+[ ! -e "$store/exchange/has-secret" ] || rm -rf "$store/images" "$store"/has-*
 [ $status = 0 ] || exit $status
 # Unlike an archive, a folder cannot bring names that replace other images.
 if [ -e "$store/exchange/built" ]; then

@@ -85,3 +85,31 @@ impl Settings {
         )))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::Catalogue;
+    use ennead_spec::parse_spec;
+
+    use super::*;
+
+    fn app(host: &str) -> App {
+        let table = format!("[apps.page]\nimage = \"page\"\nport = 80\nhost = {host}\n");
+        let text = [include_str!("../../../../examples/compact.toml"), &table].concat();
+        parse_spec(&text, Catalogue::embedded()).spec.unwrap().fleet.apps["page"].clone()
+    }
+
+    #[test]
+    fn a_deploy_key_keeps_its_names_and_gets_no_others() {
+        let own = app(r#""page.example.com""#);
+        let mut stored = json!({ "app": own, "host": "", "secrets": {} });
+        // As older versions stored it.
+        stored["app"]["route"]["host"] = "page.example.com".into();
+        let settings: Settings = serde_json::from_value(stored).unwrap();
+        assert!(settings.require_same(&own).is_ok());
+        for hosts in [r#"["page.example.com", "shop.example.com"]"#, r#""*.example.com""#] {
+            let refused = settings.require_same(&app(hosts)).unwrap_err();
+            assert!(refused.message.ends_with("differs in: route"), "{}", refused.message);
+        }
+    }
+}

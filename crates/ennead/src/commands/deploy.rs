@@ -4,19 +4,20 @@ use ennead_components::haproxy::entries;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Node};
 use ennead_spec::Spec;
+use ennead_spec::vault::Vault;
 use jiff::Timestamp;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::apps::routes::{self, Stages};
-use crate::apps::{deploy, find, image, listing, prune, registries};
+use crate::apps::{build_secrets, deploy, find, image, listing, prune, registries};
 use crate::cli::Global;
 use crate::cli::apps::DeployArgs;
 use crate::deploy_keys::Grant;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::supabase;
-use crate::session::{Session, cancelled_by_ctrl_c, check_spec};
+use crate::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
 
 /// Builds and runs applications.
@@ -28,9 +29,9 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     // This also creates passwords for new applications.
     let session = Session::open_to_change(global).await?;
     let apps = choose(session.spec(), &args.apps)?;
-    tell_new_secrets(&session, &apps, begun);
+    tell_new_secrets(session.vault(), &apps, begun);
     // Building needs no lock, so others can change the platform in the meantime.
-    let images = image::make_all(global, session.spec(), &apps).await?;
+    let images = image::make_all(global, session.spec(), &apps, Some(session.vault())).await?;
     let _lock = session.lock("deploy", true).await?;
     let cluster = Cluster::open(&session).await?;
     let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
@@ -87,7 +88,13 @@ async fn build_only(global: &Global, names: &[AppName]) -> Result<Exit, CommandE
     if apps.is_empty() {
         return Err(no_applications());
     }
-    image::make_all(global, &spec, &apps).await?;
+    let needs_vault = !apps.iter().all(|app| build_secrets::are_in_environment(app));
+    let begun = clock::now();
+    let vault = needs_vault.then(|| OperatorVault::of(global, &spec).open(false)).transpose()?;
+    if let Some(vault) = &vault {
+        tell_new_secrets(vault, &apps, begun);
+    }
+    image::make_all(global, &spec, &apps, vault.as_ref()).await?;
     for app in apps {
         ui::line(format!("{} is built", app.name));
     }
@@ -115,10 +122,9 @@ fn no_applications() -> CommandError {
 }
 
 /// Lists secrets that were just created with random values, because the operator must set keys for external services.
-fn tell_new_secrets(session: &Session, apps: &[&App], begun: Timestamp) {
-    let vault = session.vault();
+fn tell_new_secrets(vault: &Vault, apps: &[&App], begun: Timestamp) {
     let is_new = |name: &str| vault.secrets().any(|it| it.name == name && it.since >= Some(begun));
-    for (app, variable) in apps.iter().flat_map(|app| app.secrets.iter().map(move |it| (app, it))) {
+    for (app, variable) in apps.iter().flat_map(|app| app.all_secrets().map(move |it| (app, it))) {
         let name = app.secret_name(variable);
         if is_new(&name) {
             ui::say(format!(
@@ -135,13 +141,13 @@ fn address(session: &Session, app: &App) -> String {
         let mut entries = session.spec().fleet.entries.values();
         entries.find_map(|entry| Some(entry.dns.as_ref()?.name.as_str()))
     };
-    if app.internal && route.host.is_none() {
+    if app.internal && route.hosts.is_empty() {
         let fleet = &session.spec().fleet;
         let mut balancers = fleet.nodes.values().filter(|it| entries(fleet, it).next().is_some());
         let address = |node: &Node| format!(": https://{}{} in the VPN", node.address, route.path);
         return balancers.next().map(address).unwrap_or_default();
     }
-    match route.host.as_deref().or_else(names) {
+    match route.hosts.first().map(String::as_str).or_else(names) {
         Some(host) => format!(": https://{host}{}", route.path),
         None => String::new(),
     }

@@ -84,7 +84,7 @@ async fn deploy(global: &Global, args: &DeployArgs, client: &Client) -> Result<u
     if status != 0 {
         return Ok(status);
     }
-    let images = image::make_all(global, &spec, &apps).await?;
+    let images = image::make_all(global, &spec, &apps, None).await?;
     for (app, image) in apps.into_iter().zip(images) {
         say_with_time(&format!("{}: pushing", app.name));
         let folder = environment::state_directory().join(format!("push-{}", std::process::id()));

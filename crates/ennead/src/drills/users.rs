@@ -19,7 +19,7 @@ pub(crate) struct Users<'a> {
     /// The addresses to use in turn.
     pub(crate) addresses: &'a Addresses,
     /// The host name, if the application has one.
-    pub(crate) host: Option<&'a str>,
+    pub(crate) host: Option<String>,
     pub(crate) path: &'a str,
     pub(crate) pace: Pace,
 }
@@ -43,7 +43,7 @@ impl<'a> Users<'a> {
     /// Returns users who request an application's route.
     pub(crate) fn of(app: &'a App, addresses: &'a Addresses, pace: Pace) -> Self {
         let route = app.route.as_ref();
-        let host = route.and_then(|route| route.host.as_deref());
+        let host = route.and_then(ennead_model::Route::main_host);
         Self { addresses, host, path: route.map_or("/", |route| route.path.as_str()), pace }
     }
 
@@ -64,7 +64,7 @@ impl<'a> Users<'a> {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => new.insert(self.browser(address)?),
             };
-            let at = self.host.map_or_else(|| address.to_string(), str::to_owned);
+            let at = self.host.clone().unwrap_or_else(|| address.to_string());
             let request = browser.get(format!("https://{at}{}", self.path));
             let client = client.clone();
             drop(tokio::spawn(async move { client.send(served(request)).await }));
@@ -84,7 +84,7 @@ impl<'a> Users<'a> {
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
             .timeout(self.pace.timeout);
-        if let Some(host) = self.host {
+        if let Some(host) = &self.host {
             http = http.resolve(host, SocketAddr::from((address, 443)));
         }
         http.build().or_exit(Exit::Internal)

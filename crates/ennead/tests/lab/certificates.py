@@ -1,6 +1,6 @@
 # Makes `ennead node entry` order certificates, with a real HAProxy, etcd and ACME authority (pebble), and a minimal DNS
 # server and cloud.
-import struct
+import struct, urllib.request
 
 from visitors import *
 
@@ -32,7 +32,7 @@ lease_s = 10
 [acme]
 directory = "https://127.0.0.1:14000/dir"
 contact = "ops@example.com"
-names = ["www.example.org", "shop.example.com", "moved.example.com"]
+names = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com"]
 folder = "/etc/haproxy/certificates"
 socket = "/run/haproxy/admin.sock"
 """
@@ -42,7 +42,7 @@ PEBBLE = {
     "certificateValidityPeriod": 7776000,
 }
 KEYS = """set -e; cd /srv; new="-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-openssl req -x509 $new -keyout ca.key -out ca.pem -days 30 -subj /CN=CA
+openssl req -x509 $new -keyout ca.key -out ca.pem -days 30 -subj /CN=CA -addext keyUsage=keyCertSign
 openssl req -new $new -keyout leaf.key -out leaf.csr -subj /CN=leaf
 printf 'subjectAltName=IP:127.0.0.1\\nbasicConstraints=CA:false\\nextendedKeyUsage=serverAuth,clientAuth' > leaf.ext
 openssl x509 -req -in leaf.csr -CA ca.pem -CAkey ca.key -days 30 -extfile leaf.ext -out leaf.pem"""
@@ -82,8 +82,16 @@ def status():
         return {"life_left": {}, "failed_orders": {}}
 
 
+def served_names(name):
+    """Returns the names in the certificate that HAProxy presents. Fails unless the authority has issued it for this name."""
+    root = urllib.request.urlopen("https://127.0.0.1:15000/roots/0", context=ssl.create_default_context(cafile="/srv/ca.pem"))
+    context = ssl.create_default_context(cadata=root.read().decode())
+    with context.wrap_socket(socket.create_connection((BALANCER, 443)), server_hostname=name) as connection:
+        return [value for _, value in connection.getpeercert()["subjectAltName"]]
+
+
 def wait_until(what, holds):
-    deadline = time.monotonic() + 130
+    deadline = time.monotonic() + 200
     while not holds():
         if time.monotonic() > deadline:
             sys.exit(f"{what}: {status()}\n{open('/srv/log').read()[-5000:]}")
@@ -111,7 +119,11 @@ etcd = "etcd --data-dir /srv/etcd --listen-client-urls https://127.0.0.1:2379 --
 environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "SSL_CERT_FILE": "/srv/ca.pem"}
 for program in [etcd, "pebble -config /srv/pebble.json -dnsserver 127.0.0.1:53", "ennead node entry --config /srv/entry.toml"]:
     subprocess.Popen(program.split(), env=environment, stdout=open("/srv/log", "a"), stderr=subprocess.STDOUT)
-wait_until("one name by HTTP, one by DNS", lambda: status()["life_left"].keys() == {"shop.example.com", "www.example.org"})
+issued = {"shop.example.com", "www.example.org", "*.example.org", "example.org"}
+wait_until("one name by HTTP, the others by DNS", lambda: status()["life_left"].keys() == issued)
+for name, certificate in [("ann.example.org", "*.example.org"), ("www.example.org", "www.example.org"), ("example.org", "example.org")]:
+    assert served_names(name) == [certificate], (name, served_names(name))
+wait_until("a wildcard without its zone is reported", lambda: "needs its DNS zone" in status()["failed_orders"].get("*.example.com", ""))
 wait_until("a name that also points elsewhere is reported", lambda: f"does not point to this platform: {ELSEWHERE}" in str(status()["failed_orders"]))
 ADDRESSES["moved.example.com"] = [HERE]
-wait_until("it gets its certificate after its DNS record was corrected", lambda: len(status()["life_left"]) == 3)
+wait_until("it gets its certificate after its DNS record was corrected", lambda: len(status()["life_left"]) == len(issued) + 1)

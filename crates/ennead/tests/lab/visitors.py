@@ -206,6 +206,26 @@ def challenges():
     assert ask(STRANGER, path + "%0d<script>", port=80)[0] == 301
 
 
+def host_names():
+    def answer(host, path="/api/echo", method="GET"):
+        with connect(PROXY) as connection:
+            # Each name has a visitor of its own, to stay below the limit.
+            connection.sendall(head(path, [f"X-Forwarded-For: 192.0.2.{len(host)}"], method, host))
+            return read(connection)
+
+    for host in ["example.org", "ann.example.org", "Bob-2.Example.org:443"]:
+        assert answer(host)[0] == 200, host
+    # These get the route for any host, which has no servers.
+    for host in ["a.b.example.org", ".example.org", "annexample.org", "ann.example.org.evil.com", "ann.example-org"]:
+        assert answer(host)[0] == 503, host
+    # The exact name wins, although the wildcard has the longer path.
+    for host, method in [("www.example.org", "GET"), ("ann.old.example.org", "POST")]:
+        for path in ["/", "/api/a%20b?c=d&e=%2F", "//evil.com/"]:
+            status, headers, _ = answer(host, path, method)
+            assert (status, headers["location"]) == (308, f"https://example.org{path}"), (host, status, headers)
+    assert answer("www.example.org", "/.well-known/acme-challenge/token")[2] == b"token.abc-DEF"
+
+
 def long_answer():
     assert ask(STRANGER, "/api/long")[0] == 200
 
@@ -314,6 +334,7 @@ if __name__ == "__main__":
     addresses(log)
     schemes()
     challenges()
+    host_names()
     internal_applications()
     limits()
     all_at_once(long_answer, large_upload, silent_events, silent_web_socket, slow_headers_are_cut, a_silent_body_is_cut, one_visitor_does_not_hold_everything)

@@ -32,6 +32,7 @@ pub(super) fn run() -> ExitCode {
         expect_services(&User::of(lab));
     });
     checks.after(&deployed, "forms of Next.js, Django and Rails", expect_forms);
+    checks.after(&deployed, "pods reach a wildcard and a redirect by name", expect_names);
     let pruned = checks.run("`--prune` removes the applications", |lab| {
         lab.place.put("ennead.toml", spec.split_once("[apps.").unwrap().0);
         lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
@@ -89,6 +90,25 @@ fn expect_forms(lab: &TestLab) {
     let style = style.split('"').next().unwrap();
     let style = user.get(&format!("books.example.com/static/admin/css/base{style}"));
     assert!(style.contains("DJANGO Admin"), "{style}");
+}
+
+/// A pod uses DNS, a floating IP and the platform's certificate, like a program that calls its own public address.
+fn expect_names(lab: &TestLab) {
+    let (place, spec) = (&lab.place, lab.place.spec());
+    place.edit_spec(
+        r#"path = "/notes""#,
+        "path = \"/notes\"\nhost = [\"app.example.com\", \"*.notes.example.com\"]",
+    );
+    let redirect =
+        "[routes.old]\nhost = \"old.notes.example.com\"\nredirect = \"ann.notes.example.com\"\n";
+    place.put("ennead.toml", &format!("{}\n{redirect}", place.spec()));
+    place.ennead(&["deploy", "notes"]).expect_code(0);
+    let script = "fetch('https://old.notes.example.com/notes?a=b').then(it => console.log(it.status, it.url))";
+    wait_until("a pod follows the redirect", || {
+        let seen = place.ennead(&["exec", "chat", "--", "node", "-e", script]).out;
+        seen.contains("200 https://ann.notes.example.com/notes?a=b")
+    });
+    place.put("ennead.toml", &spec);
 }
 
 /// Supabase's own client works with the platform's database.

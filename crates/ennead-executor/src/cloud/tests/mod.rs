@@ -1,5 +1,6 @@
 //! Observing and applying against an in-memory lab.
 
+mod aliases;
 mod faults;
 mod platform;
 mod steer;

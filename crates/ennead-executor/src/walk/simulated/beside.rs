@@ -84,7 +84,7 @@ impl State {
     fn change_names(&mut self, action: &CloudAction) -> Result<bool, EffectError> {
         match action {
             CloudAction::CreateZone { name, .. } => {
-                let facts = ZoneFacts { id: self.next_id(), ours: true, records: [].into() };
+                let facts = ZoneFacts { id: self.next_id(), ours: true, ..ZoneFacts::default() };
                 Ok(insert(&mut self.cloud.zones, name, facts))
             }
             CloudAction::CreateRecords { zone, name, ttl_s, floating_ips, .. } => {
@@ -97,6 +97,13 @@ impl State {
                 }
                 let facts = RecordFacts { ours: true, ttl_s: Some(*ttl_s), addresses };
                 Ok(insert(&mut self.zone(zone)?.records, name, facts))
+            }
+            CloudAction::SetAlias { zone, name, target, .. } => {
+                let before = self.zone(zone)?.aliases.insert(name.clone(), target.clone());
+                Ok(before.as_ref() != Some(target))
+            }
+            CloudAction::DeleteAlias { zone, name } => {
+                Ok(self.zone(zone)?.aliases.remove(name).is_some())
             }
             CloudAction::SetRecordsTtl { zone, name, ttl_s } => {
                 let records = self.zone(zone)?.records.get_mut(name);

@@ -95,7 +95,7 @@ async fn rehearse(
             return lose_worker(session, &cluster, app, &client).await.map(Some);
         }
         client.served_since(Duration::ZERO).await?;
-        let image = image::make(global, session.spec(), app).await?;
+        let image = image::make(global, session.spec(), app, Some(session.vault())).await?;
         let image = crate::apps::registries::push(session, app, &image).await?;
         change(session, &cluster, app, &image).await?;
         client.served_since(client.clock.elapsed()).await?;

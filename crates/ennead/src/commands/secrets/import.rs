@@ -29,7 +29,7 @@ pub(super) fn run(
     let variables = read_env(text.expose_secret())
         .map_err(|why| CommandError::new(Exit::Usage, why).hint("nothing was changed"))?;
     let secret_of = |variable: &str| {
-        let is_own = app.secrets.iter().any(|it| it == variable);
+        let is_own = app.all_secrets().any(|it| it == variable);
         is_own.then(|| app.secret_name(variable)).or_else(|| shared_secret(app, variable))
     };
     let (mut set, mut left) = (Vec::new(), Vec::new());
@@ -55,7 +55,7 @@ pub(super) fn run(
         ));
     }
     let lacking: Vec<&str> =
-        app.secrets.iter().map(String::as_str).filter(|it| !set.contains(it)).collect();
+        app.all_secrets().map(String::as_str).filter(|it| !set.contains(it)).collect();
     if !lacking.is_empty() {
         ui::say(format!("Not in the file, and unchanged: {}.", lacking.join(", ")));
     }

@@ -1,0 +1,107 @@
+//! Plans DNS records for the host names of routes.
+//!
+//! They are CNAME records that point to the entry's name, so they follow it when a site is lost or out of use. A name that
+//! already has other records is left alone: it may still lead to the place from which an application moves here.
+
+use ennead_components::haproxy;
+use ennead_model::entry::relative;
+use ennead_model::{Blocked, CloudAction, EntryDns, StepId, wildcard_domain};
+
+use super::PlanInput;
+use super::cloud::CloudPart;
+use super::objects::platform_labels;
+use super::step::{cloud_step, object_id};
+
+/// Returns the ID of the step that deletes the CNAME record of a full name.
+pub(super) fn deletion_id(name: &str) -> StepId {
+    StepId(format!("{}/delete", object_id("alias", name)))
+}
+
+/// Plans to delete the records that no route needs. An entry can get such a name only afterwards.
+pub(super) fn plan_deletions(input: &PlanInput<'_>, part: &mut CloudPart) {
+    let wanted = wanted(input);
+    for (zone, facts) in &input.inventory.cloud.zones {
+        for name in facts.aliases.keys() {
+            let host = format!("{name}.{zone}");
+            if !wanted.contains(&host.as_str()) {
+                let action = CloudAction::DeleteAlias { zone: zone.clone(), name: name.clone() };
+                let why = "no route needs this record";
+                part.steps.push(cloud_step(deletion_id(&host), action, Vec::new(), why));
+            }
+        }
+    }
+}
+
+/// Plans the missing records, after the steps of the entries.
+pub(super) fn plan_aliases(input: &PlanInput<'_>, part: &mut CloudPart) {
+    if input.options.haproxy.acme_contact.is_some() {
+        let names = haproxy::public_names(input.fleet).into_iter();
+        let wildcards = names.filter(|name| wildcard_domain(name).is_some());
+        part.blocked.extend(wildcards.filter(|name| zone_of(input, name).is_none()).map(no_zone));
+    }
+    let Some(target) = target(input) else { return };
+    for host in wanted(input) {
+        // A zone's own name cannot have a CNAME record.
+        let Some((zone, name)) = zone_of(input, host).filter(|(_, name)| *name != "@") else {
+            continue;
+        };
+        let facts = input.inventory.cloud.zones.get(zone);
+        if facts.is_some_and(|facts| {
+            facts.occupied.contains(name) || facts.aliases.get(name) == Some(&target.name)
+        }) {
+            continue;
+        }
+        let needs = [object_id("zone", zone), object_id("records", &target.name)];
+        let planned = part.steps.iter().chain(&part.late).map(|step| step.id.clone());
+        let after = planned.filter(|id| needs.contains(id)).collect();
+        let action = CloudAction::SetAlias {
+            zone: zone.to_owned(),
+            name: name.to_owned(),
+            target: target.name.clone(),
+            ttl_s: target.ttl_s,
+            labels: platform_labels(&input.fleet.platform),
+        };
+        part.late.push(cloud_step(
+            object_id("alias", host),
+            action,
+            after,
+            "a route has this name",
+        ));
+    }
+}
+
+/// Returns the name of the first entry of the load balancers.
+fn target<'a>(input: &PlanInput<'a>) -> Option<&'a EntryDns> {
+    let entries = input.fleet.entries.values();
+    entries
+        .filter(|entry| entry.component.as_str() == haproxy::COMPONENT.name)
+        .find_map(|entry| entry.dns.as_ref())
+}
+
+/// Returns the full names that should point to the entry's.
+fn wanted<'a>(input: &PlanInput<'a>) -> Vec<&'a str> {
+    let names = || input.fleet.entries.values().filter_map(|entry| entry.dns.as_ref());
+    let is_alias = |host: &&str| target(input).is_some() && names().all(|dns| dns.name != *host);
+    input.fleet.public_hosts().into_iter().filter(is_alias).collect()
+}
+
+/// Returns the zone of a name, which exists or will be created, and the name relative to it.
+fn zone_of<'a>(input: &PlanInput<'a>, name: &'a str) -> Option<(&'a str, &'a str)> {
+    let made =
+        input.fleet.entries.values().filter_map(|entry| entry.dns.as_ref()?.make_zone.as_ref());
+    let zones = input.inventory.cloud.zones.keys().chain(made);
+    let zones = zones.filter_map(|zone| Some((zone.as_str(), relative(name, zone)?)));
+    zones.max_by_key(|(zone, _)| zone.len())
+}
+
+fn no_zone(wildcard: &str) -> Blocked {
+    Blocked {
+        what: format!("certificate/{wildcard}"),
+        why: "the cloud has no zone for it, so the authority's DNS challenge cannot be answered"
+            .to_owned(),
+        hint:
+            "create the zone in the cloud and delegate it, or list the names in `host` one by one"
+                .to_owned(),
+        destroys: None,
+    }
+}

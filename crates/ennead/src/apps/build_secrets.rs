@@ -1,0 +1,120 @@
+//! Secrets for `RUN --mount=type=secret`. They reach the builder as files in memory, never as arguments.
+
+use camino::Utf8Path;
+use ennead_host::{environment, files};
+use ennead_model::{App, Ref, RefKind, RefResolver as _};
+use ennead_spec::vault::Vault;
+
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+
+/// The length from which a text is searched in images, in bytes. Shorter ones occur by chance.
+const SEARCHED_BYTES_MIN: usize = 16;
+/// The length from which a line of a secret is hidden in the log, in bytes.
+const HIDDEN_BYTES_MIN: usize = 4;
+
+/// The IDs and values of the secrets for one build.
+pub(super) struct BuildSecrets(Vec<(String, String)>);
+
+/// Returns the variable that replaces the vault. Without a prefix, a repository's spec could ask for any variable of CI.
+fn variable(id: &str) -> String {
+    format!("ENNEAD_BUILD_SECRET_{}", id.to_ascii_uppercase().replace('-', "_"))
+}
+
+/// Returns whether an application can be built without the vault.
+pub(crate) fn are_in_environment(app: &App) -> bool {
+    app.build_secrets().iter().all(|id| environment::read(&variable(id)).is_some())
+}
+
+impl BuildSecrets {
+    /// Reads each from the environment, or else from the vault. Fails if one is in neither.
+    pub(super) fn read(app: &App, vault: Option<&Vault>) -> Result<Self, CommandError> {
+        let read = |id: &String| {
+            let value = match (environment::read(&variable(id)), vault) {
+                (Some(value), _) => value,
+                (None, Some(vault)) => vault
+                    .resolve(&Ref::new(RefKind::Secret, app.secret_name(id)))
+                    .or_exit(Exit::Internal)?,
+                (None, None) => {
+                    let message = format!(
+                        "{}: its build needs {id}, and a deploy key cannot open the vault",
+                        app.name
+                    );
+                    return Err(CommandError::new(Exit::Usage, message)
+                        .hint(format!("set the variable {}", variable(id))));
+                }
+            };
+            Ok((id.clone(), value))
+        };
+        app.build_secrets().iter().map(read).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Writes the files that `sandbox.sh` expects: the values, and what it searches in the image.
+    pub(super) fn write(&self, work: &Utf8Path) -> Result<(), CommandError> {
+        let write = |folder: &str, id: &str, text: &str| {
+            let folder = work.join("secrets").join(folder);
+            files::make_private_directory(&folder).or_exit(Exit::Internal)?;
+            files::write_private(&folder.join(id), text).or_exit(Exit::Internal)
+        };
+        for (id, value) in &self.0 {
+            write("values", id, value)?;
+            // Other lines of a key or a configuration file may be in any image.
+            let longest = value.lines().map(str::trim).max_by_key(|line| line.len());
+            if let Some(line) = longest.filter(|line| line.len() >= SEARCHED_BYTES_MIN) {
+                write("searched", id, line)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a log without the values.
+    pub(super) fn hide(&self, log: &str) -> String {
+        let lines = self.0.iter().flat_map(|(_, value)| value.lines()).map(str::trim);
+        let mut lines: Vec<&str> = lines.filter(|line| line.len() >= HIDDEN_BYTES_MIN).collect();
+        // One value may contain another.
+        lines.sort_by_key(|line| std::cmp::Reverse(line.len()));
+        lines.into_iter().fold(log.to_owned(), |log, line| log.replace(line, "[secret]"))
+    }
+}
+
+/// Rewrites the options and the command of a `RUN` instruction, because the builder knows neither `env=NAME` nor
+/// `required` without a value in the mount of a secret.
+pub(super) fn rewrite_mounts(options: &str, command: &str) -> String {
+    let (mut rewritten, mut exports) = (Vec::new(), Vec::new());
+    for option in options.split_whitespace() {
+        let mount = option.strip_prefix("--mount=").unwrap_or_default();
+        let parts =
+            mount.split(',').map(|part| if part == "required" { "required=true" } else { part });
+        let (variables, parts): (Vec<&str>, Vec<&str>) =
+            parts.partition(|part| part.starts_with("env="));
+        if !parts.contains(&"type=secret") {
+            rewritten.push(option.to_owned());
+            continue;
+        }
+        let is_target = |part: &&str| {
+            ["target=", "dst=", "destination="].iter().any(|key| part.starts_with(key))
+        };
+        if variables.is_empty() || parts.iter().any(is_target) {
+            rewritten.push(format!("--mount={}", parts.join(",")));
+        }
+        for name in variables.iter().filter_map(|part| part.strip_prefix("env=")) {
+            let file = format!("/run/secrets/env-{name}");
+            let kept = parts
+                .iter()
+                .filter(|part| part.starts_with("id=") || part.starts_with("required="));
+            let kept: String = kept.flat_map(|part| [part, ","]).collect();
+            // The step may run as any user.
+            rewritten.push(format!("--mount=type=secret,{kept}target={file},mode=0444"));
+            exports.push(format!("[ ! -s {file} ] || export {name}=\"$(cat {file})\"; "));
+        }
+    }
+    let (options, exports) = (rewritten.join(" "), exports.concat());
+    match serde_json::from_str::<Vec<String>>(command) {
+        Ok(words) if !exports.is_empty() => {
+            let shell =
+                ["/bin/sh", "-c", &format!("{exports}exec \"$@\""), "sh"].map(str::to_owned);
+            format!("RUN {options} {}", serde_json::Value::from([shell.to_vec(), words].concat()))
+        }
+        _ => format!("RUN {options} {exports}{command}"),
+    }
+}

@@ -1,0 +1,71 @@
+//! Builds images with the real builder, and looks for their secrets wherever they must not be.
+
+use std::process::Command;
+
+use crate::support::{Answer, Place, require_a_machine_for_servers};
+
+const SECRET: &str = "npm_8fK2 \"qLx$7'Zw41vTb90";
+const BASE: &str =
+    "FROM scratch\nCOPY busybox /bin/busybox\nRUN [\"/bin/busybox\", \"--install\", \"/bin\"]\n";
+/// Each step fails unless it gets the secret, whose digest is in `/sum`.
+const USES: &str = r#"COPY sum /sum
+RUN --mount=type=secret,id=NPM_TOKEN,required sha256sum < /run/secrets/NPM_TOKEN | cmp - /sum
+USER 1000
+RUN --mount=type=secret,id=NPM_TOKEN,env=TOKEN printf %s "$TOKEN" | sha256sum | cmp - /sum
+RUN --mount=type=secret,id=NPM_TOKEN,env=TOKEN <<EOF
+printf %s "$TOKEN" | sha256sum | cmp - /sum
+EOF
+RUN test ! -s /run/secrets/NPM_TOKEN && ! env | grep -e npm_ -e TOKEN
+"#;
+
+fn shell(place: &Place, script: &str) -> Answer {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).env("SECRET", SECRET).current_dir(place.path());
+    command.output().unwrap().into()
+}
+
+#[test]
+fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
+    require_a_machine_for_servers();
+    let app = "[apps.secretive]\nsource = \"app\"\nbuild_secrets = [\"NPM_TOKEN\"]\n";
+    let place =
+        Place::new("builds", &[include_str!("../../../../examples/compact.toml"), app].concat());
+    shell(
+        &place,
+        r#"mkdir app && cp /bin/busybox app && printf %s "$SECRET" | sha256sum > app/sum"#,
+    )
+    .expect_code(0);
+    place.ennead_with_input(&["secrets", "set", "secretive-npm-token"], SECRET).expect_code(0);
+    let build = |steps: &str| {
+        place.put("app/Dockerfile", &[BASE, steps].concat());
+        let answer = place.ennead(&["deploy", "--build-only", "secretive"]);
+        assert!(!format!("{answer:?}").contains(SECRET), "{answer:?}");
+        answer
+    };
+    // The builder's cache is in this folder too.
+    let expect_nowhere = || {
+        assert_eq!(shell(&place, r#"grep -rlF -D skip -e "$SECRET" ."#).expect_code(1).out, "");
+    };
+
+    build(USES).expect_code(0);
+    let export = "buildah push --disable-compression localhost/crm/secretive dir:image && buildah rmi localhost/crm/secretive";
+    shell(&place, &format!("{export} && grep -rqFf app/sum image")).expect_code(0);
+    expect_nowhere();
+
+    let printed =
+        build("RUN --mount=type=secret,id=NPM_TOKEN,env=TOKEN echo \"got $TOKEN\"; false\n");
+    assert!(printed.code != 0 && printed.err.contains("got [secret]"), "{printed:?}");
+
+    build("RUN --mount=type=secret,id=NPM_TOKEN cp /run/secrets/NPM_TOKEN /kept\nRUN rm /kept\n")
+        .expect_error("wrote the secret NPM_TOKEN into the image");
+    shell(&place, "! buildah inspect --type image localhost/crm/secretive").expect_code(0);
+    expect_nowhere();
+
+    // Like CI, which cannot open the vault.
+    shell(&place, "rm -r .config").expect_code(0);
+    place.put("app/Dockerfile", &[BASE, USES].concat());
+    let mut command = place.command(&["deploy", "--build-only", "secretive"]);
+    Answer::from(command.env("ENNEAD_BUILD_SECRET_NPM_TOKEN", SECRET).output().unwrap())
+        .expect_code(0);
+    shell(&place, "buildah rmi localhost/crm/secretive").expect_code(0);
+}
