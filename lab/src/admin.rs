@@ -1,4 +1,4 @@
-//! The lab's own routes, in addition to the cloud's API. They inject faults.
+//! The lab's own routes, in addition to the cloud's API. They inject faults, and set up buckets with `PUT /_lab/s3`.
 //!
 //! `GET /_lab/faults` lists all faults, `POST /_lab/faults` adds one, `DELETE /_lab/faults` removes all and `DELETE
 //! /_lab/faults/{id}` one. If the request has `for_ms`, the new fault ends after this many milliseconds.
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::api::{self, Method, Reply};
 use crate::engine::Engine;
+use crate::s3::ObjectStorage;
 use crate::state::{Code, Refusal};
 use crate::world_fault::WorldFault;
 
@@ -24,6 +25,7 @@ pub(crate) const ROOT: &str = "/_lab";
 /// `server_error`.
 pub(crate) async fn answer(
     engine: &Arc<Engine>,
+    s3: Option<&ObjectStorage>,
     method: Method,
     path: &str,
     body: &[u8],
@@ -37,7 +39,14 @@ pub(crate) async fn answer(
             engine.end_faults().await?;
             Ok(Reply::no_content())
         }
-        (_, "/faults") => Err(api::wrong_method()),
+        (Method::Put, "/s3") => {
+            let simulated =
+                || Refusal::new(Code::UnsupportedError, "this lab only simulates servers");
+            let settings = parse(serde_json::from_slice(body))?;
+            let endpoint = s3.ok_or_else(simulated)?.serve(&settings).await?;
+            Ok(Reply::json(200, json!({ "endpoint": endpoint })))
+        }
+        (_, "/faults" | "/s3") => Err(api::wrong_method()),
         (Method::Delete, path) => {
             let id = path.strip_prefix("/faults/").and_then(|id| id.parse().ok());
             let id: u64 = id.ok_or_else(api::unknown_route)?;

@@ -1,15 +1,18 @@
-//! A client for the lab's own routes, which inject faults.
+//! A client for the lab's own routes, which inject faults and set up buckets.
 
 use std::time::Duration;
 
 use reqwest::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 use thiserror::Error;
 
 use crate::admin::ROOT;
+use crate::s3::Settings;
 
 /// Timeout for one request. A response about a fault of servers arrives only after the fault has started or ended.
 const REQUEST: Duration = Duration::from_secs(30);
+/// The same for setting up the S3 server, which may have to be downloaded.
+const S3_REQUEST: Duration = Duration::from_mins(20);
 
 /// A client for the lab's own routes.
 pub struct LabClient {
@@ -49,7 +52,22 @@ impl LabClient {
         path: &str,
         body: Option<&Value>,
     ) -> Result<Value, AskError> {
-        let client = reqwest::Client::builder().no_proxy().timeout(REQUEST).build()?;
+        self.ask_within(REQUEST, method, path, body).await
+    }
+
+    /// Makes the lab serve buckets, and waits until it does.
+    pub async fn serve_s3(&self, settings: &Settings) -> Result<(), AskError> {
+        self.ask_within(S3_REQUEST, Method::PUT, "/s3", Some(&json!(settings))).await.map(drop)
+    }
+
+    async fn ask_within(
+        &self,
+        timeout: Duration,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Value, AskError> {
+        let client = reqwest::Client::builder().no_proxy().timeout(timeout).build()?;
         let mut request = client.request(method, format!("{}{path}", self.root));
         request = request.bearer_auth(&self.token);
         if let Some(body) = body {

@@ -18,11 +18,12 @@ use crate::ask::{AskError, LabClient};
 use crate::commands::{ServeArgs, program};
 use crate::distance::Distance;
 use crate::pace::Pace;
+use crate::s3::ObjectStorage;
 use crate::serve::{Bound, ServeOptions, serve};
 use crate::state::{Limits, Prefix, PrefixExt as _};
 use crate::world::cause::Cause;
 use crate::world::memory::MemoryWorld;
-use crate::world::place::{MARK, name_server_of};
+use crate::world::place::{MARK, name_server_of, services_of};
 use crate::world::process::{Process, Run};
 use crate::world::{LabPlace, RealWorld, World, cgroup};
 
@@ -103,6 +104,12 @@ impl Lab {
         config.map(Some).map_err(|error| Cause(format!("{path}: {error}")))
     }
 
+    /// Returns the address of its S3 server; `None` if the lab does not exist, or only simulates servers.
+    pub fn s3_address(&self) -> Option<Ipv4Addr> {
+        let config = self.config().ok().flatten().filter(|config| !config.remember_only)?;
+        Prefix::parse(&config.public_prefix).map(services_of)
+    }
+
     /// Creates the lab if it does not exist, and changes its settings for the daemon's next start. Returns whether
     /// anything has changed.
     pub(crate) async fn configure(&self, args: &ServeArgs) -> Result<bool, Cause> {
@@ -179,12 +186,15 @@ impl Lab {
         let mut config = config.ok_or_else(|| Cause(format!("there is no lab {}", self.name)))?;
         let public_prefix = Prefix::parse(&config.public_prefix)
             .ok_or_else(|| Cause(format!("{} is not a prefix", config.public_prefix)))?;
+        let mut s3 = None;
         let world: Arc<dyn World> = match image {
             Some(image) if !config.remember_only => {
                 let public = public_prefix;
                 let place =
                     LabPlace { lab: self.name.clone(), state: self.folder.clone(), image, public };
-                let world = RealWorld::open(place).await.map_err(|error| Cause::of(&error))?;
+                let world =
+                    RealWorld::open(place.clone()).await.map_err(|error| Cause::of(&error))?;
+                s3 = Some(ObjectStorage::open(&place));
                 let wired = world.set_distances(&config.distance).await;
                 wired.map_err(|error| Cause::of(&error))?;
                 let open = world.set_egress(config.egress).await;
@@ -201,6 +211,7 @@ impl Lab {
             public_prefix,
             limits: config.limits,
             pace: config.pace,
+            s3,
             ..ServeOptions::default()
         };
         let bound = serve(options, world, shutdown).await.map_err(|error| Cause::of(&error))?;

@@ -19,6 +19,7 @@ use crate::api::{self, Found, Method, Reply, Request};
 use crate::connections::SILENCE;
 use crate::engine::Engine;
 use crate::rate::{Gate, Take};
+use crate::s3::ObjectStorage;
 use crate::state::{Code, Refusal};
 use crate::token::LabToken;
 
@@ -39,6 +40,8 @@ pub(crate) struct Handler {
     pub(crate) token: LabToken,
     /// For example `http://127.0.0.1:4000`.
     pub(crate) base: String,
+    /// The S3 server; only with real servers.
+    pub(crate) s3: Option<Arc<ObjectStorage>>,
 }
 
 /// The socket through which a request arrived.
@@ -156,7 +159,7 @@ impl Handler {
             return render(api::refuse(&api::unknown_route()), None, Layout::Pretty);
         };
         let reply = match body {
-            Ok(body) => admin::answer(&self.engine, method, path, &body).await,
+            Ok(body) => admin::answer(&self.engine, self.s3.as_deref(), method, path, &body).await,
             Err(refusal) => Err(refusal),
         };
         render(reply.unwrap_or_else(|refusal| api::refuse(&refusal)), None, Layout::Compact)

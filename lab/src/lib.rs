@@ -23,6 +23,7 @@ pub mod lifecycle;
 pub mod names;
 pub mod pace;
 pub mod rate;
+pub mod s3;
 pub mod serve;
 pub mod state;
 pub mod store;

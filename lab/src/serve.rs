@@ -17,6 +17,7 @@ use crate::engine::{Engine, EngineError, EngineOptions};
 use crate::http::{API_ROOT, Door, Handler};
 use crate::pace::Pace;
 use crate::rate::Gate;
+use crate::s3::ObjectStorage;
 use crate::state::{Limits, Prefix, Rules};
 use crate::store::{Store, StoreError};
 pub use crate::token::LabToken;
@@ -43,6 +44,8 @@ pub struct ServeOptions {
     pub requests_per_hour: u32,
     /// How long actions take.
     pub pace: Pace,
+    /// The S3 server; only with real servers.
+    pub s3: Option<Arc<ObjectStorage>>,
 }
 
 impl Default for ServeOptions {
@@ -55,6 +58,7 @@ impl Default for ServeOptions {
             limits: rules.limits,
             requests_per_hour: REQUESTS_PER_HOUR,
             pace: Pace::default(),
+            s3: None,
         }
     }
 }
@@ -141,6 +145,7 @@ pub async fn serve(
         gate: Arc::clone(&gate),
         token: token.clone(),
         base,
+        s3: options.s3,
     });
     tracing::info!(endpoint, "the lab answers");
     let server = tokio::spawn(run(listener, inner, handler, shutdown));

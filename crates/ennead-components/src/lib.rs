@@ -10,6 +10,7 @@ mod action;
 pub mod artifact;
 pub mod backup;
 pub mod base;
+pub mod bucket;
 pub mod component;
 pub mod declaration;
 pub mod disks;

@@ -15,8 +15,8 @@ use camino::Utf8PathBuf;
 use ennead_components::{Context, Options, find, order_for};
 use ennead_model::fleet::Prefix;
 use ennead_model::{
-    App, AppName, ComponentName, Entry, EntryName, Fleet, Inventory, Node, NodeAction, NodeName,
-    Route, RouteName, Site, SiteName, TierName,
+    App, AppName, Bucket, ComponentName, Entry, EntryName, Fleet, Inventory, Node, NodeAction,
+    NodeName, Route, RouteName, Site, SiteName, TierName,
 };
 use serde::Deserialize;
 
@@ -28,6 +28,9 @@ struct Case {
     node: String,
     #[serde(default)]
     options: Options,
+    /// Added to the fleet.
+    #[serde(default)]
+    buckets: Vec<Bucket>,
     /// Paths on the node that the snapshot shows.
     #[serde(default)]
     shows: Vec<Utf8PathBuf>,
@@ -116,7 +119,8 @@ fn check_case(path: &Path) -> datatest_stable::Result<()> {
     let fleet: ShortFleet = serde_json::from_str(&fleet)?;
     let directory = path.parent().unwrap();
     let component = directory.parent().unwrap().file_name().unwrap().to_str().unwrap();
-    let text = render(component, &case, &fleet.into());
+    let buckets = case.buckets.iter().map(|bucket| (bucket.name.clone(), bucket.clone())).collect();
+    let text = render(component, &case, &Fleet { buckets, ..fleet.into() });
     let mut settings = insta::Settings::clone_current();
     settings.set_snapshot_path(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory));
     settings.set_prepend_module_to_snapshot(false);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::AppName;
+use crate::names::{AppName, BucketName};
 use crate::route::Route;
 
 /// The source of an application's image.
@@ -92,6 +92,9 @@ pub struct App {
     pub extensions: Vec<String>,
     /// The namespace of its keys in the cache. Applications with the same namespace share their keys.
     pub cache: Option<AppName>,
+    /// The bucket that the `AWS_*` variables point to.
+    #[serde(default)]
+    pub bucket: Option<BucketName>,
     /// The shell command that runs once before a new version starts.
     pub migrate: Option<String>,
     /// How long queries may queue up behind a migration that waits for a lock, in seconds; 0 for no limit. `None` for the default.

@@ -6,9 +6,11 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use crate::app::App;
+use crate::bucket::Bucket;
 use crate::entry::{Entry, Volume};
 use crate::names::{
-    AppName, ComponentName, EntryName, NodeName, RouteName, SiteName, TierName, VolumeName,
+    AppName, BucketName, ComponentName, EntryName, NodeName, RouteName, SiteName, TierName,
+    VolumeName,
 };
 use crate::route::Route;
 
@@ -147,6 +149,9 @@ pub struct Fleet {
     /// Applications on Kubernetes.
     #[serde(default)]
     pub apps: BTreeMap<AppName, App>,
+    /// Buckets for applications and backups.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub buckets: BTreeMap<BucketName, Bucket>,
     /// Additional disks of nodes.
     #[serde(default)]
     pub volumes: BTreeMap<VolumeName, Volume>,
@@ -164,6 +169,11 @@ impl Fleet {
     /// Returns a node's site.
     pub fn site_of(&self, node: &Node) -> Option<&Site> {
         self.sites.get(&node.site)
+    }
+
+    /// Returns an application's bucket.
+    pub fn bucket_of(&self, app: &App) -> Option<&Bucket> {
+        self.buckets.get(app.bucket.as_ref()?)
     }
 
     /// Returns all routes for users' requests, including those to applications.

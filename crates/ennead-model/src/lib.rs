@@ -4,6 +4,7 @@
 //! definitions, see `docs/glossary.md`; for the data flow, `ARCHITECTURE.md`.
 
 pub mod app;
+pub mod bucket;
 pub mod catalogue;
 pub mod cloud;
 pub mod digest;
@@ -23,6 +24,7 @@ pub mod timing;
 pub mod user_data;
 
 pub use app::{App, AppSource, Build, Pooling};
+pub use bucket::Bucket;
 pub use catalogue::Catalogue;
 pub use cloud::CloudAction;
 pub use digest::{Digest, sha256_hex};
@@ -35,8 +37,8 @@ pub use inventory::{
 };
 pub use known::Known;
 pub use names::{
-    AppName, ComponentName, EntryName, NameError, NodeName, PersonName, RouteName, SiteName,
-    TierName, VolumeName,
+    AppName, BucketName, ComponentName, EntryName, NameError, NodeName, PersonName, RouteName,
+    SiteName, TierName, VolumeName,
 };
 pub use order::{Condition, NodeAction, NodeOrder, OnChange};
 pub use outcome::{ActionReport, NodeReport, Outcome};

@@ -117,6 +117,10 @@ name!(
 );
 name!(VolumeName);
 name!(
+    /// The name of a bucket in the spec; its provider may call it something else.
+    BucketName
+);
+name!(
     /// The name of a person who may connect to the platform's private networks.
     PersonName
 );

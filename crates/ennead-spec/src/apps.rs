@@ -14,6 +14,7 @@ use ennead_model::{
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
 
+use crate::buckets::read_bucket_name;
 use crate::fleet::named;
 use crate::routes::{check_free, read_hosts, read_path};
 use crate::text::Section;
@@ -50,7 +51,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
     for (name, table) in section.sections() {
         refuse_undecided(&table);
         let made = named(&table, AppName::new(name));
-        let app = made.and_then(|name| read_app(&table, name, &mut taken));
+        let app = made.and_then(|name| read_app(&table, name, fleet, &mut taken));
         table.finish();
         let Some(app) = app else { continue };
         if let Some(route) = &app.route {
@@ -85,7 +86,12 @@ fn node_port(route: &Route) -> Option<u16> {
     }
 }
 
-fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -> Option<App> {
+fn read_app(
+    table: &Section<'_, '_>,
+    name: AppName,
+    fleet: &Fleet,
+    taken: &mut BTreeSet<u16>,
+) -> Option<App> {
     let source = read_source(table);
     let port = read_number(table, "port", 1, u32::from(u16::MAX));
     let route = port.and_then(|_| read_route(table, &name, taken));
@@ -130,6 +136,7 @@ fn read_app(table: &Section<'_, '_>, name: AppName, taken: &mut BTreeSet<u16>) -
             .map(|(_, name)| name.to_owned())
             .collect(),
         cache,
+        bucket: read_bucket_name(table, &fleet.buckets),
         migrate: table.text("migrate").map(str::to_owned),
         lock_timeout_s: read_number(table, "lock_timeout_s", 0, LOCK_TIMEOUT_S_MAX),
         command: table.text("command").map(str::to_owned),

@@ -4,6 +4,7 @@
 //! [`parse_spec`] is pure. Only [`store`] accesses files.
 
 mod apps;
+mod buckets;
 mod budget;
 mod cloud;
 mod entries;

@@ -1,9 +1,12 @@
 //! From text to [`Spec`]: reads every table and never stops at the first mistake.
 
-use ennead_model::{Catalogue, Finding, Fleet, Severity};
+use std::collections::BTreeMap;
+
+use ennead_model::{Bucket, BucketName, Catalogue, Finding, Fleet, Severity};
 use rust_decimal::Decimal;
 
 use crate::apps::read_apps;
+use crate::buckets::read_buckets;
 use crate::budget::read_budget;
 use crate::cloud::read_cloud;
 use crate::entries::read_entries;
@@ -65,7 +68,8 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
     if let Some(section) = root.section("supabase") {
         read_supabase(&section);
     }
-    let fleet = read_fleet(&root, &options, catalogue);
+    let buckets = root.section("buckets").map(|section| read_buckets(&section, cloud.is_lab()));
+    let fleet = read_fleet(&root, &options, buckets.unwrap_or_default(), catalogue);
     root.finish();
     let Platform { name: platform, drills, promises, budget_per_month } = platform?;
     let sites = fleet.as_ref().map(|fleet| fleet.sites.keys()).into_iter().flatten();
@@ -135,6 +139,7 @@ fn read_platform<'d>(root: &Section<'d, '_>) -> Option<Platform<'d>> {
 fn read_fleet(
     root: &Section<'_, '_>,
     options: &ennead_components::Options,
+    buckets: BTreeMap<BucketName, Bucket>,
     catalogue: &Catalogue,
 ) -> Option<Fleet> {
     // These are read only if the fleet is valid. Otherwise, they must not be reported as unknown.
@@ -149,7 +154,7 @@ fn read_fleet(
         note_empty(root);
         return None;
     };
-    let mut fleet = Fleet { sites, tiers, ..Fleet::default() };
+    let mut fleet = Fleet { sites, tiers, buckets, ..Fleet::default() };
     let (exceptions, nodes_whole) = read_nodes(root, &nodes, &mut fleet, catalogue);
     for finding in place_components(&mut fleet, options, &exceptions) {
         root.note(finding);

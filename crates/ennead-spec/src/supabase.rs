@@ -78,8 +78,8 @@ mod tests {
         let compact = include_str!("../../../examples/compact.toml");
         let (node, _) = compact.split_once("[nodes.").unwrap().1.split_once(']').unwrap();
         let text = "[supabase]\nhost = \"api.example.com\"\n[apps.supabase-rest]\nreplicas = 4\n\
-                    environment = { PGRST_DB_SCHEMAS = \"api\" }\n[apps.supabase-storage]\n[apps.supabase-studio]\n\
-                    [components.vpn]\n";
+                    environment = { PGRST_DB_SCHEMAS = \"api\" }\n[apps.supabase-storage]\nbucket = \"files\"\n\
+                    [buckets.files]\n[apps.supabase-studio]\n[components.vpn]\n";
         let gateways = format!("gateways = [\"{node}\"]\n");
         let parsed = parse_spec(&[compact, text, &gateways].concat(), Catalogue::embedded());
         assert_eq!(parsed.findings, []);

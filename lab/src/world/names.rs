@@ -32,6 +32,11 @@ impl LabNames {
         format!("en{}-internet", self.id)
     }
 
+    /// Namespace of the S3 server.
+    pub fn objects(&self) -> String {
+        format!("en{}-objects", self.id)
+    }
+
     /// Namespace of a server; also the name of its container.
     pub fn server(&self, server: u64) -> String {
         format!("en{}-s{server}", self.id)

@@ -80,8 +80,12 @@ impl LabPlace {
 
 /// Returns the name server's address for a lab with this public prefix.
 pub(crate) fn name_server_of(public: Prefix) -> SocketAddr {
-    let address = public.gateway().to_bits().saturating_add(1);
-    (Ipv4Addr::from_bits(address), 53).into()
+    (services_of(public), 53).into()
+}
+
+/// Returns the address of the name server, the API and the S3 server in the lab's internet.
+pub(crate) fn services_of(public: Prefix) -> Ipv4Addr {
+    Ipv4Addr::from_bits(public.gateway().to_bits().saturating_add(1))
 }
 
 /// A server's files.

@@ -10,7 +10,7 @@ use std::process::Stdio;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, HostError};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::process::Command as Process;
+use tokio::process::{Child, Command as Process};
 
 /// How many of a program's last lines an error contains.
 const LAST_LINES: usize = 8;
@@ -30,8 +30,7 @@ pub(crate) async fn follow(
     command: &Command,
     mut forward: impl FnMut(&str),
 ) -> Result<Finished, HostError> {
-    let failed =
-        |source| HostError::Start { host: HOST.to_owned(), command: command.to_string(), source };
+    let failed = |source| not_started(command, source);
     let mut process = process(command);
     process.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
     let mut child = process.spawn().map_err(failed)?;
@@ -52,16 +51,27 @@ pub(crate) async fn follow(
 
 /// Starts a program that outlives this process, and writes its output to a file. Returns its process id.
 pub(crate) fn detached(command: &Command, log: &Utf8Path) -> Result<i32, HostError> {
+    // Dropping the handle does not end the program. The runtime reaps it when it ends.
+    let child = logged(command, log)?.spawn().map_err(|source| not_started(command, source))?;
+    let id = child.id().and_then(|id| i32::try_from(id).ok());
+    id.ok_or_else(|| not_started(command, std::io::Error::other("it ended at once")))
+}
+
+/// Starts a program that is killed when its handle is dropped, and writes its output to a file.
+pub(crate) fn attached(command: &Command, log: &Utf8Path) -> Result<Child, HostError> {
+    logged(command, log)?.kill_on_drop(true).spawn().map_err(|source| not_started(command, source))
+}
+
+fn logged(command: &Command, log: &Utf8Path) -> Result<Process, HostError> {
     let output = open_log(log)?;
-    let failed =
-        |source| HostError::Start { host: HOST.to_owned(), command: command.to_string(), source };
-    let errors = output.try_clone().map_err(failed)?;
+    let errors = output.try_clone().map_err(|source| not_started(command, source))?;
     let mut process = process(command);
     process.stdin(Stdio::null()).stdout(output).stderr(errors);
-    // Dropping the handle does not end the program. The runtime reaps it when it ends.
-    let child = process.spawn().map_err(failed)?;
-    let id = child.id().and_then(|id| i32::try_from(id).ok());
-    id.ok_or_else(|| failed(std::io::Error::other("it ended at once")))
+    Ok(process)
+}
+
+fn not_started(command: &Command, source: std::io::Error) -> HostError {
+    HostError::Start { host: HOST.to_owned(), command: command.to_string(), source }
 }
 
 /// Renames a file or directory within a file system.

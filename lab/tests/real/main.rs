@@ -5,6 +5,7 @@ mod faults;
 mod names;
 mod own_disks;
 mod reboot;
+mod s3;
 mod storage_api;
 mod support;
 mod user_data;

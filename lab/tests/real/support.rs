@@ -28,6 +28,21 @@ impl TestLab {
     /// must have a different one.
     pub(crate) async fn run<F, Fut>(name: &str, block: u8, test: F)
     where
+        F: FnOnce(Self) -> Fut + Send + 'static,
+        Fut: Future<Output = ()> + Send + 'static,
+    {
+        Self::run_without_servers(name, block, async |mut lab| {
+            let (progress, _lines) = tokio::sync::mpsc::unbounded_channel();
+            let (cache, packages) = (Utf8Path::new(IMAGE_CACHE), image_packages(&[]));
+            lab.place.image = ensure_image(cache, &packages, &progress).await.unwrap();
+            test(lab).await;
+        })
+        .await;
+    }
+
+    /// Like [`TestLab::run`], but builds no image.
+    pub(crate) async fn run_without_servers<F, Fut>(name: &str, block: u8, test: F)
+    where
         F: FnOnce(Self) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
@@ -40,9 +55,7 @@ impl TestLab {
         teardown(name, &state).await.unwrap();
         files::remove_all(&folder).unwrap();
         files::make_directory(&keys).unwrap();
-        let packages = image_packages(&[]);
-        let (progress, _lines) = tokio::sync::mpsc::unbounded_channel();
-        let image = ensure_image(Utf8Path::new(IMAGE_CACHE), &packages, &progress).await.unwrap();
+        let image = folder.join("no-image");
         let public = format!("198.19.{block}.0/24").parse().unwrap();
         let place = LabPlace { lab: name.to_owned(), state, image, public };
         let lab = Self { place, keys };

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use ennead_model::Finding;
+use ennead_model::{Bucket, Finding};
 
 use super::plan::volumes;
-use super::spec::S3;
 use super::{NAME, repository_nodes};
 use crate::Context;
 
@@ -13,10 +12,10 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let place = "components.backup";
     let options = &context.options.backup;
     let mut findings = Vec::new();
-    if context.fleet.running(NAME).next().is_none() && options.s3.is_none() {
+    if context.fleet.running(NAME).next().is_none() && options.bucket.is_none() {
         return findings;
     }
-    findings.extend(options.s3.as_ref().and_then(check_s3));
+    findings.extend(check_bucket(context));
     if options.retention_days == 0 || options.queue_gib == 0 {
         let message = "retention_days and queue_gib must be at least 1";
         findings.push(Finding::error("backup-options", place, message));
@@ -44,7 +43,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             Finding::error("backup-without-repository", place, message)
                 .hint("add backup to a node that does not run postgres"),
         );
-    } else if sites.len() == 1 && context.fleet.sites.len() > 1 && options.s3.is_none() {
+    } else if sites.len() == 1 && context.fleet.sites.len() > 1 && options.bucket.is_none() {
         let message = "all backups are in one site and would be lost with it";
         findings.push(
             Finding::warning("backup-one-site", place, message)
@@ -54,20 +53,20 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings
 }
 
-/// Checks the bucket's settings here, because pgBackRest accepts some invalid ones, and reports others only on the
-/// node.
-fn check_s3(s3: &S3) -> Option<Finding> {
-    let S3 { endpoint, bucket, region, key } = s3;
-    let is_word = |text: &str| !text.is_empty() && !text.contains(char::is_whitespace);
-    let host = endpoint.strip_prefix("https://").map(|host| host.trim_end_matches('/'));
-    let message = if !host.is_some_and(|host| is_word(host) && !host.contains('/')) {
-        format!("{endpoint:?} is not a URL of the form https://HOST")
-    } else if ![bucket, region, key].into_iter().all(|text| is_word(text)) {
-        "bucket, region and key must not be empty or contain spaces".to_owned()
-    } else {
-        return None;
+/// Checks that the bucket exists, and that no application can delete the backups in it.
+fn check_bucket(context: &Context<'_>) -> Option<Finding> {
+    let (fleet, place) = (context.fleet, "components.backup.bucket");
+    let name = context.options.backup.bucket.as_ref()?;
+    let Some(own) = fleet.buckets.get(name) else {
+        let message = format!("there is no bucket \"{name}\"");
+        let hint = format!("add [buckets.{name}]; see docs/guide/files.md");
+        return Some(Finding::error("unknown-name", place, message).hint(hint));
     };
-    Some(Finding::error("backup-s3", "components.backup.s3", message).hint(
-        "write endpoint = \"https://fsn1.your-objectstorage.com\", and the bucket in `bucket`",
-    ))
+    let opens_it = |other: &Bucket| {
+        other.endpoint == own.endpoint && (other.bucket == own.bucket || other.key == own.key)
+    };
+    let app = fleet.apps.values().find(|app| fleet.bucket_of(app).is_some_and(opens_it))?;
+    let message = format!("the application {} could delete the backups", app.name);
+    let hint = "give backups a bucket and a key of their own";
+    Some(Finding::error("backup-bucket-shared", place, message).hint(hint))
 }

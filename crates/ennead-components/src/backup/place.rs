@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::{ComponentName, Fleet, Node, NodeName};
+use ennead_model::{Bucket, ComponentName, Fleet, Node, NodeName};
 
-use super::spec::S3;
 use super::store::Store;
 use super::{NAME, Options};
 use crate::postgres;
@@ -22,7 +21,7 @@ pub struct Repository<'a> {
     /// Where its data is stored.
     pub store: Store,
     /// The bucket, if its data is stored there.
-    pub(super) s3: Option<&'a S3>,
+    pub(super) s3: Option<&'a Bucket>,
 }
 
 /// Returns whether a node stores backups: it runs the component and no database.
@@ -39,7 +38,7 @@ pub fn repository_nodes(fleet: &Fleet) -> Vec<&Node> {
 /// bucket.
 pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repository<'a>> {
     let nodes = repository_nodes(fleet);
-    let bucket = nodes.first().copied().zip(options.s3.as_ref());
+    let bucket = nodes.first().copied().zip(options.bucket_in(fleet));
     let on_disk = nodes.iter().map(|node| (node.name.as_str(), *node, Store::Disk, None));
     let in_bucket = bucket.map(|(node, s3)| ("S3", node, Store::S3, Some(s3)));
     let all = on_disk.chain(in_bucket).enumerate();

@@ -14,15 +14,13 @@ use crate::action::{directory, file, owned_file, peers, secret_file, tcp, unit, 
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
 use crate::render::render;
-use crate::{Context, Declaration, SET_BY_YOU, SecretRequest, Usage};
+use crate::{Context, Declaration, SecretRequest, Usage, bucket};
 
 /// The command that PostgreSQL runs for each WAL segment. pgBackRest refuses to make a backup unless this command
 /// contains `pgbackrest`.
 pub(crate) const ARCHIVE_COMMAND: &str = "/etc/pgbackrest/archive-push %p";
 /// The secret that encrypts the repositories.
 pub(super) const PASSPHRASE: &str = "backup-passphrase";
-/// The secret part of the access key for the bucket.
-const S3_SECRET: &str = "backup-s3";
 const DIRECTORY: &str = "/etc/pgbackrest";
 const CONFIG_PATH: &str = "/etc/pgbackrest/pgbackrest.conf";
 const COPY_CONFIG_PATH: &str = "/etc/pgbackrest/copy.conf";
@@ -166,7 +164,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             directory("/etc/systemd/system/pgbackrest.service.d", "root", "root", 0o755),
         ],
         certificates: vec![leaf(context, node, &certificate)],
-        secrets: secrets(&context.options.backup),
+        secrets: secrets(context),
         files: vec![file(
             DROP_IN_PATH,
             render(&DropIn { has_volume: volume.is_some(), confined, data }),
@@ -290,6 +288,8 @@ fn config<'a>(
     repos: Vec<&'a Repository<'a>>,
     databases: Vec<&'a str>,
 ) -> Config<'a> {
+    let bucket = context.options.backup.bucket_in(context.fleet);
+    let s3_secret = bucket.map(|bucket| Ref::new(RefKind::Secret, bucket.secret_name()));
     Config {
         name: node.name.as_str(),
         address: node.address.to_string(),
@@ -302,7 +302,7 @@ fn config<'a>(
         socket_directory: SOCKET_DIRECTORY,
         repository_directory: REPOSITORY_DIRECTORY,
         passphrase: Ref::new(RefKind::Secret, PASSPHRASE).to_string(),
-        s3_secret: Ref::new(RefKind::Secret, S3_SECRET).to_string(),
+        s3_secret: s3_secret.map(|it| it.to_string()).unwrap_or_default(),
         ca: CA_PATH,
         certificate: CERTIFICATE,
         archive: ARCHIVE,
@@ -324,14 +324,11 @@ fn timer_is_active(unit: &NodeAction) -> Option<Condition> {
     name.strip_suffix(".timer").map(|_| Condition::UnitActive { unit: name.clone() })
 }
 
-fn secrets(options: &Options) -> Vec<SecretRequest> {
-    let request = |name: &str, purpose: &str| SecretRequest {
-        name: name.to_owned(),
-        purpose: purpose.to_owned(),
-    };
-    let passphrase = request(PASSPHRASE, "encrypts backups; without it, none can be restored");
-    let s3 = format!("secret part of the access key for backups at S3; {SET_BY_YOU}");
-    [passphrase].into_iter().chain(options.s3.iter().map(|_| request(S3_SECRET, &s3))).collect()
+fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
+    let purpose = "encrypts backups; without it, none can be restored".to_owned();
+    let passphrase = SecretRequest { name: PASSPHRASE.to_owned(), purpose };
+    let of_bucket = context.options.backup.bucket_in(context.fleet).map(bucket::secret_request);
+    [passphrase].into_iter().chain(of_bucket).collect()
 }
 
 /// Checks that the server accepts TLS connections.

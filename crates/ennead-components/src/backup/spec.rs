@@ -1,5 +1,6 @@
 //! Options of backups.
 
+use ennead_model::{Bucket, BucketName, Fleet};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,27 +14,21 @@ pub struct Options {
     /// for that repository only. Default 8: more than eight hours, if one segment of 16 MiB is written each minute.
     /// Effect of a change: none.
     pub queue_gib: u32,
-    /// An additional repository, in a bucket of S3 or a compatible service. Default none. Effect of a change: a full
-    /// backup into the new bucket; the old one stays as it is.
-    pub s3: Option<S3>,
+    /// The name of a bucket in `[buckets]`, for an additional repository. Several platforms may share it: each uses a
+    /// folder with its name. Default none. Effect of a change: a full backup into the new bucket; the old one stays as
+    /// it is.
+    pub bucket: Option<BucketName>,
 }
 
-/// A bucket for backups. The access key's secret part is the secret `backup-s3`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct S3 {
-    /// The service's URL, with its port unless that is 443: `https://fsn1.your-objectstorage.com`.
-    pub endpoint: String,
-    /// The bucket, which must exist. Several platforms may share it: each uses a folder with its name.
-    pub bucket: String,
-    /// The region as the service calls it, for example `fsn1`.
-    pub region: String,
-    /// The access key's public part.
-    pub key: String,
+impl Options {
+    /// Returns the bucket for backups.
+    pub(super) fn bucket_in<'a>(&self, fleet: &'a Fleet) -> Option<&'a Bucket> {
+        fleet.buckets.get(self.bucket.as_ref()?)
+    }
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { retention_days: 14, queue_gib: 8, s3: None }
+        Self { retention_days: 14, queue_gib: 8, bucket: None }
     }
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::shell;
 use super::variables::{self, Piece};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
-use crate::{Context, SET_BY_YOU, SecretRequest, haproxy, pooler, supabase, valkey};
+use crate::{Context, SET_BY_YOU, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
 /// Annotation with the time when a version of an application was deployed.
 pub const VERSION: &str = "ennead/version";
@@ -111,6 +111,7 @@ pub(super) fn secret_requests(context: &Context<'_>) -> Vec<SecretRequest> {
         requests.extend(app.database.as_ref().map(|name| {
             request(database_secret(name), format!("password of the database {name}"))
         }));
+        requests.extend(context.fleet.bucket_of(app).map(bucket::secret_request));
         requests.extend(app.environment.values().flat_map(|it| of_value(it)));
         requests
     };
@@ -182,6 +183,9 @@ pub fn platform_variables(
         // Public names have the platform's own certificate. Unlike `SSL_CERT_FILE`, these keep the usual authorities.
         let names = ["NODE_EXTRA_CA_CERTS", "DENO_CERT"];
         variables.extend(names.map(|name| (name.to_owned(), CA_PATH.to_owned())));
+    }
+    if let Some(own) = context.fleet.bucket_of(app) {
+        variables.extend(bucket::variables(own, &secret(&own.secret_name())));
     }
     if let Some(name) = &app.cache {
         variables.extend(valkey::variables(context, name, &secret));

@@ -60,6 +60,8 @@ fn of_platform(context: &Context<'_>) -> BTreeMap<String, String> {
         let secrets = component.declare(&without_apps, node).secrets.into_iter();
         owners.extend(secrets.map(|it| (it.name, format!("the component {}", component.name))));
     }
+    let buckets = context.fleet.buckets.values();
+    owners.extend(buckets.map(|it| (it.secret_name(), format!("the bucket {}", it.name))));
     for app in context.fleet.apps.values() {
         let database =
             app.database.iter().map(|it| (database_secret(it), format!("the database {it}")));

@@ -1,15 +1,18 @@
 //! Leaf certificates as an operator sees them: when each expires, when it is renewed and whether its node has it.
 //! Also reissues them.
 
+use std::net::Ipv4Addr;
+
 use ennead_components::Usage;
 use ennead_model::Finding;
 use jiff::Timestamp;
+use secrecy::SecretString;
 
-use super::VaultError;
 use super::contents::{Leaf, Vault};
 use super::life::{LEAF_NOTICE, Life};
 use super::trust::day;
-use super::wanted::Wanted;
+use super::wanted::{LeafRequest, Wanted};
+use super::{VaultError, refused};
 
 /// Facts about a leaf certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,6 +58,30 @@ impl Vault {
                 on_node: leaf.replaced,
             }
         })
+    }
+
+    /// Issues a certificate for a server that is not a node, and returns it with its key, both in PEM. The vault
+    /// keeps neither.
+    ///
+    /// # Errors
+    /// [`VaultError::Make`]; [`VaultError::Refused`] if the vault has no authority.
+    pub fn issue_for_server(
+        &self,
+        address: Ipv4Addr,
+        now: Timestamp,
+    ) -> Result<(String, SecretString), VaultError> {
+        let authority = self.authority.as_ref();
+        let authority =
+            authority.ok_or_else(|| refused("the vault has no authority".to_owned()))?;
+        let request = LeafRequest {
+            common_name: address.to_string(),
+            organization: String::new(),
+            dns_names: Vec::new(),
+            addresses: vec![address],
+            usage: Usage::Server,
+        };
+        let leaf = authority.issue(&request.common_name, &request, now)?;
+        Ok((leaf.certificate, leaf.key.expose().into()))
     }
 
     /// Reissues the leaf certificates that `pick` chooses by name and node. Returns how many.

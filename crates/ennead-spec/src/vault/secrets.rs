@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ennead_components::bucket;
 use ennead_components::kubernetes::apps::UNTIL_SET;
 use ennead_host::redaction::SECRET_WORD_CHARS;
 use jiff::Timestamp;
@@ -177,9 +178,10 @@ fn check_value(value: &str, purpose: &str) -> Result<(), String> {
         // Only an application reads it, in an environment variable.
         return if value.contains('\0') { Err("has a zero byte".to_owned()) } else { Ok(()) };
     }
-    let part = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    let signs = if purpose == bucket::SECRET_PURPOSE { "- _ + / =" } else { "- _" };
+    let part = |c: char| c.is_ascii_alphanumeric() || (c != ' ' && signs.contains(c));
     if !value.chars().all(part) {
-        return Err("has characters other than A-Z a-z 0-9 - _".to_owned());
+        return Err(format!("has characters other than A-Z a-z 0-9 {signs}"));
     }
     if value.starts_with('-') {
         return Err("begins with a dash, which programs read as an option".to_owned());

@@ -36,6 +36,19 @@ fn setting_a_new_value_resets_its_age() {
 }
 
 #[test]
+fn only_the_key_of_a_bucket_may_be_in_base64() {
+    let (mut vault, mut wanted) = (vault(), Wanted::nothing("demo", []));
+    wanted.secrets.insert("files-s3".to_owned(), bucket::SECRET_PURPOSE.to_owned());
+    vault.ensure(&wanted, now()).unwrap();
+    let mut accepts = |name, value: &str| vault.set_secret(name, &value.into(), now()).is_ok();
+    assert!(accepts("files-s3", "abcdefgh/ijklmnop+q="));
+    assert!(!accepts("app", "abcdefgh/ijklmnop+q="));
+    assert!(
+        !accepts("files-s3", "abcdefgh ijklmnop") && !accepts("files-s3", "abcdefgh\"ijklmnop")
+    );
+}
+
+#[test]
 fn unusable_values_are_rejected_and_not_shown() {
     let mut vault = vault();
     let before = value(&vault, "app");

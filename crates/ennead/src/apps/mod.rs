@@ -1,5 +1,6 @@
 //! Applications: builds their images, runs them on Kubernetes, and rolls them back. `deploy.rs` has the steps.
 
+pub(crate) mod bucket;
 pub(crate) mod build_secrets;
 pub(crate) mod cluster;
 pub(crate) mod deploy;

@@ -60,6 +60,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         pooling: Pooling::None,
         ephemeral: Vec::new(),
         files: BTreeMap::new(),
+        bucket: None,
         extensions: Vec::new(),
         migrate: None,
         lock_timeout_s: None,

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::apps::routes::{self, Stages};
-use crate::apps::{build_secrets, deploy, find, image, listing, prune, registries};
+use crate::apps::{bucket, build_secrets, deploy, find, image, listing, prune, registries};
 use crate::cli::Global;
 use crate::cli::apps::DeployArgs;
 use crate::deploy_keys::Grant;
@@ -34,6 +34,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let images = image::make_all(global, session.spec(), &apps, Some(session.vault())).await?;
     let _lock = session.lock("deploy", true).await?;
     let cluster = Cluster::open(&session).await?;
+    bucket::try_all(&session, &cluster, &apps).await?;
     let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
     let unknown = listing::unknown(session.spec(), &running);
     let (left, kept) = if args.prune { (unknown, Vec::new()) } else { (Vec::new(), unknown) };

@@ -64,8 +64,9 @@ async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandErro
     let survivors = Restore::of(&context, None).survivors(&host).await;
     if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
         let message = "no backup survived; the platform runs with an empty database";
-        return Err(CommandError::new(Exit::ApplyFailed, message)
-            .hint("backups survive their servers only on volumes and at S3: see [volumes] and [components.backup.s3]"));
+        return Err(CommandError::new(Exit::ApplyFailed, message).hint(
+            "backups survive their servers only on volumes and at S3: see [volumes] and [buckets]",
+        ));
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! A command's access to a platform: its spec, its secrets, its cloud and its nodes.
 
 mod audit;
+mod buckets;
 mod drills;
 mod effects;
 mod lock;
@@ -126,6 +127,7 @@ impl Session {
         // Remove people whose access has expired here, because planning does not use the clock.
         spec.options.vpn.people = people.current(clock::now(), spec.options.vpn.prefix);
         let access = cloud_access(global, &spec)?;
+        let s3 = if access.is_lab { buckets::move_to_lab(global, &mut spec)? } else { None };
         let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
             .or_exit(Exit::Usage)?;
         let mut operator_vault = OperatorVault::of(global, &spec);
@@ -154,6 +156,9 @@ impl Session {
         resolver.learn(of_nodes(RefKind::CloudToken), access.token_of_nodes.expose_secret());
         let lab = || LabClient::new(&access.endpoint, access.token.expose_secret());
         let lab = access.is_lab.then(lab);
+        if let (Purpose::Change, Some(lab), Some(address)) = (purpose, &lab, s3) {
+            buckets::serve_in_lab(lab, address, &spec, &vault).await?;
+        }
         let global = global.clone();
         Ok(Self {
             global,

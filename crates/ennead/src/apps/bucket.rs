@@ -1,0 +1,99 @@
+//! Tries the buckets of applications before a deploy changes anything.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ennead_components::leaf::CA_PATH;
+use ennead_host::{Command, Host, clock, one_line};
+use ennead_model::{App, Bucket, Ref, RefKind, RefResolver as _, sha256_hex};
+
+use super::cluster::Cluster;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::say_with_time;
+use crate::session::Session;
+
+/// Timeout of one request, in seconds.
+const REQUEST_MAX_S: u64 = 25;
+
+/// Writes, reads and deletes one object in each bucket of these applications. The requests come from a node, because a
+/// provider may accept other addresses than the operator's.
+pub(crate) async fn try_all(
+    session: &Session,
+    cluster: &Cluster,
+    apps: &[&App],
+) -> Result<(), CommandError> {
+    let names: BTreeSet<_> = apps.iter().filter_map(|app| app.bucket.as_ref()).collect();
+    for bucket in names.into_iter().filter_map(|name| session.spec().fleet.buckets.get(name)) {
+        let secret = session.vault().resolve(&Ref::new(RefKind::Secret, bucket.secret_name()));
+        let secret = secret.or_exit(Exit::Internal)?;
+        say_with_time(&format!("bucket {}: writing, reading and deleting an object", bucket.name));
+        try_one(cluster.host.as_ref(), bucket, &secret).await?;
+    }
+    Ok(())
+}
+
+async fn try_one(host: &dyn Host, bucket: &Bucket, secret: &str) -> Result<(), CommandError> {
+    let Bucket { name, endpoint, key, region, .. } = bucket;
+    // Also the object's content.
+    let object = format!("ennead-check-{:.16}", sha256_hex(clock::now().to_string()));
+    let mut curl = Command::new("curl")
+        .args(["--disable", "--silent", "--show-error", "--config", "-"])
+        .args(["--max-time", &REQUEST_MAX_S.to_string(), "--max-filesize", "65536"])
+        .args(["--aws-sigv4", &format!("aws:amz:{region}:s3"), "--write-out", "\n%{http_code}"])
+        .arg(format!("{endpoint}/{}/{object}", bucket.bucket))
+        .stdin(format!("user = \"{key}:{secret}\"\n"))
+        .user("nobody")
+        .deadline(Duration::from_secs(2 * REQUEST_MAX_S));
+    if bucket.is_in_lab {
+        curl = curl.args(["--cacert", CA_PATH]);
+    }
+    let write = ["--request", "PUT", "--header", "Content-Type: text/plain", "--data", &object];
+    for (verb, arguments, expected) in [
+        ("write", &write[..], None),
+        ("read", &[], Some(&object)),
+        ("delete", &["--request", "DELETE"], None),
+    ] {
+        let failed = |why: &str| {
+            let message = format!("bucket {name}: cannot {verb} an object at {endpoint}: {why}");
+            CommandError::new(Exit::Blocked, message)
+        };
+        let output = host.run(&curl.clone().args(arguments.iter().copied())).await;
+        let output = output.or_exit(Exit::ApplyFailed)?;
+        if !output.success() {
+            let hint = format!("check `endpoint` in [buckets.{name}]");
+            return Err(failed(&one_line(&output.stderr_tail())).hint(hint));
+        }
+        let text = output.stdout_text();
+        let (body, status) = text.rsplit_once('\n').unwrap_or_default();
+        if !status.starts_with('2') {
+            let code = error_code(body);
+            return Err(failed(format!("{status} {code}").trim()).hint(hint(bucket, code)));
+        }
+        if expected.is_some_and(|written| written != body) {
+            let hint = format!("check that `endpoint` in [buckets.{name}] is that of the S3 API");
+            return Err(failed("it differs from what was written").hint(hint));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the code in an error of S3, such as `NoSuchBucket`; empty if there is none.
+fn error_code(body: &str) -> &str {
+    let rest = body.split_once("<Code>").unwrap_or_default().1;
+    rest.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default()
+}
+
+fn hint(bucket: &Bucket, code: &str) -> String {
+    let (name, secret) = (&bucket.name, bucket.secret_name());
+    match code {
+        "SignatureDoesNotMatch" => {
+            format!("set the key's secret part: ennead secrets set {secret}")
+        }
+        "InvalidAccessKeyId" => format!("check `key` in [buckets.{name}]"),
+        "NoSuchBucket" => format!("create the bucket {} at your provider", bucket.bucket),
+        _ => format!(
+            "check [buckets.{name}], the secret {secret}, and that the key may write, read and delete objects"
+        ),
+    }
+}

@@ -1,0 +1,160 @@
+//! Object storage: buckets over HTTPS, at an address that servers and this machine can reach.
+//!
+//! `SeaweedFS` stores the objects and checks signatures. It has ports that ask for no key, so it runs in a network
+//! namespace without links. The daemon ends TLS, and passes the bytes to its S3 port.
+
+mod program;
+mod server;
+mod tls;
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use camino::Utf8PathBuf;
+use ennead_host::files;
+use serde::{Deserialize, Serialize};
+use tokio::sync::Mutex;
+
+use self::server::Server;
+use self::tls::Front;
+use crate::state::{Code, Refusal};
+use crate::world::LabPlace;
+use crate::world::cause::Cause;
+use crate::world::place::services_of;
+
+/// The body of `PUT /_lab/s3`. It replaces the earlier one, but no bucket is deleted.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Settings {
+    /// The certificate for the server's address, in PEM.
+    pub certificate: String,
+    /// The certificate's key, in PEM.
+    pub private_key: String,
+    /// At least one.
+    pub keys: Vec<Key>,
+}
+
+/// An access key, and the bucket that it is for. The bucket is created if it does not exist.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Key {
+    pub bucket: String,
+    pub key: String,
+    pub secret: String,
+}
+
+/// Shows no secrets.
+impl std::fmt::Debug for Settings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Settings").field("keys", &self.keys).finish_non_exhaustive()
+    }
+}
+
+/// Shows no secrets.
+impl std::fmt::Debug for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Key").field("bucket", &self.bucket).finish_non_exhaustive()
+    }
+}
+
+/// A lab's object storage. Nothing is installed or started before it has settings.
+#[derive(Debug)]
+pub struct ObjectStorage {
+    address: Ipv4Addr,
+    folder: Utf8PathBuf,
+    /// The network namespaces of the lab's internet, and of the server.
+    internet: String,
+    namespace: String,
+    running: Mutex<Running>,
+}
+
+#[derive(Debug, Default)]
+struct Running {
+    server: Option<Server>,
+    front: Option<Front>,
+}
+
+impl ObjectStorage {
+    /// Returns the storage of a lab. If it had settings before, it starts again in the background.
+    pub fn open(place: &LabPlace) -> Arc<Self> {
+        let storage = Arc::new(Self {
+            address: services_of(place.public),
+            folder: place.state.join("s3"),
+            internet: place.names().internet(),
+            namespace: place.names().objects(),
+            running: Mutex::default(),
+        });
+        let resuming = Arc::clone(&storage);
+        tokio::spawn(async move {
+            if let Err(why) = resuming.resume().await {
+                tracing::error!(%why, "the S3 server does not start");
+            }
+        });
+        storage
+    }
+
+    async fn resume(&self) -> Result<(), Cause> {
+        let mut running = self.running.lock().await;
+        let Some(text) = files::read_text(&self.settings_path())? else { return Ok(()) };
+        let settings = serde_json::from_str(&text).map_err(|error| Cause::of(&error))?;
+        self.start(&mut running, &settings).await
+    }
+
+    /// Serves these buckets from now on, and returns the endpoint. The server restarts only if the keys have changed.
+    ///
+    /// # Errors
+    /// `invalid_input` for bad settings; `service_error` if the server cannot be installed or started.
+    pub async fn serve(&self, settings: &Settings) -> Result<String, Refusal> {
+        check(settings)?;
+        let started = self.start(&mut *self.running.lock().await, settings).await;
+        started.map_err(|why| {
+            Refusal::new(Code::ServiceError, format!("the lab's S3 server: {why}"))
+        })?;
+        Ok(format!("https://{}", self.address))
+    }
+
+    async fn start(&self, running: &mut Running, settings: &Settings) -> Result<(), Cause> {
+        files::make_private_directory(&self.folder)?;
+        let mut server = running.server.take();
+        if let Some(former) = server.take_if(|server| !server.runs_with(&settings.keys)) {
+            former.stop().await?;
+        }
+        let server = match server {
+            Some(server) => server,
+            None => Server::start(&self.folder, &self.namespace, &settings.keys).await?,
+        };
+        running.server.insert(server).create_buckets().await?;
+        let config = tls::config(settings)?;
+        if let Some(front) = &running.front {
+            front.replace(config);
+        } else {
+            let front = Front::open(&self.internet, self.address, &self.namespace, config);
+            running.front = Some(front.await?);
+        }
+        let text = serde_json::to_string(settings).map_err(|error| Cause::of(&error))?;
+        Ok(files::write_private(&self.settings_path(), text)?)
+    }
+
+    fn settings_path(&self) -> Utf8PathBuf {
+        self.folder.join("settings.json")
+    }
+}
+
+fn check(settings: &Settings) -> Result<(), Refusal> {
+    // Without any key, SeaweedFS lets everybody in.
+    if settings.keys.is_empty() {
+        return Err(Refusal::invalid("keys", "must not be empty"));
+    }
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
+    let is_name = |name: &str| {
+        (3..=63).contains(&name.len())
+            && name.chars().all(is_allowed)
+            && name.trim_matches(['-', '.']) == name
+    };
+    if let Some(Key { bucket, .. }) = settings.keys.iter().find(|key| !is_name(&key.bucket)) {
+        let message =
+            format!("{bucket:?} is not a bucket's name: use 3 to 63 of a-z, 0-9, - and .");
+        return Err(Refusal::new(Code::InvalidInput, message));
+    }
+    tls::config(settings).map(drop).map_err(|why| Refusal::invalid("certificate", why.0))
+}
