@@ -65,6 +65,29 @@ impl Distance {
     }
 }
 
+/// One value of `--distance`.
+#[derive(Debug, Clone)]
+pub struct Distances(pub Vec<Distance>);
+
+impl Distances {
+    /// Parses one distance, or `real` for those of the cloud.
+    ///
+    /// # Errors
+    /// A sentence about the invalid part.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let real = |(one, other, round_trip_ms): (&str, &str, u32)| Distance {
+            between: [one.to_owned(), other.to_owned()],
+            ms: f64::from(round_trip_ms) / 2.0,
+            jitter_ms: 0.0,
+            loss_percent: 0.0,
+        };
+        match text {
+            "real" => Ok(Self(ennead_model::distance::ROUND_TRIPS_MS.map(real).to_vec())),
+            one => Ok(Self(vec![Distance::parse(one)?])),
+        }
+    }
+}
+
 impl fmt::Display for Distance {
     /// Uses the format of [`Distance::parse`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -32,6 +32,8 @@ enum What {
     Failover(bench_failover::Options),
     /// How many requests and connections a small platform carries, beside a bare PostgreSQL
     App,
+    /// How long the CRM's pages take through each site, with and without the distance between them
+    Distance(crate::bench_distance::Options),
 }
 
 const LAB: &str = "bench";
@@ -48,6 +50,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     match &options.what {
         Some(What::Failover(options)) => return bench_failover::run(options),
         Some(What::App) => return crate::bench_app::run(),
+        Some(What::Distance(options)) => return crate::bench_distance::run(options),
         None => {}
     }
     let built =

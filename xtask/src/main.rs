@@ -8,6 +8,7 @@
 
 mod bench;
 mod bench_app;
+mod bench_distance;
 mod bench_failover;
 mod machine;
 mod release;

@@ -19,6 +19,7 @@ pub mod firewall;
 mod gate;
 pub mod guard;
 pub mod haproxy;
+pub mod home;
 pub mod journal;
 pub mod keepalived;
 pub mod kubelet;

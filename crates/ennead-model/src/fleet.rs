@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::app::App;
 use crate::bucket::Bucket;
 use crate::entry::{Entry, Volume};
+use crate::home::Home;
 use crate::names::{
     AppName, BucketName, ComponentName, EntryName, NodeName, RouteName, SiteName, TierName,
     VolumeName,
@@ -138,6 +139,9 @@ pub struct Fleet {
     /// The platform's name. It is part of the names and labels of objects in the cloud.
     pub platform: String,
     pub sites: BTreeMap<SiteName, Site>,
+    /// `None` if there is only one site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub home: Option<Home>,
     pub tiers: BTreeMap<TierName, Tier>,
     pub nodes: BTreeMap<NodeName, Node>,
     /// The public addresses.

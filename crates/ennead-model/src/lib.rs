@@ -8,9 +8,11 @@ pub mod bucket;
 pub mod catalogue;
 pub mod cloud;
 pub mod digest;
+pub mod distance;
 pub mod entry;
 pub mod finding;
 pub mod fleet;
+pub mod home;
 pub mod inventory;
 pub mod known;
 pub mod names;
@@ -31,6 +33,7 @@ pub use digest::{Digest, sha256_hex};
 pub use entry::{Entry, EntryDns, Volume};
 pub use finding::{Finding, Severity};
 pub use fleet::{Fleet, Node, Site, Tier};
+pub use home::Home;
 pub use inventory::{
     CloudInventory, FirewallFacts, FloatingIpFacts, Health, Inventory, NetworkFacts, NodeFacts,
     Observation, RecordFacts, ServerFacts, VolumeFacts, ZoneFacts,

@@ -71,7 +71,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
     let buckets = root.section("buckets").map(|section| read_buckets(&section, cloud.is_lab()));
     let fleet = read_fleet(&root, &options, buckets.unwrap_or_default(), catalogue);
     root.finish();
-    let Platform { name: platform, drills, promises, budget_per_month } = platform?;
+    let Platform { name: platform, drills, promises, home_site, budget_per_month } = platform?;
     let sites = fleet.as_ref().map(|fleet| fleet.sites.keys()).into_iter().flatten();
     // Without valid sites, promises about them cannot be checked. The mistakes in the sites are already findings.
     let (promises, unknown) = match fleet {
@@ -83,6 +83,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
     }
     let mut fleet = fleet.filter(|_| options_whole)?;
     fleet.platform.clone_from(&platform);
+    fleet.home = crate::fleet::choose_home(&root, home_site, &fleet, &promises);
     Some(Spec { platform, drills, promises, budget_per_month, cloud, operator, fleet, options })
 }
 
@@ -113,6 +114,7 @@ struct Platform<'t> {
     drills: bool,
     /// Each word with its place.
     promises: Vec<(String, &'t str)>,
+    home_site: Option<&'t str>,
     budget_per_month: Option<Decimal>,
 }
 
@@ -122,6 +124,7 @@ fn read_platform<'d>(root: &Section<'d, '_>) -> Option<Platform<'d>> {
     let name = section.required_text("name", "shop");
     let drills = section.boolean("drills").unwrap_or(false);
     let promises = section.texts("promises");
+    let home_site = section.text("home_site");
     let budget_per_month = read_budget(&section);
     section.finish();
     let name = name?;
@@ -132,7 +135,7 @@ fn read_platform<'d>(root: &Section<'d, '_>) -> Option<Platform<'d>> {
         section.note(Finding::error("bad-name", section.place("name"), message).hint(hint));
         return None;
     }
-    Some(Platform { name: name.to_owned(), drills, promises, budget_per_month })
+    Some(Platform { name: name.to_owned(), drills, promises, home_site, budget_per_month })
 }
 
 /// Returns the fleet if all its sites, tiers and nodes are valid.

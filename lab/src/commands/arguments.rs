@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use super::fault_arguments::FaultArgs;
 use crate::catalogue;
 use crate::daemon::LabConfig;
-use crate::distance::{self, Distance};
+use crate::distance::{self, Distances};
 use crate::pace::Pace;
 use crate::state::Limits;
 use crate::world::cause::Cause;
@@ -50,9 +50,9 @@ pub struct ServeArgs {
     /// Run the API without booting servers; needs no root
     #[arg(long)]
     pub remember_only: bool,
-    /// One-way delay between locations, for example fsn1:sin=30ms,jitter=2ms,loss=0.1%
-    #[arg(long, value_name = "A:B=TIME", value_parser = Distance::parse, conflicts_with = "remember_only")]
-    pub distance: Vec<Distance>,
+    /// One-way delay between locations, for example fsn1:sin=30ms,jitter=2ms,loss=0.1%; `real` for the cloud's
+    #[arg(long, value_name = "A:B=TIME", value_parser = Distances::parse, conflicts_with = "remember_only")]
+    pub distance: Vec<Distances>,
     /// Let servers reach the internet through this machine
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", conflicts_with = "remember_only")]
@@ -89,7 +89,7 @@ impl ServeArgs {
         config.pace = self.pace.unwrap_or(config.pace);
         config.egress = self.egress.unwrap_or(config.egress);
         config.own_disks = self.own_disks.unwrap_or(config.own_disks);
-        for distance in &self.distance {
+        for distance in self.distance.iter().flat_map(|value| &value.0) {
             let unknown = distance.between.iter().find(|name| catalogue::location(name).is_none());
             if let Some(name) = unknown {
                 return Err(Cause(format!("there is no location {name:?}")));

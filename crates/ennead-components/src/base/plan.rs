@@ -137,7 +137,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
     let operator = Ref::new(RefKind::OperatorPublicKey, "platform");
     let of_node = |kind| Ref::new(kind, &node.name).to_string();
-    let hosts = render(&hosts(context));
+    let hosts = render(&hosts(context, node));
     let keys = authorized_keys(&context.options.base);
     vec![
         file("/etc/cloud/cloud.cfg.d/99-ennead.cfg", include_str!("templates/cloud.cfg")),
@@ -179,25 +179,26 @@ pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
 }
 
 /// Every node's names, then the names that components give to their instances.
-fn hosts(context: &Context<'_>) -> Hosts {
+fn hosts(context: &Context<'_>, own: &Node) -> Hosts {
     let nodes = context.fleet.nodes.values();
     let nodes = nodes.map(|node| {
         let internal = internal_name(context, node.name.as_str());
         format!("{} {} {internal}", node.address, node.name)
     });
-    Hosts { nodes: nodes.collect(), names: instance_names(context) }
+    Hosts { nodes: nodes.collect(), names: instance_names(context, own) }
 }
 
-fn instance_names(context: &Context<'_>) -> Vec<String> {
+/// Most clients use the first address of a name, so those in the node's own site come first.
+fn instance_names(context: &Context<'_>, own: &Node) -> Vec<String> {
     let mut lines = BTreeSet::new();
     for component in ALL.iter().copied() {
         for node in context.fleet.nodes.values().filter(|node| runs_on(component, context, node)) {
             for name in component.offers(context, node).host_names {
-                lines.insert((name, node.address));
+                lines.insert((name, node.site != own.site, node.address));
             }
         }
     }
-    lines.into_iter().map(|(name, address)| format!("{address} {name}")).collect()
+    lines.into_iter().map(|(name, _, address)| format!("{address} {name}")).collect()
 }
 
 fn host_name(node: &Node) -> NodeAction {

@@ -48,6 +48,8 @@ const STATUS: Purpose<'static> = Purpose {
 struct Server {
     name: String,
     address: String,
+    /// Whether it is in another site.
+    is_far: bool,
 }
 
 #[derive(Template)]
@@ -182,7 +184,7 @@ fn connections_max(context: &Context<'_>, node: &Node) -> u32 {
 fn whole_config(context: &Context<'_>, node: &Node) -> String {
     let mut text = render(&config(context, node));
     if is_public(context, node) {
-        text.push_str(&web::config(context));
+        text.push_str(&web::config(context, node));
     }
     text
 }
@@ -205,6 +207,7 @@ fn config<'a>(context: &'a Context<'_>, node: &Node) -> Config<'a> {
             .map(|pooler| Server {
                 name: pooler.name.to_string(),
                 address: pooler.address.to_string(),
+                is_far: pooler.site != node.site,
             })
             .collect(),
         certificate: STATUS,

@@ -5,11 +5,12 @@ use std::iter;
 use std::net::SocketAddrV4;
 
 use askama::Template;
-use ennead_model::{Backends, Entry, Fleet, Node, NodeAction, Route};
+use ennead_model::{Backends, Entry, Fleet, Node, NodeAction, Route, SiteName};
 
 use super::{NAME, Options, hosts};
 use crate::access::members;
 use crate::action::{directory, file, peers, secret_file, tcp};
+use crate::kubernetes::placement;
 use crate::leaf::{Purpose, leaf};
 use crate::render::render;
 use crate::{Certificate, Context, Peers, Port, SecretRequest, Usage, supabase, vpn};
@@ -48,7 +49,9 @@ struct RouteConfig<'a> {
     /// The host name to which users are sent instead.
     redirect: Option<&'a str>,
     path: &'a str,
-    servers: Vec<(String, SocketAddrV4)>,
+    servers: Vec<Server>,
+    /// Whether its requests usually go to another site.
+    is_far: bool,
     /// The port on which servers report whether they have a replica.
     health_port: Option<u16>,
     /// The prefix that is removed from the paths of requests before the application gets them.
@@ -61,6 +64,13 @@ struct RouteConfig<'a> {
     metrics: Option<String>,
     /// Whether only people on the VPN can reach it.
     internal: bool,
+}
+
+struct Server {
+    name: String,
+    address: SocketAddrV4,
+    /// Whether it gets requests only if no other server can.
+    is_backup: bool,
 }
 
 struct Prefix<'a> {
@@ -140,9 +150,9 @@ pub fn route_ports(context: &Context<'_>, node: &Node) -> Vec<Port> {
     context.fleet.all_routes().flat_map(port).collect()
 }
 
-pub(super) fn config(context: &Context<'_>) -> String {
+pub(super) fn config(context: &Context<'_>, node: &Node) -> String {
     let routes: Vec<RouteConfig<'_>> =
-        context.fleet.all_routes().map(|route| route_config(context, route)).collect();
+        context.fleet.all_routes().map(|route| route_config(context, node, route)).collect();
     let rules = hosts::rules(context.fleet).into_iter();
     let gateways = vpn::gateways(context.fleet).into_iter().map(|node| node.address.to_string());
     let people: Vec<String> =
@@ -162,17 +172,29 @@ pub(super) fn config(context: &Context<'_>) -> String {
     })
 }
 
-fn route_config<'a>(context: &'a Context<'_>, route: &'a Route) -> RouteConfig<'a> {
-    let mut servers: Vec<(String, SocketAddrV4)> = Vec::new();
+/// Returns the servers of a route. Those outside the `preferred` site are backups.
+fn servers(context: &Context<'_>, route: &Route, preferred: Option<&SiteName>) -> Vec<Server> {
+    let mut servers: Vec<Server> = Vec::new();
     for address in backends(context, route) {
         // The guard uses the node's name to mark the servers of a dead node as down.
         let node = context.fleet.nodes.values().find(|node| node.address == *address.ip());
         let name = node.map(|node| node.name.to_string());
-        let name = name.filter(|name| servers.iter().all(|(other, _)| other != name));
-        servers.push((name.unwrap_or_else(|| address.to_string()), address));
+        let name = name.filter(|name| servers.iter().all(|other| other.name != *name));
+        let is_backup = node.zip(preferred).is_some_and(|(node, site)| node.site != *site);
+        servers.push(Server {
+            name: name.unwrap_or_else(|| address.to_string()),
+            address,
+            is_backup,
+        });
     }
+    servers
+}
+
+fn route_config<'a>(context: &'a Context<'_>, node: &Node, route: &'a Route) -> RouteConfig<'a> {
     let path = route.path.as_str();
     let app = context.fleet.apps.values().find(|app| app.route.as_ref() == Some(route));
+    let site =
+        app.map(|app| placement::home(context.fleet, app).map_or(&node.site, |home| &home.site));
     let metrics = app.and_then(|app| app.metrics.as_deref()).map(spellings);
     let prefix =
         (route.strip_path && path != "/").then(|| Prefix { path, regex: path.replace('.', "[.]") });
@@ -185,7 +207,8 @@ fn route_config<'a>(context: &'a Context<'_>, route: &'a Route) -> RouteConfig<'
             _ => None,
         },
         path,
-        servers,
+        servers: servers(context, route, site),
+        is_far: site.is_some_and(|site| *site != node.site),
         health_port: health_port(route),
         prefix,
         cors: route.cors,

@@ -7,6 +7,7 @@ use ennead_model::{App, Finding, Node};
 
 use super::{NAME, plan};
 use crate::Context;
+use crate::kubernetes::placement;
 
 pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
     let workers: Vec<&Node> = context.fleet.running(NAME).collect();
@@ -18,6 +19,13 @@ pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
         let message =
             format!("the workers lack memory or processors for the replicas of {}", app.name);
         return Some(Finding::warning("apps-no-room", "apps", message).hint(hint));
+    }
+    if let Some(app) = left_over_at_home(context, &workers) {
+        let message = format!(
+            "not all replicas of {} have room in the home site; those elsewhere get no requests",
+            app.name
+        );
+        return Some(Finding::warning("apps-no-room-at-home", "apps", message).hint(hint));
     }
     let sites: BTreeSet<&str> = workers.iter().map(|it| it.site.as_str()).collect();
     let losses = workers.iter().map(|it| ("", it.name.as_str()));
@@ -42,14 +50,36 @@ pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
     })
 }
 
-/// Places the largest replicas first, each on the worker with the most free memory. Returns the first that finds none.
+fn replicas(app: &App) -> u32 {
+    if app.schedule.is_some() { 1 } else { app.replicas }
+}
+
 fn left_over<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<&'a App> {
+    place(context, workers, replicas)
+}
+
+/// Places only the replicas that belong in the home site, on the workers there.
+fn left_over_at_home<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<&'a App> {
+    let at_home: Vec<&Node> =
+        workers.iter().copied().filter(|node| context.fleet.is_at_home(NAME, node)).collect();
+    place(context, &at_home, |app| match placement::home(context.fleet, app) {
+        Some(home) => replicas(app) - u32::from(placement::has_standby(home, app)),
+        None => 0,
+    })
+}
+
+/// Places the largest replicas first, each on the worker with the most free memory. Returns the first that finds none.
+fn place<'a>(
+    context: &Context<'a>,
+    workers: &[&Node],
+    replicas: impl Fn(&App) -> u32,
+) -> Option<&'a App> {
     let room = |node: &&Node| (plan::pods_memory_mib(context, node), node.cores * 1000);
     let mut free: Vec<(u32, u32)> = workers.iter().map(room).collect();
     let mut apps: Vec<&App> = context.fleet.apps.values().collect();
     apps.sort_by_key(|app| Reverse((app.memory_mib, app.cpu_millis)));
     for app in apps {
-        for _ in 0..if app.schedule.is_some() { 1 } else { app.replicas } {
+        for _ in 0..replicas(app) {
             let fits = |it: &&mut (u32, u32)| it.0 >= app.memory_mib && it.1 >= app.cpu_millis;
             let Some(worker) = free.iter_mut().filter(fits).max() else { return Some(app) };
             *worker = (worker.0 - app.memory_mib, worker.1 - app.cpu_millis);

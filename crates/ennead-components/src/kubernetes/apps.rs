@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use ennead_model::reference::references;
-use ennead_model::{App, Backends, Pooling, Ref, RefKind, sha256_hex};
+use ennead_model::{App, Backends, Home, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::shell;
 use super::variables::{self, Piece};
+use super::{placement, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
 use crate::{Context, SET_BY_YOU, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
@@ -54,6 +54,8 @@ pub struct Release<'a> {
     pub origin: Origin,
     /// The host name in requests to the application, from [`host`].
     pub host: String,
+    /// The site in which it runs, from [`placement::home`].
+    pub home: Option<&'a Home>,
     /// A digest of the platform's certificate authorities. Many programs read them only when they start.
     pub authorities: &'a str,
     /// Values of the environment variables that are secret, by name.
@@ -254,11 +256,11 @@ pub fn deployment(release: &Release<'_>) -> Value {
         annotations["prometheus.io/path"] = path.as_str().into();
         annotations["prometheus.io/port"] = port.to_string().into();
     }
-    let mut pod = pod_with_files(release, &container);
+    let mut pod = release_pod(release, &container);
     pod["terminationGracePeriodSeconds"] = STOP_MAX_S.into();
-    pod["topologySpreadConstraints"] = ["kubernetes.io/hostname", "topology.kubernetes.io/zone"]
-        .map(|key| spread(key, &labels))
-        .into();
+    let metadata = json!({ "labels": mark(app, labels.clone()), "annotations": annotations });
+    let mut template = json!({ "metadata": metadata, "spec": pod });
+    placement::spread(&mut template, app, release.home);
     json!({
         "apiVersion": "apps/v1", "kind": "Deployment",
         "metadata": {
@@ -271,10 +273,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
             "minReadySeconds": if app.port.is_some() { 0 } else { WORKER_STEADY_S },
             "strategy": { "rollingUpdate": { "maxSurge": "50%", "maxUnavailable": 0 } },
             "selector": { "matchLabels": labels },
-            "template": {
-                "metadata": { "labels": mark(app, labels), "annotations": annotations },
-                "spec": pod,
-            },
+            "template": template,
         },
     })
 }
@@ -282,7 +281,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
 /// Returns the `CronJob` that runs a release on its schedule, never twice at the same time.
 fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
     let labels = mark(release.app, json!({ "app": release.app.name }));
-    let mut pod = pod_with_files(release, &container(release));
+    let mut pod = release_pod(release, &container(release));
     pod["restartPolicy"] = "Never".into();
     let annotations = release.annotations();
     let metadata = json!({ "labels": labels, "annotations": annotations });
@@ -350,7 +349,7 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
     let release = &release;
     let mut container = container(release);
     container["command"] = json!(shell::run(&verbatim(command)));
-    let mut pod = pod_with_files(release, &container);
+    let mut pod = release_pod(release, &container);
     pod["restartPolicy"] = "Never".into();
     let job = json!({
         "apiVersion": "batch/v1", "kind": "Job",
@@ -465,12 +464,15 @@ pub fn file_key(index: usize) -> String {
 }
 
 /// Returns the spec of a pod with a container of a release.
-fn pod_with_files(release: &Release<'_>, container: &Value) -> Value {
+fn release_pod(release: &Release<'_>, container: &Value) -> Value {
     let mut pod = pod(container);
     if let Some(volumes) = pod["volumes"].as_array_mut().filter(|_| !release.app.files.is_empty()) {
         // Some of them are scripts.
         let secret = json!({ "secretName": secret_object_name(release), "defaultMode": 0o555 });
         volumes.push(json!({ "name": FILES_VOLUME, "secret": secret }));
+    }
+    if let Some(home) = release.home {
+        placement::prefer(&mut pod, home);
     }
     pod
 }
@@ -505,20 +507,13 @@ fn pod(container: &Value) -> Value {
     })
 }
 
-fn spread(key: &str, labels: &Value) -> Value {
-    json!({
-        "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway",
-        "labelSelector": { "matchLabels": labels }, "matchLabelKeys": ["pod-template-hash"],
-    })
-}
-
 /// Returns the service of an application. Other applications reach the service by name, and load balancers through a
 /// port of each worker that has a replica. The next higher port answers health checks, which tell load balancers
 /// whether a worker has a replica. Kubernetes offers such a port only for services of the type `LoadBalancer`.
 pub fn service(app: &App) -> Option<Value> {
     app.port?;
     let mut entry = json!({ "port": 80, "targetPort": PORT_NAME });
-    let mut spec = json!({ "type": "ClusterIP", "selector": { "app": app.name } });
+    let mut spec = json!({ "type": "ClusterIP", "selector": { "app": app.name }, "trafficDistribution": "PreferSameZone" });
     if let Some(Backends::App(port)) = app.route.as_ref().map(|route| &route.backends) {
         entry["nodePort"] = (*port).into();
         spec["type"] = "LoadBalancer".into();

@@ -9,8 +9,8 @@ use ennead_model::{Node, NodeAction, Ref, RefKind};
 
 use super::access::SERVER;
 use super::plan::{
-    API_PORT, AUTHENTICATION_PATH, NODE_PORTS, SECRET, SECRET_PATH, certificates, program_unit,
-    store, unit_path,
+    API_PORT, AUTHENTICATION_PATH, NODE_PORTS, SCHEDULER_PATH, SECRET, SECRET_PATH, certificates,
+    program_unit, scheduler_config, store, unit_path,
 };
 use super::{NAME, SERVICES, cluster_prefix};
 use crate::action::{directory, file, peers, secret_file, tcp};
@@ -104,10 +104,11 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, mut shared: Declaratio
     shared.files.extend([
         secret_file(SECRET_PATH, Ref::new(RefKind::Secret, SECRET).to_string(), "root", NAME),
         join,
+        scheduler_config("/var/lib/rancher/k3s/server/cred/scheduler.kubeconfig"),
         file(CONFIG_PATH, render(&config)),
         file(&unit_path(&SERVER), render(&unit)),
     ]);
-    let files = [CONFIG_PATH, SECRET_PATH, JOIN_PATH, AUTHENTICATION_PATH];
+    let files = [CONFIG_PATH, SECRET_PATH, JOIN_PATH, AUTHENTICATION_PATH, SCHEDULER_PATH];
     shared.units.push(program_unit(&SERVER, &files));
     shared.ports.push(tcp(
         JOIN_PORT,

@@ -7,6 +7,7 @@ mod check;
 pub mod deploy_keys;
 pub(crate) mod k3s;
 mod observe;
+pub mod placement;
 mod plan;
 mod secrets;
 pub mod shell;

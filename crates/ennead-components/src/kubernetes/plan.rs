@@ -42,6 +42,8 @@ const VERB_DEADLINE_S: u32 = 90;
 /// Memory of the API server, controllers and scheduler together, in MiB. Measured with a few workers: 300.
 const MEMORY_MIB: u32 = 512;
 
+pub(super) const SCHEDULER_PATH: &str = "/etc/kubernetes/scheduler.yaml";
+
 /// The certificates that have rights in the API: see `access.yaml`.
 const CLIENTS: &[&str] = &[
     SERVER.name,
@@ -93,8 +95,18 @@ struct Controllers<'a> {
 #[template(path = "kubernetes/templates/kube-scheduler.service", escape = "none")]
 struct Scheduler<'a> {
     program: Utf8PathBuf,
-    login: &'a str,
     election: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "kubernetes/templates/scheduler.yaml", escape = "none")]
+struct SchedulerConfig<'a> {
+    login: &'a str,
+}
+
+/// Returns the scheduler's settings. `login` is the path of its kubeconfig.
+pub(super) fn scheduler_config(login: &str) -> NodeAction {
+    file(SCHEDULER_PATH, render(&SchedulerConfig { login }))
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
@@ -117,16 +129,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             secret_file(SECRET_PATH, Ref::new(RefKind::Secret, SECRET).to_string(), "root", NAME),
             login(node, &controllers, CONTROLLERS),
             login(node, &scheduler, SCHEDULER),
+            scheduler_config(&scheduler),
         ]
         .into_iter()
         .chain(shared.files)
-        .chain(unit_files(context, node, &controllers, &scheduler))
+        .chain(unit_files(context, node, &controllers))
         .collect(),
         prepare: vec![verb("keys", &(), VERB_DEADLINE_S)],
         units: vec![
             program_unit(&SERVER, &[SECRET_PATH, AUTHENTICATION_PATH]),
             program_unit(&CONTROLLERS, &[&controllers, SECRET_PATH]),
-            program_unit(&SCHEDULER, &[&scheduler]),
+            program_unit(&SCHEDULER, &[&scheduler, SCHEDULER_PATH]),
         ],
         ..shared
     }
@@ -252,12 +265,7 @@ fn election(context: &Context<'_>) -> &'static str {
     }
 }
 
-fn unit_files(
-    context: &Context<'_>,
-    node: &Node,
-    controllers: &str,
-    scheduler: &str,
-) -> [NodeAction; 3] {
+fn unit_files(context: &Context<'_>, node: &Node, controllers: &str) -> [NodeAction; 3] {
     let election = election(context);
     let server = ApiServer {
         program: program(),
@@ -279,7 +287,7 @@ fn unit_files(
         ca: CA_PATH,
         election,
     };
-    let scheduler = Scheduler { program: program(), login: scheduler, election };
+    let scheduler = Scheduler { program: program(), election };
     [
         file(&unit_path(&SERVER), render(&server)),
         file(&unit_path(&CONTROLLERS), render(&manager)),

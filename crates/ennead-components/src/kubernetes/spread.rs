@@ -2,7 +2,8 @@
 //!
 //! Kubernetes schedules only new pods. When a failed worker comes back, all replicas are still together on another one,
 //! and the next failure would stop the application. So this evicts one of them, and its replacement starts on the
-//! worker that has none. Every control plane does this, and all choose the same pod.
+//! worker that has none. It also evicts replicas that had to start outside their home site. Every control plane does this,
+//! and all choose the same pod.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,11 +27,12 @@ const SERVICE_PATH: &str = "/etc/systemd/system/ennead-spread.service";
 const TIMER_PATH: &str = "/etc/systemd/system/ennead-spread.timer";
 
 /// Columns for nodes and pods: kind, name, whether it is ready. For nodes also: site and taints. For pods also: the
-/// owner's ID and kind, the node, and the times of creation and deletion.
+/// owner's ID and kind, the node, the times of creation and deletion, and the annotations from `placement.rs`.
 const COLUMNS: &str = "custom-columns=:.kind,:.metadata.name,:.status.conditions[?(@.type==\"Ready\")].status,\
                        :.metadata.labels.topology\\.kubernetes\\.io/zone,:.spec.taints[*].effect,\
                        :.metadata.ownerReferences[0].uid,:.metadata.ownerReferences[0].kind,:.spec.nodeName,\
-                       :.metadata.creationTimestamp,:.metadata.deletionTimestamp";
+                       :.metadata.creationTimestamp,:.metadata.deletionTimestamp,\
+                       :.metadata.annotations.ennead/home,:.metadata.annotations.ennead/standby";
 
 /// Adds a timer that checks every minute whether replicas have to move.
 pub(super) fn declare(declaration: &mut Declaration) {
@@ -69,6 +71,9 @@ struct Pod<'a> {
     node: &'a str,
     /// Whether it may move: ready, not being deleted and, unless a worker has just returned, not new.
     is_settled: bool,
+    /// Its application's home site.
+    home: Option<&'a str>,
+    has_standby: bool,
 }
 
 /// Returns one pod of each application that has no replica on one worker or site, but several on another.
@@ -84,12 +89,20 @@ fn crowded<'a>(seen: &'a str, returned: Option<&str>, now: Timestamp) -> Vec<&'a
             {
                 nodes.insert(name, site);
             }
-            ["Pod", name, ready, _, _, owner, "ReplicaSet", node, begun, end] => {
+            ["Pod", name, ready, _, _, owner, "ReplicaSet", node, begun, end, home, standby] => {
                 let age = begun.parse().map(|begun: Timestamp| now.duration_since(begun));
                 let is_old = age.is_ok_and(|age| age.as_secs_f64() >= SETTLED.as_secs_f64());
                 let is_settled =
                     ready == "True" && end == "<none>" && (is_old || returned.is_some());
-                apps.entry(owner).or_default().push(Pod { name, node, is_settled });
+                let (home, has_standby) =
+                    (Some(home).filter(|site| *site != "<none>"), standby == "true");
+                apps.entry(owner).or_default().push(Pod {
+                    name,
+                    node,
+                    is_settled,
+                    home,
+                    has_standby,
+                });
             }
             _ => {}
         }
@@ -108,7 +121,21 @@ fn one_too_many<'a>(nodes: &BTreeMap<&'a str, &'a str>, pods: &[Pod<'a>]) -> Opt
         by_node.get_mut(pod.node)?.push(pod.name);
         by_site.get_mut(nodes.get(pod.node)?)?.push(pod.name);
     }
-    crowd(&by_node).or_else(|| crowd(&by_site))
+    let first = pods.first()?;
+    let Some((home, at_home)) = first.home.and_then(|home| by_site.remove_entry(home)) else {
+        return crowd(&by_node).or_else(|| crowd(&by_site));
+    };
+    let away: Vec<&str> = by_site.values().flatten().copied().collect();
+    // The scheduler may put a standby into each of the other sites.
+    let standbys_max = if first.has_standby { by_site.len().min(pods.len() - 1) } else { 0 };
+    if away.len() > standbys_max {
+        return away.into_iter().min();
+    }
+    if away.is_empty() && standbys_max > 0 {
+        return at_home.into_iter().min();
+    }
+    by_node.retain(|node, _| nodes.get(node) == Some(&home));
+    crowd(&by_node)
 }
 
 /// Returns a pod of the place with the most pods, if it has several and another place has none.
@@ -128,10 +155,10 @@ Node a2 True ash <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
 Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
 ";
 
-    fn pods(places: &[(&str, &str)]) -> String {
+    fn pods(places: &[(&str, &str)], annotations: &str) -> String {
         let pod = |(number, (node, begun)): (usize, &(&str, &str))| {
             format!(
-                "Pod web-{number} True <none> <none> 7 ReplicaSet {node} 2026-01-01T{begun}Z <none>\n"
+                "Pod web-{number} True <none> <none> 7 ReplicaSet {node} 2026-01-01T{begun}Z <none> {annotations}\n"
             )
         };
         places.iter().enumerate().map(pod).collect()
@@ -143,7 +170,7 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
 
     fn moved_to(returned: Option<&str>, nodes: &str, places: &[(&str, &str)]) -> Vec<String> {
         let now = "2026-01-01T12:00:00Z".parse().unwrap();
-        let seen = format!("{nodes}{}", pods(places));
+        let seen = format!("{nodes}{}", pods(places, "<none> <none>"));
         crowded(&seen, returned, now).into_iter().map(str::to_owned).collect()
     }
 
@@ -156,6 +183,25 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
         assert!(moved(NODES, &[("a1", OLD), ("h1", OLD)]).is_empty());
         assert!(moved(NODES, &[("a1", OLD)]).is_empty());
         assert!(moved(NODES, &[("a1", OLD), ("a1", OLD), ("a2", OLD), ("h1", OLD)]).is_empty());
+    }
+
+    #[test]
+    fn replicas_return_home_except_for_a_standby() {
+        let moved = |nodes: &str, annotations: &str, places: &[&str]| {
+            let places: Vec<_> = places.iter().map(|node| (*node, OLD)).collect();
+            let seen = format!("{nodes}{}", pods(&places, annotations));
+            crowded(&seen, None, "2026-01-01T12:00:00Z".parse().unwrap()).join(" ")
+        };
+        assert_eq!(moved(NODES, "ash <none>", &["a1", "a2", "a1"]), "");
+        assert_eq!(moved(NODES, "ash <none>", &["a1", "h1"]), "web-1");
+        assert_eq!(moved(NODES, "ash <none>", &["a1", "a1"]), "web-0");
+        assert_eq!(moved(NODES, "ash true", &["a1", "h1"]), "");
+        assert_eq!(moved(NODES, "ash true", &["a1", "a2"]), "web-0", "none stands by");
+        assert_eq!(moved(NODES, "ash true", &["h1", "h1"]), "web-0");
+        assert_eq!(
+            moved(&NODES.replace("True ash", "Unknown ash"), "ash <none>", &["h1", "h1"]),
+            ""
+        );
     }
 
     #[test]

@@ -30,6 +30,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} became the database's primary"
           runbook: "`ennead status` shows whether the former primary is back as a replica"
+      - alert: DatabaseAwayFromHome
+        expr: max by (instance) (patroni_primary) == 1 and on (instance) ennead_postgres_away_from_home
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "the primary is on {{ $labels.instance }}, outside the home site: every query travels there"
+          runbook: "it returns once all database nodes are healthy and in use; `ennead status` shows which one is not"
       - alert: DatabaseMemberDown
         # A replica that requests deleted WAL reconnects again and again, and appears to stream for a moment each
         # time.

@@ -153,3 +153,16 @@ tests:
         exp_samples:
           - { labels: 'ALERTS{alertname="TransactionIdsOld", alertstate="firing", severity="critical"}', value: 1 }
           - { labels: 'ALERTS{alertname="SlotBehind", alertstate="firing", severity="warning", slot="feed"}', value: 1 }
+  - interval: 1m
+    input_series:
+      # Five minutes away, at home for ten, then away for good.
+      - { series: 'patroni_primary{instance="far"}', values: "1x4 0x9 1x30" }
+      - { series: 'patroni_primary{instance="near"}', values: "0x4 1x9 0x30" }
+      - { series: 'ennead_postgres_away_from_home{instance="far"}', values: "1x45" }
+    alert_rule_test:
+      - { alertname: DatabaseAwayFromHome, eval_time: 25m, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname="DatabaseAwayFromHome", alertstate="firing"}
+        eval_time: 35m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="DatabaseAwayFromHome", alertstate="firing", instance="far", severity="warning"}', value: 1 }

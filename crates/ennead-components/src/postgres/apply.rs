@@ -18,6 +18,8 @@ use crate::etcd;
 
 /// How long to wait until the cluster exists.
 const FOUNDED_DEADLINE: Duration = Duration::from_secs(85);
+/// How long an instance leaves it to those in the home site to create the cluster.
+const FOUNDER_DEADLINE: Duration = Duration::from_mins(1);
 /// How long to wait until there is a primary and this instance follows it, unless a copy of the data advances.
 const PRIMARY_DEADLINE: Duration = Duration::from_secs(590);
 /// Initial pause between attempts.
@@ -32,6 +34,9 @@ pub(super) async fn apply(
         "configure" => configure(host, arguments).await,
         "restart-pending" => restart_pending(host, arguments).await,
         "hand-over-primary" => hand_over(host, arguments).await,
+        "await-founder" => await_founder(host, arguments).await,
+        "return-home" => super::home::return_home(host, arguments).await,
+        "take-over" => super::home::take_over(host, arguments).await,
         "promote" => promote(host, arguments).await,
         "bootstrap-database" => bootstrap_database(host, arguments).await,
         _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
@@ -135,6 +140,19 @@ async fn configure(host: &dyn Host, arguments: &Value) -> Result<bool, Component
     })
     .await
     .map_err(|error| failure(format!("the cluster's settings could not be changed: {error}")))
+}
+
+/// Waits until the cluster exists, so that an instance in the home site creates it. Gives up without an error: then this
+/// one does.
+async fn await_founder(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
+    let cluster: Configure = serde_json::from_value(arguments.clone())
+        .map_err(|error| failure(format!("arguments of \"await-founder\": {error}")))?;
+    if let Err(late) =
+        wait_until(FOUNDER_DEADLINE, PAUSE, || current_settings(host, &cluster)).await
+    {
+        tracing::info!(%late, "no instance in the home site has created the cluster");
+    }
+    Ok(false)
 }
 
 async fn current_settings(host: &dyn Host, wanted: &Configure) -> Result<Value, String> {

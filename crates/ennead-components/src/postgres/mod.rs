@@ -5,6 +5,7 @@ mod check;
 mod copy;
 pub mod drill;
 pub mod extensions;
+mod home;
 mod limits;
 mod memory;
 mod metrics;

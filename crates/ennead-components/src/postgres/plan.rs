@@ -110,6 +110,7 @@ struct Config<'a> {
     settings: Vec<(&'a str, Value)>,
     /// Whether the operator has taken the node out of use.
     maintenance: bool,
+    is_at_home: bool,
 }
 
 #[derive(Template)]
@@ -217,6 +218,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     add_software(&mut declaration, context);
     add_data(&mut declaration, context, node);
+    crate::home::declare(&mut declaration, context, node, NAME);
+    if context.fleet.is_away(NAME, node) {
+        declaration.prepare.push(verb("await-founder", &configure(context), CONFIGURE_DEADLINE_S));
+    }
     let watchdog = include_str!("templates/watchdog");
     boot_script(&mut declaration, "watchdog", watchdog, Some("patroni.service"));
     declaration
@@ -385,6 +390,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
             .map(|(name, value)| (name, value.into()))
             .collect(),
         maintenance: context.fleet.maintenance.contains(&node.name),
+        is_at_home: context.fleet.is_at_home(NAME, node),
     }
 }
 

@@ -36,3 +36,15 @@ tests:
       - { series: 'redis_connected_slaves{instance="c1"}', values: "0x20" }
     alert_rule_test:
       - { alertname: CacheWithoutReplica, eval_time: 4m, exp_alerts: [] }
+  - interval: 1m
+    input_series:
+      - { series: 'redis_connected_slaves{instance="far"}', values: "0x19 2x25" }
+      - { series: 'redis_connected_slaves{instance="near"}', values: "2x19 0x25" }
+      - { series: 'ennead_valkey_away_from_home{instance="far"}', values: "1x45" }
+    alert_rule_test:
+      - { alertname: CacheAwayFromHome, eval_time: 30m, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname="CacheAwayFromHome", alertstate="firing"}
+        eval_time: 40m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="CacheAwayFromHome", alertstate="firing", instance="far", severity="warning"}', value: 1 }

@@ -12,6 +12,7 @@ use futures::future::join_all;
 use super::plan::{NODES_PATH, Nodes, ROLE_PATH, SENTINEL_PATH, STATE_PATH, client, sentinel};
 use super::{NAME, PORT};
 use crate::component::ComponentError;
+use crate::home::Return;
 
 /// How long one instance may take to answer.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(3);
@@ -22,7 +23,11 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Removes the files of the Valkey cluster that ennead ran until December 2026.
 const CLEAN: &str = include_str!("remove-old-cluster.sh");
 
-pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
+pub(super) async fn apply(
+    host: &dyn Host,
+    verb: &str,
+    arguments: &serde_json::Value,
+) -> Result<bool, ComponentError> {
     if ["test", "hand-over"].contains(&verb) && host.read(NODES_PATH.into()).await?.is_none() {
         // The instance has left, or this node still runs the old cluster, whose nodes are upgraded one at a time.
         return Ok(false);
@@ -32,7 +37,12 @@ pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, Component
         "watch" => local.watch().await,
         "follow" => local.follow().await,
         "settle" => local.settle().await,
-        "hand-over" => local.hand_over().await,
+        "hand-over" => local.hand_over(local.nodes.own).await.map(|new| new.is_some()),
+        "return-home" => {
+            let wanted = Return::read(NAME, arguments)?;
+            wanted.when_settled(host, NAME, local.primary_away(&wanted).await.is_some()).await
+        }
+        "take-over" => local.take_over(&Return::read(NAME, arguments)?).await,
         "test" => local.test().await.map(|()| false),
         _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     }
@@ -49,13 +59,16 @@ pub(super) struct Seen {
     pub(super) is_primary: bool,
     /// Whether a replica is connected to its primary.
     follows: bool,
+    /// The primary of a replica.
+    source: Option<Ipv4Addr>,
     /// Number of replicas that follow.
     pub(super) replicas: usize,
     /// Whether it has used nine tenths of its memory.
     pub(super) is_full: bool,
     /// Replication offset in bytes.
     offset: u64,
-    /// Highest offset among the replicas, as the primary knows it.
+    /// Lowest offset among the replicas that still answer, as the primary knows it. Sentinel prefers those in the home site,
+    /// even if another one has more.
     replicated: u64,
 }
 
@@ -70,6 +83,9 @@ impl Seen {
         }
         let online = text.lines().filter(|line| line.contains(",state=online,"));
         let offset = |line: &str| line.split_once(",offset=")?.1.split(',').next()?.parse().ok();
+        // Each replica reports once a second.
+        let answers =
+            |line: &&str| line.split(',').any(|field| ["lag=0", "lag=1"].contains(&field.trim()));
         let bytes = |name| value(name)?.parse::<u64>().ok();
         let memory = bytes("used_memory").zip(bytes("maxmemory"));
         Some(Self {
@@ -77,9 +93,10 @@ impl Seen {
             address,
             is_primary: value("role")? == "master",
             follows: value("master_link_status") == Some("up"),
+            source: value("master_host").and_then(|host| host.parse().ok()),
             replicas: online.clone().count(),
             offset: value("master_repl_offset")?.parse().ok()?,
-            replicated: online.filter_map(offset).max().unwrap_or_default(),
+            replicated: online.filter(answers).filter_map(offset).min().unwrap_or_default(),
         })
     }
 }
@@ -114,10 +131,10 @@ impl<'a> Local<'a> {
         self.inspect(self.nodes.own).await
     }
 
-    /// Returns the primary, if it is on another node. An old primary that has just come back has the same role, but no
+    /// Returns the primary, unless it is this instance. An old primary that has just come back has the same role, but no
     /// replicas.
-    async fn other_primary(&self) -> Option<Ipv4Addr> {
-        let others = self.nodes.all.iter().filter(|it| **it != self.nodes.own);
+    async fn primary_except(&self, except: Ipv4Addr) -> Option<Ipv4Addr> {
+        let others = self.nodes.all.iter().filter(|it| **it != except);
         let seen = join_all(others.map(|it| self.inspect(*it))).await;
         let leads = |it: &Seen| it.is_primary && it.replicas >= self.nodes.replicas_least;
         seen.into_iter().flatten().find(leads).map(|it| it.address)
@@ -126,7 +143,7 @@ impl<'a> Local<'a> {
     /// Returns the current primary if it is on another node, or else the one that this node's Sentinel last saved. On a
     /// new platform, returns the first node.
     async fn primary(&self) -> Result<Ipv4Addr, ComponentError> {
-        if let Some(other) = self.other_primary().await {
+        if let Some(other) = self.primary_except(self.nodes.own).await {
             return Ok(other);
         }
         let state = self.host.read(STATE_PATH.into()).await?.unwrap_or_default();
@@ -176,27 +193,49 @@ impl<'a> Local<'a> {
         Ok(false)
     }
 
-    /// Promotes a replica that has all data, if this node's instance is a primary with replicas.
-    async fn hand_over(&self) -> Result<bool, ComponentError> {
-        let own = self.inspect_own().await;
-        if !own.is_ok_and(|own| own.is_primary && own.replicas > 0) {
-            return Ok(false);
+    /// Promotes a replica that has all data, if this instance is a primary with replicas. Returns the new primary.
+    async fn hand_over(&self, old: Ipv4Addr) -> Result<Option<Ipv4Addr>, ComponentError> {
+        if !self.inspect(old).await.is_ok_and(|seen| seen.is_primary && seen.replicas > 0) {
+            return Ok(None);
         }
         let pause = HAND_OVER_DEADLINE.as_millis().to_string();
-        self.run(client(self.nodes.own).args(["CLIENT", "PAUSE", &pause, "WRITE"])).await?;
-        let last = self.inspect_own().await?.offset;
+        self.run(client(old).args(["CLIENT", "PAUSE", &pause, "WRITE"])).await?;
+        let last = self.inspect(old).await?.offset;
         let late = |why| failure(format!("no replica took over: {why}"));
-        let has_all = || async {
-            let own = self.inspect_own().await.map_err(|error| error.to_string())?;
-            if own.replicated >= last { Ok(()) } else { Err("none has all writes yet".to_owned()) }
+        let have_all = || async {
+            let seen = self.inspect(old).await.map_err(|error| error.to_string())?;
+            if seen.replicated >= last { Ok(()) } else { Err("one lacks writes".to_owned()) }
         };
-        wait_until(HAND_OVER_DEADLINE / 2, PAUSE, has_all).await.map_err(late)?;
+        wait_until(HAND_OVER_DEADLINE / 2, PAUSE, have_all).await.map_err(late)?;
         let output = self.run(sentinel().args(["SENTINEL", "FAILOVER", "cache"])).await?;
         if output.trim() != "OK" {
             return Err(failure(format!("Sentinel refused the failover: {}", output.trim())));
         }
-        let leads = || async { self.other_primary().await.ok_or("none is primary yet".to_owned()) };
-        wait_until(HAND_OVER_DEADLINE, PAUSE, leads).await.map_err(late)?;
+        let leads =
+            || async { self.primary_except(old).await.ok_or("none is primary yet".to_owned()) };
+        Ok(Some(wait_until(HAND_OVER_DEADLINE, PAUSE, leads).await.map_err(late)?))
+    }
+
+    /// Returns the primary, if it is outside the home site and all other instances follow it.
+    async fn primary_away(&self, wanted: &Return) -> Option<Ipv4Addr> {
+        let followed = self
+            .inspect_own()
+            .await
+            .ok()?
+            .source
+            .filter(|primary| !wanted.home.contains(primary))?;
+        let seen = self.inspect(followed).await.ok()?;
+        (seen.is_primary && seen.replicas + 1 == wanted.instances).then_some(followed)
+    }
+
+    /// Moves the primary's role to the home site.
+    async fn take_over(&self, wanted: &Return) -> Result<bool, ComponentError> {
+        let Some(old) = self.primary_away(wanted).await else { return Ok(false) };
+        let Some(new) = self.hand_over(old).await? else { return Ok(false) };
+        // Sentinel would do this too, but only after the pause has ended.
+        self.run(client(old).args(["REPLICAOF", &new.to_string(), &PORT.to_string()])).await?;
+        self.run(client(old).args(["CLIENT", "KILL", "TYPE", "normal"])).await?;
+        self.run(client(old).args(["CLIENT", "UNPAUSE"])).await?;
         Ok(true)
     }
 
@@ -221,9 +260,11 @@ mod tests {
         let text = "role:master\r\nconnected_slaves:2\r\n\
                     slave0:ip=10.0.0.2,port=6379,state=online,offset=90,lag=0,type=replica\r\n\
                     slave1:ip=10.0.0.3,port=6379,state=wait_bgsave,offset=0,lag=0\r\n\
+                    slave2:ip=10.0.0.4,port=6379,state=online,offset=100,lag=1,type=replica\r\n\
+                    slave3:ip=10.0.0.5,port=6379,state=online,offset=7,lag=12,type=replica\r\n\
                     master_repl_offset:100\r\n";
         let seen = read(text).unwrap();
-        assert_eq!((seen.is_primary, seen.replicas), (true, 1));
+        assert_eq!((seen.is_primary, seen.replicas), (true, 3));
         assert_eq!((seen.offset, seen.replicated), (100, 90));
         let text = "role:slave\r\nmaster_host:10.0.0.1\r\nmaster_link_status:up\r\nmaster_repl_offset:7\r\n";
         assert!(read(text).is_some_and(|it| it.follows && !it.is_primary));

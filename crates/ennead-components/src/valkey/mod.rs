@@ -39,7 +39,7 @@ pub static COMPONENT: Component = Component {
     )],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
-    apply: Some(|host, verb, _| Box::pin(apply::apply(host, verb))),
+    apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "the cache pauses and starts empty",
     ..Component::new(NAME, &plan::declare)
 };

@@ -69,7 +69,7 @@ const SERVER: Purpose<'static> = Purpose {
 pub(super) struct Nodes {
     /// This node's address.
     pub own: Ipv4Addr,
-    /// The addresses of all nodes, sorted by the nodes' names.
+    /// The addresses of all nodes, those in the home site first. On a new platform, the first is the primary.
     pub all: Vec<Ipv4Addr>,
     /// How many replicas a primary needs to accept writes.
     pub replicas_least: usize,
@@ -88,6 +88,7 @@ struct Config<'a> {
     admin: Ref,
     replicas_least: usize,
     lag_s: u32,
+    is_at_home: bool,
     data_directory: &'a str,
     options: &'a Options,
 }
@@ -150,7 +151,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             &[format!("{USAGE_UNITS}.timer").into()],
         ),
     ]);
-    Declaration {
+    let mut declaration = Declaration {
         data: vec!["/var/lib/valkey".to_owned()],
         packages: vec!["valkey-server".to_owned(), "valkey-tools".to_owned()],
         directories: vec![
@@ -188,11 +189,15 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         disruption: Disruption::OneAtATime,
         memory_mib: context.options.valkey.memory_mib,
         ..Declaration::default()
-    }
+    };
+    crate::home::declare(&mut declaration, context, node, NAME);
+    declaration
 }
 
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
-    let all: Vec<_> = context.fleet.running(NAME).map(|it| it.address).collect();
+    let mut all: Vec<&Node> = context.fleet.running(NAME).collect();
+    all.sort_by_key(|node| context.fleet.is_away(NAME, node));
+    let all: Vec<Ipv4Addr> = all.iter().map(|node| node.address).collect();
     let secret = |name: &str| Ref::new(RefKind::Secret, name);
     let admin = secret(ADMIN_SECRET);
     let other_admin = Ref::new(RefKind::OtherSecret, ADMIN_SECRET);
@@ -207,6 +212,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         admin: admin.clone(),
         replicas_least: replicas_least(context),
         lag_s: LAG_S,
+        is_at_home: context.fleet.is_at_home(NAME, node),
         data_directory: DATA_DIRECTORY,
         options: &context.options.valkey,
     };

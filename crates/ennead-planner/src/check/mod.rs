@@ -2,9 +2,10 @@
 //!
 //! Findings come from several sources: parsing the text, the placement of components ([`placement`]), quorums
 //! ([`quorum`]), failover of entries ([`entries`]), the platform's promises ([`promises`]), its cost ([`crate::cost`]),
-//! the exposure of SSH ([`exposure`]), server sizes ([`room`]), and each component's check of its own options. Nothing
+//! the exposure of SSH ([`exposure`]), server sizes ([`room`]), the sites' [`distance`], and each component's check of its own options. Nothing
 //! here names a component.
 
+mod distance;
 mod entries;
 mod exposure;
 mod placement;
@@ -43,6 +44,7 @@ pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
     let prices = PriceList::from_table(Catalogue::embedded());
     findings.extend(check_budget(&spec.fleet, spec.budget_per_month, &prices));
     findings.extend(exposure::check_exposure(spec));
+    findings.extend(distance::check_distance(&context));
     findings.extend(room::check_room(&context));
     findings.extend(ALL.iter().flat_map(|component| component.check(&context)));
     let mut findings: Vec<_> = findings.into_iter().map(|it| places.annotate(it)).collect();

@@ -1,12 +1,14 @@
 //! The `[sites]`, `[tiers]` and `[nodes]` tables: all machines, and what runs where.
 
 mod addresses;
+mod home;
 mod nodes;
 mod placement;
 mod server_types;
 mod sites;
 mod tiers;
 
+pub(crate) use home::choose_home;
 pub(crate) use nodes::{Exceptions, read_nodes};
 pub(crate) use placement::place_components;
 pub(crate) use sites::read_sites;

@@ -37,6 +37,11 @@ impl<'d, 't> Section<'d, 't> {
         self.table.is_empty()
     }
 
+    /// Returns the offset in the text at which a key is first written, in bytes.
+    pub(crate) fn offset_of(&self, key: &str) -> Option<usize> {
+        self.table.get_key_value(key).map(|(key, _)| key.span().start)
+    }
+
     /// Returns whether a table inside this one has a key.
     pub(crate) fn holds(&self, table: &str, key: &str) -> bool {
         let inner = self.table.get(table).and_then(|value| value.get_ref().as_table());

@@ -114,7 +114,8 @@ fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     secrets.extend(super::files::read(project, app, &environment)?);
     let authorities = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
     let authorities = sha256_hex(authorities.or_exit(Exit::Internal)?);
-    Ok(Settings { app: app.clone(), host: apps::host(&context, app), authorities, secrets })
+    let home = ennead_components::kubernetes::placement::home(context.fleet, app).cloned();
+    Ok(Settings { app: app.clone(), host: apps::host(&context, app), home, authorities, secrets })
 }
 
 /// Returns a value of the environment with its variables and secrets filled in.

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{Origin, Release};
 use ennead_host::clock;
-use ennead_model::{App, AppName};
+use ennead_model::{App, AppName, Home};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -22,6 +22,8 @@ const KEY: &str = "settings";
 pub(crate) struct Settings {
     pub(crate) app: App,
     pub(crate) host: String,
+    #[serde(default)]
+    pub(crate) home: Option<Home>,
     #[serde(default)]
     pub(crate) authorities: String,
     pub(crate) secrets: BTreeMap<String, String>,
@@ -39,7 +41,16 @@ impl Settings {
         let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
         let (host, secrets) = (self.host.clone(), self.secrets.clone());
         let Self { app, authorities, .. } = self;
-        let release = Release { app, image, version, origin, host, authorities, secrets };
+        let release = Release {
+            app,
+            image,
+            version,
+            origin,
+            host,
+            home: self.home.as_ref(),
+            authorities,
+            secrets,
+        };
         roll_out(cluster, &release, if_unchanged).await
     }
 

@@ -117,6 +117,7 @@ async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError
         version: "now".to_owned(),
         origin: Origin::default(),
         host: String::new(),
+        home: None,
         authorities: "",
         secrets,
     };

@@ -146,7 +146,7 @@ fn print(status: &Status) {
         }
     }
     print_updates(&status.nodes);
-    print_warnings(&status.nodes);
+    print_warnings(status);
     supabase::warnings(&status.open_objects).for_each(ui::line);
     findings::print(&status.certificates, Severity::Note);
     let (word, tone) =
@@ -203,9 +203,9 @@ fn component_text(component: &ComponentStatus) -> Option<Cell> {
 }
 
 /// Prints the problems that do not make a component unhealthy. Several instances may report the same one.
-fn print_warnings(nodes: &[NodeStatus]) {
-    let mut warnings = BTreeSet::new();
-    for node in nodes {
+fn print_warnings(status: &Status) {
+    let mut warnings: BTreeSet<String> = status.away_from_home.iter().cloned().collect();
+    for node in &status.nodes {
         for seen in &node.components {
             let component = ennead_components::find(&seen.name);
             warnings.extend(

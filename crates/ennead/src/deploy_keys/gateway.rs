@@ -23,7 +23,6 @@ use crate::apps::{listing, one_off};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::tell_while;
-use crate::session::LOCK_ON_NODE;
 use crate::ui;
 
 /// How often a running request checks that its key is still valid.
@@ -209,7 +208,7 @@ impl Holder<'_> {
         command: String,
         change: impl Future<Output = Result<(), CommandError>>,
     ) -> Result<(), CommandError> {
-        let [lock, holder] = LOCK_ON_NODE;
+        let [lock, holder] = ennead_components::home::CHANGE_LOCK;
         let taken = wait_until(LOCK_MAX, Duration::from_millis(250), || async {
             let held = || files::read_text(holder.into()).ok().flatten().unwrap_or_default();
             files::try_lock(lock.into()).ok().flatten().ok_or_else(held)

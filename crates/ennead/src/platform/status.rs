@@ -21,6 +21,8 @@ pub(crate) struct Status {
     /// Whether every node answers, every component is healthy, nothing has drifted, and no disk is full.
     pub(crate) healthy: bool,
     pub(crate) nodes: Vec<NodeStatus>,
+    /// A sentence for each primary outside the home site.
+    pub(crate) away_from_home: Vec<String>,
     /// What anyone with Supabase's public key can use, past row-level security.
     pub(crate) open_objects: Vec<super::supabase::Open>,
     /// Certificates and authorities that expire soon.
@@ -102,10 +104,25 @@ pub(crate) fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> S
         endpoint,
         healthy,
         nodes,
+        away_from_home: away_from_home(spec, inventory),
         open_objects: Vec::new(),
         certificates: Vec::new(),
         api_requests_left: None,
     }
+}
+
+fn away_from_home(spec: &Spec, inventory: &Inventory) -> Vec<String> {
+    let sentence = |component: &str| {
+        let home = &spec.fleet.home_of(component)?.site;
+        let role = |node: &str| inventory.observation(node, component)?.role.as_deref();
+        let mut away = spec.fleet.running(component).filter(|node| node.site != *home);
+        let primary = &away.find(|node| role(node.name.as_str()) == Some("primary"))?.name;
+        Some(format!(
+            "the primary of {component} is on {primary}, outside the home site {home}; it returns about a minute after all of its \
+             nodes are healthy and in use"
+        ))
+    };
+    ["postgres", "valkey"].into_iter().filter_map(sentence).collect()
 }
 
 fn disk_used_percent(facts: &NodeFacts) -> Option<u64> {

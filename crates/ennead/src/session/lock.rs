@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use ennead_components::kubernetes;
+use ennead_components::{home, kubernetes};
 use ennead_host::clock::wait_until;
 use ennead_host::files::FileLock;
 use ennead_host::ssh::Conversation;
 use ennead_host::{Command, clock, environment, files};
-use ennead_model::NodeName;
+use ennead_model::{Node, NodeName};
 use ennead_spec::store;
 use futures::future::join_all;
 use tokio::io::AsyncReadExt as _;
@@ -27,11 +27,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 const NODES: usize = 3;
 
 /// Prints `held`, and holds the lock until its standard input closes. If the lock is taken, prints its holder.
-const HOLD: &str = r#"exec 9>>/run/lock/ennead-change
-if flock -n 9; then printf %s "$1" > /run/ennead-change; echo held; exec cat > /dev/null
-else cat /run/ennead-change; echo; fi"#;
-/// The files of that script: the lock, and who holds it.
-pub(crate) const LOCK_ON_NODE: [&str; 2] = ["/run/lock/ennead-change", "/run/ennead-change"];
+const HOLD: &str = r#"exec 9>> "$1"
+if flock -n 9; then printf %s "$3" > "$2"; echo held; exec cat > /dev/null
+else cat "$2"; echo; fi"#;
 const HELD: &str = "held\n";
 
 /// Prevents other changes of the platform until it is dropped.
@@ -90,14 +88,17 @@ impl Session {
         let servers = self.observe_cloud().await?.cloud.servers;
         let running = servers.into_iter().filter(|(_, server)| server.is_running());
         let nodes = running.filter_map(|(name, _)| NodeName::new(name).ok()).enumerate();
-        // Deploy keys take the lock of the control plane on which they run.
-        let has_keys =
-            |node: &NodeName| self.spec.fleet.running(kubernetes::NAME).any(|it| it.name == *node);
-        let nodes = nodes.filter(|(at, node)| *at < NODES || has_keys(node));
+        // Deploy keys, and instances that bring a primary home, take the lock of the node on which they run.
+        let fleet = &self.spec.fleet;
+        let acts = |node: &Node| {
+            node.components.contains(kubernetes::NAME) || home::may_take_over(fleet, node)
+        };
+        let nodes =
+            nodes.filter(|(at, node)| *at < NODES || fleet.nodes.get(node).is_some_and(acts));
         let nodes: Vec<NodeName> = nodes.map(|(_, node)| node).collect();
         // Connect in parallel, because a node that does not answer takes long.
         let hosts = join_all(nodes.iter().map(|node| self.pool.host(node))).await;
-        let hold = Command::new("sh").args(["-c", HOLD, "sh", who]);
+        let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(home::CHANGE_LOCK).arg(who);
         let mut held = Vec::new();
         for host in hosts.into_iter().flatten() {
             let Ok(mut talk) = host.spawn(&hold).await else { continue };

@@ -36,7 +36,7 @@ use ennead_spec::Spec;
 use ennead_spec::people::People;
 use ennead_spec::vault::{Resolver, Vault};
 use futures::StreamExt as _;
-pub(crate) use lock::{ChangeLock, LOCK_ON_NODE};
+pub(crate) use lock::ChangeLock;
 use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
 pub(crate) use spec::{Checked, check_spec, cloud_access};

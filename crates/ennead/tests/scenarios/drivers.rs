@@ -32,7 +32,25 @@ pub(super) fn run() -> ExitCode {
         lab.on_ok("rest", "grep '^pooled = .* pool_size=2 ' /etc/ennead-pooler/pgbouncer.ini");
         expect_the_guides_rows(lab, "pooled", "pooler");
     });
+    checks.run("a program gets its database's address in a variable and a file", configure);
     checks.finish()
+}
+
+/// Deploys an image with a `VOLUME` and a configuration file, as many of other people's are.
+fn configure(lab: &TestLab) {
+    lab.place.put("pages/Dockerfile", &(lab.place.get("pages/Dockerfile") + "VOLUME /data\n"));
+    let refusal = lab.place.ennead(&["deploy", "plain"]).err;
+    let line = r#"ephemeral = ["/data"]"#;
+    assert!(refusal.contains(line), "{refusal}");
+    lab.place.put("app.conf", "url = @{env:DSN} $kept");
+    let settings = r#"environment = { DSN = "${PGDATABASE}:${PGPASSWORD}" }
+        files = { "/etc/app.conf" = "app.conf" }"#;
+    lab.place.edit_spec("[apps.plain]", &format!("[apps.plain]\n{line}\n{settings}"));
+    lab.place.ennead(&["deploy", "plain"]).expect_code(0);
+    let compare = r#"[ "$DSN" = "plain:$PGPASSWORD" ] && [ "$(/ennead/busybox cat /etc/app.conf)" = "url = $DSN \$kept" ]"#;
+    lab.place
+        .ennead(&["exec", "plain", "--", "/ennead/busybox", "sh", "-c", compare])
+        .expect_code(0);
 }
 
 /// Runs the drivers as an application, and compares their rows with those that the guide has for this `way`.

@@ -24,6 +24,7 @@ mod doors;
 mod drivers;
 mod examples;
 mod harm;
+mod home;
 mod intruder;
 mod lab;
 mod logs;
@@ -54,6 +55,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("drivers", drivers::run),
     ("examples", examples::run),
     ("harm", harm::run),
+    ("home", home::run),
     ("intruder", intruder::run),
     ("move-in", move_in::run),
     ("quiet", quiet::run),

@@ -22,6 +22,12 @@ pub(super) fn run() -> ExitCode {
     });
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("ten switchovers fail no transaction of 20 clients", switch_over);
+    checks.run("a switchover cuts sessions, and new ones wait", |lab| {
+        cut_sessions(lab, &["database", "switchover"]);
+    });
+    checks.run("so does a power loss", |lab| {
+        cut_sessions(lab, &["drill", "power-loss", "--rto-limit", "300"]);
+    });
     checks.run("the drill agrees", |lab| {
         lab.place.ennead(&["drill", "switchover", "--rto-limit", "300"]).expect_code(0);
     });
@@ -123,6 +129,33 @@ fn switch_over(lab: &TestLab) {
     let longest = "awk '$3 > most { most = $3 } END { print NR, \"transactions, the longest\", most / 1e6, \"s\" }'";
     print!("{}", lab.on_ok(WORKER, &format!("{longest} /root/pgbench_log.*")));
     lab.place.ennead(&["database", "switchover", "--to", WORKER]).expect_code(4);
+}
+
+/// Moves the primary while a query runs in a session, and while a client opens one session after the other.
+fn cut_sessions(lab: &TestLab, command: &[&str]) {
+    let psql = "psql -h postgres.core.internal -p 5432";
+    let clients = format!(
+        "( {psql} -c 'SELECT pg_sleep(3600)' 2>&1; echo cut ) > long &
+        until [ -e stop ]; do {psql} -Atc 'SELECT pg_is_in_recovery()'; sleep 0.1; done > short 2>&1"
+    );
+    lab.place.ennead_with_input(&["ssh", WORKER, "--", "tee", "/root/sessions"], &clients);
+    lab.on_ok(WORKER, "cd /root; rm -f stop long short");
+    start(lab, "sessions", "sh sessions");
+    let sleeps = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    wait_until("the query runs", || lab.sql_on(&lab.primary(), sleeps).trim() == "1");
+    lab.place.ennead(command).expect_code(0);
+    let long = lab.on_ok(WORKER, "cat /root/long");
+    assert!(long.ends_with("cut\n"), "{long}");
+    finish(lab, "sessions", "touch /root/stop");
+    let short = lab.on_ok(WORKER, "cat /root/short");
+    // Only the one that the old primary had already accepted may fail.
+    let failures =
+        short.lines().filter(|line| line.starts_with("psql:") || line.starts_with("FATAL")).count();
+    assert!(
+        failures <= 1 && short.ends_with("f\n") && !short.contains("\nt\n"),
+        "{}",
+        short.replace("f\n", "")
+    );
 }
 
 fn maintain(lab: &TestLab) {

@@ -32,6 +32,8 @@ kube-apiserver-arg:
   - kubelet-client-key={{ own.key_path() }}
   - default-not-ready-toleration-seconds=20
   - default-unreachable-toleration-seconds=20
+kube-scheduler-arg:
+  - config={{ SCHEDULER_PATH }}
 kube-controller-manager-arg:
   - root-ca-file={{ roots }}
   # The pods' addresses are derived from the worker's own address.

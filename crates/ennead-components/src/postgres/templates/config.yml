@@ -185,4 +185,9 @@ watchdog:
 # Until `ennead maintenance {{ name }} --end`, this member does not become the primary.
 tags:
   nofailover: true
+{%- else if is_at_home %}
+
+# Of replicas with the same WAL, one in the home site becomes the primary.
+tags:
+  failover_priority: 2
 {%- endif %}

@@ -123,7 +123,7 @@ impl Compose<'_> {
             },
             _ if !service.is_active => "left out, because its profile is not in COMPOSE_PROFILES of .env".to_owned(),
             Kind::Proxy => "left out, because the platform has its own proxy; compare `path` and `host` with its rules, and put files that it served into an image".to_owned(),
-            Kind::Store if service.program() == "minio" => "left out; use `bucket`".to_owned(),
+            Kind::Store if service.program() == "minio" => "left out; describe a bucket under [buckets.NAME], and set `bucket`".to_owned(),
             Kind::Store => "left out, because the platform has no such server; use a hosted one".to_owned(),
             Kind::Tool => "left out, because it is a tool for developers or administrators".to_owned(),
             Kind::Application if self.is_once(service) => match self.migrated_by(service) {

@@ -93,7 +93,13 @@ async fn switch_over(global: &Global, to: Option<&NodeName>) -> Result<Exit, Com
     }
     announce(&plan);
     carry_out(&session, "database switchover", lock, &plan).await?;
-    ui::say(format!("{} is the primary.", primary(&session).await?));
+    let (primary, fleet) = (primary(&session).await?, &session.spec().fleet);
+    ui::say(format!("{primary} is the primary."));
+    if fleet.nodes.get(&primary).is_some_and(|node| fleet.is_away("postgres", node)) {
+        ui::say(
+            "It is outside the home site, so the role returns in about a minute. To keep it there, set `home_site` in [platform].",
+        );
+    }
     Ok(Exit::Done)
 }
 

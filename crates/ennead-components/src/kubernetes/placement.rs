@@ -1,0 +1,57 @@
+//! Where an application's pods run.
+
+use ennead_model::{App, Fleet, Home};
+use serde_json::{Value, json};
+
+use crate::{kubelet, supabase};
+
+const SITE: &str = "topology.kubernetes.io/zone";
+const NODE: &str = "kubernetes.io/hostname";
+/// Annotations of pods, for `spread.rs`: their home site, and whether one of them stands by elsewhere.
+const ANNOTATIONS: [&str; 2] = ["ennead/home", "ennead/standby"];
+
+/// Returns the site in which an application runs and serves; `None` if it does so everywhere.
+pub fn home<'a>(fleet: &'a Fleet, app: &App) -> Option<&'a Home> {
+    // Supabase's services log in with roles of their own.
+    let has_data = app.database.is_some()
+        || app.cache.is_some()
+        || app.name.as_str().starts_with(supabase::PREFIX);
+    fleet.home_of(kubelet::NAME).filter(|_| has_data || app.port.is_none())
+}
+
+/// Returns whether one of an application's replicas runs outside its home site, for the case that all others are lost.
+pub(crate) fn has_standby(home: &Home, app: &App) -> bool {
+    home.needs_standby && app.replicas > 1 && app.schedule.is_none()
+}
+
+/// Makes a pod start at home if a worker there has room. `scheduler.yaml` lets this outweigh everything else.
+pub(super) fn prefer(pod: &mut Value, home: &Home) {
+    let site =
+        json!({ "matchExpressions": [{ "key": SITE, "operator": "In", "values": [home.site] }] });
+    let preferred = json!([{ "weight": 100, "preference": site }]);
+    pod["affinity"] =
+        json!({ "nodeAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": preferred } });
+}
+
+/// Spreads the replicas of a pod's template over workers, and over sites unless they have a home.
+pub(super) fn spread(template: &mut Value, app: &App, home: Option<&Home>) {
+    let over = |key: &str| {
+        json!({
+            "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway",
+            "labelSelector": { "matchLabels": { "app": app.name } }, "matchLabelKeys": ["pod-template-hash"],
+        })
+    };
+    let mut sites = over(SITE);
+    if let Some(home) = home {
+        let [site, standby] = ANNOTATIONS;
+        template["metadata"]["annotations"][site] = home.site.as_str().into();
+        if has_standby(home, app) {
+            template["metadata"]["annotations"][standby] = "true".into();
+            // Forbids only that all are in one site. A site without a usable worker does not count.
+            sites["maxSkew"] = app.replicas.saturating_sub(2).max(1).into();
+            sites["whenUnsatisfiable"] = "DoNotSchedule".into();
+            sites["nodeTaintsPolicy"] = "Honor".into();
+        }
+    }
+    template["spec"]["topologySpreadConstraints"] = json!([over(NODE), sites]);
+}

@@ -1,0 +1,54 @@
+//! Says what the distance between the sites costs.
+
+use ennead_components::Context;
+use ennead_model::distance::round_trip_ms;
+use ennead_model::{Finding, Fleet, SiteName};
+
+/// Returns a note for each site with the time that a query and a commit take from there, without the work itself.
+pub(super) fn check_distance(context: &Context<'_>) -> Vec<Finding> {
+    let fleet = context.fleet;
+    let Some(home) = fleet.home.as_ref().filter(|_| fleet.running("postgres").next().is_some())
+    else {
+        return Vec::new();
+    };
+    let commit = commit_ms(context, &home.site);
+    let note = |site: &SiteName| {
+        let query = between(fleet, site, &home.site);
+        let commit = query.zip(commit).map(|(query, commit)| query + commit);
+        let times = format!("a query takes {} and a commit {}", time(query), time(commit));
+        let message = if *site == home.site {
+            format!("the home site, with the primaries: from here, {times}")
+        } else {
+            format!(
+                "a round trip to {} takes {}, which a request that needs data pays once; from here, {times}",
+                home.site,
+                time(query)
+            )
+        };
+        Finding::note("distance", format!("sites.{site}"), message)
+    };
+    fleet.sites.keys().map(note).collect()
+}
+
+/// Returns how long a primary at home waits for the replicas that must have a commit.
+fn commit_ms(context: &Context<'_>, home: &SiteName) -> Option<u32> {
+    let fleet = context.fleet;
+    let mut times: Vec<Option<u32>> =
+        fleet.running("postgres").map(|node| between(fleet, &node.site, home)).collect();
+    // The primary itself comes first, and unknown distances are the longest.
+    times.sort_by_key(|ms| ms.unwrap_or(u32::MAX));
+    let replicas = usize::try_from(context.options.postgres.synchronous_node_count).ok()?;
+    *times.get(replicas).or(times.last())?
+}
+
+fn between(fleet: &Fleet, one: &SiteName, other: &SiteName) -> Option<u32> {
+    round_trip_ms(&fleet.sites.get(one)?.location, &fleet.sites.get(other)?.location)
+}
+
+fn time(ms: Option<u32>) -> String {
+    match ms {
+        None => "an unknown time".to_owned(),
+        Some(0) => "about 1 ms".to_owned(),
+        Some(ms) => format!("{ms} ms"),
+    }
+}
