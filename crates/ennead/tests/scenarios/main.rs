@@ -40,6 +40,7 @@ mod story;
 mod switchover;
 mod system;
 mod team;
+mod tutorial;
 mod update;
 
 use std::process::ExitCode;
@@ -62,6 +63,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("routine", routine::run),
     ("switchover", switchover::run),
     ("team", team::run),
+    ("tutorial", tutorial::run),
     ("update", update::run),
     ("stock-debian", stock_debian::run),
 ];

@@ -192,7 +192,8 @@ impl Place {
         self.program(env!("CARGO_BIN_EXE_ennead"), arguments)
     }
 
-    fn program(&self, program: &str, arguments: &[&str]) -> Command {
+    /// Returns another program's command, with the same folder and environment.
+    pub(crate) fn program(&self, program: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(program);
         command
             .current_dir(self.path())

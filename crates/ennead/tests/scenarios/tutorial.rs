@@ -1,0 +1,22 @@
+//! Follows `docs/tutorial.md`: its files, its commands and the output that it shows.
+
+use std::process::{Command, ExitCode};
+
+use super::checks::Checks;
+use super::lab::{TestLab, in_repository};
+use crate::support::preset;
+
+pub(super) fn run() -> ExitCode {
+    // `lab up` reads the spec, so it gets the one that the tutorial writes.
+    let mut checks = Checks::new(TestLab::new("tutorial", preset("compact")));
+    checks.require("the base image is built", |_| {
+        let made = Command::new(in_repository("scripts/base-images")).arg("python").status();
+        assert!(made.unwrap().success());
+    });
+    checks.require("each command prints what the page shows", |lab| {
+        let mut reader = lab.place.program("python3", &["-c", include_str!("tutorial.py")]);
+        reader.arg(in_repository("docs/tutorial.md")).arg(env!("CARGO_BIN_EXE_ennead"));
+        assert!(reader.status().unwrap().success());
+    });
+    checks.finish()
+}
