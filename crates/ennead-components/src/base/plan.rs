@@ -95,6 +95,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         // Only settings of the network namespace: in a container, all others are the host's.
         sysctls: vec![
             sysctl("net.ipv4.ip_nonlocal_bind", "1"),
+            // Otherwise, each large answer on a connection between sites begins with several small round trips.
+            sysctl("net.ipv4.tcp_slow_start_after_idle", "0"),
             sysctl("net.ipv4.tcp_keepalive_time", "60"),
             sysctl("net.ipv4.tcp_keepalive_intvl", "10"),
             sysctl("net.ipv4.tcp_keepalive_probes", "3"),

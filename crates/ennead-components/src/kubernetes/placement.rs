@@ -7,8 +7,8 @@ use crate::{kubelet, supabase};
 
 const SITE: &str = "topology.kubernetes.io/zone";
 const NODE: &str = "kubernetes.io/hostname";
-/// Annotations of pods, for `spread.rs`: their home site, and whether one of them stands by elsewhere.
-const ANNOTATIONS: [&str; 2] = ["ennead/home", "ennead/standby"];
+/// Annotations of pods, for `spread.rs`: their home site, and `maxSkew` of the sites if one of them stands by elsewhere.
+const ANNOTATIONS: [&str; 2] = ["ennead/home", "ennead/site-skew"];
 
 /// Returns the site in which an application runs and serves; `None` if it does so everywhere.
 pub fn home<'a>(fleet: &'a Fleet, app: &App) -> Option<&'a Home> {
@@ -46,9 +46,10 @@ pub(super) fn spread(template: &mut Value, app: &App, home: Option<&Home>) {
         let [site, standby] = ANNOTATIONS;
         template["metadata"]["annotations"][site] = home.site.as_str().into();
         if has_standby(home, app) {
-            template["metadata"]["annotations"][standby] = "true".into();
             // Forbids only that all are in one site. A site without a usable worker does not count.
-            sites["maxSkew"] = app.replicas.saturating_sub(2).max(1).into();
+            let skew = app.replicas.saturating_sub(2).max(1);
+            template["metadata"]["annotations"][standby] = skew.to_string().into();
+            sites["maxSkew"] = skew.into();
             sites["whenUnsatisfiable"] = "DoNotSchedule".into();
             sites["nodeTaintsPolicy"] = "Honor".into();
         }

@@ -32,7 +32,7 @@ const COLUMNS: &str = "custom-columns=:.kind,:.metadata.name,:.status.conditions
                        :.metadata.labels.topology\\.kubernetes\\.io/zone,:.spec.taints[*].effect,\
                        :.metadata.ownerReferences[0].uid,:.metadata.ownerReferences[0].kind,:.spec.nodeName,\
                        :.metadata.creationTimestamp,:.metadata.deletionTimestamp,\
-                       :.metadata.annotations.ennead/home,:.metadata.annotations.ennead/standby";
+                       :.metadata.annotations.ennead/home,:.metadata.annotations.ennead/site-skew";
 
 /// Adds a timer that checks every minute whether replicas have to move.
 pub(super) fn declare(declaration: &mut Declaration) {
@@ -73,7 +73,8 @@ struct Pod<'a> {
     is_settled: bool,
     /// Its application's home site.
     home: Option<&'a str>,
-    has_standby: bool,
+    /// With a standby: how many more pods the scheduler allows in one site than in another.
+    skew_max: Option<usize>,
 }
 
 /// Returns one pod of each application that has no replica on one worker or site, but several on another.
@@ -89,20 +90,14 @@ fn crowded<'a>(seen: &'a str, returned: Option<&str>, now: Timestamp) -> Vec<&'a
             {
                 nodes.insert(name, site);
             }
-            ["Pod", name, ready, _, _, owner, "ReplicaSet", node, begun, end, home, standby] => {
+            ["Pod", name, ready, _, _, owner, "ReplicaSet", node, begun, end, home, skew] => {
                 let age = begun.parse().map(|begun: Timestamp| now.duration_since(begun));
                 let is_old = age.is_ok_and(|age| age.as_secs_f64() >= SETTLED.as_secs_f64());
                 let is_settled =
                     ready == "True" && end == "<none>" && (is_old || returned.is_some());
-                let (home, has_standby) =
-                    (Some(home).filter(|site| *site != "<none>"), standby == "true");
-                apps.entry(owner).or_default().push(Pod {
-                    name,
-                    node,
-                    is_settled,
-                    home,
-                    has_standby,
-                });
+                let (home, skew_max) =
+                    (Some(home).filter(|site| *site != "<none>"), skew.parse().ok());
+                apps.entry(owner).or_default().push(Pod { name, node, is_settled, home, skew_max });
             }
             _ => {}
         }
@@ -125,17 +120,31 @@ fn one_too_many<'a>(nodes: &BTreeMap<&'a str, &'a str>, pods: &[Pod<'a>]) -> Opt
     let Some((home, at_home)) = first.home.and_then(|home| by_site.remove_entry(home)) else {
         return crowd(&by_node).or_else(|| crowd(&by_site));
     };
-    let away: Vec<&str> = by_site.values().flatten().copied().collect();
-    // The scheduler may put a standby into each of the other sites.
-    let standbys_max = if first.has_standby { by_site.len().min(pods.len() - 1) } else { 0 };
-    if away.len() > standbys_max {
-        return away.into_iter().min();
-    }
-    if away.is_empty() && standbys_max > 0 {
-        return at_home.into_iter().min();
+    if let Some(pod) = misplaced(&at_home, by_site.into_values().collect(), first.skew_max) {
+        return Some(pod);
     }
     by_node.retain(|node, _| nodes.get(node) == Some(&home));
     crowd(&by_node)
+}
+
+/// Returns a pod that belongs at home, or one that must become the standby. `away` has the pods of each other site.
+fn misplaced<'a>(
+    at_home: &[&'a str],
+    mut away: Vec<Vec<&'a str>>,
+    skew_max: Option<usize>,
+) -> Option<&'a str> {
+    let fullest = away.iter_mut().max_by_key(|pods| pods.len())?;
+    let Some(pod) = fullest.pop() else {
+        return at_home
+            .first()
+            .copied()
+            .filter(|_| skew_max.is_some_and(|skew| at_home.len() > skew));
+    };
+    let Some(skew_max) = skew_max else { return Some(pod) };
+    let keeps_standby = away.iter().any(|pods| !pods.is_empty());
+    // After `ennead scale`, the scheduler may refuse one more at home.
+    let fits = at_home.len() < skew_max + away.iter().map(Vec::len).min()?;
+    (keeps_standby && fits).then_some(pod)
 }
 
 /// Returns a pod of the place with the most pods, if it has several and another place has none.
@@ -195,9 +204,15 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
         assert_eq!(moved(NODES, "ash <none>", &["a1", "a2", "a1"]), "");
         assert_eq!(moved(NODES, "ash <none>", &["a1", "h1"]), "web-1");
         assert_eq!(moved(NODES, "ash <none>", &["a1", "a1"]), "web-0");
-        assert_eq!(moved(NODES, "ash true", &["a1", "h1"]), "");
-        assert_eq!(moved(NODES, "ash true", &["a1", "a2"]), "web-0", "none stands by");
-        assert_eq!(moved(NODES, "ash true", &["h1", "h1"]), "web-0");
+        assert_eq!(moved(NODES, "ash 1", &["a1", "h1"]), "");
+        assert_eq!(moved(NODES, "ash 1", &["a1", "a2"]), "web-0", "none stands by");
+        assert_eq!(moved(NODES, "ash 1", &["h1", "h1"]), "web-1");
+        assert_eq!(moved(NODES, "ash 2", &["a1", "a2", "h1", "h1"]), "web-3");
+        assert_eq!(
+            moved(NODES, "ash 1", &["a1", "a2", "h1", "h1"]),
+            "",
+            "it would start there again"
+        );
         assert_eq!(
             moved(&NODES.replace("True ash", "Unknown ash"), "ash <none>", &["h1", "h1"]),
             ""

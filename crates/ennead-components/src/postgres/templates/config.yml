@@ -74,6 +74,8 @@ postgresql:
       sslkey: '{{ patroni.key_path() }}'
       sslmode: verify-full
       sslrootcert: '{{ ca }}'
+      # Saves a round trip when a replica in another site follows a new primary, whose commits wait for that.
+      sslnegotiation: direct
     rewind:
       username: rewind
       sslcert: '{{ patroni.cert_path() }}'
