@@ -50,6 +50,11 @@ impl CloudSpec {
     pub fn is_lab(&self) -> bool {
         self.endpoint.is_none()
     }
+
+    /// Returns whether it is a cloud on the internet. Plain HTTP is allowed only on this machine.
+    pub fn is_real(&self) -> bool {
+        self.endpoint.as_ref().is_some_and(|endpoint| endpoint.starts_with("https://"))
+    }
 }
 
 /// Where the cloud's token is found.

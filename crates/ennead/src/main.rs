@@ -111,8 +111,8 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Replace(args)
             if commands::operate::delete_for_replacement(&global, &args).await? =>
         {
-            let up = commands::up::run(&global, &cli::UpArgs::default()).await;
-            up.map_err(|error| {
+            let args = cli::UpArgs { is_replacement: true, ..cli::UpArgs::default() };
+            commands::up::run(&global, &args).await.map_err(|error| {
                 error.hint("the old server is gone: continue with `ennead up`, not `replace`")
             })?
         }

@@ -17,7 +17,7 @@ mod wanted;
 pub use apply::apply_cloud;
 pub use error::{CloudStepError, cloud_hint};
 pub use observe::observe_cloud;
-pub use preflight::preflight;
+pub use preflight::{before_buying, preflight};
 pub use wanted::WantedNames;
 
 use ennead_hcloud::Owner;

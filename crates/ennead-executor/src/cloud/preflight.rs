@@ -6,7 +6,7 @@ use ennead_components::Options;
 use ennead_hcloud::types::{Server, ServerType, Zone};
 use ennead_hcloud::{Client, CloudError};
 use ennead_model::entry::relative;
-use ennead_model::{Entry, Finding, Fleet, Inventory, Node};
+use ennead_model::{CloudInventory, Entry, Finding, Fleet, Inventory, Node};
 use ennead_planner::plan::{PlanInput, blocked_in_cloud};
 
 use super::{WantedNames, observe_cloud};
@@ -26,19 +26,31 @@ pub async fn preflight(
 ) -> Result<Vec<Finding>, CloudError> {
     let cloud = observe_cloud(client, &fleet.platform, &WantedNames::of(fleet, options)).await?;
     let inventory = &Inventory { cloud, ..Inventory::empty() };
-    let is_new = |node: &&Node| !inventory.cloud.servers.contains_key(node.name.as_str());
-    let new: Vec<&Node> = fleet.nodes.values().filter(is_new).collect();
+    let (fingerprints, allow_destroy) = (&BTreeMap::new(), &BTreeSet::new());
+    let input = PlanInput { fleet, options, image, inventory, fingerprints, allow_destroy };
+    let blocked = blocked_in_cloud(&input).into_iter();
+    let mut findings: Vec<Finding> =
+        blocked.map(|it| Finding::error("cloud-blocks", it.what, it.why).hint(it.hint)).collect();
+    findings.extend(before_buying(client, fleet, &inventory.cloud).await?);
+    Ok(findings)
+}
 
+/// Returns those findings of [`preflight`] that a plan does not show.
+///
+/// # Errors
+/// [`CloudError`] if the project cannot be read.
+pub async fn before_buying(
+    client: &Client,
+    fleet: &Fleet,
+    cloud: &CloudInventory,
+) -> Result<Vec<Finding>, CloudError> {
+    let is_new = |node: &&Node| !cloud.servers.contains_key(node.name.as_str());
+    let new: Vec<&Node> = fleet.nodes.values().filter(is_new).collect();
     let mut findings = Vec::new();
     if !client.may_write().await? {
         let finding = Finding::error("token-read-only", "cloud", "the token may only read");
         findings.push(finding.hint("create a token with permission to read and write"));
     }
-    let (fingerprints, allow_destroy) = (&BTreeMap::new(), &BTreeSet::new());
-    let input = PlanInput { fleet, options, image, inventory, fingerprints, allow_destroy };
-    let blocked = blocked_in_cloud(&input).into_iter();
-    findings
-        .extend(blocked.map(|it| Finding::error("cloud-blocks", it.what, it.why).hint(it.hint)));
     let types = client.server_types().await?;
     findings.extend(sold_out(fleet, &new, &types));
     if fleet.entries.values().any(|entry| entry.dns.is_some()) {

@@ -4,11 +4,16 @@ use std::collections::BTreeSet;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, Host as _, HostError, LocalHost, files};
-use ennead_model::sha256_hex;
+use ennead_model::{Finding, sha256_hex};
 use memchr::memmem;
 use tokio::sync::OnceCell;
 
 use super::error::NodeError;
+
+/// The version of glibc in the cloud's images. Source: Debian's package `libc6`.
+const GLIBC_OF_IMAGES: [(&str, (u32, u32)); 2] = [("debian-12", (2, 36)), ("debian-13", (2, 41))];
+/// The dynamic loader of every image. Source: the System V ABI for x86-64.
+const LOADER: &str = "/lib64/ld-linux-x86-64.so.2";
 
 /// Paths of the program on a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,6 +81,48 @@ impl Program {
     }
 }
 
+/// Returns an error if a program could not start on servers with this image.
+///
+/// # Errors
+/// The program cannot be read.
+pub async fn check_program(path: &Utf8Path, image: &str) -> Result<Option<Finding>, NodeError> {
+    let owned = image.to_owned();
+    let lacking = read(path, move |bytes| lacking(bytes, &owned)).await?;
+    Ok(lacking.map(|what| {
+        let message =
+            format!("this program also runs on the servers, but it needs {what}, unlike {image}");
+        Finding::error("program-unfit", "cloud.image", message)
+            .hint("use the ennead of a release, or build it on Debian 12 or 13 for x86-64")
+    }))
+}
+
+/// Returns what a program needs that servers with this image lack.
+fn lacking(bytes: &[u8], image: &str) -> Option<String> {
+    if machine(bytes) != Some("x86_64") {
+        return Some("a system other than Linux on x86-64".to_owned());
+    }
+    if let Some(other) = loader(bytes).filter(|loader| *loader != LOADER) {
+        return Some(format!("the loader {other}"));
+    }
+    let (_, has) = GLIBC_OF_IMAGES.into_iter().find(|(name, _)| *name == image)?;
+    let (major, minor) = newest_glibc(bytes).filter(|needed| *needed > has)?;
+    Some(format!("glibc {major}.{minor}"))
+}
+
+/// Returns the dynamic loader of a 64-bit ELF file, from its program header `PT_INTERP`; `None` if it is static.
+fn loader(bytes: &[u8]) -> Option<&str> {
+    const PT_INTERP: usize = 3;
+    let number = |at: usize, length: usize| {
+        let digits = bytes.get(at..)?.get(..length)?.iter().rev();
+        Some(digits.fold(0, |sum, byte| (sum << 8) | usize::from(*byte)))
+    };
+    let (first, size, count) = (number(32, 8)?, number(54, 2)?, number(56, 2)?);
+    let mut headers = (0..count).map(|index| first + index * size);
+    let header = headers.find(|header| number(*header, 4) == Some(PT_INTERP))?;
+    let path = bytes.get(number(header + 8, 8)?..)?.split(|byte| *byte == 0).next()?;
+    std::str::from_utf8(path).ok()
+}
+
 async fn read<T: Send + 'static>(
     path: &Utf8Path,
     look: impl FnOnce(&[u8]) -> T + Send + 'static,
@@ -141,6 +188,21 @@ mod tests {
         let elf = b"\x7fELF....GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.9\0GLIBC_PRIVATE\0GLIBC_";
         assert_eq!(newest_glibc(elf), Some((2, 34)));
         assert_eq!(newest_glibc(b"#!/bin/sh\n# GLIBC_2.99"), None);
+    }
+
+    #[test]
+    fn a_program_from_another_system_is_found_before_there_are_servers() {
+        let own = files::read("/bin/sh".into()).unwrap().unwrap();
+        let with = |old: &str, new: &[u8]| {
+            let mut bytes = own.clone();
+            let at = memmem::find(&bytes, old.as_bytes()).unwrap();
+            bytes[at..at + new.len()].copy_from_slice(new);
+            lacking(&bytes, "debian-13")
+        };
+        assert_eq!(lacking(&own, "debian-13"), None);
+        assert_eq!(with("GLIBC_2.", b"GLIBC_2.42\0").unwrap(), "glibc 2.42");
+        assert_eq!(with(LOADER, b"/nix/ld.so\0").unwrap(), "the loader /nix/ld.so");
+        assert!(with("\x7fELF", b"\xcf\xfa\xed\xfe").unwrap().contains("other than Linux"));
     }
 
     #[tokio::test]

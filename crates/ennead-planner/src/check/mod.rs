@@ -2,13 +2,14 @@
 //!
 //! Findings come from several sources: parsing the text, the placement of components ([`placement`]), quorums
 //! ([`quorum`]), failover of entries ([`entries`]), the platform's promises ([`promises`]), its cost ([`crate::cost`]),
-//! the exposure of SSH ([`exposure`]), server sizes ([`room`]), the sites' [`distance`], and each component's check of its own options. Nothing
-//! here names a component.
+//! the exposure of SSH ([`exposure`]), leftovers of the lab ([`production`]), server sizes ([`room`]), the sites'
+//! [`distance`], and each component's check of its own options.
 
 mod distance;
 mod entries;
 mod exposure;
 mod placement;
+mod production;
 mod promises;
 mod quorum;
 mod room;
@@ -45,6 +46,7 @@ pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
     findings.extend(check_budget(&spec.fleet, spec.budget_per_month, &prices));
     findings.extend(exposure::check_exposure(spec));
     findings.extend(distance::check_distance(&context));
+    findings.extend(production::check_production(spec));
     findings.extend(room::check_room(&context));
     findings.extend(ALL.iter().flat_map(|component| component.check(&context)));
     let mut findings: Vec<_> = findings.into_iter().map(|it| places.annotate(it)).collect();

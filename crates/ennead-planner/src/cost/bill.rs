@@ -1,5 +1,7 @@
 //! The monthly bill of a fleet: a line for each item, and the total.
 
+use std::collections::BTreeMap;
+
 use ennead_model::{Finding, Fleet};
 use rust_decimal::{Decimal, RoundingStrategy};
 use serde::Serialize;
@@ -39,12 +41,17 @@ pub struct Bill {
 
 /// Returns a fleet's bill.
 pub fn bill(fleet: &Fleet, prices: &PriceList) -> Bill {
+    bill_of(items(fleet), prices)
+}
+
+/// Returns the bill for items with their quantities.
+pub fn bill_of(items: BTreeMap<Item, u64>, prices: &PriceList) -> Bill {
     let line = |(item, count): (Item, u64)| {
         let each = prices.monthly.get(&item).copied();
         let monthly = each.and_then(|each| each.checked_mul(Decimal::from(count)));
         Line { item, count, each, monthly }
     };
-    let lines: Vec<Line> = items(fleet).into_iter().map(line).collect();
+    let lines: Vec<Line> = items.into_iter().map(line).collect();
     Bill {
         currency: prices.currency.clone(),
         as_of: prices.as_of.clone(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use ennead_model::Fleet;
+use ennead_model::{CloudAction, CloudInventory, Fleet, Plan, Step, StepAction};
 use serde::Serialize;
 
 /// An item that the cloud charges for.
@@ -76,4 +76,43 @@ pub fn items(fleet: &Fleet) -> BTreeMap<Item, u64> {
         add(Item::VolumeGb, u64::from(volume.size_gb));
     }
     items
+}
+
+/// Returns the items that the platform has in the cloud, with their quantities.
+pub fn items_in(cloud: &CloudInventory) -> BTreeMap<Item, u64> {
+    let mut items = BTreeMap::new();
+    let mut add = |item: Item, count: u64| *items.entry(item).or_insert(0) += count;
+    for server in cloud.servers.values() {
+        let (server_type, location) = (|| server.server_type.clone(), || server.location.clone());
+        if server.backups {
+            add(Item::Backup { server_type: server_type(), location: location() }, 1);
+        }
+        add(Item::Server { server_type: server_type(), location: location() }, 1);
+        add(Item::PrimaryIpv4 { location: location() }, 1);
+    }
+    for address in cloud.floating_ips.values() {
+        add(Item::FloatingIpv4 { location: address.home_location.clone() }, 1);
+    }
+    for volume in cloud.volumes.values() {
+        add(Item::VolumeGb, volume.size_gb);
+    }
+    items
+}
+
+/// Returns whether a plan orders anything that has a price. A change of a server's type does not count: `up` asks
+/// about that separately.
+pub fn buys(plan: &Plan) -> bool {
+    let has_price = |step: &Step| {
+        matches!(
+            &step.action,
+            StepAction::Cloud {
+                action: CloudAction::CreateServer { .. }
+                    | CloudAction::CreateFloatingIp { .. }
+                    | CloudAction::CreateVolume { .. }
+                    | CloudAction::GrowVolume { .. }
+                    | CloudAction::SetBackups { enabled: true, .. }
+            }
+        )
+    };
+    plan.steps.iter().any(has_price)
 }

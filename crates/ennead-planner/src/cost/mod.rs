@@ -7,9 +7,9 @@ mod elsewhere;
 mod item;
 mod prices;
 
-pub use bill::{Bill, Line, bill, cents, check_budget};
+pub use bill::{Bill, Line, bill, bill_of, cents, check_budget};
 pub use elsewhere::{Elsewhere, elsewhere};
-pub use item::{Item, items};
+pub use item::{Item, buys, items, items_in};
 pub use prices::PriceList;
 
 #[cfg(test)]

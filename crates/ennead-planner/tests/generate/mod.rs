@@ -166,8 +166,8 @@ fn render_beside(draft: &Draft, names: &[String]) -> String {
             line(format_args!("sites = [\"s{octet}\"]"));
         }
         if let Some(ttl_s) = ttl_s {
-            line(format_args!("dns = \"app.example.com\"\nttl_s = {ttl_s}"));
-            line(format_args!("make_zone = \"example.com\""));
+            line(format_args!("dns = \"app.shop.com\"\nttl_s = {ttl_s}"));
+            line(format_args!("make_zone = \"shop.com\""));
         }
     }
     for (index, (node, size)) in draft.volumes.iter().enumerate() {

@@ -244,7 +244,7 @@ pub(crate) struct UpArgs {
     /// Allow deleting this server, floating IP or volume; repeatable
     #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
     pub(crate) allow_destroy: Vec<NodeName>,
-    /// Switch servers off without asking, one at a time, to change their types
+    /// Do not ask before buying anything, or before switching servers off to change their types
     #[arg(long)]
     pub(crate) yes: bool,
     /// Allow secrets or a spec that are older than those on the platform
@@ -253,6 +253,9 @@ pub(crate) struct UpArgs {
     /// Wait for another running `up` or `down` instead of failing
     #[arg(long)]
     pub(crate) wait: bool,
+    /// Whether `replace` has deleted a server, after the operator agreed to a new one.
+    #[arg(skip)]
+    pub(crate) is_replacement: bool,
 }
 
 /// Arguments of `status`.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ennead_components::base;
 use ennead_host::clock::wait_until;
 use ennead_model::{Inventory, Known, NodeName};
+use ennead_planner::cost::buys;
 use ennead_planner::plan::{PlanInput, UPDATE, maintenance_plan, replace_plan, update_plan};
 use futures::StreamExt as _;
 
@@ -13,6 +14,7 @@ use crate::cli::{Global, MaintenanceArgs, ReplaceArgs, UpdateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::operation::{announce, carry_out, confirm, show, update_nodes};
+use crate::platform::purchase;
 use crate::progress::tell_while;
 use crate::session::Session;
 use crate::ui;
@@ -78,6 +80,10 @@ pub(crate) async fn delete_for_replacement(
     };
     session.require_newest().await?;
     routes::require_all_apps(&session, &seen, &next).await?;
+    if !session.is_lab() && buys(&next) {
+        // `up` also buys whatever else the spec has gained.
+        purchase::approve(global, &session, &seen.cloud, *yes).await?;
+    }
     session.make_artifacts().await?;
     announce(&plan);
     if !plan.steps.is_empty() && !yes {

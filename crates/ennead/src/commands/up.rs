@@ -5,7 +5,7 @@ use std::time::Duration;
 use ennead_audit::{Tally, Verdict};
 use ennead_host::clock::{Stopwatch, patiently, wait_sparingly};
 use ennead_model::{Catalogue, Inventory, NodeName, Plan};
-use ennead_planner::cost::{PriceList, bill, cents};
+use ennead_planner::cost::{PriceList, bill, buys, cents};
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_planner::plan::{
     PlanInput, next_plan, node_by_node, render_plan, resize_plan, rounds_max, whole_plan,
@@ -18,7 +18,7 @@ use crate::cli::{Global, UpArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::operation::{failed, show};
-use crate::platform::{leaders, restore, status};
+use crate::platform::{leaders, purchase, restore, status};
 use crate::progress::say_with_time;
 use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
@@ -59,18 +59,21 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         let whole = session.decide(&inventory, &args.allow_destroy, whole_plan);
         return show(&whole, args.json);
     }
-    session.make_artifacts().await?;
     let mut lock = Some(session.lock("up", args.wait).await?);
     let mut seen = look(&session, &args).await?;
     if let Some(permitted) = ask_to_destroy(&seen.1, args.json) {
         args.allow_destroy.extend(permitted);
         seen = look(&session, &args).await?;
     }
+    if seen.1.blocked.is_empty() && must_approve(&session, &seen.0, &args) {
+        purchase::approve(global, &session, &seen.0.cloud, args.yes).await?;
+    }
     if seen.1.blocked.is_empty() && !args.yes && !args.json && may_switch_off(&session, &seen.0) {
         args.yes = true;
         seen = look(&session, &args).await?;
     }
     let args = &args;
+    session.make_artifacts().await?;
     // From here on, Ctrl-C no longer ends the program directly: observing may be interrupted at any time, but changes
     // may not.
     let cancel = cancelled_by_ctrl_c()?;
@@ -132,6 +135,17 @@ fn ask_to_destroy(plan: &Plan, json: bool) -> Option<Vec<NodeName>> {
         permitted.push(name.parse().ok()?);
     }
     Some(permitted)
+}
+
+/// Returns whether the run would cost money that the operator has not agreed to.
+fn must_approve(session: &Session, seen: &Inventory, args: &UpArgs) -> bool {
+    if session.is_lab() || args.is_replacement {
+        return false;
+    }
+    // A server whose predecessor has to go first is in none of the plans yet.
+    let is_missing = |name: &NodeName| !seen.cloud.servers.contains_key(name.as_str());
+    session.spec().fleet.nodes.keys().any(is_missing)
+        || buys(&session.decide(seen, &args.allow_destroy, whole_plan))
 }
 
 /// Asks the operator whether servers may be switched off to change their types.

@@ -8,6 +8,8 @@ pub(crate) mod import;
 pub(crate) mod leaders;
 pub(crate) mod logs;
 pub(crate) mod operation;
+pub(crate) mod prices;
+pub(crate) mod purchase;
 pub(crate) mod restore;
 pub(crate) mod restore_target;
 pub(crate) mod status;

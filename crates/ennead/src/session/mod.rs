@@ -6,6 +6,7 @@ mod drills;
 mod effects;
 mod lock;
 mod net;
+mod preflight;
 mod remembered;
 mod spec;
 mod vault;
@@ -18,7 +19,7 @@ use std::sync::{Arc, OnceLock};
 pub(crate) use audit::{AuditRun, add_walk, nothing_yet};
 use effects::Artifacts;
 pub(crate) use effects::RealEffects;
-use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud, preflight};
+use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud};
 use ennead_executor::nodes::{NodeAccess, NodePool, PoolHost};
 use ennead_executor::walk::{Limits, WalkReport, walk_within};
 use ennead_hcloud::{Client, CloudError, RetryPolicy};
@@ -27,8 +28,8 @@ use ennead_host::{clock, environment};
 use ennead_lab::ask::LabClient;
 use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
 use ennead_model::{
-    CloudInventory, Entry, Finding, FloatingIpFacts, Inventory, Known, Node, NodeName, Plan, Ref,
-    RefKind, ServerFacts,
+    CloudInventory, Entry, FloatingIpFacts, Inventory, Known, Node, NodeName, Plan, Ref, RefKind,
+    ServerFacts,
 };
 use ennead_planner::plan::objects::{floating_ip_name, ssh_key_name};
 use ennead_planner::plan::{PlanInput, is_only_doubt, plan};
@@ -37,6 +38,7 @@ use ennead_spec::people::People;
 use ennead_spec::vault::{Resolver, Vault};
 use futures::StreamExt as _;
 pub(crate) use lock::ChangeLock;
+pub(crate) use preflight::check_cloud;
 use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
 pub(crate) use spec::{Checked, check_spec, cloud_access};
@@ -478,18 +480,6 @@ impl Session {
         // A server that is not in the spec has no key in the vault, so it is never trusted.
         self.vault.known_host_keys(node.as_str()).unwrap_or_default()
     }
-}
-
-/// Returns what in the cloud would stop `up`. Needs no vault, and creates nothing.
-pub(crate) async fn check_cloud(
-    global: &Global,
-    spec: &Spec,
-) -> Result<Vec<Finding>, CommandError> {
-    let access = cloud_access(global, spec)?;
-    let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
-        .or_exit(Exit::Usage)?;
-    let found = preflight(&client, &spec.fleet, &spec.options, &spec.cloud.image);
-    Box::pin(found).await.map_err(|error| cloud_error(spec, &error))
 }
 
 /// Returns whether two public keys are the same, ignoring their comments.

@@ -59,3 +59,27 @@ fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     up.interrupt();
     up.end().expect_code(5).expect_hint("a month until `ennead down`");
 }
+
+#[test]
+fn outside_the_lab_up_checks_and_asks_before_it_buys() {
+    let place = Place::with_lab("buys", preset("seed"), &["--remember-only"]);
+    // With an endpoint and a token, ennead takes the lab for any cloud.
+    place.put("token", &place.token());
+    place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
+    place.edit_spec("endpoint = \"lab\"", &format!("endpoint = {:?}", place.endpoint()));
+    let asked = place.ennead(&["up"]).expect_code(2).expect_hint("--yes");
+    for words in ["+3 server cx33 in fsn1", "from 0.00 to ", "ssh-from-everywhere"] {
+        assert!(asked.err.contains(words), "{words}: {asked:?}");
+    }
+    let sold_out =
+        ["lab", "fault", "api", "sold-out", "--server-type", "cx33", "--location", "fsn1"];
+    place.ennead(&sold_out).expect_code(0);
+    let refused = place.ennead(&["up", "--yes"]).expect_code(3);
+    assert!(refused.err.contains("cx33 is sold out"), "{refused:?}");
+    assert!(place.servers().is_empty());
+
+    place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    let mut up = place.start(&["up", "--yes"]);
+    up.wait_for("power on seed-3");
+    assert!(!place.servers().is_empty());
+}

@@ -5,9 +5,9 @@ use ennead_planner::cost::{self, Bill, Elsewhere, PriceList, cents};
 use ennead_spec::Spec;
 use serde::Serialize;
 
-use super::prices;
 use crate::cli::Global;
 use crate::error::CommandError;
+use crate::platform::prices;
 use crate::ui::{self, Cell, Tone};
 
 /// The output of `--json`.

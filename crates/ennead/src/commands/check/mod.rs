@@ -2,7 +2,6 @@
 //! `--live`.
 
 mod cost;
-mod prices;
 mod survive;
 
 use ennead_model::Severity;

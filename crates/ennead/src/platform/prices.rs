@@ -16,7 +16,7 @@ use crate::exit_code::Exit;
 use crate::session;
 
 /// Requests the prices of the spec's cloud.
-pub(super) async fn current(global: &Global, spec: &Spec) -> Result<PriceList, CommandError> {
+pub(crate) async fn current(global: &Global, spec: &Spec) -> Result<PriceList, CommandError> {
     let access = session::cloud_access(global, spec)?;
     let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default());
     let client = client.or_exit(Exit::Usage)?;

@@ -1,0 +1,88 @@
+//! Checks what is fine in a lab, but is a mistake on the real cloud.
+
+use ennead_model::Finding;
+use ennead_model::entry::relative;
+use ennead_spec::Spec;
+
+/// Domains that nobody can register. Source: RFC 2606.
+const RESERVED: [&str; 7] =
+    ["example.com", "example.net", "example.org", "example", "invalid", "localhost", "test"];
+
+/// Returns findings about what was left as a preset has it.
+pub(super) fn check_production(spec: &Spec) -> Vec<Finding> {
+    if !spec.cloud.is_real() {
+        return Vec::new();
+    }
+    let mut findings = example_names(spec);
+    if spec.drills {
+        let message = "drills may cut power to these servers";
+        let hint = "set drills = false before the platform has users";
+        findings.push(Finding::warning("drills-allowed", "platform.drills", message).hint(hint));
+    }
+    let has_names = spec.fleet.entries.values().any(|entry| entry.dns.is_some())
+        || !spec.fleet.public_hosts().is_empty();
+    if has_names && spec.options.haproxy.acme_contact.is_none() {
+        let message = "no certificates are ordered from Let's Encrypt, so browsers show a warning";
+        let hint = "set acme_contact to your e-mail address in [components.haproxy]";
+        findings.push(Finding::warning("acme-missing", "entries", message).hint(hint));
+    }
+    findings
+}
+
+/// Returns an error for each public name, and for the authority's contact, in a reserved domain.
+fn example_names(spec: &Spec) -> Vec<Finding> {
+    let fleet = &spec.fleet;
+    let mut names: Vec<(String, &str)> = Vec::new();
+    for entry in fleet.entries.values() {
+        let place = || format!("entries.{}.dns", entry.name);
+        names.extend(entry.dns.iter().map(|dns| (place(), dns.name.as_str())));
+    }
+    let of_apps = fleet.apps.values().filter(|app| app.is_public());
+    let of_apps = of_apps.filter_map(|app| Some(("apps", app.route.as_ref()?)));
+    for (table, route) in fleet.routes.values().map(|route| ("routes", route)).chain(of_apps) {
+        let place = || format!("{table}.{}.host", route.name);
+        names.extend(route.hosts.iter().map(|host| (place(), host.as_str())));
+    }
+    let contact = spec.options.haproxy.acme_contact.as_ref().and_then(|to| to.rsplit_once('@'));
+    names.extend(contact.map(|(_, domain)| ("components.haproxy.acme_contact".to_owned(), domain)));
+    let finding = |(place, name): (String, &str)| {
+        RESERVED.iter().find(|domain| relative(name, domain).is_some())?;
+        let message = format!("{name} is only an example, and nobody can own it");
+        let hint = "use a domain of yours; see docs/guide/entry.md#your-domain";
+        Some(Finding::error("example-domain", place, message).hint(hint))
+    };
+    names.into_iter().filter_map(finding).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::Catalogue;
+    use ennead_spec::{parse_spec, preset};
+
+    use super::*;
+
+    fn found(text: &str) -> Vec<String> {
+        let spec = parse_spec(text, Catalogue::embedded()).spec.unwrap();
+        let line = |finding: Finding| format!("{} {}", finding.code, finding.place);
+        check_production(&spec).into_iter().map(line).collect()
+    }
+
+    #[test]
+    fn a_preset_with_the_real_endpoint_is_told_what_else_to_change() {
+        let route = "[routes.www]\nhost = \"www.example.com\"\nnode_port = 30080\n";
+        let in_lab = [preset("compact").unwrap().text, route].concat();
+        assert_eq!(found(&in_lab), Vec::<String>::new());
+        let real = in_lab.replace("= \"lab\"", "= \"https://api.hetzner.cloud/v1\"");
+        let expected = [
+            "example-domain entries.public.dns",
+            "example-domain routes.www.host",
+            "drills-allowed platform.drills",
+            "acme-missing entries",
+        ];
+        assert_eq!(found(&real), expected);
+        let own = real.replace("example.com", "myexample.com").replace("= true ", "= false ");
+        let with = |to: &str| found(&format!("{own}[components.haproxy]\nacme_contact = {to:?}"));
+        assert_eq!(with("ops@example.com"), ["example-domain components.haproxy.acme_contact"]);
+        assert_eq!(with("ops@myexample.com"), Vec::<String>::new());
+    }
+}

@@ -1,0 +1,45 @@
+//! Finds what would stop `up`, without buying anything.
+
+use ennead_executor::cloud::{before_buying, preflight};
+use ennead_executor::nodes::check_program;
+use ennead_hcloud::{Client, RetryPolicy};
+use ennead_host::environment;
+use ennead_model::{CloudInventory, Finding};
+use ennead_spec::Spec;
+
+use super::{Session, cloud_access, cloud_error};
+use crate::cli::Global;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+
+/// Returns what would stop `up`. Needs no vault.
+pub(crate) async fn check_cloud(
+    global: &Global,
+    spec: &Spec,
+) -> Result<Vec<Finding>, CommandError> {
+    let access = cloud_access(global, spec)?;
+    let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
+        .or_exit(Exit::Usage)?;
+    let found = preflight(&client, &spec.fleet, &spec.options, &spec.cloud.image);
+    let mut found = Box::pin(found).await.map_err(|error| cloud_error(spec, &error))?;
+    found.extend(check_own_program(spec).await?);
+    Ok(found)
+}
+
+impl Session {
+    /// Like [`check_cloud`], without what a plan already reports as blocked.
+    pub(crate) async fn check_purchase(
+        &self,
+        cloud: &CloudInventory,
+    ) -> Result<Vec<Finding>, CommandError> {
+        let found = before_buying(&self.client, &self.spec.fleet, cloud);
+        let mut found = Box::pin(found).await.map_err(|error| cloud_error(&self.spec, &error))?;
+        found.extend(check_own_program(&self.spec).await?);
+        Ok(found)
+    }
+}
+
+async fn check_own_program(spec: &Spec) -> Result<Option<Finding>, CommandError> {
+    let program = environment::executable().or_exit(Exit::Internal)?;
+    check_program(&program, &spec.cloud.image).await.or_exit(Exit::Internal)
+}
