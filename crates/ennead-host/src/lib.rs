@@ -8,6 +8,7 @@ mod causes;
 pub mod clock;
 pub mod command;
 mod disk;
+pub mod dns;
 pub mod environment;
 pub mod fake;
 pub mod files;

@@ -116,14 +116,14 @@ fn read_dns(table: &Section<'_, '_>) -> Option<EntryDns> {
     let (name, make_zone) = (name?, zone.map_or(Some(None), |zone| zone.map(Some))?);
     if let Some(zone) = make_zone.as_ref().filter(|zone| relative(&name, zone).is_none()) {
         let message = format!("{name} is not in the zone {zone}");
-        let hint = "the zone is the domain that you bought, such as company.com";
+        let hint = "the zone is the spare domain that dns is in, such as company-apps.com";
         table.note(Finding::error("dns-zone", table.place("make_zone"), message).hint(hint));
         return None;
     }
     if let Some(zone) = make_zone.as_ref().filter(|zone| is_subdomain(zone)) {
         let message =
             format!("{zone} may be a subdomain, and the cloud has zones only for whole domains");
-        let hint = "create the zone of the domain that you bought, such as company.com";
+        let hint = "use a whole spare domain, such as company-apps.com";
         table.note(Finding::warning("dns-zone", table.place("make_zone"), message).hint(hint));
     }
     Some(EntryDns { name, ttl_s, make_zone })

@@ -7,6 +7,7 @@
 mod apply;
 mod beside;
 mod create_server;
+mod delegation;
 mod error;
 mod observe;
 mod observe_zones;

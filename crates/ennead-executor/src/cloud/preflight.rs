@@ -1,20 +1,21 @@
 //! Finds what in a cloud project would stop `up`, without creating anything.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
 use ennead_components::Options;
-use ennead_hcloud::types::{Server, ServerType, Zone};
+use ennead_hcloud::types::{Server, ServerType};
 use ennead_hcloud::{Client, CloudError};
-use ennead_model::entry::relative;
-use ennead_model::{CloudInventory, Entry, Finding, Fleet, Inventory, Node};
+use ennead_model::{CloudInventory, Finding, Fleet, Inventory, Node};
 use ennead_planner::plan::{PlanInput, blocked_in_cloud};
 
-use super::{WantedNames, observe_cloud};
+use super::{WantedNames, delegation, observe_cloud};
 
 /// How many servers a new account may have. The API does not report limits. Source: Hetzner's documentation, "Servers".
 const NEW_ACCOUNT_SERVERS: usize = 5;
 
 /// Returns findings about the token, the stock of server types, DNS zones, taken names and the account's limits.
+/// `resolvers` are asked what a domain serves now.
 ///
 /// # Errors
 /// [`CloudError`] if the project cannot be read.
@@ -23,6 +24,7 @@ pub async fn preflight(
     fleet: &Fleet,
     options: &Options,
     image: &str,
+    resolvers: &[SocketAddr],
 ) -> Result<Vec<Finding>, CloudError> {
     let cloud = observe_cloud(client, &fleet.platform, &WantedNames::of(fleet, options)).await?;
     let inventory = &Inventory { cloud, ..Inventory::empty() };
@@ -31,7 +33,7 @@ pub async fn preflight(
     let blocked = blocked_in_cloud(&input).into_iter();
     let mut findings: Vec<Finding> =
         blocked.map(|it| Finding::error("cloud-blocks", it.what, it.why).hint(it.hint)).collect();
-    findings.extend(before_buying(client, fleet, &inventory.cloud).await?);
+    findings.extend(before_buying(client, fleet, &inventory.cloud, resolvers).await?);
     Ok(findings)
 }
 
@@ -43,6 +45,7 @@ pub async fn before_buying(
     client: &Client,
     fleet: &Fleet,
     cloud: &CloudInventory,
+    resolvers: &[SocketAddr],
 ) -> Result<Vec<Finding>, CloudError> {
     let is_new = |node: &&Node| !cloud.servers.contains_key(node.name.as_str());
     let new: Vec<&Node> = fleet.nodes.values().filter(is_new).collect();
@@ -55,7 +58,9 @@ pub async fn before_buying(
     findings.extend(sold_out(fleet, &new, &types));
     if fleet.entries.values().any(|entry| entry.dns.is_some()) {
         let zones = client.zones("").await?;
-        findings.extend(fleet.entries.values().filter_map(|entry| delegation(entry, &zones)));
+        for entry in fleet.entries.values() {
+            findings.extend(delegation::check(client, entry, &zones, resolvers).await?);
+        }
     }
     findings.extend(limits(fleet, &new, &client.servers("").await?, &types));
     Ok(findings)
@@ -87,35 +92,6 @@ fn sold_out(fleet: &Fleet, new: &[&Node], types: &[ServerType]) -> Vec<Finding> 
         findings.push(Finding::error("sold-out", format!("sites.{site}"), message).hint(hint));
     }
     findings
-}
-
-/// `up` succeeds without a delegation, but nobody finds the platform, and it gets no public certificate.
-fn delegation(entry: &Entry, zones: &[Zone]) -> Option<Finding> {
-    let dns = entry.dns.as_ref()?;
-    let zones = zones.iter().filter(|zone| relative(&dns.name, &zone.name).is_some());
-    let (message, servers) = match zones.max_by_key(|zone| zone.name.len()) {
-        None => (
-            format!(
-                "`up` creates the zone {}, which is not delegated yet",
-                dns.make_zone.as_ref()?
-            ),
-            "those that the cloud's console shows for it".to_owned(),
-        ),
-        Some(Zone { name, authoritative_nameservers: servers, .. }) => {
-            let status = Some(&servers.delegation_status).filter(|status| *status != "valid")?;
-            let message =
-                format!("the zone {name} is not delegated to the cloud: its status is {status:?}");
-            (message, servers.assigned.join(", "))
-        }
-    };
-    let hint = format!(
-        "at your registrar, set the domain's name servers to {servers}; until then, {} is not found",
-        dns.name
-    );
-    Some(
-        Finding::warning("zone-not-delegated", format!("entries.{}.dns", entry.name), message)
-            .hint(hint),
-    )
 }
 
 /// Says what the account must allow, including the servers that the project already has.

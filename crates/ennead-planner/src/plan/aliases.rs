@@ -99,9 +99,8 @@ fn no_zone(wildcard: &str) -> Blocked {
         what: format!("certificate/{wildcard}"),
         why: "the cloud has no zone for it, so the authority's DNS challenge cannot be answered"
             .to_owned(),
-        hint:
-            "create the zone in the cloud and delegate it, or list the names in `host` one by one"
-                .to_owned(),
+        hint: "list the names in `host` one by one, or see docs/guide/entry.md#your-domain"
+            .to_owned(),
         destroys: None,
     }
 }

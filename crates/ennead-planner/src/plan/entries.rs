@@ -125,8 +125,8 @@ fn no_zone(entry: &Entry, dns: &EntryDns) -> Blocked {
         what: format!("records/{}", dns.name),
         why: "the cloud has no zone for it".to_owned(),
         hint: format!(
-            "create the zone in the cloud and delegate it, or let ennead create it: set make_zone in \
-             [entries.{}]",
+            "use a name in a spare domain, and set make_zone in [entries.{}] to that domain; see \
+             docs/guide/entry.md#your-domain",
             entry.name
         ),
         destroys: None,

@@ -3,7 +3,7 @@
 use ennead_executor::cloud::{before_buying, preflight};
 use ennead_executor::nodes::check_program;
 use ennead_hcloud::{Client, RetryPolicy};
-use ennead_host::environment;
+use ennead_host::{dns, environment};
 use ennead_model::{CloudInventory, Finding};
 use ennead_spec::Spec;
 
@@ -20,7 +20,9 @@ pub(crate) async fn check_cloud(
     let access = cloud_access(global, spec)?;
     let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
         .or_exit(Exit::Usage)?;
-    let found = preflight(&client, &spec.fleet, &spec.options, &spec.cloud.image);
+    // The lab's zones have nothing to do with the domains of the same name.
+    let resolvers = if access.is_lab { Vec::new() } else { dns::resolvers() };
+    let found = preflight(&client, &spec.fleet, &spec.options, &spec.cloud.image, &resolvers);
     let mut found = Box::pin(found).await.map_err(|error| cloud_error(spec, &error))?;
     found.extend(check_own_program(spec).await?);
     Ok(found)
@@ -32,7 +34,8 @@ impl Session {
         &self,
         cloud: &CloudInventory,
     ) -> Result<Vec<Finding>, CommandError> {
-        let found = before_buying(&self.client, &self.spec.fleet, cloud);
+        let resolvers = dns::resolvers();
+        let found = before_buying(&self.client, &self.spec.fleet, cloud, &resolvers);
         let mut found = Box::pin(found).await.map_err(|error| cloud_error(&self.spec, &error))?;
         found.extend(check_own_program(&self.spec).await?);
         Ok(found)
