@@ -37,11 +37,16 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         );
     }
     let sites: BTreeSet<_> = repositories.iter().map(|node| &node.site).collect();
-    if repositories.is_empty() {
+    if repositories.is_empty() && options.bucket.is_some() {
+        let message =
+            "with a bucket alone, there is no weekly restore test, and no `restore --into-copy`";
+        let hint = "for those, add backup to a node that does not run postgres";
+        findings.push(Finding::note("backup-bucket-only", place, message).hint(hint));
+    } else if repositories.is_empty() {
         let message = "no node keeps the backups: a database server's own would be lost with it";
         findings.push(
             Finding::error("backup-without-repository", place, message)
-                .hint("add backup to a node that does not run postgres"),
+                .hint("add backup to a node that does not run postgres, or set bucket"),
         );
     } else if sites.len() == 1 && context.fleet.sites.len() > 1 && options.bucket.is_none() {
         let message = "all backups are in one site and would be lost with it";

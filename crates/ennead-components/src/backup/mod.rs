@@ -35,7 +35,7 @@ fn failure(what: String) -> ComponentError {
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "disks", "postgres"],
     check: check::check,
-    place: |_, nodes| place::place_beside_databases(nodes),
+    place: |options, nodes| place::place_beside_databases(&options.backup, nodes),
     holds_data: true,
     kept_secrets: &[(
         plan::PASSPHRASE,

@@ -14,25 +14,23 @@ use super::store::Store;
 use crate::component::{ComponentError, Facts, Observed};
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    if host.facts(FULL_TIMER_PATH.into()).await?.is_none() {
-        return Ok(Observed {
-            role: Some("source".to_owned()),
-            facts: restore::observe(host).await?.into_iter().collect(),
-            ..Observed::default()
-        });
-    }
-    let backups = all_backups(host).await?;
-    let proof = last_proof(host).await?;
-    let doubt = doubt(proof.as_ref(), &backups, now());
-    let newest = backups.iter().map(|backup| backup.finished).max();
-    let newest = newest.map_or_else(|| "none yet".to_owned(), |time| time.to_string());
-    let mut facts = BTreeMap::from([("newest_backup".to_owned(), newest)]);
+    let mut facts = BTreeMap::new();
     for (store, name) in [(Store::Disk, "its repository"), (Store::S3, "the bucket")] {
         let mark = host.read(store.gap_path().into()).await?;
         if mark.is_some_and(|mark| mark.starts_with(b"1")) {
             facts.insert("gap".to_owned(), format!("WAL is missing in {name}"));
         }
     }
+    if host.facts(FULL_TIMER_PATH.into()).await?.is_none() {
+        facts.extend(restore::observe(host).await?);
+        return Ok(Observed { role: Some("source".to_owned()), facts, ..Observed::default() });
+    }
+    let backups = all_backups(host).await?;
+    let proof = last_proof(host).await?;
+    let doubt = doubt(proof.as_ref(), &backups, now());
+    let newest = backups.iter().map(|backup| backup.finished).max();
+    let newest = newest.map_or_else(|| "none yet".to_owned(), |time| time.to_string());
+    facts.insert("newest_backup".to_owned(), newest);
     facts.extend(doubt.map(|why| ("unproved".to_owned(), why)));
     Ok(Observed { role: Some("repository".to_owned()), facts, ..Observed::default() })
 }

@@ -1,5 +1,5 @@
-//! Where backups are stored: on the nodes without a database that list the component, and in a bucket. If any node
-//! lists the component, every database node gets it too, to send its WAL.
+//! Where backups are stored: on the nodes without a database that list the component, and in a bucket. If there is
+//! either, every database node gets the component too, to send its WAL.
 
 use std::collections::BTreeMap;
 
@@ -35,10 +35,11 @@ pub fn repository_nodes(fleet: &Fleet) -> Vec<&Node> {
 }
 
 /// Returns all repositories in the order of their numbers. The first repository node also makes the backups in the
-/// bucket.
+/// bucket; without one, the first database node does.
 pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repository<'a>> {
     let nodes = repository_nodes(fleet);
-    let bucket = nodes.first().copied().zip(options.bucket_in(fleet));
+    let bucket =
+        nodes.first().copied().or_else(|| fleet.running(NAME).next()).zip(options.bucket_in(fleet));
     let on_disk = nodes.iter().map(|node| (node.name.as_str(), *node, Store::Disk, None));
     let in_bucket = bucket.map(|(node, s3)| ("S3", node, Store::S3, Some(s3)));
     let all = on_disk.chain(in_bucket).enumerate();
@@ -52,10 +53,10 @@ pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repositor
     .collect()
 }
 
-/// Adds the component to every database node if any node has it.
-pub(super) fn place_beside_databases(nodes: &mut BTreeMap<NodeName, Node>) {
+/// Adds the component to every database node if any node has it, or there is a bucket for backups.
+pub(super) fn place_beside_databases(options: &Options, nodes: &mut BTreeMap<NodeName, Node>) {
     let Ok(backup) = ComponentName::new(NAME) else { return };
-    if nodes.values().any(|node| node.components.contains(NAME)) {
+    if options.bucket.is_some() || nodes.values().any(|node| node.components.contains(NAME)) {
         let databases = nodes.values_mut().filter(|it| it.components.contains(postgres::NAME));
         databases.for_each(|node| node.components.extend([backup.clone()]));
     }

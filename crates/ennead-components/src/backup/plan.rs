@@ -7,10 +7,10 @@ use serde_json::json;
 use super::copies::add_copies;
 use super::keep::REPOSITORY_DIRECTORY;
 use super::place::{Repository, is_repository, repositories};
-use super::schedule::{S3_END_PATH, add_keeping, add_schedule, hour};
+use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
 use super::{NAME, Options, prove};
-use crate::action::{directory, file, owned_file, peers, secret_file, tcp, unit, verb};
+use crate::action::{directory, file, owned_file, peers, secret_file, tcp, unit, unit_off, verb};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
 use crate::render::render;
@@ -59,6 +59,10 @@ const DATABASE_SERVER: Purpose<'static> = Purpose {
     group: BACKUP,
     ..CERTIFICATE
 };
+
+/// The certificate with which a database node reads the others, if it makes the backups in the bucket.
+const BUCKET_CLIENT: Purpose<'static> =
+    Purpose { name: "backup-client", usage: Usage::Client, ..CERTIFICATE };
 
 #[derive(Template)]
 #[template(path = "backup/templates/server.conf", escape = "none")]
@@ -143,8 +147,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let repositories = repositories(context.fleet, &context.options.backup);
     let (certificate, config, clients): (_, _, &[&str]) = if is_repository(node) {
         (CERTIFICATE, CONFIG_PATH, &[ARCHIVE.name])
-    } else {
+    } else if repositories.iter().all(|repository| is_repository(repository.node)) {
         (DATABASE_SERVER, SERVER_CONFIG_PATH, &[CERTIFICATE.name])
+    } else {
+        (DATABASE_SERVER, SERVER_CONFIG_PATH, &[BUCKET_CLIENT.name])
     };
     let confined = (!is_repository(node)).then_some(BACKUP);
     let data = format!("/var/lib/postgresql/{}", context.options.postgres.version);
@@ -184,19 +190,24 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         declaration.files.push(file(VOLUME_PATH, render(&service)));
         declaration.units.insert(0, unit(VOLUME, OnChange::Reload, &[VOLUME_PATH.into()]));
     }
-    let mut healthy = vec![answers(node)];
-    if is_repository(node) {
-        add_repositories(context, node, &repositories, &mut declaration);
-        healthy.extend(declaration.units.iter().filter_map(timer_is_active));
-    } else {
+    if !is_repository(node) {
         add_database(context, node, &repositories, &mut declaration);
     }
-    declaration.health = Some(Condition::All { of: healthy });
+    if repositories.iter().any(|repository| repository.node.name == node.name) {
+        add_repositories(context, node, &repositories, &mut declaration);
+    } else if context.options.backup.bucket.is_some() {
+        // It may have made the backups in the bucket until now.
+        declaration.units.extend(bucket_timers().map(|name| unit_off(&name)));
+        declaration.files.push(NodeAction::Absent { path: BUCKET_CLIENT.key_path() });
+    }
+    let timers = declaration.units.iter().filter_map(timer_is_active);
+    declaration.health =
+        Some(Condition::All { of: [answers(node)].into_iter().chain(timers).collect() });
     declaration
 }
 
-/// Configures a repository node for all database nodes, those in its own site first: pgBackRest reads backups from the
-/// first replica.
+/// Configures a node that makes backups for all database nodes, those in its own site first: pgBackRest reads backups
+/// from the first replica.
 fn add_repositories(
     context: &Context<'_>,
     node: &Node,
@@ -232,11 +243,15 @@ fn add_repositories(
     declaration.directories.push(directory(REPOSITORY_DIRECTORY, "root", USER, 0o1770));
     let path = format!("{REPOSITORY_DIRECTORY}/{}/backup/{stanza}", node.name);
     let condition = Condition::PathExists { path: format!("{path}/latest").into() };
-    declaration
-        .take_over
-        .push(NodeAction::WaitUntil { condition, deadline_s: crate::COPY_DEADLINE_S });
+    if is_repository(node) {
+        let deadline_s = crate::COPY_DEADLINE_S;
+        declaration.take_over.push(NodeAction::WaitUntil { condition, deadline_s });
+    } else {
+        declaration.certificates.push(leaf(context, node, &BUCKET_CLIENT));
+        declaration.samples.push('\n');
+    }
     let gaps = [Store::Disk.gap_path(), Store::S3.gap_path()];
-    declaration.samples = render(&Samples { path, proof: prove::REPORT_PATH, gaps, s3 });
+    declaration.samples += &render(&Samples { path, proof: prove::REPORT_PATH, gaps, s3 });
 }
 
 /// Configures a database node to push WAL to each repository, and to restore from any.
@@ -304,7 +319,7 @@ fn config<'a>(
         passphrase: Ref::new(RefKind::Secret, PASSPHRASE).to_string(),
         s3_secret: s3_secret.map(|it| it.to_string()).unwrap_or_default(),
         ca: CA_PATH,
-        certificate: CERTIFICATE,
+        certificate: if is_repository(node) { CERTIFICATE } else { BUCKET_CLIENT },
         archive: ARCHIVE,
         is_repository: is_repository(node),
         options: &context.options.backup,
@@ -320,7 +335,7 @@ pub(super) fn volumes<'a>(
 }
 
 fn timer_is_active(unit: &NodeAction) -> Option<Condition> {
-    let NodeAction::Unit { name, .. } = unit else { return None };
+    let NodeAction::Unit { name, running: true, .. } = unit else { return None };
     name.strip_suffix(".timer").map(|_| Condition::UnitActive { unit: name.clone() })
 }
 

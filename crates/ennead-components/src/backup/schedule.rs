@@ -33,6 +33,7 @@ pub(super) struct Timer<'a> {
     pub(super) hour: usize,
 }
 
+const KEEP_TIMER_NAME: &str = "ennead-backup-keep.timer";
 /// Runs often: if a database node destroys the repository, the WAL that arrived since the last run is lost.
 const KEEP_TIMER: &str =
     "# Written by ennead.\n[Timer]\nOnCalendar=*:0/5\n\n[Install]\nWantedBy=timers.target\n";
@@ -47,6 +48,12 @@ struct KeepService {
 /// repositories start hours apart, because pgBackRest allows only one backup of a database at a time.
 pub(super) fn hour(repository_number: usize) -> usize {
     (3 * repository_number - 2) % 24
+}
+
+/// Returns the timers of a node that makes only the backups in the bucket.
+pub(super) fn bucket_timers() -> [String; 3] {
+    let timer = |kind: &str| format!("{}-{kind}.timer", Store::S3.units());
+    [timer("full"), timer("diff"), KEEP_TIMER_NAME.to_owned()]
 }
 
 pub(super) fn add_schedule(store: Store, stanza: &str, hour: usize, declaration: &mut Declaration) {
@@ -76,7 +83,7 @@ pub(super) fn add_keeping(
     let days = context.options.backup.retention_days;
     let order = Keep { repository, stanza, stores, days };
     let order = serde_json::to_string(&order).expect("plain data becomes JSON");
-    let (name, path) = ("ennead-backup-keep.timer", format!("{UNITS}/ennead-backup-keep.timer"));
+    let (name, path) = (KEEP_TIMER_NAME, format!("{UNITS}/{KEEP_TIMER_NAME}"));
     declaration.files.extend([
         file(&format!("{UNITS}/{KEEP_SERVICE}"), render(&KeepService { order })),
         file(&path, KEEP_TIMER),

@@ -14,7 +14,7 @@ pub struct Options {
     /// for that repository only. Default 8: more than eight hours, if one segment of 16 MiB is written each minute.
     /// Effect of a change: none.
     pub queue_gib: u32,
-    /// The name of a bucket in `[buckets]`, for an additional repository. Several platforms may share it: each uses a
+    /// The name of a bucket in `[buckets]`, for a repository. It is enough by itself. Several platforms may share it: each uses a
     /// folder with its name. Default none. Effect of a change: a full backup into the new bucket; the old one stays as
     /// it is.
     pub bucket: Option<BucketName>,

@@ -35,7 +35,7 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
     let options = &context.options.postgres;
     // Archiving is on even without backups, because turning it on later requires a restart of PostgreSQL.
     let (archive_command, archive_timeout) =
-        match backup::repository_nodes(context.fleet).as_slice() {
+        match backup::repositories(context.fleet, &context.options.backup).as_slice() {
             [] => ("/bin/true", "0"),
             _ => (backup::ARCHIVE_COMMAND, ARCHIVE_TIMEOUT),
         };

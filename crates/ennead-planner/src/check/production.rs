@@ -1,5 +1,6 @@
 //! Checks what is fine in a lab, but is a mistake on the real cloud.
 
+use ennead_components::backup::repositories;
 use ennead_model::Finding;
 use ennead_model::entry::relative;
 use ennead_spec::Spec;
@@ -10,10 +11,11 @@ const RESERVED: [&str; 7] =
 
 /// Returns findings about what was left as a preset has it.
 pub(super) fn check_production(spec: &Spec) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(no_backups(spec));
     if !spec.cloud.is_real() {
-        return Vec::new();
+        return findings;
     }
-    let mut findings = example_names(spec);
+    findings.extend(example_names(spec));
     if spec.drills {
         let message = "drills may cut power to these servers";
         let hint = "set drills = false before the platform has users";
@@ -27,6 +29,16 @@ pub(super) fn check_production(spec: &Spec) -> Vec<Finding> {
         findings.push(Finding::warning("acme-missing", "entries", message).hint(hint));
     }
     findings
+}
+
+/// Returns a warning if the database has no backups; in a lab, a note.
+fn no_backups(spec: &Spec) -> Option<Finding> {
+    spec.fleet.running("postgres").next()?;
+    let finding = if spec.cloud.is_real() { Finding::warning } else { Finding::note };
+    let message = "the database has no backups: replicas do not bring back what was deleted";
+    let hint = "set bucket in [components.backup], or add backup to a node without postgres";
+    let has_none = repositories(&spec.fleet, &spec.options.backup).is_empty();
+    has_none.then(|| finding("no-backups", "components.backup", message).hint(hint))
 }
 
 /// Returns an error for each public name, and for the authority's contact, in a reserved domain.
@@ -65,6 +77,16 @@ mod tests {
         let spec = parse_spec(text, Catalogue::embedded()).spec.unwrap();
         let line = |finding: Finding| format!("{} {}", finding.code, finding.place);
         check_production(&spec).into_iter().map(line).collect()
+    }
+
+    #[test]
+    fn a_database_without_backups_is_reported_and_a_bucket_is_enough() {
+        let seed = preset("seed").unwrap().text;
+        assert_eq!(found(seed), ["no-backups components.backup"]);
+        let text = format!("{seed}[components.backup]\nbucket = \"backup\"\n[buckets.backup]\n");
+        assert_eq!(found(&text), Vec::<String>::new());
+        let findings = crate::check::check(&parse_spec(&text, Catalogue::embedded()));
+        assert!(!crate::check::has_errors(&findings), "{findings:?}");
     }
 
     #[test]

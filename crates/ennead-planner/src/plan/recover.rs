@@ -5,7 +5,7 @@
 
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO, Restore, UNIT, goal};
-use ennead_components::backup::{Store, repositories, repository_nodes};
+use ennead_components::backup::{Store, repositories};
 use ennead_components::{ALL, Context, find, postgres};
 use ennead_model::{
     Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, ServerFacts, StepAction,
@@ -239,11 +239,11 @@ fn follows(steps: &Steps<'_>, node: &Node) -> Option<Gate> {
 fn begin_backups(steps: &mut Steps<'_>) {
     let Context { fleet, options, .. } = steps.context;
     let all = repositories(fleet, &options.backup);
-    for node in repository_nodes(fleet) {
+    for node in fleet.running("backup") {
         let own = all.iter().filter(|repository| repository.node.name == node.name);
         let stores: Vec<Store> = own.map(|repository| repository.store).collect();
         let arguments = json!({ "stanza": fleet.platform, "stores": stores });
-        if steps.answers(&node.name) {
+        if !stores.is_empty() && steps.answers(&node.name) {
             let by = ("backup", &node.name);
             steps.task_with(node, "begin-full-backup", by, arguments, BACKUP_S);
         }

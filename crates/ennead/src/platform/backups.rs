@@ -18,18 +18,24 @@ use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 
-/// Returns the nodes that keep a backup repository on their disk.
+/// Returns the nodes that keep a backup repository on their disk. Fails if there is none.
 pub(crate) fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {
     let on_disk = repositories(spec)?.into_iter().filter(|it| it.store == Store::Disk);
-    Ok(on_disk.map(|repository| repository.node.name.clone()).collect())
+    let names: Vec<NodeName> = on_disk.map(|repository| repository.node.name.clone()).collect();
+    if names.is_empty() {
+        let message = "this needs a node that keeps backups, but they are only in a bucket";
+        return Err(CommandError::new(Exit::Usage, message)
+            .hint("`ennead backup verify` and `ennead restore` work with the bucket alone"));
+    }
+    Ok(names)
 }
 
 /// Returns all repositories: on nodes, and in the bucket.
 pub(crate) fn repositories(spec: &Spec) -> Result<Vec<Repository<'_>>, CommandError> {
     let all = backup::repositories(&spec.fleet, &spec.options.backup);
     if all.is_empty() {
-        return Err(CommandError::new(Exit::Usage, "no node keeps backups")
-            .hint("set `add = [\"backup\"]` for a node without postgres, then `ennead up`"));
+        return Err(CommandError::new(Exit::Usage, "the platform has no backups")
+            .hint("set `add = [\"backup\"]` for a node without postgres, or `bucket` in [components.backup]; then `ennead up`"));
     }
     Ok(all)
 }

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use super::backups::{host, repository_names};
+use super::backups::{host, repositories, repository_names};
 use super::database;
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
@@ -22,7 +22,11 @@ pub(crate) async fn target(
     session: &Session,
     time: Option<Timestamp>,
 ) -> Result<Option<Target>, CommandError> {
-    let names = repository_names(session.spec())?;
+    let spec = session.spec();
+    repositories(spec)?;
+    // If the bucket is the only repository, every database node has its settings.
+    let databases = || spec.fleet.running("postgres").map(|node| node.name.clone()).collect();
+    let names = repository_names(spec).unwrap_or_else(|_| databases());
     let Some(time) = time else { return Ok(None) };
     let (platform, pool) = (&session.spec().platform, session.pool());
     // Without a primary, there is no further WAL to archive.
