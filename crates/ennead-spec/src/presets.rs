@@ -20,7 +20,7 @@ pub struct Preset {
 }
 
 /// Every preset. The first is the default.
-pub static PRESETS: [Preset; 6] = [
+pub static PRESETS: [Preset; 7] = [
     Preset {
         name: "default",
         alias: Some("crm"),
@@ -44,6 +44,12 @@ pub static PRESETS: [Preset; 6] = [
         alias: None,
         summary: "all tiers on five servers in two sites; survives the loss of any server",
         text: include_str!("../../../examples/compact.toml"),
+    },
+    Preset {
+        name: "starter",
+        alias: None,
+        summary: "all tiers on five servers in one European site; fits a new account, and survives the loss of any server",
+        text: include_str!("../../../examples/starter.toml"),
     },
     Preset {
         name: "small",
@@ -107,6 +113,21 @@ mod tests {
         assert_eq!(spec.fleet.running("postgres").count(), 3);
         assert_eq!(spec.fleet.running("base").count(), 9);
         assert_eq!(spec.fleet.running("wireguard").count(), 9);
+    }
+
+    #[test]
+    fn the_starter_fits_a_new_account_and_lacks_nothing() {
+        let catalogue = Catalogue::embedded();
+        let fleet = |name| parse_spec(preset(name).unwrap().text, catalogue).spec.unwrap().fleet;
+        let starter = fleet("starter");
+        assert_eq!(starter.nodes.len(), 5);
+        for node in starter.nodes.values() {
+            assert_eq!(catalogue.server_type(&node.server_type).unwrap().cpu_type, "shared");
+        }
+        for name in fleet("default").nodes.values().flat_map(|node| &node.components) {
+            let runs = starter.running(name.as_str()).next().is_some();
+            assert!(runs || name.as_str() == "wireguard", "{name}");
+        }
     }
 
     #[test]

@@ -186,9 +186,9 @@ pub(crate) enum Command {
 /// Arguments of `init`.
 #[derive(Debug, Args)]
 pub(crate) struct InitArgs {
-    /// Example to start from
-    #[arg(long, value_parser = preset_parser(), default_value = ennead_spec::PRESETS[0].name)]
-    pub(crate) preset: String,
+    /// Example to start from. Without it, writes `default` and compares all presets
+    #[arg(long, value_parser = preset_parser())]
+    pub(crate) preset: Option<String>,
     /// Overwrite an existing file
     #[arg(long)]
     pub(crate) force: bool,

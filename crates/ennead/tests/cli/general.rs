@@ -34,12 +34,25 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
 #[test]
 fn init_writes_a_spec_without_errors_and_never_replaces_one_unasked() {
     let place = Place::new("cli", "");
-    for name in ["default", "crm", "any-two", "any-site", "small", "seed"] {
+    for name in ["default", "crm", "any-two", "any-site", "starter", "small", "seed"] {
         let path = format!("{name}.toml");
         place.ennead(&["--spec", &path, "init", "--preset", name]).expect_code(0);
         place.ennead(&["--spec", &path, "check"]).expect_code(0);
         place.ennead(&["--spec", &path, "init"]).expect_code(2).expect_error("exists already");
         place.ennead(&["--spec", &path, "init", "--force"]).expect_code(0);
+    }
+}
+
+#[test]
+fn init_compares_the_presets() {
+    let shown = Place::new("cli", "").ennead(&["init", "--force"]).expect_code(0).out;
+    let rows: Vec<String> =
+        shown.lines().map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    for row in [
+        "starter 5 shared nbg1 from 213 everything any-one-server maintenance",
+        "seed 3 shared fsn1 32 database only any-one-server maintenance",
+    ] {
+        assert!(rows.iter().any(|shown| shown == row), "{shown}");
     }
 }
 
