@@ -100,7 +100,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Logs(args) => return commands::logs::run(&global, &args).await,
         Command::Exec(args) => return commands::apps::exec(&global, &args).await,
         Command::Run(args) => return commands::apps::run(&global, &args).await,
-        Command::Import(args) => commands::import::run(&global, &args)?,
+        Command::ImportCompose(args) => commands::import::run(&global, &args)?,
         Command::DeployKeys(command) => commands::deploy_keys::run(&global, &command).await?,
         Command::Rollback(args) => commands::apps::roll_back(&global, &args).await?,
         Command::Scale(args) => commands::apps::scale(&global, &args).await?,

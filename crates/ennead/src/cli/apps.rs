@@ -70,7 +70,7 @@ pub(crate) struct RunArgs {
     pub(crate) command: Vec<String>,
 }
 
-/// Arguments of `import`.
+/// Arguments of `import-compose`.
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
     /// Compose files, of which later ones override earlier ones; a folder with one; or a Procfile

@@ -5,6 +5,7 @@ pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod database;
 pub(crate) mod drill;
+pub(crate) mod groups;
 pub(crate) mod logs;
 pub(crate) mod secrets;
 pub(crate) mod vpn;
@@ -41,12 +42,13 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// Builds the root command. Only its own help lists the global options.
+/// Builds the root command. Its help groups the commands by task, and is the only one that lists the global options.
 pub(crate) fn command_line(mut root: clap::Command) -> clap::Command {
     root.build();
     let global: Vec<clap::Id> = root.get_arguments().map(|it| it.get_id().clone()).collect();
     root.get_subcommands_mut().for_each(|command| hide_options(command, &global));
-    root
+    let template = groups::help_template(&root);
+    root.help_template(template)
 }
 
 fn hide_options(command: &mut clap::Command, global: &[clap::Id]) {
@@ -114,7 +116,7 @@ pub(crate) enum Command {
     /// Change how many replicas of an application run
     Scale(ScaleArgs),
     /// Print the applications of a Compose file or a Procfile, as tables for the spec
-    Import(apps::ImportArgs),
+    ImportCompose(apps::ImportArgs),
     /// Manage keys with which CI deploys, without the vault
     #[command(subcommand)]
     DeployKeys(apps::DeployKeysCommand),

@@ -1,4 +1,4 @@
-//! `ennead import` and `ennead secrets import`.
+//! `ennead import-compose` and `ennead secrets import`.
 
 use crate::support::{Place, preset};
 
@@ -71,7 +71,8 @@ fn usual_files_pass_the_check_only_after_the_operator_has_decided() {
     let place = Place::new("import", preset("compact"));
     for (name, tables, notes) in CASES {
         add(&place, "");
-        let answer = place.ennead(&["import", &path(name), "--name", "shop"]).expect_code(0);
+        let answer =
+            place.ennead(&["import-compose", &path(name), "--name", "shop"]).expect_code(0);
         for (text, parts) in [(&answer.out, tables), (&answer.err, notes)] {
             assert!(
                 parts.iter().all(|part| text.contains(part)),
@@ -122,8 +123,10 @@ fn files_are_merged_as_compose_does() {
             "services:\n  web:\n    environment:\n      C: !reset null\n    ports: !override ['80:8000']",
         ),
     ]);
-    let tables =
-        place.ennead(&["import", "guest", "--public", "web=a.example.com"]).expect_code(0).out;
+    let tables = place
+        .ennead(&["import-compose", "guest", "--public", "web=a.example.com"])
+        .expect_code(0)
+        .out;
     for part in [
         "image = \"web:2.4\"\nport = 8000\nhost = \"a.example.com\"",
         "A = \"file\"\nB = \"own\"\n\n",
@@ -139,13 +142,13 @@ fn a_project_gets_nothing_that_is_not_its_own() {
         volumes: ['../own.env:/own']\n    environment: { A: '@{secret:other}', B: '${HOME}', C: '@${X-}{secret:other}', URL: 'postgres://db/crm' }";
     let place = guest(&[("compose.yaml", file), ("includes.yaml", "include: [../own.env]")]);
     std::os::unix::fs::symlink("../own.env", place.path().join("guest/link.env")).unwrap();
-    let tables = place.ennead(&["import", "guest"]).expect_code(0).out;
+    let tables = place.ennead(&["import-compose", "guest"]).expect_code(0).out;
     assert!(tables.contains("database = \"guest_crm\""), "{tables}");
     for unwanted in ["private", "secret:other", "B =", ".files]"] {
         assert!(!tables.contains(unwanted), "{unwanted} in {tables}");
     }
     place
-        .ennead(&["import", "guest/includes.yaml"])
+        .ennead(&["import-compose", "guest/includes.yaml"])
         .expect_code(2)
         .expect_error("project's folder");
 }
@@ -155,7 +158,7 @@ fn a_secret_that_applications_share_is_set_by_its_variable() {
     let service = "{ image: web, environment: { APP_KEY: '${MASTER_KEY}' } }";
     let file = format!("services: {{ web: {service}, jobs: {service} }}");
     let place = guest(&[("compose.yaml", &file), (".env", "MASTER_KEY=hunter2")]);
-    let tables = place.ennead(&["import", "guest"]).expect_code(0).out;
+    let tables = place.ennead(&["import-compose", "guest"]).expect_code(0).out;
     assert_eq!(tables.matches("APP_KEY = \"@{secret:guest-master-key}\"").count(), 2, "{tables}");
     add(&place, &tables);
     let answer = place.ennead_with_input(&["secrets", "import", "guest-web"], "MASTER_KEY=hunter2");
@@ -165,7 +168,7 @@ fn a_secret_that_applications_share_is_set_by_its_variable() {
 #[test]
 fn secrets_are_imported_together_or_not_at_all() {
     let (place, file) = (Place::new("import", preset("compact")), path("env-file.yaml"));
-    let import = ["import", &file, "--name", "counter", "--public", "counter=/visits"];
+    let import = ["import-compose", &file, "--name", "counter", "--public", "counter=/visits"];
     let tables = place.ennead(&import).expect_code(0).out;
     // The fixture has no folder to build from, which is the only question.
     assert_eq!(tables.lines().filter(|line| line.starts_with("  ")).count(), 1, "{tables}");

@@ -88,7 +88,8 @@ fn import(lab: &TestLab) {
     build(place);
     place.put("compose.yaml", include_str!("../compose/env-file.yaml"));
     place.put("visits.env", include_str!("../compose/visits.env"));
-    let import = ["import", "compose.yaml", "--name", "counter", "--public", "counter=/visits"];
+    let import =
+        ["import-compose", "compose.yaml", "--name", "counter", "--public", "counter=/visits"];
     let tables = place.ennead(&import).expect_code(0).out;
     place.put("ennead.toml", &format!("{}{tables}\n{OTHERS}", place.spec()));
     place
