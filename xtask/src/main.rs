@@ -31,7 +31,7 @@ enum Task {
     /// Run the tests that `./test` has built
     #[command(hide = true)]
     Test(test::Options),
-    /// Write docs/reference/cli.md
+    /// Write the generated pages in docs/reference
     Docs,
     /// Measure the README's figures in the lab; subcommands measure more
     Bench(bench::Options),
@@ -57,7 +57,15 @@ fn main() -> ExitCode {
 
 fn docs() -> anyhow::Result<()> {
     let mut cargo = cargo();
-    cargo.args(["test", "--quiet", "--package", "ennead", "generated_page"]);
+    cargo.args([
+        "test",
+        "--quiet",
+        "--package",
+        "ennead",
+        "--package",
+        "ennead-spec",
+        "generated_page",
+    ]);
     run(cargo.env("ENNEAD_WRITE_DOCS", "1"))
 }
 

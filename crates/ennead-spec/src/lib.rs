@@ -16,6 +16,8 @@ mod parse;
 pub mod people;
 mod presets;
 mod promise;
+#[cfg(test)]
+mod reference;
 mod routes;
 mod spec;
 pub mod store;

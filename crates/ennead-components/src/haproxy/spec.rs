@@ -22,9 +22,11 @@ pub struct Options {
     pub proxies: Vec<String>,
     /// E-mail address for the certificate authority. If you set it, you agree to the authority's terms,
     /// and it issues the certificates of all names that point to the platform. Default: none; the
-    /// platform's own authority issues them, and browsers show a warning.
+    /// platform's own authority issues them, and browsers show a warning. Effect of a change: missing certificates are
+    /// ordered.
     pub acme_contact: Option<String>,
-    /// URL of the certificate authority's ACME directory. Default: Let's Encrypt.
+    /// URL of the certificate authority's ACME directory. Default: Let's Encrypt. Effect of a change: further
+    /// certificates come from that authority.
     pub acme_directory: String,
 }
 

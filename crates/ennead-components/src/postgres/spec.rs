@@ -59,6 +59,7 @@ pub struct Options {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Slot {
+    /// The database whose changes it delivers.
     pub database: String,
     /// The output plugin. Default `pgoutput`, which subscriptions and Debezium use.
     pub plugin: Option<String>,

@@ -10,7 +10,7 @@ pub struct Options {
     /// restart.
     pub disk_gib: u32,
     /// Whether the nodes with Prometheus run Grafana too, from its vendor's Debian repository. Default false. Effect of
-    /// a change to true: it is installed; to false: it stays until you remove the package.
+    /// a change: true installs it; after false, it stays until you remove the package.
     pub grafana: bool,
     /// URLs that receive each alert as a POST request with JSON. `{secret}` in a URL stands for the secret
     /// `alerts-webhook`. Default none. Effect of a change: restart.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub struct Options {
     /// The nodes that people connect to. Only these run the component, regardless of the components of tiers and nodes.
     /// Default: not set, so every node that lists `vpn` is a gateway. With one in each site, people can connect as long
-    /// as any site is up.
+    /// as any site is up. Effect of a change: people need a new profile to use a new gateway.
     pub gateways: Option<BTreeSet<NodeName>>,
     /// UDP port on the public address. Default 51821: one above that of the tunnels between sites.
     /// Effect of a change: reload; people need a new profile.

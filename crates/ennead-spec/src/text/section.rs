@@ -163,6 +163,8 @@ impl<'d, 't> Section<'d, 't> {
     /// Reports every key that was not read.
     pub(crate) fn finish(&self) {
         let known = self.known.borrow();
+        #[cfg(test)]
+        crate::reference::record_known(&self.path, &known);
         for key in self.table.keys() {
             let name: &str = key.get_ref();
             if !known.contains(&name) {

@@ -194,6 +194,9 @@ pub(crate) struct InitArgs {
     /// Overwrite an existing file
     #[arg(long)]
     pub(crate) force: bool,
+    /// Write only the JSON Schema for editors, beside the spec
+    #[arg(long, conflicts_with_all = ["preset", "force"])]
+    pub(crate) schema: bool,
 }
 
 fn preset_parser() -> PossibleValuesParser {

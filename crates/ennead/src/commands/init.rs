@@ -1,4 +1,4 @@
-//! `ennead init`: writes a commented example spec.
+//! `ennead init`: writes a commented example spec, and its JSON Schema.
 
 use ennead_host::files;
 use ennead_model::{Catalogue, Node};
@@ -10,15 +10,27 @@ use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell};
 
+const SCHEMA: &str = include_str!("../../../../docs/reference/ennead.schema.json");
+const SCHEMA_FILE: &str = "ennead.schema.json";
+
 /// Writes the spec. Replaces an existing one only with `--force`.
 pub(crate) fn run(global: &Global, args: &InitArgs) -> Result<Exit, CommandError> {
     let path = &global.spec;
+    let schema = path.with_file_name(SCHEMA_FILE);
+    // Editors find the schema by this line.
+    let first_line = format!("#:schema ./{SCHEMA_FILE}");
+    if args.schema {
+        files::write(&schema, SCHEMA).or_exit(Exit::Usage)?;
+        ui::say(format!("Wrote {schema}. Editors use it if {path} begins with: {first_line}"));
+        return Ok(Exit::Done);
+    }
     if !args.force && files::exists(path).or_exit(Exit::Usage)? {
         return Err(CommandError::new(Exit::Usage, format!("{path} exists already"))
             .hint("choose another path with --spec, or replace the file with --force"));
     }
     let chosen = args.preset.as_deref().and_then(preset).unwrap_or(&PRESETS[0]);
-    files::write(path, chosen.text).or_exit(Exit::Usage)?;
+    files::write(path, format!("{first_line}\n\n{}", chosen.text)).or_exit(Exit::Usage)?;
+    files::write(&schema, SCHEMA).or_exit(Exit::Usage)?;
     let is_shown = |preset: &&Preset| args.preset.is_none() || preset.name == chosen.name;
     let header = ["PRESET", "SERVERS", "SITES", "USD A MONTH", "RUNS", "PROMISES"];
     ui::table(&header, PRESETS.iter().filter(is_shown).filter_map(row).collect());

@@ -44,6 +44,19 @@ fn init_writes_a_spec_without_errors_and_never_replaces_one_unasked() {
 }
 
 #[test]
+fn the_first_line_of_a_new_spec_names_its_schema() {
+    let place = Place::new("cli", "");
+    place.ennead(&["init", "--force"]).expect_code(0);
+    let spec = place.spec();
+    let schema = spec.lines().next().unwrap().strip_prefix("#:schema ").unwrap();
+    assert!(place.get(schema).contains("\"private_prefix\""));
+    place.put(schema, "old");
+    place.put("ennead.toml", "own");
+    place.ennead(&["init", "--schema"]).expect_code(0);
+    assert!(place.get(schema).contains("\"private_prefix\"") && place.spec() == "own");
+}
+
+#[test]
 fn init_compares_the_presets() {
     let shown = Place::new("cli", "").ennead(&["init", "--force"]).expect_code(0).out;
     let rows: Vec<String> =
