@@ -20,6 +20,7 @@ mod http;
 pub mod image;
 pub mod in_memory;
 pub mod lifecycle;
+pub mod mirror;
 pub mod names;
 pub mod pace;
 pub mod rate;

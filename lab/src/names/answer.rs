@@ -49,6 +49,11 @@ pub(super) fn reply(zones: &Zones, packet: &[u8], transport: Transport) -> Optio
     }
 }
 
+/// Returns whether a response refuses its query.
+pub(super) fn is_refusal(response: &[u8]) -> bool {
+    response.get(3).is_some_and(|flags| flags & 0x0f == ResponseCode::Refused.low())
+}
+
 /// Answers an unparseable packet with an error if it looks like a query.
 fn malformed(packet: &[u8]) -> Option<Vec<u8>> {
     let header = packet.get(..HEADER)?;

@@ -1,7 +1,7 @@
 //! The lab's authoritative name server: answers queries for the published zones, over UDP and TCP.
 //!
-//! It replaces the cloud's name servers, whose names are in the zones. It is not recursive, and refuses queries for all
-//! other names. The caller provides the sockets, so that the server can listen in any network namespace. It does not
+//! It replaces the cloud's name servers, whose names are in the zones. It passes queries for other names on to
+//! resolvers if it has any, and refuses them otherwise. The caller provides the sockets, so that the server can listen in any network namespace. It does not
 //! support zone transfers, DNSSEC or dynamic updates.
 
 mod answer;
@@ -9,6 +9,7 @@ mod server;
 mod zone;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use hickory_proto::rr::Name;
@@ -25,6 +26,7 @@ type Zones = BTreeMap<Name, ServedZone>;
 #[derive(Debug, Clone, Default)]
 pub struct NameServer {
     zones: Arc<RwLock<Zones>>,
+    resolvers: Arc<RwLock<Vec<SocketAddr>>>,
 }
 
 impl NameServer {
@@ -53,9 +55,21 @@ impl NameServer {
         zones.keys().map(|name| name.to_ascii().trim_end_matches('.').to_owned()).collect()
     }
 
+    /// Sets the resolvers for names outside its zones. It asks them from this process's own network.
+    pub fn forward_to(&self, resolvers: Vec<SocketAddr>) {
+        *self.resolvers.write().unwrap_or_else(PoisonError::into_inner) = resolvers;
+    }
+
     /// Returns the response to a packet; `None` if it must not be answered.
-    fn reply(&self, packet: &[u8], transport: answer::Transport) -> Option<Vec<u8>> {
-        let zones = self.zones.read().unwrap_or_else(PoisonError::into_inner);
-        answer::reply(&zones, packet, transport)
+    async fn reply(&self, packet: &[u8], transport: answer::Transport) -> Option<Vec<u8>> {
+        let own = {
+            let zones = self.zones.read().unwrap_or_else(PoisonError::into_inner);
+            answer::reply(&zones, packet, transport)?
+        };
+        if !answer::is_refusal(&own) {
+            return Some(own);
+        }
+        let resolvers = self.resolvers.read().unwrap_or_else(PoisonError::into_inner).clone();
+        Some(ennead_host::dns::ask(&resolvers, packet).await.unwrap_or(own))
     }
 }

@@ -16,6 +16,9 @@ use super::answer::Transport;
 /// Maximum number of open connections; others wait.
 const CONNECTIONS_MAX: usize = 64;
 
+/// Maximum number of queries over UDP in progress; others wait.
+const QUERIES_MAX: usize = 256;
+
 /// How long a connection may be idle. Source: RFC 7766 recommends a few seconds.
 const IDLE: Duration = Duration::from_secs(10);
 
@@ -79,16 +82,26 @@ impl NameServer {
     }
 
     async fn serve_udp(self, socket: UdpSocket) -> io::Result<()> {
+        let socket = Arc::new(socket);
         let mut packet = [0; QUERY_MAX];
+        // A slow resolver must not delay the answers from the lab's own zones.
+        let mut open = tokio::task::JoinSet::new();
         loop {
             // An error here is about an earlier client that no longer listens. The socket still works.
             let Ok((length, client)) = socket.recv_from(&mut packet).await else { continue };
-            let packet = packet.get(..length).unwrap_or_default();
-            if let Some(answer) = self.reply(packet, Transport::Udp)
-                && let Err(error) = socket.send_to(&answer, client).await
-            {
-                tracing::debug!(%client, %error, "an answer was not sent");
+            while open.try_join_next().is_some() {}
+            if open.len() == QUERIES_MAX {
+                open.join_next().await;
             }
+            let packet = packet.get(..length).unwrap_or_default().to_vec();
+            let (server, socket) = (self.clone(), Arc::clone(&socket));
+            open.spawn(async move {
+                if let Some(answer) = server.reply(&packet, Transport::Udp).await
+                    && let Err(error) = socket.send_to(&answer, client).await
+                {
+                    tracing::debug!(%client, %error, "an answer was not sent");
+                }
+            });
         }
     }
 
@@ -125,7 +138,7 @@ impl NameServer {
                 Err(error) => return Err(error),
             };
             timeout(IDLE, stream.read_exact(&mut packet)).await??;
-            let Some(answer) = self.reply(&packet, Transport::Tcp) else { return Ok(()) };
+            let Some(answer) = self.reply(&packet, Transport::Tcp).await else { return Ok(()) };
             let Ok(length) = u16::try_from(answer.len()) else { return Ok(()) };
             let mut wire = length.to_be_bytes().to_vec();
             wire.extend(answer);

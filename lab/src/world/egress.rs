@@ -49,21 +49,6 @@ pub(crate) async fn open(place: &LabPlace) -> Result<(), Cause> {
     namespace::script_in(&names.internet(), &lines).await
 }
 
-/// Returns `resolv.conf` for servers, as the cloud's DHCP would name its resolvers. The lab's name server comes first,
-/// because nobody else knows its zones. It refuses other names, which go to this machine's name servers if there is access.
-pub(crate) fn name_servers(place: &LabPlace) -> Result<String, Cause> {
-    let mut text = format!("nameserver {}\n", place.name_server().ip());
-    if read(&place.state)?.is_none() {
-        return Ok(text);
-    }
-    // With systemd-resolved, only the second file has addresses that are not on loopback.
-    for path in ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"] {
-        text += &files::read_text(path.into())?.unwrap_or_default();
-    }
-    let is_usable = |line: &&str| line.starts_with("nameserver") && !line.contains("127.0.0.");
-    Ok(text.lines().filter(is_usable).flat_map(|line| [line, "\n"]).collect())
-}
-
 /// Disables access while the lab keeps running.
 pub(crate) async fn close_all(place: &LabPlace) -> Result<(), Cause> {
     let lines = ["route flush exact default".to_owned(), "route flush type unreachable".to_owned()];

@@ -53,14 +53,16 @@ pub(crate) async fn prepare(
 }
 
 /// Does what happens at every boot in the cloud: `/etc/hosts` is written again, and the private networks come late.
-/// `private_networks` has the lines for `ip -batch` that configure them.
+/// `private_networks` has the lines for `ip -batch` that configure them. `services` is the address of the name server
+/// and the package mirror.
 pub(crate) fn before_every_start(
     root: &Utf8Path,
     record: &ServerRecord,
     private_networks: &[String],
-    name_servers: &str,
+    services: std::net::IpAddr,
 ) -> Result<(), Cause> {
-    put(root, "/etc/resolv.conf", name_servers.to_owned(), 0o644)?;
+    put(root, "/etc/resolv.conf", format!("nameserver {services}\n"), 0o644)?;
+    put(root, "/etc/apt/apt.conf.d/01lab-mirror", crate::mirror::apt_settings(services), 0o644)?;
     let seed = &record.seed;
     // Without its template, cloud-init leaves the file alone.
     if let Ok(template) = read(root, "etc/cloud/templates/hosts.debian.tmpl")

@@ -237,3 +237,17 @@ async fn the_world_publishes_the_records_from_the_api() {
     lab.ended(&deleted["action"]).await;
     assert_eq!(served.ask("www.example.com.", RecordType::A).response_code, ResponseCode::Refused);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_names_go_to_the_resolvers_as_long_as_it_has_any() {
+    let (outside, lab) = (example(), serve(NameServer::default()));
+    let code = || lab.ask("www.example.com.", RecordType::A).response_code;
+    assert_eq!(code(), ResponseCode::Refused);
+    lab.names.forward_to(vec![outside.address]);
+    assert_eq!(answers(&lab.ask("example.com.", RecordType::A)), ["example.com. 203.0.113.1"]);
+    lab.names.publish(&zone("example.com", Vec::new())).unwrap();
+    assert_eq!(code(), ResponseCode::NXDomain, "its own zones come first");
+    lab.names.withdraw("example.com");
+    lab.names.forward_to(Vec::new());
+    assert_eq!(code(), ResponseCode::Refused);
+}

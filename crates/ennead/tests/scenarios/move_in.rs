@@ -26,7 +26,7 @@ const ORDER: &str = "SELECT string_agg(name, ',' ORDER BY name) FROM people";
 
 pub(super) fn run() -> ExitCode {
     let spec = [include_str!("core.toml"), NEEDS].concat();
-    let mut checks = Checks::new(TestLab::with_options("move-in", &spec, &["--egress"]));
+    let mut checks = Checks::new(TestLab::new("move-in", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.require("a source runs", |lab| {

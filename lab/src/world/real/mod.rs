@@ -101,6 +101,13 @@ impl RealWorld {
                 tracing::error!(%error, "the name server has ended");
             }
         });
+        let serving = public_side::serve_mirror(&place).await?;
+        let until = closed.clone();
+        tokio::spawn(async move {
+            if let Some(Err(error)) = until.run_until_cancelled(serving).await {
+                tracing::error!(%error, "the package mirror has ended");
+            }
+        });
         let (tell, events) = unbounded_channel();
         let (turns, watched, wires) = (Mutex::default(), Mutex::default(), Wiring::default());
         let own_disks = AtomicBool::new(false);
@@ -188,10 +195,10 @@ impl Inner {
         let prepared = first_start::prepare(&place, &name, record);
         let connected = network::connect(&self.place, record);
         let ((), private_networks) = tokio::try_join!(prepared, connected)?;
-        let name_servers = super::egress::name_servers(&self.place)?;
+        let services = self.place.name_server().ip();
         // A full disk must not keep a server from starting.
         if let Err(why) =
-            first_start::before_every_start(&place.root(), record, &private_networks, &name_servers)
+            first_start::before_every_start(&place.root(), record, &private_networks, services)
         {
             tracing::warn!(server = record.seed.name, %why, "its boot is not prepared");
         }

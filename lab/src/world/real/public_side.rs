@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use async_trait::async_trait;
 
 use super::{Inner, RealWorld, network_error, server_error};
+use crate::mirror;
 use crate::names::{NameServer, Sockets};
 use crate::world::cause::Cause;
 use crate::world::record::{
@@ -37,10 +38,23 @@ pub(super) async fn serve_names(
     names.serve(sockets).map_err(|error| Cause::of(&error))
 }
 
-/// Listens for API requests on the name server's address. A socket stays in the namespace in which it was created, so
-/// only this lab's servers and this machine can reach it.
+/// Serves Debian's packages until the returned future is dropped.
+pub(super) async fn serve_mirror(
+    place: &LabPlace,
+) -> Result<impl Future<Output = std::io::Result<()>> + use<>, Cause> {
+    let listener = tokio::net::TcpListener::from_std(listen(place, mirror::PORT).await?);
+    let listener = listener.map_err(|error| Cause::of(&error))?;
+    Ok(axum::serve(listener, mirror::router(&mirror::DEBIAN)).into_future())
+}
+
 pub(super) async fn listen_for_api(place: &LabPlace) -> Result<TcpListener, Cause> {
-    let address = SocketAddr::new(place.name_server().ip(), API_PORT);
+    listen(place, API_PORT).await
+}
+
+/// Listens on the name server's address. A socket stays in the namespace in which it was created, so only this lab's
+/// servers and this machine can reach it.
+async fn listen(place: &LabPlace, port: u16) -> Result<TcpListener, Cause> {
+    let address = SocketAddr::new(place.name_server().ip(), port);
     let bind = move || {
         let bind = || {
             let listener = TcpListener::bind(address)?;

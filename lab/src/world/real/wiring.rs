@@ -123,6 +123,11 @@ impl RealWorld {
     pub async fn set_egress(&self, is_open: bool) -> Result<(), WorldError> {
         let place = self.place();
         let lab = format!("lab {}", place.lab);
+        self.inner.names.forward_to(if is_open {
+            ennead_host::dns::resolvers()
+        } else {
+            Vec::new()
+        });
         let set = async {
             if is_open { egress::open(place).await } else { egress::close_all(place).await }
         };
