@@ -23,6 +23,8 @@ ip -n container link set eth0 up
 ip -n container route add 198.51.100.7 dev eth0 src 100.64.5.2
 ip -n container route add default via 198.51.100.7 src 100.64.5.2
 for address in 198.51.100.1/24 169.254.169.254/32 192.0.2.1/32 10.1.0.11/32; do ip -n others address add $address dev eth0; done
+unrouted='10.9.9.9 100.127.0.1 172.20.0.1 192.168.9.9'
+for address in $unrouted 172.31.1.1; do ip -n others address add "$address/32" dev eth0; done
 for link in eth0 wg0; do ip -n others link set $link up; done
 ip -n others route add 100.64.0.0/10 via 198.51.100.7
 nft -f "$1"
@@ -36,6 +38,17 @@ for target in 169.254.169.254:80 192.0.2.1:80 \
   10.2.0.11:22 10.2.0.11:10250 198.51.100.7:22 169.254.20.10:22 169.254.20.10:53; do
   ! ip netns exec container busybox nc -w 2 ${target%:*} ${target#*:} < /dev/null || echo $target
 done
+# Of the addresses that are not public, only the cloud's gateway is reached through the public interface.
+probes=
+for address in $unrouted 172.31.1.1; do
+  { ! busybox nc -w 2 "$address" 80 < /dev/null || echo "node to $address"; } &
+  probes="$probes $!"
+done
+for address in $unrouted; do
+  { ! ip netns exec container busybox nc -w 2 "$address" 80 < /dev/null || echo "container to $address"; } &
+  probes="$probes $!"
+done
+for probe in $probes; do wait "$probe"; done
 # A load balancer (10.1.0.11), another node (10.1.0.12) and a server that is not a node connect to ports that kube-proxy
 # would forward to the container.
 for address in 10.1.0.12 10.1.0.99; do ip -n others address add $address/32 dev eth0; done

@@ -70,7 +70,7 @@ fn containers_reach_only_ports_for_containers() {
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
     let reached = String::from_utf8(output.stdout).unwrap();
-    let expected = "192.0.2.1:80 10.1.0.11:6443 169.254.20.10:53 \
+    let expected = "192.0.2.1:80 10.1.0.11:6443 169.254.20.10:53 node to 172.31.1.1 \
                     10.1.0.11 to 30100 10.1.0.11 to 30300 10.1.0.12 to 30300";
     // Only load balancers reach the port with a route.
     assert_eq!(reached.split_whitespace().collect::<Vec<_>>().join(" "), expected, "{errors}");
