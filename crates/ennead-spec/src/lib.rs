@@ -26,7 +26,7 @@ mod text;
 pub mod vault;
 mod volumes;
 
-pub use parse::{FORMAT_VERSION, Parsed, parse_spec};
+pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec};
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};
 pub use promise::Promise;
 pub use spec::{CloudSpec, LAB_ENDPOINT, OperatorSpec, Spec, TokenSource};

@@ -15,7 +15,7 @@ use crate::operator::read_operator;
 use crate::options::read_options;
 use crate::promise::read_promises;
 use crate::routes::read_routes;
-use crate::spec::Spec;
+use crate::spec::{CloudSpec, Spec};
 use crate::supabase::{self, read_supabase};
 use crate::text::{Document, Places, Section, without_errors};
 use crate::volumes::read_volumes;
@@ -53,6 +53,13 @@ pub fn parse_spec(text: &str, catalogue: &Catalogue) -> Parsed {
     let spec = read_spec(&document, catalogue);
     let (findings, places) = document.finish();
     Parsed { spec, findings, places }
+}
+
+/// Reads only the table `[cloud]`, for questions to the cloud about the rest. Returns `None` if it has mistakes.
+pub fn parse_cloud(text: &str, catalogue: &Catalogue) -> Option<CloudSpec> {
+    let document = Document::read(text, text, "");
+    let cloud = read_cloud(document.root().section("cloud").as_ref(), catalogue);
+    document.finish().0.is_empty().then_some(cloud)
 }
 
 fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {

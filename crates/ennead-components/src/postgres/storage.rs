@@ -55,7 +55,8 @@ fn expected(context: &Context<'_>) -> Vec<Finding> {
     let expected = u64::from(context.options.postgres.expected_gb);
     let disk = |node: &Node| {
         let server = Catalogue::embedded().server_type(&node.server_type);
-        server.map_or(0, |server| server.disk_gb.saturating_sub(SYSTEM_GB))
+        // The disk of a type that is newer than the table is not checked.
+        server.map_or(u64::MAX, |server| server.disk_gb.saturating_sub(SYSTEM_GB))
     };
     let mut findings = Vec::new();
     let room =

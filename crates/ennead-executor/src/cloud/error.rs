@@ -52,6 +52,9 @@ pub fn cloud_hint(error: &CloudError) -> &'static str {
     match error {
         CloudError::Unauthorized { .. } => "use a token of the project that the servers are in",
         CloudError::Readonly { .. } => "create a token with permission to read and write",
+        CloudError::Api { code, .. } if code == "forbidden" => {
+            "the token may be read-only: create one with permission to read and write"
+        }
         CloudError::LimitExceeded { .. } => {
             "ask for a higher limit in the cloud's console, then run the same command again; \
              `ennead check --live` says which limits the platform needs"

@@ -20,6 +20,7 @@ impl Client {
         match self.send(Request::post("/ssh_keys").body(&serde_json::json!({}))?).await {
             Ok(_) | Err(CloudError::InvalidInput { .. }) => Ok(true),
             Err(CloudError::Readonly { .. }) => Ok(false),
+            Err(CloudError::Api { code, .. }) if code == "forbidden" => Ok(false),
             Err(error) => Err(error),
         }
     }

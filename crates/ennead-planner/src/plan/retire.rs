@@ -81,15 +81,23 @@ fn departing(
     let working = instances.iter().filter(|(it, seen)| !is_in_the_way(it.as_str(), seen));
     let site = server.labels.get("site")?.parse().ok()?;
     let network = inventory.cloud.networks.get(&network_name(&spec.platform, &site))?;
-    let server_type = Catalogue::embedded().server_type(&server.server_type)?;
+    // A server whose type is newer than the table must hand over too. It counts as large as the most similar node.
+    let similarity = |node: &&Node| {
+        let tier = server.labels.get("tier").map(String::as_str);
+        (node.server_type == server.server_type, tier == Some(node.tier.as_str()))
+    };
+    let (memory_bytes, cores) = match Catalogue::embedded().server_type(&server.server_type) {
+        Some(known) => (known.memory_bytes(), known.cores),
+        None => spec.nodes.values().max_by_key(similarity).map(|it| (it.memory_bytes, it.cores))?,
+    };
     let node = Node {
         name: name.parse().ok()?,
         site: site.clone(),
         tier: server.labels.get("tier")?.parse().ok()?,
         server_type: server.server_type.clone(),
         address: *server.private_ips.get(&network.id)?,
-        memory_bytes: server_type.memory_bytes(),
-        cores: server_type.cores,
+        memory_bytes,
+        cores,
         components: working.map(|(component, _)| component.clone()).collect(),
         backups: server.backups,
     };

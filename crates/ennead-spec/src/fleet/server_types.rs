@@ -26,8 +26,9 @@ pub(super) fn find_server_type<'c>(
             .map(|known| known.name.as_str())
             .collect();
         let shown: String = name.chars().take(80).collect();
-        let message = format!("the cloud has no server type {shown:?}");
-        let hint = did_you_mean(name, "server types", names.iter().copied());
+        let message = format!("the server type {shown:?} is not known");
+        let near = did_you_mean(name, "server types", names.iter().copied());
+        let hint = format!("if it is new, `ennead check --live` finds it; {near}");
         entry.note(Finding::error("unknown-server-type", place, message).hint(hint));
         return None;
     };

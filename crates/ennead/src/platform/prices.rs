@@ -17,7 +17,7 @@ use crate::session;
 
 /// Requests the prices of the spec's cloud.
 pub(crate) async fn current(global: &Global, spec: &Spec) -> Result<PriceList, CommandError> {
-    let access = session::cloud_access(global, spec)?;
+    let access = session::cloud_access(global, &spec.cloud)?;
     let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default());
     let client = client.or_exit(Exit::Usage)?;
     let hint = "without --live, ennead uses its built-in prices";

@@ -8,6 +8,7 @@ mod lock;
 mod net;
 mod preflight;
 mod remembered;
+mod server_types;
 mod spec;
 mod vault;
 mod vpn;
@@ -41,6 +42,7 @@ pub(crate) use lock::ChangeLock;
 pub(crate) use preflight::check_cloud;
 use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
+pub(crate) use server_types::check_spec_live;
 pub(crate) use spec::{Checked, check_spec, cloud_access};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -121,14 +123,14 @@ impl Session {
     }
 
     async fn open_with(global: &Global, purpose: Purpose) -> Result<Self, CommandError> {
-        let checked = check_spec(&global.spec)?;
+        let checked = check_spec_live(global).await?;
         let (mut spec, spec_sha256) = checked.accepted()?;
         let people = People::load(&People::beside(&global.spec));
         let people = people
             .map_err(|error| CommandError::from_error(Exit::Usage, &error).hint(error.hint()))?;
         // Remove people whose access has expired here, because planning does not use the clock.
         spec.options.vpn.people = people.current(clock::now(), spec.options.vpn.prefix);
-        let access = cloud_access(global, &spec)?;
+        let access = cloud_access(global, &spec.cloud)?;
         let s3 = if access.is_lab { buckets::move_to_lab(global, &mut spec)? } else { None };
         let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
             .or_exit(Exit::Usage)?;

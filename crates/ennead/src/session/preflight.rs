@@ -17,7 +17,7 @@ pub(crate) async fn check_cloud(
     global: &Global,
     spec: &Spec,
 ) -> Result<Vec<Finding>, CommandError> {
-    let access = cloud_access(global, spec)?;
+    let access = cloud_access(global, &spec.cloud)?;
     let client = Client::new(&access.endpoint, &access.token, RetryPolicy::default())
         .or_exit(Exit::Usage)?;
     // The lab's zones have nothing to do with the domains of the same name.

@@ -3,11 +3,12 @@
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{environment, files};
 use ennead_lab::daemon::Lab;
-use ennead_model::{Catalogue, Finding, Severity, sha256_hex};
+use ennead_model::{Finding, Severity, sha256_hex};
 use ennead_planner::check::check;
-use ennead_spec::{Spec, TokenSource, parse_spec};
+use ennead_spec::{CloudSpec, Spec, TokenSource, parse_spec};
 use secrecy::SecretString;
 
+use super::server_types;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
@@ -30,7 +31,7 @@ pub(crate) fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
             "write one with `ennead --spec {path} init`, or name another with --spec"
         ))
     })?;
-    let parsed = parse_spec(&text, Catalogue::embedded());
+    let parsed = parse_spec(&text, &server_types::catalogue(path)?);
     let findings = check(&parsed);
     let (spec, sha256) = (parsed.spec, sha256_hex(&text));
     Ok(Checked { spec, sha256, path: path.to_owned(), findings })
@@ -80,9 +81,12 @@ pub(crate) struct CloudAccess {
 
 /// Finds the endpoint and token. The command line takes precedence over the spec. If neither has an endpoint, uses the
 /// lab.
-pub(crate) fn cloud_access(global: &Global, spec: &Spec) -> Result<CloudAccess, CommandError> {
+pub(crate) fn cloud_access(
+    global: &Global,
+    cloud: &CloudSpec,
+) -> Result<CloudAccess, CommandError> {
     let lab = Lab::new(&global.lab, global.lab_state.as_deref()).or_exit(Exit::Internal)?.folder;
-    let endpoint = match (&global.endpoint, &spec.cloud.endpoint) {
+    let endpoint = match (&global.endpoint, &cloud.endpoint) {
         (Some(endpoint), _) | (None, Some(endpoint)) => endpoint.clone(),
         (None, None) => read_word(&lab.join("endpoint"))?.ok_or_else(|| {
             CommandError::new(Exit::Usage, format!("there is no lab {} at {lab}", global.lab))
@@ -92,11 +96,11 @@ pub(crate) fn cloud_access(global: &Global, spec: &Spec) -> Result<CloudAccess, 
     // With `--endpoint`, the variable's token takes precedence over the spec's.
     let named = TokenSource::Env(TOKEN_VARIABLE.to_owned());
     let elsewhere = global.endpoint.is_some() && environment::read(TOKEN_VARIABLE).is_some();
-    let source = if elsewhere { &named } else { &spec.cloud.token };
-    let is_lab = global.endpoint.is_none() && spec.cloud.endpoint.is_none();
+    let source = if elsewhere { &named } else { &cloud.token };
+    let is_lab = global.endpoint.is_none() && cloud.endpoint.is_none();
     let of_nodes = if is_lab { read_word(&lab.join("endpoint-of-servers"))? } else { None };
     let token = token_at(global, &lab, source)?;
-    let token_of_nodes = match &spec.cloud.token_of_nodes {
+    let token_of_nodes = match &cloud.token_of_nodes {
         Some(source) if !elsewhere => token_at(global, &lab, source)?,
         _ => token.clone(),
     };

@@ -33,7 +33,9 @@ fn a_promise_that_the_layout_breaks_is_an_error() {
 fn check_shows_what_a_platform_costs() {
     let place = Place::new("cli", preset("crm"));
     let answer = place.ennead(&["check", "--cost"]).expect_code(0);
-    for words in ["server ccx23 in ash", "total, at least", "932.31", "AWS: 1250.46 USD"] {
+    for words in
+        ["server ccx23 in ash", "total, at least", "932.31", "includes 2 TB", "AWS: 1250.46 USD"]
+    {
         assert!(answer.out.contains(words), "{words}: {answer:?}");
     }
     let report = place.ennead(&["check", "--cost", "--json"]).expect_code(0).json();
@@ -75,4 +77,32 @@ fn applications_get_no_secret_and_no_role_of_others() {
         let answer = check(&format!("{shop}[apps.{name}]\nimage = \"a\"\n{key}\n")).expect_code(3);
         assert!(answer.out.contains(words), "{answer:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_type_that_only_the_cloud_knows_is_accepted_and_remembered() {
+    let types = serde_json::json!({
+        "server_types": [{
+            "name": "cpx99", "cores": 8, "memory": 32.0, "disk": 400, "architecture": "x86",
+            "locations": [{ "name": "fsn1", "available": true }],
+        }],
+        "meta": { "pagination": { "page": 1, "per_page": 50 } },
+    });
+    let api = axum::Router::new()
+        .route("/v1/server_types", axum::routing::get(async move || axum::Json(types.clone())));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = format!("= \"http://{}/v1\"", listener.local_addr().unwrap());
+    tokio::spawn(axum::serve(listener, api).into_future());
+    let place = Place::new("cli", &preset("seed").replace("= \"lab\"", &endpoint));
+    place.put("token", &"x".repeat(64));
+    place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
+    place.edit_spec("cx33", "cpx99");
+
+    assert!(place.ennead(&["check"]).expect_code(3).out.contains("check --live"));
+    // It goes on to ask for things that this API lacks.
+    let planned = place.ennead(&["plan"]);
+    assert!(planned.code != 3 && planned.err.contains("ennead.server-types.json"), "{planned:?}");
+    place.ennead(&["check"]).expect_code(0);
+    place.edit_spec("cpx99", "cpx98");
+    place.ennead(&["check", "--live"]).expect_code(3);
 }

@@ -50,6 +50,9 @@ fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     for wanted in ["ccx23 is sold out in hil", "token-read-only", "no zone for it"] {
         assert!(found.contains(wanted), "{found}");
     }
+    place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    fault("refuse --method POST --path /ssh_keys --code forbidden");
+    assert!(codes(3).contains("token-read-only"));
     assert!(place.servers().is_empty() && !place.path().join("ennead.secrets.age").exists());
 
     place.ennead(&["lab", "fault", "clear"]).expect_code(0);

@@ -1,6 +1,8 @@
 //! `ennead check --cost`: shows the platform's monthly cost, and that of comparable servers at other clouds.
 
-use ennead_model::Catalogue;
+use std::collections::BTreeMap;
+
+use ennead_model::{Catalogue, Fleet};
 use ennead_planner::cost::{self, Bill, Elsewhere, PriceList, cents};
 use ennead_spec::Spec;
 use serde::Serialize;
@@ -14,6 +16,8 @@ use crate::ui::{self, Cell, Tone};
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
     bill: Bill,
+    /// Free outgoing traffic of one server in TB a month, by `TYPE in LOCATION`. Unknown amounts are absent.
+    included_traffic_tb: BTreeMap<String, f64>,
     elsewhere: Vec<Elsewhere>,
 }
 
@@ -28,8 +32,18 @@ pub(super) async fn compute(
         if live { prices::current(global, spec).await? } else { PriceList::from_table(catalogue) };
     Ok(Report {
         bill: cost::bill(&spec.fleet, &prices),
+        included_traffic_tb: included_traffic(&spec.fleet, catalogue),
         elsewhere: cost::elsewhere(&spec.fleet, catalogue),
     })
+}
+
+fn included_traffic(fleet: &Fleet, catalogue: &Catalogue) -> BTreeMap<String, f64> {
+    let amounts = fleet.nodes.values().filter_map(|node| {
+        let (name, location) = (&node.server_type, &fleet.site_of(node)?.location);
+        let included = catalogue.server_type(name)?.included_traffic_tb.get(location)?;
+        Some((format!("{name} in {location}"), (*included)?))
+    });
+    amounts.collect()
 }
 
 /// Prints the report as text.
@@ -52,6 +66,12 @@ pub(super) fn print(report: &Report) {
         "{} without VAT, prices of {} from {}.",
         bill.currency, bill.as_of, bill.source
     ));
+    ui::line(
+        "Outgoing traffic costs extra beyond what a server includes, also between network zones.",
+    );
+    for (server, included) in &report.included_traffic_tb {
+        ui::line(format!("  A {server} includes {included} TB a month."));
+    }
     for offer in &report.elsewhere {
         let servers: Vec<String> =
             offer.servers.iter().map(|(name, count)| format!("{count} {name}")).collect();

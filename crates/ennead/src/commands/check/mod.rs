@@ -17,7 +17,11 @@ use crate::ui;
 
 /// Prints the findings, or the requested report. Errors among the findings determine the exit code.
 pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, CommandError> {
-    let mut checked = session::check_spec(&global.spec)?;
+    let mut checked = if args.live {
+        session::check_spec_live(global).await?
+    } else {
+        session::check_spec(&global.spec)?
+    };
     if !args.survive && !args.cost {
         checked.findings.extend(session::certificate_findings(global));
         if args.live
