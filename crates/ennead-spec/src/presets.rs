@@ -107,7 +107,7 @@ mod tests {
             "crm-ctrl-ash-2",
             "crm-ctrl-hil-1",
             "crm-svc-ash-1",
-            "crm-svc-hil-1",
+            "crm-svc-ash-2",
         ];
         assert_eq!(voters, expected);
         assert_eq!(spec.fleet.running("postgres").count(), 3);
