@@ -35,7 +35,7 @@ enum Task {
     Docs,
     /// Measure the README's figures in the lab; subcommands measure more
     Bench(bench::Options),
-    /// Build the Debian packages, with checksums and a software bill of materials
+    /// Build the Debian packages and the archive, with checksums and a software bill of materials
     Release(release::Options),
 }
 

@@ -1,7 +1,8 @@
-//! Builds Debian packages, with which ennead can be installed without compiling it.
+//! Builds Debian packages and a plain archive, with which ennead can be installed without compiling it.
 //!
 //! `ennead` is the program with its manual pages, completions and examples. `ennead-artifacts` has the programs that
-//! the platform needs and Debian does not package. Builds are reproducible: one commit always gives the same bytes.
+//! the platform needs and Debian does not package. The archive has both, and needs neither root nor Debian.
+//! Builds are reproducible: one commit always gives the same bytes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -49,6 +50,9 @@ pub(crate) fn run_release(options: &Options) -> anyhow::Result<()> {
     let text = "Kubernetes and other programs that ennead installs on servers";
     let fields = [("Enhances", "ennead")];
     pack(&root, &options.out, &control("ennead-artifacts", version, &fields, text), &commit_time)?;
+
+    let name = format!("ennead-{version}-x86_64-linux");
+    archive(staging.path(), &name, &options.out, &commit_time)?;
 
     let parts = parts_list(version, &components(&artifacts)?);
     fs::write(options.out.join("ennead.cdx.json"), serde_json::to_string_pretty(&parts)?)?;
@@ -143,6 +147,19 @@ fn pack(root: &Path, out: &Path, control: &str, commit_time: &str) -> anyhow::Re
     let mut deb = Command::new("dpkg-deb");
     deb.args(["--root-owner-group", "-Zzstd", "--build"]).arg(root).arg(out);
     run(deb.env("SOURCE_DATE_EPOCH", commit_time))
+}
+
+/// Writes `NAME.tar.gz`, whose folder `NAME` has what both staged packages have in `/usr`.
+fn archive(staging: &Path, name: &str, out: &Path, commit_time: &str) -> anyhow::Result<()> {
+    let script = r#"mkdir -m 755 "$1/$2"; cp -al "$1"/ennead/usr/* "$1"/ennead-artifacts/usr/* "$1/$2"
+tar --create --directory "$1" --sort=name --mtime="@$4" --owner=0 --group=0 --numeric-owner \
+    --use-compress-program='gzip -n' --file "$3/$2.tar.gz" "$2""#;
+    run(Command::new("sh")
+        .args(["-ec", script, "sh"])
+        .arg(staging)
+        .arg(name)
+        .arg(out)
+        .arg(commit_time))
 }
 
 /// Runs a program and returns its output, without line breaks at the end.

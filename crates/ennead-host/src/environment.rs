@@ -30,6 +30,11 @@ pub fn current_directory() -> std::io::Result<Utf8PathBuf> {
         .map_err(|_| std::io::Error::other("the current directory is not UTF-8"))
 }
 
+/// Returns whether the program runs as root.
+pub fn is_root() -> bool {
+    nix::unistd::getuid().is_root()
+}
+
 /// Returns who runs the program, as `account@machine`. With `sudo`, it is the account that called `sudo`.
 pub fn person() -> String {
     let uid = nix::unistd::getuid();

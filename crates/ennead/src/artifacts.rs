@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use camino::Utf8Path;
-use ennead_components::artifact::{Artifact, PACKAGE_FOLDER, find};
+use ennead_components::artifact::{Artifact, find};
 use ennead_components::{Context, components_of};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_model::Inventory;
@@ -33,7 +33,7 @@ pub(crate) async fn ensure_for(spec: &Spec) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Copies an artifact from ennead's package or builds it, unless this machine already has it. The folder gets its final
+/// Copies an artifact from ennead's package or archive, or builds it, unless this machine already has it. The folder gets its final
 /// name only once it is complete. Concurrent runs build it only once.
 pub(crate) async fn ensure(artifact: &Artifact) -> Result<(), CommandError> {
     let folder = paths::artifacts();
@@ -43,9 +43,9 @@ pub(crate) async fn ensure(artifact: &Artifact) -> Result<(), CommandError> {
     }
     files::make_directory(&folder).or_exit(Exit::Internal)?;
     let lock = format!("{path}.lock").into();
-    let packaged = Utf8Path::new(PACKAGE_FOLDER).join(artifact.id);
-    let is_packaged = files::exists(&packaged).or_exit(Exit::Internal)?;
-    if !is_packaged {
+    let mut ready = paths::ready_artifacts().into_iter().map(|folder| folder.join(artifact.id));
+    let packaged = ready.find(|path| files::exists(path).unwrap_or(false));
+    if packaged.is_none() {
         say_with_time(&format!("building {}, which needs {}", artifact.id, artifact.needs));
     }
     // Another run may hold the lock for minutes while it builds the artifact.
@@ -55,7 +55,7 @@ pub(crate) async fn ensure(artifact: &Artifact) -> Result<(), CommandError> {
     if files::exists(&path).or_exit(Exit::Internal)? {
         return Ok(());
     }
-    if is_packaged {
+    if let Some(packaged) = packaged {
         let script = r#"rm -rf -- "$2.new"; cp -r -- "$1" "$2.new"; mv -T -- "$2.new" "$2""#;
         let copy = Command::new("sh").args(["-ec", script, "sh", packaged.as_str(), path.as_str()]);
         LocalHost::new("this machine").run_ok(&copy).await.or_exit(Exit::Internal)?;

@@ -1,20 +1,27 @@
 //! Paths on the operator's machine.
 
 use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::artifact::PACKAGE_FOLDER;
 use ennead_host::environment::{self, home_directory, state_directory};
+use ennead_lab::image::ARTIFACT_CACHE;
 use ennead_model::sha256_hex;
 use ennead_spec::Spec;
 
 use crate::cli::Global;
 
-/// Returns the folder of artifacts: the one that the lab uses, or one in the home directory if this account cannot
-/// write there.
+/// Returns the folder of artifacts: the one that the lab uses, or one in the home directory if this account is not
+/// root.
 pub(crate) fn artifacts() -> Utf8PathBuf {
-    let shared = Utf8PathBuf::from(ennead_lab::image::ARTIFACT_CACHE);
-    if ennead_host::files::make_directory(&shared).is_ok() {
-        return shared;
-    }
-    cache().join("artifacts")
+    if environment::is_root() { ARTIFACT_CACHE.into() } else { cache().join("artifacts") }
+}
+
+/// Returns the folders from which artifacts can be copied: that of the archive or package with this program, that of
+/// the Debian package, and root's.
+pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
+    let program = environment::executable().ok();
+    let prefix = program.as_deref().and_then(|program| program.parent()?.parent());
+    let beside = prefix.map(|prefix| prefix.join(PACKAGE_FOLDER.trim_start_matches("/usr/")));
+    beside.into_iter().chain([PACKAGE_FOLDER.into(), ARTIFACT_CACHE.into()]).collect()
 }
 
 /// Returns the folder with the image store for a build context. Dockerfiles can change their store, so each context has
