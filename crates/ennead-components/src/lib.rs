@@ -104,6 +104,7 @@ components! {
     kubernetes,
     pooler,
     kubelet,
+    home,
     backup,
     logs,
     journal,

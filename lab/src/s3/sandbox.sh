@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Runs SeaweedFS as nobody, with only its own folder and /usr. Arguments: the program and the folder.
 # This shell is the first process of new namespaces for mounts and processes.
 set -eu

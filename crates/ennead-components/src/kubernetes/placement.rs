@@ -47,7 +47,7 @@ pub(super) fn spread(template: &mut Value, app: &App, home: Option<&Home>) {
         template["metadata"]["annotations"][site] = home.site.as_str().into();
         if has_standby(home, app) {
             // Forbids only that all are in one site. A site without a usable worker does not count.
-            let skew = app.replicas.saturating_sub(2).max(1);
+            let skew = app.replicas - 1;
             template["metadata"]["annotations"][standby] = skew.to_string().into();
             sites["maxSkew"] = skew.into();
             sites["whenUnsatisfiable"] = "DoNotSchedule".into();

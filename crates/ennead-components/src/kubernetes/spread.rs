@@ -144,7 +144,7 @@ fn misplaced<'a>(
     let keeps_standby = away.iter().any(|pods| !pods.is_empty());
     // After `ennead scale`, the scheduler may refuse one more at home.
     let fits = at_home.len() < skew_max + away.iter().map(Vec::len).min()?;
-    (keeps_standby && fits).then_some(pod)
+    (at_home.is_empty() || keeps_standby && fits).then_some(pod)
 }
 
 /// Returns a pod of the place with the most pods, if it has several and another place has none.
@@ -207,7 +207,8 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
         assert_eq!(moved(NODES, "ash 1", &["a1", "h1"]), "");
         assert_eq!(moved(NODES, "ash 1", &["a1", "a2"]), "web-0", "none stands by");
         assert_eq!(moved(NODES, "ash 1", &["h1", "h1"]), "web-1");
-        assert_eq!(moved(NODES, "ash 2", &["a1", "a2", "h1", "h1"]), "web-3");
+        assert_eq!(moved(NODES, "ash 1", &["h1"]), "web-0", "after `ennead scale`");
+        assert_eq!(moved(NODES, "ash 3", &["a1", "a2", "h1", "h1"]), "web-3");
         assert_eq!(
             moved(NODES, "ash 1", &["a1", "a2", "h1", "h1"]),
             "",

@@ -45,13 +45,14 @@ pub(super) async fn return_home(
     wanted.when_settled(host, NAME, is_possible).await
 }
 
-/// Makes this replica the primary by a switchover.
+/// Moves the primary home by a switchover. It names no candidate: if the primary died just then, Patroni would promote that one
+/// even if it lacked commits.
 pub(super) async fn take_over(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
     let wanted = Return::read(NAME, arguments)?;
     let members = members(host).await?;
     let primary = may_switch(&members, &wanted)
         .ok_or_else(|| failure("a member has just failed".to_owned()))?;
-    let output = host.run(&switchover(primary, Some(&wanted.node))).await?.stdout_text();
+    let output = host.run(&switchover(primary, None)).await?.stdout_text();
     if has_switched(&output) {
         return Ok(true);
     }
@@ -66,7 +67,8 @@ async fn members(host: &dyn Host) -> Result<Vec<Member>, ComponentError> {
         .map_err(|error| failure(format!("the list of members cannot be read: {error}")))
 }
 
-/// Returns the primary's name, if all other members follow it closely and this one is not in maintenance.
+/// Returns the primary's name, if all other members follow it closely and Patroni prefers this one to it. That is not so in
+/// maintenance, or while the home site changes.
 fn may_switch<'a>(members: &'a [Member], wanted: &Return) -> Option<&'a str> {
     let primary =
         members.iter().find(|member| member.role == "Leader" && member.state == "running")?;
@@ -75,8 +77,8 @@ fn may_switch<'a>(members: &'a [Member], wanted: &Return) -> Option<&'a str> {
         member.state == "streaming" && member.lag_mb.as_u64().is_some_and(|lag| lag <= LAG_MB_MAX)
     };
     let is_whole = members.iter().filter(follows).count() + 1 == wanted.instances;
-    (is_whole && own.name != primary.name && own.tags["nofailover"] != true)
-        .then_some(&primary.name)
+    let is_preferred = |member: &Member| member.tags["failover_priority"] == 2;
+    (is_whole && is_preferred(own) && !is_preferred(primary)).then_some(&primary.name)
 }
 
 /// Clients wait while a replica catches up in a switchover. This is one segment of WAL.
@@ -92,7 +94,7 @@ mod tests {
     fn the_primary_returns_only_if_all_members_are_well() {
         let wanted = Return { node: "a1".to_owned(), home: Vec::new(), instances: 3 };
         let healthy = json!([
-            { "Member": "a1", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0 },
+            { "Member": "a1", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0, "Tags": { "failover_priority": 2 } },
             { "Member": "a2", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0 },
             { "Member": "h1", "Role": "Leader", "State": "running" },
         ]);
@@ -103,6 +105,7 @@ mod tests {
         };
         assert_eq!(with(0, "Tags", json!({ "failover_priority": 2 })).as_deref(), Some("h1"));
         assert_eq!(with(0, "Tags", json!({ "nofailover": true })), None);
+        assert_eq!(with(2, "Tags", json!({ "failover_priority": 2 })), None);
         assert_eq!(with(0, "Lag in MB", json!(900)), None);
         assert_eq!(with(0, "Lag in MB", json!("unknown")), None);
         assert_eq!(with(1, "State", json!("starting")), None);

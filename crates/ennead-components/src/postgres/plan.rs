@@ -218,7 +218,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     add_software(&mut declaration, context);
     add_data(&mut declaration, context, node);
-    crate::home::declare(&mut declaration, context, node, NAME);
     if context.fleet.is_away(NAME, node) {
         declaration.prepare.push(verb("await-founder", &configure(context), CONFIGURE_DEADLINE_S));
     }

@@ -61,6 +61,8 @@ pub(super) struct Seen {
     follows: bool,
     /// The primary of a replica.
     source: Option<Ipv4Addr>,
+    /// Whether Sentinels prefer this replica to those in other sites.
+    is_preferred: bool,
     /// Number of replicas that follow.
     pub(super) replicas: usize,
     /// Whether it has used nine tenths of its memory.
@@ -94,6 +96,7 @@ impl Seen {
             is_primary: value("role")? == "master",
             follows: value("master_link_status") == Some("up"),
             source: value("master_host").and_then(|host| host.parse().ok()),
+            is_preferred: bytes("slave_priority").is_some_and(|priority| priority < 100),
             replicas: online.clone().count(),
             offset: value("master_repl_offset")?.parse().ok()?,
             replicated: online.filter(answers).filter_map(offset).min().unwrap_or_default(),
@@ -218,12 +221,8 @@ impl<'a> Local<'a> {
 
     /// Returns the primary, if it is outside the home site and all other instances follow it.
     async fn primary_away(&self, wanted: &Return) -> Option<Ipv4Addr> {
-        let followed = self
-            .inspect_own()
-            .await
-            .ok()?
-            .source
-            .filter(|primary| !wanted.home.contains(primary))?;
+        let own = self.inspect_own().await.ok().filter(|own| own.is_preferred)?;
+        let followed = own.source.filter(|primary| !wanted.home.contains(primary))?;
         let seen = self.inspect(followed).await.ok()?;
         (seen.is_primary && seen.replicas + 1 == wanted.instances).then_some(followed)
     }

@@ -151,7 +151,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             &[format!("{USAGE_UNITS}.timer").into()],
         ),
     ]);
-    let mut declaration = Declaration {
+    Declaration {
         data: vec!["/var/lib/valkey".to_owned()],
         packages: vec!["valkey-server".to_owned(), "valkey-tools".to_owned()],
         directories: vec![
@@ -189,9 +189,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         disruption: Disruption::OneAtATime,
         memory_mib: context.options.valkey.memory_mib,
         ..Declaration::default()
-    };
-    crate::home::declare(&mut declaration, context, node, NAME);
-    declaration
+    }
 }
 
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {

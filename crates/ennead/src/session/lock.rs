@@ -23,11 +23,15 @@ use crate::{paths, ui};
 const WAIT_MAX: Duration = Duration::from_hours(2);
 const PAUSE: Duration = Duration::from_millis(250);
 
+const STAY: Duration = Duration::from_mins(10);
+
 /// Number of nodes with a lock. There are several, so that one of them can reboot.
 const NODES: usize = 3;
 
-/// Prints `held`, and holds the lock until its standard input closes. If the lock is taken, prints its holder.
-const HOLD: &str = r#"exec 9>> "$1"
+/// Prints `held`, and holds the lock until its standard input closes. If the lock is taken, prints its holder. A primary
+/// that is just returning home is waited for.
+const HOLD: &str = r#"[ ! -e "$4" ] || flock -w 25 "$4" true
+exec 9>> "$1"
 if flock -n 9; then printf %s "$3" > "$2"; echo held; exec cat > /dev/null
 else cat "$2"; echo; fi"#;
 const HELD: &str = "held\n";
@@ -66,6 +70,28 @@ impl Session {
         taken.await.map_err(|late| busy(&late.last_seen))
     }
 
+    /// Does some work, during which no primary returns to the home site by itself. If this program is killed, that ends after
+    /// [`STAY`].
+    pub(crate) async fn keeping_primaries<T>(&self, work: impl Future<Output = T>) -> T {
+        let fleet = &self.spec.fleet;
+        let stay = async |time| {
+            let nodes = fleet.nodes.values().filter(|node| home::may_take_over(fleet, node));
+            let command = home::stay(time);
+            // A node that does not answer moves nothing either.
+            join_all(nodes.map(|node| self.pool.run(&node.name, &command))).await;
+        };
+        let renew = async {
+            loop {
+                clock::pause_for(STAY / 5).await;
+                stay(STAY).await;
+            }
+        };
+        stay(STAY).await;
+        let done = tokio::select! { done = work => done, never = renew => never };
+        stay(Duration::ZERO).await;
+        done
+    }
+
     /// Takes the lock, or returns its holder.
     async fn try_lock(&self, who: &str) -> Result<Result<ChangeLock, String>, CommandError> {
         let (path, holder) = paths::change_lock(&self.global, &self.spec);
@@ -98,7 +124,7 @@ impl Session {
         let nodes: Vec<NodeName> = nodes.map(|(_, node)| node).collect();
         // Connect in parallel, because a node that does not answer takes long.
         let hosts = join_all(nodes.iter().map(|node| self.pool.host(node))).await;
-        let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(home::CHANGE_LOCK).arg(who);
+        let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(home::CHANGE_LOCK).args([who, home::STAY_PATH]);
         let mut held = Vec::new();
         for host in hosts.into_iter().flatten() {
             let Ok(mut talk) = host.spawn(&hold).await else { continue };

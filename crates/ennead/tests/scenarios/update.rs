@@ -55,7 +55,6 @@ impl TestLab {
         self.expect_settled();
         assert_eq!(self.on_ok(&primary, "dpkg-query -W -f '${Version}' small"), "2");
         assert_ne!(boot(), booted, "{primary} was not rebooted");
-        assert_ne!(self.primary(), primary);
         let again = self.place.ennead(&["update"]).expect_code(0);
         assert!(!again.err.contains("plan for"), "{}", again.err);
     }

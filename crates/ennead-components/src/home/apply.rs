@@ -1,0 +1,69 @@
+//! Decides on a node when a primary may return.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use ennead_host::{Command, Host};
+use serde::{Deserialize, Serialize};
+
+use crate::component::ComponentError;
+
+/// The lock against simultaneous changes on a node, and the file that says who holds it.
+pub const CHANGE_LOCK: [&str; 2] = ["/run/lock/ennead-change", "/run/ennead-change"];
+/// The file with the Unix time before which no primary returns to this node. It is locked during a return.
+pub const STAY_PATH: &str = "/var/lib/ennead-stay";
+const TAKE_OVER_MAX: Duration = Duration::from_mins(2);
+
+/// Runs the verb `take-over`, unless a drill or another change is in progress.
+const TAKE_OVER: &str = r#"stay=$1 lock=$2 holder=$3 mark=$4 component=$5
+exec 8>> "$stay" 9>> "$lock"
+flock -n 8 && [ "0$(cat "$stay")" -lt "$(date +%s)" ] && flock -n 9 || exit 0
+printf 'the primary of %s returns to the home site' "$component" > "$holder"
+rm "$mark"
+echo started
+exec /usr/local/bin/ennead node act "$component" take-over "$6""#;
+
+/// Returns the command that waits for a return in progress, and keeps primaries from returning to its node for some time.
+pub fn stay(time: Duration) -> Command {
+    let script = r#"exec 8>> "$1"; flock -w 25 8; echo $(($(date +%s) + $2)) > "$1"; sync "$1""#;
+    Command::new("sh").args(["-c", script, "sh", STAY_PATH, &time.as_secs().to_string()])
+}
+
+/// Arguments of the verbs `return-home` and `take-over`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Return {
+    /// This node's name.
+    pub node: String,
+    /// The addresses of the instances at home.
+    pub home: Vec<Ipv4Addr>,
+    /// The number of all instances.
+    pub instances: usize,
+}
+
+impl Return {
+    pub(crate) fn read(component: &'static str, arguments: &serde_json::Value) -> Result<Self, ComponentError> {
+        Self::deserialize(arguments).map_err(|error| ComponentError::Answer {
+            component,
+            what: format!("arguments of \"return-home\": {error}"),
+        })
+    }
+
+    /// Runs the component's verb `take-over`, if that was also possible at the last check. Returns whether it did.
+    pub(crate) async fn when_settled(&self, host: &dyn Host, component: &str, is_possible: bool) -> Result<bool, ComponentError> {
+        let mark = format!("/run/ennead-{component}-may-return");
+        let was_possible = host.read(mark.as_str().into()).await?.is_some();
+        if is_possible != was_possible {
+            host.run_ok(&Command::new(if is_possible { "touch" } else { "rm" }).arg(&mark)).await?;
+        }
+        if !(is_possible && was_possible) {
+            return Ok(false);
+        }
+        let take_over = Command::new("sh").args(["-ec", TAKE_OVER, "sh", STAY_PATH]).args(CHANGE_LOCK);
+        let take_over = take_over.args([&mark, component, &serde_json::json!(self).to_string()]);
+        let has_run = !host.run_ok(&take_over.deadline(TAKE_OVER_MAX)).await?.stdout.is_empty();
+        if has_run {
+            tracing::info!(component, "the primary is back in the home site");
+        }
+        Ok(has_run)
+    }
+}
