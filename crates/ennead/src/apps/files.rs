@@ -7,8 +7,8 @@ use ennead_components::kubernetes::apps::file_key;
 use ennead_host::files;
 use ennead_model::App;
 
-use super::image::follow_links;
-use crate::error::CommandError;
+use super::tokens::TokenFiles;
+use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 
 /// Limit for all files of an application. Kubernetes notes what was applied in an annotation of at most 256 KiB.
@@ -19,6 +19,7 @@ const PLACEHOLDER: &str = "@{env:";
 /// the vault, so it can contain only `variables`, which the application gets anyway.
 pub(super) fn read(
     project: &Utf8Path,
+    tokens: &TokenFiles,
     app: &App,
     variables: &BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, CommandError> {
@@ -31,7 +32,13 @@ pub(super) fn read(
             return Err(refuse("is not a file".to_owned())
                 .hint("`files` names single files, relative to the folder of the spec"));
         }
-        let (_, real) = follow_links(project, project, &path)?;
+        // The spec may name any file, but the application's author makes the links.
+        let parts = Utf8Path::new(source).ancestors().filter(|part| !part.as_str().is_empty());
+        if let Some(link) = parts.map(|part| project.join(part)).find(|part| part.is_symlink()) {
+            return Err(refuse(format!("is behind the link {link}")).hint("name the file itself in `files`"));
+        }
+        let real = path.canonicalize_utf8().or_exit(Exit::Usage)?;
+        tokens.refuse(app, &real)?;
         let text = files::read_text(&real).ok().flatten().filter(|text| !text.contains('\0'));
         let text = text.ok_or_else(|| {
             refuse("is not readable text".to_owned()).hint("put other files into the image")
@@ -63,6 +70,27 @@ fn fill_in<'a>(text: &'a str, variables: &BTreeMap<String, String>) -> Result<St
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a test makes its own link")]
+    fn neither_a_link_nor_the_token_is_mounted() {
+        let folder = ennead_host::MemoryFolder::make().unwrap();
+        let project = folder.path();
+        for name in ["token", "other.env", "own.conf"] {
+            files::write(&project.join(name), "text").unwrap();
+        }
+        std::os::unix::fs::symlink(".", project.join("linked")).unwrap();
+        let mount = |source: &str| {
+            let text = ennead_spec::preset("starter").unwrap().text.replace("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
+            let text = text.replace("\"lab\"", "\"https://api.hetzner.cloud/v1\"");
+            let text = format!("{text}[apps.a]\nimage = \"a\"\nfiles = {{ \"/a\" = {source:?} }}");
+            let spec = ennead_spec::parse_spec(&text, ennead_model::Catalogue::embedded()).spec.unwrap();
+            read(project, &TokenFiles::of(&spec.cloud, project), &spec.fleet.apps["a"], &BTreeMap::new()).map_err(|error| error.message)
+        };
+        assert!(mount("own.conf").is_ok());
+        assert!(mount("linked/other.env").unwrap_err().contains("behind the link"));
+        assert!(mount("./token").unwrap_err().contains("the cloud's token"));
+    }
 
     #[test]
     fn a_file_gets_only_the_applications_own_variables() {

@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::build_secrets::BuildSecrets;
 use super::dockerfile::{FILES, bases, rewrite};
+use super::tokens::TokenFiles;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -36,7 +37,7 @@ const AUTHORITIES: &str = "/run/ennead-authorities";
 /// Folders whose files may be lost when a replica ends.
 const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
 
-/// Returns the image of each application. Applications with the same source share one.
+/// Returns the image of each application. Applications with the same source share one, unless its build uses their secrets.
 pub(crate) async fn make_all(
     global: &Global,
     spec: &Spec,
@@ -45,7 +46,7 @@ pub(crate) async fn make_all(
 ) -> Result<Vec<String>, CommandError> {
     let mut images: Vec<String> = Vec::new();
     for app in apps {
-        let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source);
+        let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source && app.build_secrets().is_empty());
         let image = match same {
             Some((_, image)) => image.clone(),
             None => make(global, spec, app, vault).await?,
@@ -66,7 +67,7 @@ pub(crate) async fn make(
         AppSource::Build(source) => {
             let project = global.spec.parent().unwrap_or(".".into());
             say_with_time(&format!("{}: building {}", app.name, project.join(&source.folder)));
-            build(&spec.platform, app, source, project, &BuildSecrets::read(app, vault)?).await?
+            build(spec, app, source, project, &BuildSecrets::read(app, vault)?).await?
         }
         AppSource::Image(image) => {
             say_with_time(&format!("{}: pulling {image}", app.name));
@@ -76,6 +77,12 @@ pub(crate) async fn make(
     let inspect = Command::new("buildah").args(["inspect", "--type", "image", &built]);
     let facts = LocalHost::new("this machine").run_ok(&inspect).await.or_exit(Exit::ApplyFailed)?;
     let facts: Value = serde_json::from_slice(&facts.stdout).or_exit(Exit::ApplyFailed)?;
+    if let AppSource::Image(image) = &app.source
+        && facts["OCIv1"]["config"]["Labels"]["ennead"].is_string()
+    {
+        let message = format!("{}: {image} was built for another application", app.name);
+        return Err(CommandError::new(Exit::Usage, message).hint("to run the same code, give it the same `source`"));
+    }
     refuse_volumes(app, &facts)?;
     let id = facts["FromImageID"].as_str().map(str::to_owned);
     id.ok_or_else(|| CommandError::new(Exit::Internal, format!("buildah knows no ID of {built}")))
@@ -83,7 +90,7 @@ pub(crate) async fn make(
 
 /// Builds an image from a folder with a Dockerfile, and returns its local ID.
 async fn build(
-    platform: &str,
+    spec: &Spec,
     app: &App,
     source: &Build,
     project: &Utf8Path,
@@ -99,6 +106,8 @@ async fn build(
             .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
     };
     let (context, path) = follow_links(project, folder, &path)?;
+    let tokens = TokenFiles::of(&spec.cloud, project);
+    tokens.refuse(app, &context).and(tokens.refuse(app, &path))?;
     let work = MemoryFolder::make().or_exit(Exit::Internal)?;
     let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
     let has_authorities = has_own_authorities();
@@ -118,7 +127,7 @@ async fn build(
     let script = work.path().join("sandbox.sh");
     files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
     // Return the ID, because a concurrent build may take over the name.
-    let (image, id) = (format!("localhost/{platform}/{}", app.name), work.path().join("id"));
+    let (image, id) = (format!("localhost/{}/{}", spec.platform, app.name), work.path().join("id"));
     let build = Command::new("sh")
         .args(["-c", START, "sh", script.as_str(), paths::builder(&context).as_str()])
         .args([work.path().as_str(), context.as_str(), &image])
@@ -162,7 +171,7 @@ fn failed(app: &App, log: &str, status: i32) -> CommandError {
 
 /// Returns the real paths of a build's context and Dockerfile. The spec may name any place, but the application's author
 /// makes the links: they must stay in the project, or in the context.
-pub(super) fn follow_links(
+fn follow_links(
     project: &Utf8Path,
     context: &Utf8Path,
     dockerfile: &Utf8Path,
@@ -244,22 +253,25 @@ fn short_names(command: Command, work: &Utf8Path) -> Result<Command, CommandErro
     Ok(command.env(VARIABLE, path.as_str()))
 }
 
-/// Pulls an image from another registry, and returns its local name.
+/// Pulls an image from another registry, and returns its local ID.
 async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
     let host = LocalHost::new("this machine");
     let work = MemoryFolder::make().or_exit(Exit::Internal)?;
+    // Without the transport, the name could choose an archive on this machine, whose tags would replace other images.
+    let name = format!("docker://{image}");
     let fetch = |policy| {
-        let fetch = Command::new("buildah").args(["pull", policy, image]).deadline(PULL_MAX);
+        let fetch = Command::new("buildah").args(["pull", "--quiet", policy, &name]).deadline(PULL_MAX);
         short_names(fetch, work.path())
     };
     let pulling = format!("pulling {image}");
-    let Err(error) = tell_while(&pulling, host.run_ok(&fetch("--policy=always")?)).await else {
-        return Ok(image.to_owned());
+    let error = match tell_while(&pulling, host.run_ok(&fetch("--policy=always")?)).await {
+        Ok(pulled) => return Ok(pulled.stdout_text().trim().to_owned()),
+        Err(error) => error,
     };
     // Fall back to an image that was built or pulled on this machine earlier.
-    if host.run_ok(&fetch("--policy=never")?).await.is_ok() {
+    if let Ok(found) = host.run_ok(&fetch("--policy=never")?).await {
         say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
-        return Ok(image.to_owned());
+        return Ok(found.stdout_text().trim().to_owned());
     }
     Err(error).or_exit(Exit::ApplyFailed).map_err(|error: CommandError| {
         error.hint("for a private registry run `buildah login` first")

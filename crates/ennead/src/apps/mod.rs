@@ -21,6 +21,7 @@ pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
 pub(crate) mod traffic;
+pub(crate) mod tokens;
 pub(crate) mod versions;
 
 use ennead_model::{App, AppName};
