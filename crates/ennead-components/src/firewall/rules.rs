@@ -12,7 +12,10 @@ use crate::access::{
 };
 use crate::kubelet::PODS_ADDRESS;
 use crate::render::render;
-use crate::{Context, Interface, Peers, Port, Protocol, kubernetes, postgres};
+use crate::{Context, Interface, Peers, Port, Protocol, haproxy, kubernetes, pooler, postgres};
+
+/// These all lead to the same connections of PostgreSQL.
+const SESSION_PORTS: [u16; 3] = [haproxy::DIRECT_PORT, pooler::SESSIONS_PORT, pooler::READ_SESSIONS_PORT];
 
 /// Longest comment of a rule, in bytes. `nft` accepts 127. Source: nft(8), "COMMENTS".
 const COMMENT_BYTES_MAX: usize = 100;
@@ -59,6 +62,8 @@ struct Rules<'a> {
     services: String,
     /// The ports to which each container may have only some connections, with that number.
     container_limits: BTreeMap<u16, u32>,
+    /// The ports for sessions with PostgreSQL, and the limit for all of them together.
+    sessions: (String, u32),
     /// If the node runs PostgreSQL: how many connections may bypass the poolers.
     direct_limit: Option<u32>,
     /// Expressions that match new connections to containers through a port of this node that is not open to their
@@ -84,6 +89,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         for_containers: Vec::new(),
         services: String::new(),
         container_limits: BTreeMap::new(),
+        sessions: (SESSION_PORTS.map(|port| port.to_string()).join(", "), postgres::Limits::of(context).for_one_pod),
         direct_limit: node
             .components
             .contains(postgres::NAME)

@@ -108,7 +108,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     ];
     units.extend(own);
     let answers = |address: &str, port| Condition::Tcp { address: format!("{address}:{port}") };
-    let sessions = postgres::Limits::of(context).for_one_pod;
     let client = format!("postgresql-client-{}", context.options.postgres.version);
     Declaration {
         packages: vec!["haproxy".to_owned(), "pgbouncer".to_owned(), client],
@@ -134,9 +133,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ports: vec![
             tcp(PORT, Peers::Own, "the primary for pods")
                 .for_containers_up_to(context.options.pgbouncer.clients_max),
-            tcp(SESSIONS_PORT, Peers::Own, "pods' sessions").for_containers_up_to(sessions),
+            tcp(SESSIONS_PORT, Peers::Own, "pods' sessions").for_containers(),
             tcp(READ_SESSIONS_PORT, Peers::Own, "pods' sessions with replicas")
-                .for_containers_up_to(sessions),
+                .for_containers(),
             tcp(HOLD_PORT, peers(&[postgres::NAME]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],

@@ -80,7 +80,11 @@ pub(crate) async fn delete_for_replacement(
     };
     session.require_newest().await?;
     routes::require_all_apps(&session, &seen, &next).await?;
-    if !session.is_lab() && buys(&next) {
+    let differs = |wanted: &ennead_model::Node| {
+        let server = seen.cloud.servers.get(wanted.name.as_str());
+        server.is_none_or(|server| server.server_type != wanted.server_type)
+    };
+    if !session.is_lab() && (buys(&next) || session.spec().fleet.nodes.values().any(differs)) {
         // `up` also buys whatever else the spec has gained.
         purchase::approve(global, &session, &seen.cloud, *yes).await?;
     }

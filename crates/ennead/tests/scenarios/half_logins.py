@@ -13,7 +13,8 @@ held = []
 
 
 def begin_login():
-    connection = socket.create_connection(("10.1.0.11", 5002), 20)
+    # Through the load balancer and through the worker, in turn.
+    connection = socket.create_connection([("10.1.0.11", 5002), ("169.254.20.10", 5432)][len(held) % 2], 20)
     connection.sendall(struct.pack("!II", 8, 80877103))
     if connection.recv(1) != b"S":
         raise ConnectionResetError
