@@ -15,7 +15,8 @@ use crate::render::render;
 use crate::{Context, Interface, Peers, Port, Protocol, haproxy, kubernetes, pooler, postgres};
 
 /// These all lead to the same connections of PostgreSQL.
-const SESSION_PORTS: [u16; 3] = [haproxy::DIRECT_PORT, pooler::SESSIONS_PORT, pooler::READ_SESSIONS_PORT];
+const SESSION_PORTS: [u16; 3] =
+    [haproxy::DIRECT_PORT, pooler::SESSIONS_PORT, pooler::READ_SESSIONS_PORT];
 
 /// Longest comment of a rule, in bytes. `nft` accepts 127. Source: nft(8), "COMMENTS".
 const COMMENT_BYTES_MAX: usize = 100;
@@ -89,7 +90,10 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         for_containers: Vec::new(),
         services: String::new(),
         container_limits: BTreeMap::new(),
-        sessions: (SESSION_PORTS.map(|port| port.to_string()).join(", "), postgres::Limits::of(context).for_one_pod),
+        sessions: (
+            SESSION_PORTS.map(|port| port.to_string()).join(", "),
+            postgres::Limits::of(context).for_one_pod,
+        ),
         direct_limit: node
             .components
             .contains(postgres::NAME)

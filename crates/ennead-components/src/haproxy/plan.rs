@@ -130,8 +130,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ports: vec![
             tcp(WRITE_PORT, Peers::Fleet, "the primary").for_containers_up_to(pooled),
             tcp(READ_PORT, Peers::Fleet, "replicas").for_containers_up_to(pooled),
-            tcp(DIRECT_PORT, Peers::Fleet, "the primary without the pooler")
-                .for_containers(),
+            tcp(DIRECT_PORT, Peers::Fleet, "the primary without the pooler").for_containers(),
             tcp(STATUS_PORT, Peers::Fleet, "status and metrics"),
         ],
         metrics: vec![Endpoint {

@@ -41,7 +41,10 @@ pub(crate) struct Return {
 }
 
 impl Return {
-    pub(crate) fn read(component: &'static str, arguments: &serde_json::Value) -> Result<Self, ComponentError> {
+    pub(crate) fn read(
+        component: &'static str,
+        arguments: &serde_json::Value,
+    ) -> Result<Self, ComponentError> {
         Self::deserialize(arguments).map_err(|error| ComponentError::Answer {
             component,
             what: format!("arguments of \"return-home\": {error}"),
@@ -49,7 +52,12 @@ impl Return {
     }
 
     /// Runs the component's verb `take-over`, if that was also possible at the last check. Returns whether it did.
-    pub(crate) async fn when_settled(&self, host: &dyn Host, component: &str, is_possible: bool) -> Result<bool, ComponentError> {
+    pub(crate) async fn when_settled(
+        &self,
+        host: &dyn Host,
+        component: &str,
+        is_possible: bool,
+    ) -> Result<bool, ComponentError> {
         let mark = format!("/run/ennead-{component}-may-return");
         let was_possible = host.read(mark.as_str().into()).await?.is_some();
         if is_possible != was_possible {
@@ -58,7 +66,8 @@ impl Return {
         if !(is_possible && was_possible) {
             return Ok(false);
         }
-        let take_over = Command::new("sh").args(["-ec", TAKE_OVER, "sh", STAY_PATH]).args(CHANGE_LOCK);
+        let take_over =
+            Command::new("sh").args(["-ec", TAKE_OVER, "sh", STAY_PATH]).args(CHANGE_LOCK);
         let take_over = take_over.args([&mark, component, &serde_json::json!(self).to_string()]);
         let has_run = !host.run_ok(&take_over.deadline(TAKE_OVER_MAX)).await?.stdout.is_empty();
         if has_run {

@@ -10,7 +10,7 @@ use ennead_model::{Fleet, Node};
 use crate::component::place_on;
 use crate::{Component, postgres, valkey};
 
-pub type Options = crate::NoOptions;
+pub use crate::NoOptions as Options;
 
 const NAME: &str = "home";
 /// The components that have a primary.
@@ -18,17 +18,27 @@ const WITH_PRIMARY: [&str; 2] = [postgres::NAME, valkey::NAME];
 
 /// Returns whether a node may move a primary by itself.
 pub fn may_take_over(fleet: &Fleet, node: &Node) -> bool {
-    WITH_PRIMARY.iter().any(|component| node.components.contains(*component) && fleet.is_at_home(component, node))
+    WITH_PRIMARY
+        .iter()
+        .any(|component| node.components.contains(*component) && fleet.is_at_home(component, node))
 }
 
 pub static COMPONENT: Component = Component {
     after: &["postgres", "haproxy", "valkey", "pooler", "kubelet"],
     place: |_, nodes| {
         let has_peer_elsewhere = |node: &&Node| {
-            let shares = |other: &Node| WITH_PRIMARY.iter().any(|it| node.components.contains(*it) && other.components.contains(*it));
+            let shares = |other: &Node| {
+                WITH_PRIMARY
+                    .iter()
+                    .any(|it| node.components.contains(*it) && other.components.contains(*it))
+            };
             nodes.values().any(|other| other.site != node.site && shares(other))
         };
-        place_on(NAME, &nodes.values().filter(has_peer_elsewhere).map(|node| node.name.clone()).collect(), nodes);
+        place_on(
+            NAME,
+            &nodes.values().filter(has_peer_elsewhere).map(|node| node.name.clone()).collect(),
+            nodes,
+        );
     },
     ..Component::new(NAME, &plan::declare)
 };

@@ -34,6 +34,7 @@ pub(super) async fn apply(
         "keys" => keys(host).await,
         "access" => access(host).await,
         "spread" => super::spread::spread(host, None).await,
+        "spread-now" => super::spread::spread(host, Some("")).await,
         "forget" => forget(host, arguments).await,
         "drain" => drain(host, arguments["node"].as_str().unwrap_or_default()).await,
         "uncordon" => {

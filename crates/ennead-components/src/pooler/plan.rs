@@ -134,8 +134,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(PORT, Peers::Own, "the primary for pods")
                 .for_containers_up_to(context.options.pgbouncer.clients_max),
             tcp(SESSIONS_PORT, Peers::Own, "pods' sessions").for_containers(),
-            tcp(READ_SESSIONS_PORT, Peers::Own, "pods' sessions with replicas")
-                .for_containers(),
+            tcp(READ_SESSIONS_PORT, Peers::Own, "pods' sessions with replicas").for_containers(),
             tcp(HOLD_PORT, peers(&[postgres::NAME]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],

@@ -88,6 +88,9 @@ async fn taint(worker: &NodeName, is_off: bool) -> bool {
     match done {
         Ok(output) if output.success() => {
             tracing::info!(%worker, is_off, "updated the taint of the worker");
+            if !is_off {
+                spread_soon().await;
+            }
             true
         }
         // The taint was not set.
@@ -100,5 +103,19 @@ async fn taint(worker: &NodeName, is_off: bool) -> bool {
             tracing::warn!(%worker, is_off, %error, "kubectl taint");
             false
         }
+    }
+}
+
+/// Spreads replicas once a worker that is back has had time to become ready. Until then, all of an application's may be on one
+/// node. If this fails, a timer does it ten minutes later.
+async fn spread_soon() {
+    let later = Command::new("systemd-run").args([
+        "--collect",
+        "--on-active=30s",
+        "--timer-property=AccuracySec=1s",
+    ]);
+    let spread = later.args(["/usr/local/bin/ennead", "node", "act", "kubernetes", "spread-now"]);
+    if let Err(error) = LocalHost::new("this node").run_ok(&spread.deadline(COMMAND_MAX)).await {
+        tracing::warn!(%error, "replicas are not spread yet");
     }
 }

@@ -48,7 +48,13 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     let is_restored = |node: &Node| has_come_to(RESTORED_TO, node) && (leads(node) || !has_primary);
     let rank = |node: &&&Node| {
         let may_lead = !fleet.maintenance.contains(&node.name);
-        (is_restored(node), leads(node), has_come_to(RESTORING_TO, node), may_lead, fleet.is_at_home("postgres", node))
+        (
+            is_restored(node),
+            leads(node),
+            has_come_to(RESTORING_TO, node),
+            may_lead,
+            fleet.is_at_home("postgres", node),
+        )
     };
     let Some(leader) = databases.iter().rev().max_by_key(rank).copied() else {
         return steps.plan();

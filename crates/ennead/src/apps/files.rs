@@ -35,7 +35,8 @@ pub(super) fn read(
         // The spec may name any file, but the application's author makes the links.
         let parts = Utf8Path::new(source).ancestors().filter(|part| !part.as_str().is_empty());
         if let Some(link) = parts.map(|part| project.join(part)).find(|part| part.is_symlink()) {
-            return Err(refuse(format!("is behind the link {link}")).hint("name the file itself in `files`"));
+            return Err(refuse(format!("is behind the link {link}"))
+                .hint("name the file itself in `files`"));
         }
         let real = path.canonicalize_utf8().or_exit(Exit::Usage)?;
         tokens.refuse(app, &real)?;
@@ -81,11 +82,21 @@ mod tests {
         }
         std::os::unix::fs::symlink(".", project.join("linked")).unwrap();
         let mount = |source: &str| {
-            let text = ennead_spec::preset("starter").unwrap().text.replace("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
+            let text = ennead_spec::preset("starter")
+                .unwrap()
+                .text
+                .replace("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
             let text = text.replace("\"lab\"", "\"https://api.hetzner.cloud/v1\"");
             let text = format!("{text}[apps.a]\nimage = \"a\"\nfiles = {{ \"/a\" = {source:?} }}");
-            let spec = ennead_spec::parse_spec(&text, ennead_model::Catalogue::embedded()).spec.unwrap();
-            read(project, &TokenFiles::of(&spec.cloud, project), &spec.fleet.apps["a"], &BTreeMap::new()).map_err(|error| error.message)
+            let spec =
+                ennead_spec::parse_spec(&text, ennead_model::Catalogue::embedded()).spec.unwrap();
+            read(
+                project,
+                &TokenFiles::of(&spec.cloud, project),
+                &spec.fleet.apps["a"],
+                &BTreeMap::new(),
+            )
+            .map_err(|error| error.message)
         };
         assert!(mount("own.conf").is_ok());
         assert!(mount("linked/other.env").unwrap_err().contains("behind the link"));

@@ -46,7 +46,10 @@ pub(crate) async fn make_all(
 ) -> Result<Vec<String>, CommandError> {
     let mut images: Vec<String> = Vec::new();
     for app in apps {
-        let same = apps.iter().zip(&images).find(|(other, _)| other.source == app.source && app.build_secrets().is_empty());
+        let same = apps
+            .iter()
+            .zip(&images)
+            .find(|(other, _)| other.source == app.source && app.build_secrets().is_empty());
         let image = match same {
             Some((_, image)) => image.clone(),
             None => make(global, spec, app, vault).await?,
@@ -81,7 +84,8 @@ pub(crate) async fn make(
         && facts["OCIv1"]["config"]["Labels"]["ennead"].is_string()
     {
         let message = format!("{}: {image} was built for another application", app.name);
-        return Err(CommandError::new(Exit::Usage, message).hint("to run the same code, give it the same `source`"));
+        return Err(CommandError::new(Exit::Usage, message)
+            .hint("to run the same code, give it the same `source`"));
     }
     refuse_volumes(app, &facts)?;
     let id = facts["FromImageID"].as_str().map(str::to_owned);
@@ -260,7 +264,8 @@ async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
     // Without the transport, the name could choose an archive on this machine, whose tags would replace other images.
     let name = format!("docker://{image}");
     let fetch = |policy| {
-        let fetch = Command::new("buildah").args(["pull", "--quiet", policy, &name]).deadline(PULL_MAX);
+        let fetch =
+            Command::new("buildah").args(["pull", "--quiet", policy, &name]).deadline(PULL_MAX);
         short_names(fetch, work.path())
     };
     let pulling = format!("pulling {image}");

@@ -20,8 +20,8 @@ pub(crate) mod routes;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
-pub(crate) mod traffic;
 pub(crate) mod tokens;
+pub(crate) mod traffic;
 pub(crate) mod versions;
 
 use ennead_model::{App, AppName};

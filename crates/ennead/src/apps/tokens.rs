@@ -15,7 +15,9 @@ impl TokenFiles {
     /// Finds those of a spec, whose folder is `project`.
     pub(crate) fn of(cloud: &CloudSpec, project: &Utf8Path) -> Self {
         let real = |source: &TokenSource| match source {
-            TokenSource::File(path) => Utf8Path::new(".").join(project).join(path).canonicalize_utf8().ok(),
+            TokenSource::File(path) => {
+                Utf8Path::new(".").join(project).join(path).canonicalize_utf8().ok()
+            }
             TokenSource::Env(_) | TokenSource::Lab => None,
         };
         Self([&cloud.token].into_iter().chain(&cloud.token_of_nodes).filter_map(real).collect())
@@ -28,8 +30,11 @@ impl TokenFiles {
 
     /// Fails if a real path that an application would get is one of them, or a folder that contains one.
     pub(super) fn refuse(&self, app: &App, path: &Utf8Path) -> Result<(), CommandError> {
-        let Some(token) = self.0.iter().find(|token| token.starts_with(path)) else { return Ok(()) };
+        let Some(token) = self.0.iter().find(|token| token.starts_with(path)) else {
+            return Ok(());
+        };
         let message = format!("{} could read the cloud's token in {token}", app.name);
-        Err(CommandError::new(Exit::Usage, message).hint("keep the token outside of every `source` and `files`, or use `token_env`"))
+        Err(CommandError::new(Exit::Usage, message)
+            .hint("keep the token outside of every `source` and `files`, or use `token_env`"))
     }
 }

@@ -30,7 +30,10 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
     let tokens = parsed.map(|spec| TokenFiles::of(&spec.cloud, &of_spec)).unwrap_or_default();
     // The project's author must not choose which of the operator's files end up in an application.
     let inside = |path: &str| {
-        base.join(path).canonicalize_utf8().ok().filter(|real| real.starts_with(&root) && !tokens.include(real))
+        base.join(path)
+            .canonicalize_utf8()
+            .ok()
+            .filter(|real| real.starts_with(&root) && !tokens.include(real))
     };
     let read = |path: &str| files::read_text(&inside(path).filter(|real| real.is_file())?).ok()?;
     let name = project_name(args, &root)?;

@@ -49,7 +49,9 @@ pub(crate) async fn carry_out(
     // Nodes keep copies of the audit log. Their addresses come from the cloud.
     session.observe_cloud().await?;
     let audit = session.begin_audit(&format!("drill {}", asked.repeat()), None).await?;
-    let report = rehearse(session, &ground, &options, tell, cancel).await;
+    let report = session
+        .keeping_primaries(Box::pin(rehearse(session, &ground, &options, tell, cancel)))
+        .await;
     let ended = audit.end(tally(report.as_ref().ok(), cancel.is_cancelled()), true).await;
     let report = report.map_err(|error| drill_error(&error, global))?;
     let folder = evidence::write(&given.evidence, &report).or_exit(Exit::Internal)?;

@@ -28,7 +28,7 @@ pub(crate) async fn audited(
     rehearsal: impl Future<Output = Result<bool, CommandError>>,
 ) -> Result<Exit, CommandError> {
     let audit = session.begin_audit(&format!("drill {}", drill.name), None).await?;
-    let done = rehearsal.await;
+    let done = session.keeping_primaries(rehearsal).await;
     let passed = matches!(done, Ok(true));
     let verdict = if passed { Verdict::Done } else { Verdict::Failed };
     let failed = u64::from(!passed);

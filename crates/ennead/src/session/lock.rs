@@ -124,7 +124,10 @@ impl Session {
         let nodes: Vec<NodeName> = nodes.map(|(_, node)| node).collect();
         // Connect in parallel, because a node that does not answer takes long.
         let hosts = join_all(nodes.iter().map(|node| self.pool.host(node))).await;
-        let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(home::CHANGE_LOCK).args([who, home::STAY_PATH]);
+        let hold = Command::new("sh")
+            .args(["-c", HOLD, "sh"])
+            .args(home::CHANGE_LOCK)
+            .args([who, home::STAY_PATH]);
         let mut held = Vec::new();
         for host in hosts.into_iter().flatten() {
             let Ok(mut talk) = host.spawn(&hold).await else { continue };

@@ -8,7 +8,11 @@ use crate::support::preset;
 
 pub(super) fn run() -> ExitCode {
     // `lab up` reads the spec, so it gets the one that the tutorial writes.
-    let mut checks = Checks::new(TestLab::with_options("tutorial", preset("starter"), &["--limits", "new-account"]));
+    let mut checks = Checks::new(TestLab::with_options(
+        "tutorial",
+        preset("starter"),
+        &["--limits", "new-account"],
+    ));
     checks.require("the base image is built", |_| {
         let made = Command::new(in_repository("scripts/base-images")).arg("python").status();
         assert!(made.unwrap().success());

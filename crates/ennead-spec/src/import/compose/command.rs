@@ -54,9 +54,15 @@ impl Compose<'_> {
         if is_remote(context) || !(self.project.contains)(context) {
             table.ask("`source` is not in the project's folder, and the Dockerfile can read all of it: make sure that it is the right one");
         }
-        let dockerfile = build["dockerfile"].as_str().filter(|path| path.contains("..") || path.starts_with('/'));
-        if dockerfile.is_some_and(|path| !(self.project.contains)(camino::Utf8Path::new(context).join(path).as_str())) {
-            table.ask("`dockerfile` is not in the project's folder: make sure that it is the right one");
+        let dockerfile = build["dockerfile"]
+            .as_str()
+            .filter(|path| path.contains("..") || path.starts_with('/'));
+        if dockerfile.is_some_and(|path| {
+            !(self.project.contains)(camino::Utf8Path::new(context).join(path).as_str())
+        }) {
+            table.ask(
+                "`dockerfile` is not in the project's folder: make sure that it is the right one",
+            );
         }
         let mut args = toml::Table::new();
         for (name, value) in entries(&build["args"]).map(|(name, value)| (name, text(value))) {
