@@ -126,7 +126,7 @@ mod tests {
         }
         for name in fleet("default").nodes.values().flat_map(|node| &node.components) {
             let runs = starter.running(name.as_str()).next().is_some();
-            assert!(runs || name.as_str() == "wireguard", "{name}");
+            assert!(runs || ["wireguard", "home"].contains(&name.as_str()), "{name}");
         }
     }
 

@@ -20,15 +20,12 @@ pub(crate) fn choose_home(
         fleet.running(component).filter(|node| node.site == *site).count()
     };
     let data = if fleet.running("postgres").next().is_some() { "postgres" } else { valkey::NAME };
-    let site = match named {
-        Some(name) => named_site(root, name, fleet, data)?,
-        None => {
-            let sites = root.section("sites")?;
-            fleet
-                .sites
-                .keys()
-                .max_by_key(|site| (count(data, site), Reverse(sites.offset_of(site.as_str()))))?
-        }
+    let site = if let Some(name) = named {
+        named_site(root, name, fleet, data)?
+    } else {
+        let sites = root.section("sites")?;
+        let rank = |site: &&SiteName| (count(data, site), Reverse(sites.offset_of(site.as_str())));
+        fleet.sites.keys().max_by_key(rank)?
     };
     let workers = count(kubelet::NAME, site);
     let takes_all = |promise: &Promise| match promise {

@@ -73,7 +73,6 @@ mod tests {
     use super::*;
 
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "a test makes its own link")]
     fn neither_a_link_nor_the_token_is_mounted() {
         let folder = ennead_host::MemoryFolder::make().unwrap();
         let project = folder.path();

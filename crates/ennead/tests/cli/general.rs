@@ -28,7 +28,7 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
     let refused = place.ennead(&["drill", "site-loss", "--site", "nowhere"]).expect_code(2);
     refused.expect_error("nowhere");
     let refused = place.ennead(&["drill", "site-loss", "--site", "ash"]).expect_code(6);
-    refused.expect_error("3 of 5 etcd voters");
+    refused.expect_error("4 of 5 etcd voters");
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn a_plan_for_an_empty_cloud_shows_everything_and_changes_nothing() {
         "cloud/network/crm-hil",
         "cloud/server/crm-svc-ash-2/create",
         "node/crm-app-hil-1/reach",
-        "node/crm-svc-hil-1/etcd",
+        "node/crm-svc-ash-2/etcd",
         "node/crm-ctrl-hil-1/haproxy",
         "node/crm-svc-hil-1/haproxy",
     ] {

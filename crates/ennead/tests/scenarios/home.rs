@@ -70,7 +70,7 @@ pub(super) fn run() -> ExitCode {
     checks.run("the standby serves when the home site has no worker", |lab| {
         let [home, away] = WORKERS;
         let standby = pods(lab, "api", away);
-        lab.place.ennead(&["lab", "fault", "freeze", home]).expect_code(0);
+        lab.place.ennead(&["lab", "fault", "freeze", "--servers", home]).expect_code(0);
         for address in lab.addresses() {
             wait_until("the standby answers", || answers(address, "api").is_superset(&standby));
         }

@@ -55,7 +55,10 @@ fn five_voters_and_two_confirmations_survive_any_two_servers() {
 #[test]
 fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
     let witness = |text: &str| {
-        let text = text.replace("\"crm-svc-ash-1\",\n]", "\"crm-witness\",\n]");
+        let text = text.replace(
+            "\"crm-svc-ash-1\",\n  \"crm-svc-ash-2\",\n]",
+            "\"crm-svc-hil-1\", \"crm-witness\"]",
+        );
         text + "[sites.fsn]\nlocation = \"fsn1\"\nprivate_prefix = \"10.3.0.0/24\"\n\
                 [nodes.crm-witness]\nsite = \"fsn\"\ntier = \"services\"\naddress = \"10.3.0.31\"\n"
     };
