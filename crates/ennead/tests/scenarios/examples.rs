@@ -50,8 +50,10 @@ fn deploy_all(lab: &TestLab) {
     for folder in std::fs::read_dir(in_repository("examples/apps")).unwrap() {
         let folder = folder.unwrap();
         if folder.path().is_dir() {
-            let place = lab.place.path().join(folder.file_name());
-            std::os::unix::fs::symlink(folder.path(), place).unwrap();
+            // A deploy follows no link out of the project.
+            let copied =
+                Command::new("cp").arg("-a").arg(folder.path()).arg(lab.place.path()).status();
+            assert!(copied.unwrap().success());
         }
     }
     lab.place.ennead(&["deploy"]).expect_code(0);

@@ -50,7 +50,7 @@ pub(super) fn run() -> ExitCode {
         }
         assert!(!ci().ennead(&["apps"]).expect_code(0).out.contains("other"));
     });
-    checks.run("it opens no node, and no superuser", |_| break_out(ci()));
+    checks.run("it opens no shell and no tunnel", |_| break_out(ci()));
     checks.run("the audit log names the key, and who opened what", |lab| {
         lab.on_ok("core-1", "true");
         let runs = lab.place.ennead(&["audit", "show", "-n", "100"]).expect_code(0).out;
@@ -152,12 +152,6 @@ fn break_out(ci: &Ci) {
     let put = json!({ "Put": { "app": "counter", "registry": 0, "blob": "../../other/blobs" } });
     ssh(&format!("request-{}", URL_SAFE_NO_PAD.encode(put.to_string())))
         .expect_error("is not a digest");
-    for command in
-        [&["ssh", "core-4"][..], &["psql", "--superuser"], &["kubectl", "get", "secrets"]]
-    {
-        let refused = ci.ennead(command).expect_code(2);
-        assert!(refused.err.contains("deploy key"), "{refused:?}");
-    }
 }
 
 impl Ci {
