@@ -88,7 +88,7 @@ impl TestLab {
     /// Runs SQL in the database `app` of a node, and returns the rows.
     #[track_caller]
     pub(super) fn sql_on(&self, node: &str, text: &str) -> String {
-        self.on_ok(node, &format!("cd /; runuser -u postgres -- psql -qAt -d app -c \"{text}\""))
+        self.on_ok(node, &format!("cd /; PGOPTIONS=--search_path=public runuser -u postgres -- psql -qAt -d app -c \"{text}\""))
     }
 
     /// Breaks a node with a command, and closes its SSH connections. The node itself runs `remedy` as soon as the
