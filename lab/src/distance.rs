@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use ennead_model::Catalogue;
+use ennead_model::catalogue::RoundTrip;
 use serde::{Deserialize, Serialize};
 
 /// The distance between two locations, the same in both directions.
@@ -75,14 +77,14 @@ impl Distances {
     /// # Errors
     /// A sentence about the invalid part.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let real = |(one, other, round_trip_ms): (&str, &str, u32)| Distance {
-            between: [one.to_owned(), other.to_owned()],
-            ms: f64::from(round_trip_ms) / 2.0,
+        let real = |trip: &RoundTrip| Distance {
+            between: trip.between.clone(),
+            ms: f64::from(trip.ms) / 2.0,
             jitter_ms: 0.0,
             loss_percent: 0.0,
         };
         match text {
-            "real" => Ok(Self(ennead_model::distance::ROUND_TRIPS_MS.map(real).to_vec())),
+            "real" => Ok(Self(Catalogue::embedded().round_trips.iter().map(real).collect())),
             one => Ok(Self(vec![Distance::parse(one)?])),
         }
     }

@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
-use ennead_model::distance::ROUND_TRIPS_MS;
+use ennead_model::Catalogue;
 use serde_json::Value;
 
 /// Options of `cargo xtask bench distance`.
@@ -34,8 +34,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let signed_in = ennead(options, &["exec", "crm-api", "--", "python", "-c", SIGN_IN])?;
     let (cookie, account) =
         signed_in.trim().split_once(' ').context("the CRM has no sample data")?;
-    let none: Vec<String> =
-        ROUND_TRIPS_MS.map(|(one, other, _)| format!("--distance={one}:{other}=0ms")).into();
+    let pairs = Catalogue::embedded().round_trips.iter().map(|trip| trip.between.join(":"));
+    let none: Vec<String> = pairs.map(|pair| format!("--distance={pair}=0ms")).collect();
     let entries = entries(options)?;
     println!("| entry | distance | p50 | p95 |\n|---|---|---|---|");
     for (name, distances) in [("none", none), ("real", vec!["--distance=real".to_owned()])] {

@@ -56,6 +56,14 @@ pub struct CatalogueServerType {
     pub included_traffic_tb: BTreeMap<String, Option<f64>>,
 }
 
+/// How long a packet takes from one location to another and back.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct RoundTrip {
+    /// The locations' names.
+    pub between: [String; 2],
+    pub ms: u32,
+}
+
 /// A system image.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct CatalogueImage {
@@ -91,6 +99,8 @@ pub struct Catalogue {
     /// Prices of everything except servers.
     pub other_prices_usd_net: OtherPrices,
     pub locations: Vec<CatalogueLocation>,
+    /// Not every pair of locations has one.
+    pub round_trips: Vec<RoundTrip>,
     pub server_types: Vec<CatalogueServerType>,
     pub images: Vec<CatalogueImage>,
 }
@@ -105,6 +115,16 @@ impl Catalogue {
 
     pub fn location(&self, name: &str) -> Option<&CatalogueLocation> {
         self.locations.iter().find(|location| location.name == name)
+    }
+
+    /// Returns the round trip between two locations in milliseconds: 0 within one, and `None` if it is not known.
+    pub fn round_trip_ms(&self, one: &str, other: &str) -> Option<u32> {
+        if one == other {
+            return Some(0);
+        }
+        let is_pair =
+            |trip: &&RoundTrip| trip.between == [one, other] || trip.between == [other, one];
+        self.round_trips.iter().find(is_pair).map(|trip| trip.ms)
     }
 
     pub fn server_type(&self, name: &str) -> Option<&CatalogueServerType> {
@@ -142,6 +162,9 @@ mod tests {
             for location in &server_type.locations {
                 assert!(parsed.location(location).is_some(), "{location}");
             }
+        }
+        for location in parsed.round_trips.iter().flat_map(|trip| &trip.between) {
+            assert!(parsed.location(location).is_some(), "{location}");
         }
         // The size that karpenter-provider-hetzner reports for such a server. Not measured here.
         assert!(parsed.server_type("ccx23").unwrap().memory_bytes() < 15_613 << 20);

@@ -8,7 +8,6 @@ pub mod bucket;
 pub mod catalogue;
 pub mod cloud;
 pub mod digest;
-pub mod distance;
 pub mod entry;
 pub mod finding;
 pub mod fleet;

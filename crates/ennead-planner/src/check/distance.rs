@@ -1,8 +1,7 @@
 //! Says what the distance between the sites costs.
 
 use ennead_components::Context;
-use ennead_model::distance::round_trip_ms;
-use ennead_model::{Finding, Fleet, SiteName};
+use ennead_model::{Catalogue, Finding, Fleet, SiteName};
 
 /// Returns a note for each site with the time that a query and a commit take from there, without the work itself.
 pub(super) fn check_distance(context: &Context<'_>) -> Vec<Finding> {
@@ -42,7 +41,8 @@ fn commit_ms(context: &Context<'_>, home: &SiteName) -> Option<u32> {
 }
 
 fn between(fleet: &Fleet, one: &SiteName, other: &SiteName) -> Option<u32> {
-    round_trip_ms(&fleet.sites.get(one)?.location, &fleet.sites.get(other)?.location)
+    Catalogue::embedded()
+        .round_trip_ms(&fleet.sites.get(one)?.location, &fleet.sites.get(other)?.location)
 }
 
 fn time(ms: Option<u32>) -> String {

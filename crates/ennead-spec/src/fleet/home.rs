@@ -67,32 +67,39 @@ fn named_site<'f>(
 
 #[cfg(test)]
 mod tests {
-    fn parse(text: &str) -> crate::Parsed {
-        crate::parse_spec(text, ennead_model::Catalogue::embedded())
-    }
+    use std::fmt::Write as _;
 
-    fn home(text: &str) -> (String, bool) {
-        let home = parse(text).spec.unwrap().fleet.home.unwrap();
-        (home.site.to_string(), home.needs_standby)
+    /// Parses a spec with a database and a worker on each node. West comes first in the text, but not in the alphabet.
+    fn parse(platform: &str, [west, east]: [u8; 2]) -> crate::Parsed {
+        let mut text = format!(
+            "format_version = 1\n[platform]\nname = 'shop'\npromises = ['any-one-server']\n{platform}\n\
+             [tiers.all]\nserver_type = 'cx33'\ncomponents = ['etcd', 'postgres', 'kubelet']\n"
+        );
+        for (site, location, network, nodes) in
+            [("west", "fsn1", 1, west), ("east", "hel1", 2, east)]
+        {
+            writeln!(
+                text,
+                "[sites.{site}]\nlocation = '{location}'\nprivate_prefix = '10.{network}.0.0/24'"
+            )
+            .unwrap();
+            for node in 1..=nodes {
+                writeln!(text, "[nodes.{site}-{node}]\nsite = '{site}'\ntier = 'all'\naddress = '10.{network}.0.1{node}'").unwrap();
+            }
+        }
+        crate::parse_spec(&text, ennead_model::Catalogue::embedded())
     }
 
     #[test]
     fn the_home_site_has_the_most_databases_and_a_standby_where_promised() {
-        let crm = include_str!("../../../../examples/crm.toml");
-        assert_eq!(home(crm), ("ash".to_owned(), false));
-        assert_eq!(
-            home(include_str!("../../../../examples/compact.toml")),
-            ("ash".to_owned(), true)
-        );
-        let named =
-            |site: &str| crm.replace("[platform]", &format!("[platform]\nhome_site = {site:?}"));
-        assert_eq!(home(&named("hil")), ("hil".to_owned(), true));
-        assert!(parse(&named("ahs")).findings.iter().any(|it| it.code == "home-site"));
-        // One database in each site: Hillsboro comes first in the text, but not in the alphabet.
-        let tie = crm.replace(
-            "[nodes.crm-ctrl-ash-2]",
-            "[nodes.crm-ctrl-ash-2]\nremove = [\"postgres\", \"pgbouncer\"]",
-        );
-        assert_eq!(home(&tie).0, "hil");
+        let home = |platform, nodes| {
+            let home = parse(platform, nodes).spec.unwrap().fleet.home.unwrap();
+            (home.site.to_string(), home.needs_standby)
+        };
+        assert_eq!(home("", [1, 2]), ("east".to_owned(), false));
+        assert_eq!(home("", [1, 1]), ("west".to_owned(), true));
+        assert_eq!(home("home_site = 'west'", [1, 2]), ("west".to_owned(), true));
+        let misspelt = parse("home_site = 'wets'", [1, 2]);
+        assert!(misspelt.findings.iter().any(|finding| finding.code == "home-site"));
     }
 }

@@ -9,7 +9,7 @@ use ennead_model::Catalogue;
 use super::{ANY, all_tables, listed_tables, page, schema};
 use crate::{Spec, parse_spec, preset};
 
-/// With the preset `compact`, this has every table of `keys.txt`, and makes the parser ask for every key.
+/// With the preset `starter`, this has every table of `keys.txt`, and makes the parser ask for every key.
 const OTHER_TABLES: &str = r#"
 [operator]
 [apps.a]
@@ -21,7 +21,7 @@ host = "b.example.com"
 node_port = 30080
 [buckets.c]
 [volumes.d]
-node = "crm-app-hil-1"
+node = "starter-app-1"
 size_gb = 10
 [supabase]
 host = "e.example.com"
@@ -43,7 +43,7 @@ fn join(table: &str, key: &str) -> String {
 }
 
 fn full_spec() -> String {
-    [preset("compact").unwrap().text, OTHER_TABLES].concat()
+    [preset("starter").unwrap().text, OTHER_TABLES].concat()
 }
 
 fn parse(text: &str) -> Spec {
