@@ -2,6 +2,7 @@
 //!
 //! It is an HTTP proxy for `apt` that only downloads, and only from Debian. `apt` verifies the signatures.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
@@ -12,27 +13,32 @@ use axum::http::header::{IF_MODIFIED_SINCE, IF_RANGE, RANGE};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
+use camino::Utf8Path;
+use ennead_host::{HostError, files};
 
 /// The usual port of proxies for `apt`.
 pub const PORT: u16 = 3142;
 
-/// The hosts in the `sources.list` of the servers' image.
-pub const DEBIAN: [&str; 2] = ["deb.debian.org", "security.debian.org"];
+/// Returns the hosts in the `sources.list` of an image. A server's own copy of that file must not decide what it can reach.
+pub(crate) fn hosts(image: &Utf8Path) -> Result<BTreeSet<String>, HostError> {
+    let sources = files::read_text(&image.join("etc/apt/sources.list"))?.unwrap_or_default();
+    let host = |word: &str| Some(word.strip_prefix("http://")?.split('/').next()?.to_owned());
+    let lines = sources.lines().filter(|line| line.starts_with("deb "));
+    Ok(lines.flat_map(str::split_whitespace).filter_map(host).collect())
+}
 
-/// Returns the settings with which `apt` uses the proxy at an address.
-pub fn apt_settings(address: IpAddr) -> String {
-    DEBIAN
-        .map(|host| format!("Acquire::http::Proxy::{host} \"http://{address}:{PORT}\";\n"))
-        .concat()
+/// Returns the settings with which `apt` uses the proxy at an address for these hosts.
+pub(crate) fn apt_settings(hosts: &BTreeSet<String>, address: IpAddr) -> String {
+    let line = |host| format!("Acquire::http::Proxy::{host} \"http://{address}:{PORT}\";\n");
+    hosts.iter().map(line).collect()
 }
 
 /// Returns a proxy for these hosts. One that is not at port 80 includes its port.
-pub fn router(hosts: &[&str]) -> Router {
-    let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
+pub(crate) fn router(hosts: BTreeSet<String>) -> Router {
     Router::new().fallback(get(download)).with_state(hosts)
 }
 
-async fn download(State(hosts): State<Vec<String>>, uri: Uri, headers: HeaderMap) -> Response {
+async fn download(State(hosts): State<BTreeSet<String>>, uri: Uri, headers: HeaderMap) -> Response {
     static CLIENT: LazyLock<reqwest::Client> = LazyLock::new(reqwest::Client::new);
     let wanted = uri.authority().map(axum::http::uri::Authority::as_str);
     let Some(host) = hosts.iter().find(|host| Some(host.as_str()) == wanted) else {
@@ -66,7 +72,10 @@ mod tests {
         drop(rustls::crypto::ring::default_provider().install_default());
         let site = || Router::new().route("/a.deb", axum::routing::any(async || "package"));
         let (debian, other) = (serve(site()).await, serve(site()).await);
-        let proxy = reqwest::Proxy::http(format!("http://{}", serve(router(&[&debian])).await));
+        let proxy = reqwest::Proxy::http(format!(
+            "http://{}",
+            serve(router([debian.clone()].into())).await
+        ));
         let client = reqwest::Client::builder().proxy(proxy.unwrap()).build().unwrap();
         let get = async |host: &str, path: &str| {
             client.get(format!("http://{host}{path}")).send().await.unwrap()

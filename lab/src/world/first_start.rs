@@ -6,6 +6,7 @@ use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_model::sha256_hex;
 
 use crate::image::CLOUD_INIT_OFF;
+use crate::mirror;
 
 use super::Password;
 use super::cause::Cause;
@@ -62,7 +63,8 @@ pub(crate) fn before_every_start(
     services: std::net::IpAddr,
 ) -> Result<(), Cause> {
     put(root, "/etc/resolv.conf", format!("nameserver {services}\n"), 0o644)?;
-    put(root, "/etc/apt/apt.conf.d/01lab-mirror", crate::mirror::apt_settings(services), 0o644)?;
+    let proxy = mirror::apt_settings(&mirror::hosts(&record.image)?, services);
+    put(root, "/etc/apt/apt.conf.d/01lab-mirror", proxy, 0o644)?;
     let seed = &record.seed;
     // Without its template, cloud-init leaves the file alone.
     if let Ok(template) = read(root, "etc/cloud/templates/hosts.debian.tmpl")

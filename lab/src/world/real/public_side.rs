@@ -44,7 +44,7 @@ pub(super) async fn serve_mirror(
 ) -> Result<impl Future<Output = std::io::Result<()>> + use<>, Cause> {
     let listener = tokio::net::TcpListener::from_std(listen(place, mirror::PORT).await?);
     let listener = listener.map_err(|error| Cause::of(&error))?;
-    Ok(axum::serve(listener, mirror::router(&mirror::DEBIAN)).into_future())
+    Ok(axum::serve(listener, mirror::router(mirror::hosts(&place.image)?)).into_future())
 }
 
 pub(super) async fn listen_for_api(place: &LabPlace) -> Result<TcpListener, Cause> {
