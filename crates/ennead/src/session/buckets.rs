@@ -1,4 +1,4 @@
-//! Buckets in the lab, whose S3 server stands in for every provider.
+//! Buckets in the lab. Its S3 server serves them all, whichever provider the spec names.
 
 use std::net::Ipv4Addr;
 

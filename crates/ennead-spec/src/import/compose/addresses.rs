@@ -6,7 +6,7 @@ use super::Compose;
 use super::service::{Kind, Service};
 use super::template::plain;
 
-/// What stands before a host name without a port.
+/// Prefixes that mark the next word as a host name, even without a port.
 const LEADS: [&str; 9] =
     ["//", "@", "/dev/tcp/", "host=", "server=", "host ", "-h ", "-z ", "host:"];
 
