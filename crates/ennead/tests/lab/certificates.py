@@ -116,7 +116,8 @@ threading.Thread(target=serve_names, daemon=True).start()
 for address, application in [(("127.0.0.1", 8000), Cloud), ((ELSEWHERE, 80), Application)]:
     threading.Thread(target=Server(address, application).serve_forever, daemon=True).start()
 etcd = "etcd --data-dir /srv/etcd --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379 --cert-file /srv/leaf.pem --key-file /srv/leaf.key --trusted-ca-file /srv/ca.pem --client-cert-auth --log-level error"
-environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "SSL_CERT_FILE": "/srv/ca.pem"}
+# By default, pebble rejects one good nonce in twenty at random. Three in a row delay an order by 15 minutes.
+environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "SSL_CERT_FILE": "/srv/ca.pem"}
 for program in [etcd, "pebble -config /srv/pebble.json -dnsserver 127.0.0.1:53", "ennead node entry --config /srv/entry.toml"]:
     subprocess.Popen(program.split(), env=environment, stdout=open("/srv/log", "a"), stderr=subprocess.STDOUT)
 issued = {"shop.example.com", "www.example.org", "*.example.org", "example.org"}
