@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_components::postgres;
-use ennead_host::clock::pause_for;
+use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::{Command, environment, terminal};
 use ennead_model::{NodeName, sha256_hex};
 use ennead_spec::vault::random_password;
@@ -16,6 +16,7 @@ use crate::exit_code::Exit;
 use crate::platform::database::{limits, primary, query, role_of, run_script};
 use crate::platform::import::{Job, UNSUBSCRIBE, loader};
 use crate::platform::operation::confirm;
+use crate::progress::tell_while;
 use crate::session::Session;
 use crate::ui;
 
@@ -24,6 +25,8 @@ const TUNNEL_LIFE: &str = "8 hours";
 /// How often a tunnel checks that its node is the primary, and how long the answer may take.
 const TUNNEL_CHECK: Duration = Duration::from_secs(2);
 const TUNNEL_SILENCE: Duration = Duration::from_secs(20);
+/// Longer than a failover takes without a guard.
+const NEXT_PRIMARY_MAX: Duration = Duration::from_mins(1);
 
 pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
     let sql = "SELECT datname, pg_get_userbyid(datdba), pg_size_pretty(pg_database_size(oid)), coalesce(datlocale, datcollate) \
@@ -142,17 +145,25 @@ pub(super) async fn tunnel(session: &Session, name: &str, write: bool) -> Result
         () = while_primary(session, &node) => true,
     };
     forward.close().await;
-    let close = async {
+    let close = async || {
         let script = include_str!("close-tunnels.sql");
         run_script(session, &primary(session).await?, &variables, script).await
     };
-    let closed = close.await;
     if is_lost {
+        // The next primary may not be there yet.
+        let closed = wait_until(NEXT_PRIMARY_MAX, TUNNEL_CHECK, || async {
+            close().await.map_err(|error| error.message)
+        });
+        if let Err(late) =
+            tell_while("waiting for a primary, to remove the tunnel's role", closed).await
+        {
+            ui::say(format!("The role {role} stays until it expires: {}", late.last_seen));
+        }
         let message =
             format!("the tunnel has ended, because {node} no longer answers as the primary");
         return Err(CommandError::new(Exit::ApplyFailed, message).hint("open a new one"));
     }
-    closed
+    close().await
 }
 
 /// Returns once a node is not the primary, or does not answer. A tunnel to a replica would show old rows.
