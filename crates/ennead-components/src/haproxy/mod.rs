@@ -17,6 +17,8 @@ use crate::Component;
 pub(crate) const NAME: &str = "haproxy";
 /// Its runtime socket.
 pub const SOCKET: &str = "/run/haproxy/admin.sock";
+/// A Lua script for other instances of HAProxy, in place of `on-marked-down shutdown-sessions`.
+pub(crate) const CUT_SESSIONS: &str = include_str!("templates/cut-sessions.lua");
 
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "disks", "postgres", "pgbouncer"],

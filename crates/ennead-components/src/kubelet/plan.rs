@@ -14,6 +14,7 @@ use crate::action::{
     unit_off,
 };
 use crate::artifact::KUBE;
+use crate::haproxy::CUT_SESSIONS;
 use crate::kubernetes::k3s::JOIN_PORT;
 use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -386,6 +387,7 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         script(&path("fit-machine"), include_str!("templates/fit-machine")),
         file(&path("kube-proxy.yaml"), render(&ProxyConfig { pods: cluster_prefix() })),
         file(&path("Corefile"), render(&Names { address, local })),
+        file(&path("cut-sessions.lua"), CUT_SESSIONS),
         file(&path("kube-api.cfg"), render(&balancer)),
         file(&format!("{IMAGES_DIRECTORY}/hosts.toml"), render(&images)),
         file("/etc/containerd/config.toml", include_str!("templates/containerd.toml")),
@@ -427,7 +429,7 @@ fn units(is_k3s: bool) -> Vec<NodeAction> {
         ["/etc/containerd/config.toml", "/etc/systemd/system/containerd.service.d/ennead.conf"];
     let mut units = vec![
         of("kube-pods", &["pods.ip", "pods.fdb", "pods.nft"], None),
-        of("kube-api", &["kube-api.cfg"], Some(METRICS)),
+        of("kube-api", &["kube-api.cfg", "cut-sessions.lua"], Some(METRICS)),
         unit("containerd.service", OnChange::Restart, &containerd.map(Into::into)),
     ];
     if !is_k3s {

@@ -7,6 +7,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::{HOLD_PORT, NAME, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, USER, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
+use crate::haproxy::CUT_SESSIONS;
 use crate::kubelet::PODS_ADDRESS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{self, Shares};
@@ -16,6 +17,7 @@ use crate::{Context, Declaration, Peers, Priority, SecretRequest, Usage, pgbounc
 const CONFIG_PATH: &str = "/etc/ennead-pooler/pgbouncer.ini";
 const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
 const ROUTE_PATH: &str = "/etc/ennead-pooler/route.cfg";
+const CUT_PATH: &str = "/etc/ennead-pooler/cut-sessions.lua";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
 const KEY_PATH: &str = "/etc/ennead-pooler/pooler.pem.key";
 /// The port on loopback that leads to the primary.
@@ -79,6 +81,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
     vec![
         file(CONFIG_PATH, config(context)),
         secret_file(USERS_PATH, users, "root", USER),
+        file(CUT_PATH, CUT_SESSIONS),
         file(ROUTE_PATH, render(&route)),
         script("/etc/ennead-pooler/console", console),
         script("/etc/ennead-pooler/hold", render(&Hold)),
@@ -103,7 +106,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let mut units: Vec<_> = unused.map(|it| unit_off(&format!("{it}.service"))).collect();
     let own = [
         unit("ennead-pooler-hold.socket", OnChange::Nothing, &[]),
-        of("-route", &[ROUTE_PATH]),
+        of("-route", &[ROUTE_PATH, CUT_PATH]),
         of("", &[CONFIG_PATH, USERS_PATH]),
     ];
     units.extend(own);

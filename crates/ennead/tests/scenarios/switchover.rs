@@ -146,7 +146,8 @@ fn cut_sessions(lab: &TestLab, command: &[&str]) {
     lab.place.ennead(command).expect_code(0);
     let long = lab.on_ok(WORKER, "cat /root/long");
     assert!(long.ends_with("cut\n"), "{long}");
-    finish(lab, "sessions", "touch /root/stop");
+    lab.on_ok(WORKER, "touch /root/stop");
+    wait_until("no client hangs", || lab.on(WORKER, "systemctl is-active sessions").code != 0);
     let short = lab.on_ok(WORKER, "cat /root/short");
     // Only the one that the old primary had already accepted may fail.
     let failures =
