@@ -67,6 +67,15 @@ pub(crate) fn unmount_below(folder: &Utf8Path) -> Result<(), Cause> {
     Ok(())
 }
 
+/// Ends the copies of a former mount in private mount namespaces, such as any `unshare --mount` makes. Unmounts do not
+/// reach them, but removing the mount point does. Source: `mount_namespaces(7)`, "Restrictions on mount namespaces".
+pub(crate) fn unmount_copies(point: &Utf8Path) -> Result<(), Cause> {
+    if rustix::fs::rmdir(point.as_str()).is_ok() {
+        files::make_directory(point)?;
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

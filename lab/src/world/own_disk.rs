@@ -82,6 +82,8 @@ pub(crate) async fn mount(place: &ServerPlace) -> Result<(), Cause> {
 pub(crate) async fn put_away(place: &ServerPlace) -> Result<(), Cause> {
     loops::end_limits(&place.own_disk())?;
     mounts::unmount_below(&place.folder)?;
+    mounts::unmount_copies(&place.root())?;
+    mounts::unmount_copies(&place.own_mount())?;
     loops::release(&place.own_disk()).await
 }
 

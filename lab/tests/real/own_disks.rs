@@ -2,6 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot continue fails")]
 
+use std::process::Stdio;
+
+use tokio::io::AsyncReadExt as _;
+
 use crate::support::{TestLab, count};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_lab::lifecycle::census;
@@ -61,7 +65,18 @@ async fn a_disk_has_the_size_of_its_type_and_exists_as_long_as_its_server() {
         assert_eq!(world.running().await.unwrap(), [1]);
         let running = world.create_image(40, 1).await.unwrap();
         assert!((1_000..1 << 30).contains(&running), "{running} bytes");
+        // Another program on this machine has a private copy of all mounts.
+        #[expect(clippy::disallowed_methods, reason = "it has to run beside the test")]
+        let mut stranger = tokio::process::Command::new("unshare")
+            .args(["--mount", "sh", "-c", "echo; exec cat"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        stranger.stdout.as_mut().unwrap().read_u8().await.unwrap();
         world.power_off(1).await.unwrap();
+        drop(stranger);
         assert_eq!(mounts_and_loops(&lab).await, (0, 0));
         world.create_image(41, 1).await.unwrap();
         assert_eq!(mounts_and_loops(&lab).await, (0, 0));
