@@ -1,5 +1,6 @@
 //! Drills of applications: a worker loses power, or versions and workers change, while users send requests.
 
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -24,6 +25,8 @@ use crate::ui;
 
 /// First pause between two checks of the pods while their times are measured. It grows to 0.4 s.
 const PODS_EVERY: Duration = Duration::from_millis(50);
+/// Replicas are spread 30 s after their worker is back, and then have to start.
+const SPREAD_MAX: Duration = Duration::from_mins(2);
 
 /// The disruption.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +61,9 @@ pub(crate) async fn run(
     let app = app_with_users(&session, app)?;
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
+    if scenario == Scenario::NodeLoss {
+        wait_for_spread(&session, app).await?;
+    }
     let address = session.public_address().await?;
     let rehearsal = Box::pin(rehearse(&session, global, app, address, scenario));
     audited(&session, scenario.drill(), rehearsal).await
@@ -76,6 +82,27 @@ pub(super) fn app_with_users<'s>(
         CommandError::new(Exit::Usage, "the spec has no application that users can reach")
             .hint("add `host` or `path` to one of [apps]")
     })
+}
+
+/// Waits until an application's replicas are not all on one worker, as they can be for a while after another was lost.
+async fn wait_for_spread(session: &Session, app: &App) -> Result<(), CommandError> {
+    if app.replicas < 2 || session.spec().fleet.running("kubelet").count() < 2 {
+        return Ok(());
+    }
+    let cluster = Cluster::open(session).await?;
+    let selector = format!("app={}", app.name);
+    let look = || async {
+        let pods = cluster.get(&[Kind::Pod], &selector).await.map_err(|error| error.message)?;
+        let nodes: BTreeSet<&str> = pods.nodes_of_ready_pods().collect();
+        let message = format!("all ready replicas of {} are on one worker", app.name);
+        if nodes.len() == 1 { Err(message) } else { Ok(()) }
+    };
+    let waiting = wait_until(SPREAD_MAX, Duration::from_secs(1), look);
+    // If they stay there, the drill shows what that costs.
+    if let Err(late) = tell_while("waiting for replicas on several workers", waiting).await {
+        say_with_time(late.last_seen);
+    }
+    Ok(())
 }
 
 async fn rehearse(
