@@ -153,6 +153,9 @@ pub struct Fleet {
     /// Applications on Kubernetes.
     #[serde(default)]
     pub apps: BTreeMap<AppName, App>,
+    /// The folder that Supabase's CLI made, relative to the spec's folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub supabase_project: Option<String>,
     /// Buckets for applications and backups.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub buckets: BTreeMap<BucketName, Bucket>,

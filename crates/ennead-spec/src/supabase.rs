@@ -58,13 +58,15 @@ pub(crate) fn complete<'t>(table: &mut DeTable<'t>, with: DeTable<'t>) {
     }
 }
 
-/// Reads the table itself. Reports mistakes as findings.
-pub(crate) fn read_supabase(section: &Section<'_, '_>) {
+/// Reads the table itself, and returns the project's folder. Reports mistakes as findings.
+pub(crate) fn read_supabase(section: &Section<'_, '_>) -> Option<String> {
     if let Some(host) = section.required_text("host", "api.example.com") {
         // Only reports mistakes: the applications already have the name.
         drop(read_name(section, "host", host));
     }
+    let project = section.text("project").map(str::to_owned);
     section.finish();
+    project
 }
 
 #[cfg(test)]
