@@ -10,15 +10,40 @@ pub const REST: &str = "supabase-rest";
 pub const DATABASE: &str = "supabase";
 /// The prefix of the names of Supabase's secrets.
 pub const PREFIX: &str = "supabase-";
-/// The secret that signs the tokens of users and the keys of clients.
+/// The secret that signs the keys of clients.
 pub const JWT_SECRET: &str = "supabase-jwt-secret";
 /// Roles for which clients have a key: the public one, and one with all rights.
 pub const KEY_ROLES: [&str; 2] = ["anon", "service_role"];
+/// The secret from which the keys that sign users' tokens are derived.
+pub const SIGNING_KEY: &str = "supabase-signing-key";
+/// The public keys that verify users' tokens, as a JWKS.
+pub const JWKS: &str = "jwks";
+/// The same with [`JWT_SECRET`], for services that verify the keys of clients too.
+pub const JWKS_WITH_SECRET: &str = "jwks-with-secret";
+/// The keys for the service that signs users' tokens, as a list of JWKs.
+pub const PRIVATE_KEYS: &str = "private-keys";
 
 /// Returns the secret that signs keys, for components that use a key.
 pub fn jwt_secret() -> SecretRequest {
     let purpose = "signs the keys of Supabase and the tokens of its users";
     SecretRequest { name: JWT_SECRET.to_owned(), purpose: purpose.to_owned() }
+}
+
+/// Returns the secrets from which the key of a role, or a set of keys, is derived.
+pub(crate) fn secrets_of_key(name: &str) -> Vec<SecretRequest> {
+    let mut secrets = vec![jwt_secret()];
+    if !KEY_ROLES.contains(&name) {
+        let purpose = "signs the tokens of Supabase's users".to_owned();
+        secrets.push(SecretRequest { name: SIGNING_KEY.to_owned(), purpose });
+    }
+    secrets
+}
+
+/// Returns whether an application may refer to the key of a role, or to a set of keys.
+pub fn may_have_key(app: &str, name: &str) -> bool {
+    KEY_ROLES.contains(&name)
+        || name == JWKS
+        || (app.starts_with(PREFIX) && [JWKS_WITH_SECRET, PRIVATE_KEYS].contains(&name))
 }
 
 /// Returns the reference to the key of a role.

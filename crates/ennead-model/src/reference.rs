@@ -22,7 +22,7 @@ pub enum RefKind {
     OtherSecret,
     /// The SCRAM-SHA-256 verifier of one of PgBouncer's passwords, as PostgreSQL stores it: `@{scram:postgres-app}`.
     Scram,
-    /// The API key of a Supabase role: `@{supabase-key:anon}`.
+    /// The API key of a Supabase role, or a set of keys for users' tokens: `@{supabase-key:anon}`, `@{supabase-key:jwks}`.
     SupabaseKey,
     /// The platform's certificate authority as PEM, or both while one replaces the other: `@{ca:platform}`.
     Ca,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::kubernetes::apps::{DATABASE_URL, DIRECT_URL, migration_role};
 use ennead_components::postgres::is_reserved;
-use ennead_components::supabase::KEY_ROLES;
+use ennead_components::supabase::may_have_key;
 use ennead_components::vpn::gateways;
 use ennead_model::reference::references;
 use ennead_model::{
@@ -236,7 +236,7 @@ fn check_variables(table: &Section<'_, '_>, app: &App) {
 fn check_references(table: &Section<'_, '_>, app: &App) {
     let is_good = |it: &Ref| match it.kind {
         RefKind::Secret => !it.name.is_empty(),
-        RefKind::SupabaseKey => KEY_ROLES.contains(&it.name.as_str()),
+        RefKind::SupabaseKey => may_have_key(app.name.as_str(), &it.name),
         _ => false,
     };
     for (name, value) in &app.environment {

@@ -123,8 +123,8 @@ pub(super) fn secret_requests(context: &Context<'_>) -> Vec<SecretRequest> {
 /// Returns the secrets that a value in the environment refers to.
 fn of_value(value: &str) -> Vec<SecretRequest> {
     let request = |it: &Ref| match it.kind {
-        RefKind::SupabaseKey => supabase::jwt_secret(),
-        _ if it.name == supabase::JWT_SECRET => supabase::jwt_secret(),
+        RefKind::SupabaseKey => supabase::secrets_of_key(&it.name),
+        _ if it.name == supabase::JWT_SECRET => vec![supabase::jwt_secret()],
         // Inside a longer value, such as a URL, special characters could have another meaning, so they are not allowed.
         _ if value.len() > it.to_string().len() => {
             let purpose = if it.name.starts_with(supabase::PREFIX) {
@@ -132,14 +132,14 @@ fn of_value(value: &str) -> Vec<SecretRequest> {
             } else {
                 format!("in values of applications; {SET_BY_YOU}")
             };
-            SecretRequest { name: it.name.clone(), purpose }
+            vec![SecretRequest { name: it.name.clone(), purpose }]
         }
-        _ => SecretRequest {
+        _ => vec![SecretRequest {
             name: it.name.clone(),
             purpose: format!("a value of applications; {UNTIL_SET}"),
-        },
+        }],
     };
-    references(value).unwrap_or_default().iter().map(request).collect()
+    references(value).unwrap_or_default().iter().flat_map(request).collect()
 }
 
 /// Returns the environment variables that the platform sets for an application. `secret` returns a secret from the

@@ -52,7 +52,10 @@ fn may_name(app: &App, secret: &str) -> bool {
 
 /// Returns the secrets that the platform makes for its components, databases and caches, each with its owner.
 fn of_platform(context: &Context<'_>) -> BTreeMap<String, String> {
-    let mut owners = BTreeMap::from([(supabase::JWT_SECRET.to_owned(), "Supabase".to_owned())]);
+    let mut owners = BTreeMap::from(
+        [supabase::JWT_SECRET, supabase::SIGNING_KEY]
+            .map(|name| (name.to_owned(), "Supabase".to_owned())),
+    );
     let fleet = Fleet { apps: BTreeMap::new(), ..context.fleet.clone() };
     let without_apps = Context { fleet: &fleet, ..*context };
     for component in ALL {

@@ -54,6 +54,9 @@ pub(super) struct Password {
     /// The value that servers accept too, while the authority is being replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) other: Option<Secret>,
+    /// Earlier values, the newest first. Only Supabase's signing key has any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) earlier: Vec<Secret>,
 }
 
 /// A certificate authority of the platform.

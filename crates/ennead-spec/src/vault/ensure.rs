@@ -17,7 +17,8 @@ impl Vault {
     /// be saved.
     pub fn ensure(&mut self, wanted: &Wanted, now: Timestamp) -> Result<bool, VaultError> {
         let made = self.ensure_present(wanted, now)?;
-        Ok(self.renew(wanted, now)? || made)
+        let forgot = self.forget_previous_signing_key(now);
+        Ok(self.renew(wanted, now)? || made || forgot)
     }
 
     /// Creates what is missing, but does not change what exists: for read-only commands, which then see the
@@ -37,7 +38,8 @@ impl Vault {
                 None => {
                     let value = Secret::new(random_text());
                     let (purpose, since) = (purpose.clone(), Some(now));
-                    let password = Password { purpose, value, since, other: None };
+                    let password =
+                        Password { purpose, value, since, other: None, earlier: Vec::new() };
                     self.secrets.insert(name.clone(), password);
                 }
             }

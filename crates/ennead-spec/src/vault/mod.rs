@@ -22,6 +22,7 @@ mod resolve;
 mod rotate;
 mod sealed;
 mod secrets;
+mod supabase;
 mod texts;
 mod trust;
 mod wanted;

@@ -7,18 +7,15 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use ennead_components::pgbouncer;
-use ennead_components::supabase::{JWT_SECRET, KEY_ROLES};
+use ennead_components::supabase::KEY_ROLES;
 use ennead_model::{Fingerprints, NodeName, Ref, RefKind, RefResolver, ResolveError, sha256_hex};
-use serde_json::json;
 
 use super::contents::Vault;
-use super::keys::{scram_verifier, web_token};
+use super::keys::scram_verifier;
 use super::trust::SHARED_SECRET;
 
 /// Characters of a fingerprint: 64 bits, enough to detect a change.
 const FINGERPRINT_CHARS: usize = 16;
-/// The end of the year 2099, for programs that refuse a token without an expiry.
-const NEVER: u32 = 4_102_444_799;
 
 impl Vault {
     pub(super) fn value(&self, kind: RefKind, name: &str) -> Option<Cow<'_, str>> {
@@ -54,14 +51,6 @@ impl Vault {
         let password = self.secrets.get(name)?.value.expose();
         let salt = self.fingerprint(&Ref::new(RefKind::Scram, name), password);
         Some(scram_verifier(password, salt.as_bytes()))
-    }
-
-    /// Derives the key of a role from the secret, so that the two always match. The key becomes invalid when the secret
-    /// is replaced.
-    fn supabase_key(&self, role: &str) -> Option<String> {
-        let secret = self.secrets.get(JWT_SECRET).filter(|_| KEY_ROLES.contains(&role))?;
-        let claims = json!({ "exp": NEVER, "iat": 0, "iss": "supabase", "role": role });
-        web_token(&claims, secret.value.expose())
     }
 
     pub(super) fn names(&self, kind: RefKind) -> Vec<&str> {
@@ -222,6 +211,7 @@ impl RefResolver for Resolver {
 
 #[cfg(test)]
 mod tests {
+    use ennead_components::supabase::JWT_SECRET;
     use ennead_model::reference::resolve_text;
 
     use super::*;

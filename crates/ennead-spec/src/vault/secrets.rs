@@ -58,8 +58,7 @@ impl Vault {
         if password.value.expose() == value {
             return Ok(false);
         }
-        password.value = Secret::new(value);
-        password.since = Some(now);
+        password.replace(name, Secret::new(value), now);
         Ok(true)
     }
 
@@ -68,9 +67,7 @@ impl Vault {
     /// # Errors
     /// [`VaultError::Refused`] for an unknown name.
     pub fn rotate_secret(&mut self, name: &str, now: Timestamp) -> Result<(), VaultError> {
-        let password = self.password(name)?;
-        password.value = Secret::new(random_text());
-        password.since = Some(now);
+        self.password(name)?.replace(name, Secret::new(random_text()), now);
         Ok(())
     }
 

@@ -4,7 +4,7 @@
 // It creates tables named `judge_*` and removes them at the end. It skips the tests of services that are not deployed.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { createHmac, randomUUID } from 'node:crypto'
+import { createHmac, createPublicKey, generateKeyPairSync, randomUUID, sign, verify } from 'node:crypto'
 import dns from 'node:dns'
 import { after, before, test } from 'node:test'
 import { createClient } from '@supabase/supabase-js'
@@ -15,7 +15,8 @@ const sql = (text) => ennead('psql', '-d', 'supabase', '--', '-qAtX', '-v', 'ON_
 const env = Object.fromEntries(ennead('supabase', 'keys').trim().split('\n').map((line) => line.split(/=(.*)/s)))
 const { SUPABASE_URL: url, SUPABASE_ANON_KEY: anonKey, SUPABASE_SERVICE_ROLE_KEY: serviceKey } = env
 const show = ['/ennead/busybox', 'sh', '-c', 'echo "$PGRST_JWT_SECRET"']
-const secret = ennead('exec', 'supabase-rest', '--', ...show).trim()
+const { keys: accepted } = JSON.parse(ennead('exec', 'supabase-rest', '--', ...show))
+const secret = Buffer.from(accepted.find((key) => key.kty === 'oct').k, 'base64url')
 
 // The lab's DNS names exist only in the lab.
 if (process.env.ADDRESS) {
@@ -148,6 +149,34 @@ test('users sign in, use their rows, and sign out', { skip: auth }, async () => 
     good(await browser.auth.refreshSession())
     assert.equal((await browser.auth.signOut()).error, null)
     assert.deepEqual(good(await browser.from('judge_notes').select('text')), [])
+  } finally {
+    good(await service.auth.admin.deleteUser(made.id))
+  }
+})
+
+test('tokens are signed with ES256, and anyone can verify them', { skip: auth }, async () => {
+  const { keys } = await (await ask('/auth/v1/.well-known/jwks.json')).json()
+  // The next key is published before it signs, and the API accepts all that are published.
+  const ids = (list) => list.filter((key) => key.kty === 'EC').map((key) => key.kid).sort()
+  assert.deepEqual(ids(keys), ids(accepted))
+  assert.ok(keys.length >= 2 && keys.every((key) => !key.d && !key.k))
+  const login = { email: `${ben}@example.com`, password: randomUUID() }
+  const { user: made } = good(await service.auth.admin.createUser({ ...login, email_confirm: true }))
+  try {
+    const signed = good(await client(anonKey).auth.signInWithPassword(login)).session.access_token
+    const [header, claims, signature] = signed.split('.')
+    const { alg, kid } = JSON.parse(Buffer.from(header, 'base64url'))
+    assert.equal(alg, 'ES256')
+    const text = Buffer.from(`${header}.${claims}`)
+    const asJwt = (key) => ({ key, dsaEncoding: 'ieee-p1363' })
+    const key = createPublicKey({ key: keys.find((key) => key.kid === kid), format: 'jwk' })
+    assert.ok(verify('sha256', text, asJwt(key), Buffer.from(signature, 'base64url')))
+    const other = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey
+    const forged = `${text}.${sign('sha256', text, asJwt(other)).toString('base64url')}`
+    for (const path of ['/rest/v1/judge_notes', '/auth/v1/user', ...(storage ? [] : ['/storage/v1/bucket'])]) {
+      const works = async (bearer) => (await ask(path, { apikey: anonKey, authorization: `Bearer ${bearer}` })).ok
+      assert.deepEqual([await works(signed), await works(forged)], [true, false], path)
+    }
   } finally {
     good(await service.auth.admin.deleteUser(made.id))
   }

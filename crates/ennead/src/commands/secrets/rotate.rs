@@ -75,6 +75,9 @@ fn why_left(one: &SecretFacts<'_>) -> Option<String> {
     if name == supabase::JWT_SECRET {
         return Some(format!("ends all sessions and the keys in your frontends; {quiet}"));
     }
+    if name == supabase::SIGNING_KEY {
+        return None;
+    }
     if name.starts_with(supabase::PREFIX) || name.starts_with("cache-") {
         return Some(format!("running applications could not log in until the deploy; {quiet}"));
     }
