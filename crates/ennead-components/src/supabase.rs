@@ -6,6 +6,12 @@ use crate::SecretRequest;
 
 /// The application for REST requests. A platform has Supabase if it has this application.
 pub const REST: &str = "supabase-rest";
+/// The application for sign-ins.
+pub const AUTH: &str = "supabase-auth";
+/// The application for files.
+pub const STORAGE: &str = "supabase-storage";
+/// The application with the functions of a project.
+pub const FUNCTIONS: &str = "supabase-functions";
 /// The name of Supabase's database, and of the role that owns it.
 pub const DATABASE: &str = "supabase";
 /// The prefix of the names of Supabase's secrets.

@@ -16,7 +16,7 @@ use crate::options::read_options;
 use crate::promise::read_promises;
 use crate::routes::read_routes;
 use crate::spec::{CloudSpec, Spec};
-use crate::supabase::{self, read_supabase};
+use crate::supabase::{self, Project, read_supabase};
 use crate::text::{Document, Places, Section, without_errors};
 use crate::volumes::read_volumes;
 
@@ -47,9 +47,17 @@ impl Parsed {
 
 /// Reads a spec. Pure: the same text and catalogue give the same result.
 pub fn parse_spec(text: &str, catalogue: &Catalogue) -> Parsed {
+    parse_spec_with(text, catalogue, &Project::default())
+}
+
+/// Reads a spec with the settings and functions of its Supabase project. Pure.
+pub fn parse_spec_with(text: &str, catalogue: &Catalogue, project: &Project) -> Parsed {
     let readable = without_errors(text);
-    let implied = supabase::implied(&readable);
+    let (implied, findings) = supabase::implied(&readable, project);
     let document = Document::read(text, &readable, &implied);
+    for finding in findings {
+        document.note(finding);
+    }
     let spec = read_spec(&document, catalogue);
     let (findings, places) = document.finish();
     Parsed { spec, findings, places }

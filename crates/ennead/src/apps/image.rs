@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::build_secrets::BuildSecrets;
 use super::dockerfile::{FILES, bases, rewrite};
+use super::functions;
 use super::tokens::TokenFiles;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
@@ -101,21 +102,10 @@ async fn build(
     secrets: &BuildSecrets,
 ) -> Result<String, CommandError> {
     let folder = &project.join(&source.folder);
-    let names =
-        source.dockerfile.as_deref().map_or(vec!["Dockerfile", "Containerfile"], |it| vec![it]);
-    let mut files = names.iter().map(|name| folder.join(name));
-    let Some(path) = files.find(|path| path.is_file()) else {
-        let message = format!("{}: {folder} has no {}", app.name, names.join(" or "));
-        return Err(CommandError::new(Exit::Usage, message)
-            .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
-    };
-    let (context, path) = follow_links(project, folder, &path)?;
-    let tokens = TokenFiles::of(&spec.cloud, project);
-    tokens.refuse(app, &context).and(tokens.refuse(app, &path))?;
+    let (context, path, text) = read_dockerfile(spec, app, source, project)?;
     let work = MemoryFolder::make().or_exit(Exit::Internal)?;
     let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
     let has_authorities = has_own_authorities();
-    let text = files::read_text(&path).or_exit(Exit::Usage)?.unwrap_or_default();
     let preamble = if has_authorities { trust_authorities() } else { String::new() };
     let read = rewrite(&text, &preamble, |pattern| matching(folder, pattern));
     let read = read.map_err(|why| CommandError::new(Exit::Usage, format!("{path}: {why}")))?;
@@ -153,6 +143,33 @@ async fn build(
         return Ok(id.trim().to_owned());
     }
     Err(failed(app, &secrets.hide(&output.stdout_text()), output.status))
+}
+
+/// Returns the real paths of a build's context and Dockerfile, and the Dockerfile's text.
+fn read_dockerfile(
+    spec: &Spec,
+    app: &App,
+    source: &Build,
+    project: &Utf8Path,
+) -> Result<(Utf8PathBuf, Utf8PathBuf, String), CommandError> {
+    let folder = &project.join(&source.folder);
+    let built_in = functions::dockerfile(&spec.fleet, app, source);
+    let names =
+        source.dockerfile.as_deref().map_or(vec!["Dockerfile", "Containerfile"], |it| vec![it]);
+    let own = || names.iter().map(|name| folder.join(name)).find(|path| path.is_file());
+    let Some(path) = built_in.as_ref().map(|_| folder.clone()).or_else(own) else {
+        let message = format!("{}: {folder} has no {}", app.name, names.join(" or "));
+        return Err(CommandError::new(Exit::Usage, message)
+            .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
+    };
+    let (context, path) = follow_links(project, folder, &path)?;
+    let tokens = TokenFiles::of(&spec.cloud, project);
+    tokens.refuse(app, &context).and(tokens.refuse(app, &path))?;
+    let text = match built_in {
+        Some(text) => text,
+        None => files::read_text(&path).or_exit(Exit::Usage)?.unwrap_or_default(),
+    };
+    Ok((context, path, text))
 }
 
 /// Prints the last lines of a failed build, and returns its error.

@@ -6,6 +6,7 @@ pub(crate) mod cluster;
 pub(crate) mod deploy;
 mod dockerfile;
 mod files;
+mod functions;
 pub(crate) mod image;
 pub(crate) mod listing;
 mod migration;

@@ -41,7 +41,9 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
         return test(global, &session).await;
     }
     let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
-    ui::line(format!("SUPABASE_URL=https://{}", apps::host(&context, rest)));
+    let url = format!("https://{}", apps::host(&context, rest));
+    ui::line(format!("SUPABASE_URL={url}"));
+    ui::line(format!("SUPABASE_JWKS_URL={url}/auth/v1/.well-known/jwks.json"));
     for (variable, role) in KEY_VARIABLES.into_iter().zip(KEY_ROLES) {
         let key = session.vault().resolve(&key(role)).or_exit(Exit::Internal)?;
         ui::line(format!("{variable}={key}"));

@@ -5,7 +5,7 @@ use ennead_host::{environment, files};
 use ennead_lab::daemon::Lab;
 use ennead_model::{Finding, Severity, sha256_hex};
 use ennead_planner::check::check;
-use ennead_spec::{CloudSpec, Spec, TokenSource, parse_spec};
+use ennead_spec::{CloudSpec, Project, Spec, TokenSource, parse_spec_with};
 use secrecy::SecretString;
 
 use super::server_types;
@@ -31,7 +31,8 @@ pub(crate) fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
             "write one with `ennead --spec {path} init`, or name another with --spec"
         ))
     })?;
-    let parsed = parse_spec(&text, &server_types::catalogue(path)?);
+    let project = Project::read(&text, path.parent().unwrap_or(".".into()));
+    let parsed = parse_spec_with(&text, &server_types::catalogue(path)?, &project);
     let findings = check(&parsed);
     let (spec, sha256) = (parsed.spec, sha256_hex(&text));
     Ok(Checked { spec, sha256, path: path.to_owned(), findings })

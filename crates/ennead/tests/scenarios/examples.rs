@@ -38,6 +38,7 @@ pub(super) fn run() -> ExitCode {
         lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
     });
     checks.run("Supabase's own client works", |lab| expect_supabase(&lab.place));
+    checks.run("a Supabase project's functions run", expect_functions);
     checks.after(&pruned, "the next `up` removes the routes", |lab| {
         lab.up();
         let seen = User::of(lab).get("app.example.com/notes");
@@ -122,6 +123,42 @@ fn expect_supabase(place: &Place) {
     place.ennead(&["deploy", "supabase-rest"]).expect_code(0);
     let output = place.ennead(&["supabase", "test"]).expect_code(0).out;
     assert!(!output.contains("pass 0"), "{output}");
+    place.put("ennead.toml", &spec);
+    place.ennead(&["deploy", "--prune"]).expect_code(0);
+}
+
+/// Functions need a token, reach the API by its public name, and outlive each other's crashes.
+fn expect_functions(lab: &TestLab) {
+    let (place, spec, user) = (&lab.place, lab.place.spec(), User::of(lab));
+    let api = "const headers = { apikey: Deno.env.get('SUPABASE_SERVICE_ROLE_KEY') }
+        const ask = () => fetch(`${Deno.env.get('SUPABASE_URL')}/rest/v1/`, { headers })
+        Deno.serve(async (request) => new Response(`${request.url} ${(await ask()).status} ${Deno.pid}`))";
+    for (name, text) in [
+        ("config.toml", "[functions.crash]\nverify_jwt = false\n"),
+        ("functions/.env", "KEY=secret"),
+        ("functions/api/index.ts", api),
+        ("functions/crash/index.ts", "Deno.serve(() => Deno.exit(1))"),
+    ] {
+        let path = place.path().join("supabase").join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    let tables = "[supabase]\nhost = \"api.example.com\"\nproject = \"supabase\"\n\
+                  [apps.supabase-functions]\nreplicas = 1\n";
+    place.put("ennead.toml", &format!("{spec}{tables}"));
+    place.ennead(&["deploy", "supabase-rest", "supabase-functions"]).expect_code(0);
+    let keys = place.ennead(&["supabase", "keys"]).expect_code(0).out;
+    let key = keys.lines().find_map(|line| line.strip_prefix("SUPABASE_ANON_KEY=")).unwrap();
+    let (page, header) =
+        ("api.example.com/functions/v1/api/a", format!("Authorization: Bearer {key}"));
+    assert!(user.get(page).contains("UNAUTHORIZED"));
+    let call = || user.ask(page, &["-H", &header]);
+    wait_until("a function reaches the API", || call().contains("api.example.com/api/a 200 "));
+    let before = call();
+    assert!(user.get("api.example.com/functions/v1/crash").contains("WORKER_ERROR"));
+    assert_eq!(call(), before);
+    let list = ["exec", "supabase-functions", "--", "ls", "-A", "/supabase/functions"];
+    assert!(!place.ennead(&list).expect_code(0).out.contains(".env"));
     place.put("ennead.toml", &spec);
     place.ennead(&["deploy", "--prune"]).expect_code(0);
 }

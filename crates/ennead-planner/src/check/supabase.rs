@@ -1,0 +1,65 @@
+//! Checks what Supabase's services would leave undone without a word.
+
+use ennead_components::supabase::{AUTH, REST, STORAGE};
+use ennead_model::{App, Finding, Fleet};
+
+/// Hetzner blocks outgoing connections to these ports, until a customer asks.
+const BLOCKED_PORTS: [&str; 2] = ["25", "465"];
+
+pub(super) fn check_supabase(fleet: &Fleet) -> Vec<Finding> {
+    let mut findings = fleet.apps.get(AUTH).map(check_auth).unwrap_or_default();
+    if fleet.apps.contains_key(REST) && !fleet.apps.contains_key(STORAGE) {
+        let message = "storage does not run, because there is no bucket for it";
+        let hint = "add one to [buckets]; see docs/guide/files.md";
+        findings.push(Finding::note("supabase-storage", "supabase", message).hint(hint));
+    }
+    findings
+}
+
+fn check_auth(auth: &App) -> Vec<Finding> {
+    let value = |name: &str| auth.environment.get(name).map(String::as_str);
+    let is_set = |name: &str| {
+        value(name).is_some_and(|value| !value.is_empty())
+            || auth.secrets.iter().any(|secret| secret == name)
+    };
+    let mut findings = Vec::new();
+    let mut warn = |code, message: &str, hint: &str| {
+        findings.push(Finding::warning(code, "supabase", message).hint(hint));
+    };
+    if !is_set("GOTRUE_SMTP_HOST") && value("GOTRUE_HOOK_SEND_EMAIL_ENABLED") != Some("true") {
+        warn(
+            "supabase-mail",
+            "auth has no mail server, so it silently drops invitations, confirmations and password resets",
+            "use one on port 587: Hetzner blocks ports 25 and 465; see docs/guide/supabase.md#mail",
+        );
+    } else if value("GOTRUE_SMTP_PORT").is_some_and(|port| BLOCKED_PORTS.contains(&port)) {
+        let hint = "use port 587, or ask Hetzner to open them";
+        warn("supabase-mail", "auth's mail does not leave: Hetzner blocks ports 25 and 465", hint);
+    }
+    let api = value("API_EXTERNAL_URL").and_then(|url| url.strip_suffix("/auth/v1"));
+    if value("GOTRUE_SITE_URL") == api {
+        let message = format!("links in mails lead users to {}", api.unwrap_or_default());
+        let hint = "if your frontend is elsewhere, set GOTRUE_SITE_URL in [apps.supabase-auth.environment]";
+        findings.push(Finding::note("supabase-site", "supabase", message).hint(hint));
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::Catalogue;
+    use ennead_spec::{parse_spec, preset};
+
+    #[test]
+    fn mail_that_cannot_arrive_is_reported() {
+        let warns = |variables: &str| {
+            let tables =
+                "[supabase]\nhost = \"api.example.com\"\n[apps.supabase-auth.environment]\n";
+            let text = [preset("compact").unwrap().text, tables, variables].concat();
+            let fleet = parse_spec(&text, Catalogue::embedded()).spec.unwrap().fleet;
+            super::check_supabase(&fleet).iter().any(|finding| finding.code == "supabase-mail")
+        };
+        let server = |port| format!("GOTRUE_SMTP_HOST = \"mail\"\nGOTRUE_SMTP_PORT = \"{port}\"");
+        assert!(warns("") && warns(&server(465)) && !warns(&server(587)));
+    }
+}

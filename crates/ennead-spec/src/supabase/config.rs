@@ -1,0 +1,229 @@
+//! From a project's `config.toml` to the settings of Supabase's services.
+//!
+//! The project's author wrote it, so no value may refer to the vault, or to a file outside the project.
+
+use std::collections::BTreeMap;
+
+use camino::{Utf8Component, Utf8Path};
+use ennead_components::supabase::{AUTH, REST, STORAGE};
+use serde_json::json;
+use toml::{Table, Value};
+
+use super::lookup;
+use super::project::{Project, is_function};
+
+const SETTINGS: &str = include_str!("settings.txt");
+/// Auth reads mail templates only over HTTP, so its replicas serve them to themselves: the address, and the folder.
+pub(super) const TEMPLATES: [&str; 2] = ["127.0.0.1:9998", "/templates"];
+/// Hosts that exist only on a developer's machine.
+const LOCAL_HOSTS: [&str; 5] =
+    ["localhost", "127.0.0.1", "0.0.0.0", "[::1]", "host.docker.internal"];
+/// Schemas that the API does not serve: the platform has no GraphQL, and the services' tables are theirs alone.
+const HIDDEN_SCHEMAS: [&str; 3] = ["graphql_public", "storage", "auth"];
+
+/// What the services get from a project.
+#[derive(Debug, Default)]
+pub(super) struct Settings {
+    /// By application and name. `None` if the value belongs in the vault.
+    pub(super) variables: BTreeMap<(&'static str, String), Option<String>>,
+    /// Mail templates: from the path in a replica to the path in the project.
+    pub(super) templates: BTreeMap<String, String>,
+    /// The enabled functions, each with those of its keys that the image's `build.js` reads.
+    pub(super) functions: BTreeMap<String, serde_json::Value>,
+    /// The keys, and items of lists, that are not taken over. A table stands for all of its keys.
+    pub(super) left: Vec<String>,
+}
+
+/// Reads the settings of a project whose folder has the name `folder`, for an API at `host`.
+pub(super) fn read(project: &Project, folder: &str, host: &str) -> Settings {
+    let functions = project.functions.iter().map(|name| (name.clone(), json!({}))).collect();
+    let settings = Settings { functions, ..Settings::default() };
+    let has_smtp = lookup(&project.config, "auth.email.smtp").is_some_and(|smtp| !is_off(smtp));
+    let mut reader = Reader { settings, folder, host, has_smtp };
+    reader.table(&[], &project.config);
+    reader.settings
+}
+
+struct Reader<'a> {
+    settings: Settings,
+    folder: &'a str,
+    host: &'a str,
+    has_smtp: bool,
+}
+
+impl Reader<'_> {
+    /// Takes over the keys of a table. Returns whether there was any to take.
+    fn table(&mut self, path: &[&str], table: &Table) -> bool {
+        let mut has_taken = false;
+        for (key, value) in table {
+            let path = [path, &[key.as_str()]].concat();
+            let before = self.settings.left.len();
+            let is_taken = match (path.as_slice(), value) {
+                (["functions", name], _) if is_off(value) => {
+                    self.settings.functions.remove(*name);
+                    true
+                }
+                // The spec decides which services run.
+                (["api" | "auth" | "storage"], Value::Table(inner)) => self.table(&path, inner),
+                _ if is_off(value) || is_empty(value) => continue,
+                (_, Value::Table(inner)) => self.table(&path, inner),
+                (["functions", name, key], _) => self.function(name, key, value),
+                _ => self.key(&path, value).is_some(),
+            };
+            if !is_taken {
+                self.settings.left.truncate(before);
+                self.settings.left.push(path.join("."));
+            }
+            has_taken |= is_taken;
+        }
+        has_taken
+    }
+
+    fn function(&mut self, name: &str, key: &str, value: &Value) -> bool {
+        let value = match (key, value) {
+            ("enabled" | "verify_jwt", Value::Boolean(flag)) => json!(flag),
+            ("entrypoint" | "import_map", Value::String(path)) => json!(path),
+            // The image has all files in `functions/`.
+            ("static_files", _) => return true,
+            _ => return false,
+        };
+        if is_function(name) {
+            self.settings.functions.entry(name.to_owned()).or_default()[key] = value;
+        }
+        is_function(name)
+    }
+
+    /// Takes over one key; `None` if it cannot.
+    fn key(&mut self, path: &[&str], value: &Value) -> Option<()> {
+        let (variable, kind) = SETTINGS.lines().find_map(|line| find(line, path))?;
+        let app = match *path.first()? {
+            "api" => REST,
+            "storage" => STORAGE,
+            _ => AUTH,
+        };
+        if variable == "-" {
+            return value.as_bool()?.then_some(());
+        }
+        // A value from the vault is not converted.
+        let is_elsewhere = matches!(kind, "" | "urls") && value.as_str().is_some_and(is_reference);
+        let is_secret = kind == "secret" || is_elsewhere;
+        let text = if is_secret { None } else { Some(self.convert(path, kind, &variable, value)?) };
+        if text.as_ref().is_some_and(|text| text.contains("@{")) {
+            return None;
+        }
+        self.settings.variables.insert((app, variable), text.map(|text| text.replace("${", "$${")));
+        Some(())
+    }
+
+    fn convert(&mut self, path: &[&str], kind: &str, name: &str, value: &Value) -> Option<String> {
+        match kind {
+            "not" => Some((!value.as_bool()?).to_string()),
+            "bytes" => bytes(&text_of(value)?).map(|bytes| bytes.to_string()),
+            "characters" => required_characters(value.as_str()?),
+            "urls" => self.list(path, value, |url| !is_local(url)),
+            "schemas" => self.list(path, value, |schema| !HIDDEN_SCHEMAS.contains(&schema)),
+            "template" => self.template(name, value.as_str()?),
+            "with-smtp" if !self.has_smtp => None,
+            "provider" => {
+                let callback = format!("https://{}/auth/v1/callback", self.host);
+                let name = format!("{}REDIRECT_URI", name.strip_suffix("ENABLED")?);
+                self.settings.variables.insert((AUTH, name), Some(callback));
+                text_of(value)
+            }
+            _ => self.list(path, value, |_| true),
+        }
+    }
+
+    /// Joins the good items of a list, or returns a single value. `None` if none is good.
+    fn list(&mut self, path: &[&str], value: &Value, is_good: fn(&str) -> bool) -> Option<String> {
+        let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let items: Vec<String> = items.iter().map(text_of).collect::<Option<_>>()?;
+        let (good, left): (Vec<String>, Vec<String>) =
+            items.into_iter().partition(|item| is_good(item) && !is_reference(item));
+        self.settings.left.extend(left.iter().map(|item| format!("{item} in {}", path.join("."))));
+        (!good.is_empty()).then(|| good.join(","))
+    }
+
+    /// Notes a template's file, and returns its URL. The CLI expects some paths to start with the project's own folder.
+    fn template(&mut self, variable: &str, path: &str) -> Option<String> {
+        let path = Utf8Path::new(path.trim_start_matches("./"));
+        let inside = path.strip_prefix(self.folder).or_else(|_| path.strip_prefix("supabase"));
+        let inside = inside.unwrap_or(path);
+        if !inside.components().all(|part| matches!(part, Utf8Component::Normal(_))) {
+            return None;
+        }
+        let [address, folder] = TEMPLATES;
+        let name = variable.trim_start_matches("GOTRUE_MAILER_TEMPLATES_").to_ascii_lowercase();
+        self.settings.templates.insert(format!("{folder}/{name}.html"), inside.to_string());
+        Some(format!("http://{address}/{name}.html"))
+    }
+}
+
+/// Returns the variable and the kind in a line of `settings.txt`, if the line is about this key.
+fn find(line: &'static str, path: &[&str]) -> Option<(String, &'static str)> {
+    let mut words = line.split(' ');
+    let pattern: Vec<&str> = words.next()?.split('.').collect();
+    let mut variable = words.next().filter(|_| pattern.len() == path.len())?.to_owned();
+    for (wanted, part) in pattern.into_iter().zip(path) {
+        if wanted == "*" && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
+            variable = variable.replace('*', &part.to_ascii_uppercase());
+        } else if wanted != *part || wanted == "*" {
+            return None;
+        }
+    }
+    Some((variable, words.next().unwrap_or_default()))
+}
+
+fn is_off(table: &Value) -> bool {
+    table.get("enabled").and_then(Value::as_bool) == Some(false)
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Table(table) => table.values().all(|inner| is_off(inner) || is_empty(inner)),
+        _ => false,
+    }
+}
+
+/// Returns whether the CLI would take a value from its environment, or decrypt it.
+fn is_reference(text: &str) -> bool {
+    text.starts_with("env(") || text.starts_with("encrypted:")
+}
+
+fn is_local(url: &str) -> bool {
+    let address = url.split_once("://").map_or(url, |(_, address)| address);
+    let mut rests = LOCAL_HOSTS.iter().filter_map(|host| address.strip_prefix(host));
+    rests.any(|rest| rest.is_empty() || rest.starts_with([':', '/']))
+}
+
+fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Integer(number) => Some(number.to_string()),
+        Value::Boolean(flag) => Some(flag.to_string()),
+        _ => None,
+    }
+}
+
+/// Reads a size such as `50MiB`. For the CLI, `50MB` is the same.
+fn bytes(size: &str) -> Option<u64> {
+    let size = size.to_ascii_lowercase();
+    let size = size.trim_end_matches(['i', 'b']);
+    let number = size.trim_end_matches(['k', 'm', 'g']);
+    let power = ["", "k", "m", "g"].iter().position(|unit| size.strip_prefix(number) == Some(unit));
+    number.trim().parse::<u64>().ok()?.checked_mul(1 << (10 * power?))
+}
+
+/// Returns the sets of characters of which a password needs one each, in auth's notation.
+fn required_characters(name: &str) -> Option<String> {
+    let (lower, digits) = ("abcdefghijklmnopqrstuvwxyz", "0123456789");
+    let (upper, symbols) = (lower.to_ascii_uppercase(), r#"!@#$%^&*()_+-=[]{};'\\:"|<>?,./`~"#);
+    match name {
+        "letters_digits" => Some(format!("{lower}{upper}:{digits}")),
+        "lower_upper_letters_digits" => Some(format!("{lower}:{upper}:{digits}")),
+        "lower_upper_letters_digits_symbols" => Some(format!("{lower}:{upper}:{digits}:{symbols}")),
+        _ => None,
+    }
+}

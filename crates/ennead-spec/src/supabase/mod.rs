@@ -1,0 +1,185 @@
+//! The `[supabase]` table, which adds the applications of Supabase as if the spec itself had them.
+
+mod config;
+mod project;
+#[cfg(test)]
+mod tests;
+
+use camino::Utf8Path;
+use ennead_components::haproxy::DIRECT_PORT;
+use ennead_components::kubernetes::shell;
+use ennead_components::leaf::CA_PATH;
+use ennead_components::supabase::{AUTH, DATABASE, FUNCTIONS, STORAGE};
+use ennead_model::Finding;
+use serde_json::json;
+use toml::de::{DeTable, DeValue};
+use toml::{Spanned, Table, Value};
+
+use self::config::Settings;
+pub use self::project::Project;
+use crate::entries::read_name;
+use crate::text::Section;
+
+/// Returns the tables that `[supabase]` adds to the spec, and findings about them; nothing without `[supabase]`.
+pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>) {
+    let spec = read_leniently(text);
+    let read = |path| lookup(&spec, path).and_then(Value::as_str);
+    // Anything else is reported elsewhere, and could break the quoting here.
+    let is_plain =
+        |text: &&str| text.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
+    let names = read("supabase.host").filter(is_plain).zip(read("platform.name").filter(is_plain));
+    let Some((host, platform)) = names else { return (String::new(), Vec::new()) };
+    let mut findings = Vec::from_iter(project.problem.clone());
+    let folder = Utf8Path::new(read("supabase.project").unwrap_or_default());
+    let settings = config::read(project, folder.file_name().unwrap_or_default(), host);
+    let bucket = choose_bucket(&spec, &mut findings);
+    // The applications, with variables for values that differ between platforms.
+    let parts = [
+        (include_str!("services.toml"), true),
+        (include_str!("storage.toml"), bucket.is_some()),
+        (include_str!("studio.toml"), lookup(&spec, "apps.supabase-studio").is_some()),
+        (include_str!("functions.toml"), !settings.functions.is_empty()),
+    ];
+    let text: String =
+        parts.iter().filter(|(_, is_wanted)| *is_wanted).map(|part| part.0).collect();
+    let database = format!(
+        "db.{platform}.internal:{DIRECT_PORT}/{DATABASE}?sslmode=verify-full&sslrootcert={CA_PATH}"
+    );
+    let text = text
+        .replace("{host}", host)
+        .replace("{database}", &database)
+        .replace("{platform}", platform);
+    let mut added = read_leniently(&text);
+    set(&mut added, STORAGE, &["bucket"], bucket.unwrap_or_default());
+    take_over(&mut added, &spec, &settings, folder);
+    findings.extend(name_the_rest(&settings, folder));
+    (added.to_string(), findings)
+}
+
+/// Returns the bucket for storage: the one that the spec names for it, or else the one that nothing uses.
+fn choose_bucket<'s>(spec: &'s Table, findings: &mut Vec<Finding>) -> Option<&'s str> {
+    let own = lookup(spec, "apps.supabase-storage");
+    if let Some(named) = own.and_then(|app| app.get("bucket")) {
+        return Some(named.as_str().unwrap_or_default());
+    }
+    let tables = |path| lookup(spec, path).and_then(Value::as_table).into_iter().flatten();
+    let users = tables("apps").chain(tables("components"));
+    let used: Vec<&str> = users.filter_map(|(_, user)| user.get("bucket")?.as_str()).collect();
+    let names = tables("buckets").map(|(name, _)| name.as_str());
+    let unused: Vec<&str> = names.filter(|name| !used.contains(name)).collect();
+    let message = match unused[..] {
+        [only] => return Some(only),
+        [] if own.is_none() => return None,
+        [] => "storage needs a bucket that nothing else uses".to_owned(),
+        _ => format!("storage could use any of the buckets {}", unused.join(", ")),
+    };
+    let hint = "name its bucket: bucket = \"NAME\" in [apps.supabase-storage]";
+    findings.push(Finding::error("supabase-bucket", "supabase", message).hint(hint));
+    None
+}
+
+/// Adds a project's settings to the applications, except for variables that the spec sets.
+fn take_over(added: &mut Table, spec: &Table, settings: &Settings, folder: &Utf8Path) {
+    for ((app, name), value) in &settings.variables {
+        let secrets_in = |root| {
+            let list = lookup(root, &format!("apps.{app}.secrets")).and_then(Value::as_array);
+            list.cloned().unwrap_or_default()
+        };
+        let secret = Value::from(name.as_str());
+        if lookup(spec, &format!("apps.{app}.environment.{name}")).is_some()
+            || secrets_in(spec).contains(&secret)
+        {
+            continue;
+        }
+        if let Some(value) = value {
+            set(added, app, &["environment", name], value.as_str());
+        } else {
+            let secrets = [secrets_in(added), vec![secret]].concat();
+            set(added, app, &["secrets"], secrets);
+            if let Some(defaults) = slot(added, app, &["environment"]).and_then(Value::as_table_mut)
+            {
+                defaults.remove(name);
+            }
+        }
+    }
+    for (target, source) in &settings.templates {
+        set(added, AUTH, &["files", target], folder.join(source).as_str());
+    }
+    if !settings.templates.is_empty() {
+        let (busybox, [address, templates]) = (shell::IN_CONTAINER, config::TEMPLATES);
+        let command = format!("{busybox} httpd -p {address} -h {templates} && exec auth serve");
+        set(added, AUTH, &["command"], command);
+    }
+    set(added, FUNCTIONS, &["source"], folder.join("functions").as_str());
+    set(added, FUNCTIONS, &["build_args", "FUNCTIONS"], json!(settings.functions).to_string());
+}
+
+fn name_the_rest(settings: &Settings, folder: &Utf8Path) -> Option<Finding> {
+    let names: Vec<String> = settings
+        .left
+        .iter()
+        .map(|name| format!("{:.100}", name.escape_debug().to_string()))
+        .collect();
+    let message =
+        format!("not taken over from {}: {}", folder.join("config.toml"), names.join(", "));
+    let hint = "see docs/guide/supabase.md#settings";
+    let finding = Finding::note("supabase-config", project::PLACE, message).hint(hint);
+    (!names.is_empty()).then_some(finding)
+}
+
+/// Sets a key of an application, if there is such an application.
+fn set(root: &mut Table, app: &str, path: &[&str], value: impl Into<Value>) {
+    if let Some(slot) = slot(root, app, path) {
+        *slot = value.into();
+    }
+}
+
+/// Returns the value of an application's key, which is an empty table if it is new.
+fn slot<'t>(root: &'t mut Table, app: &str, path: &[&str]) -> Option<&'t mut Value> {
+    path.iter().try_fold(root.get_mut("apps")?.get_mut(app)?, |table, key| {
+        Some(table.as_table_mut()?.entry(*key).or_insert_with(|| Table::new().into()))
+    })
+}
+
+fn lookup<'t>(root: &'t Table, path: &str) -> Option<&'t Value> {
+    let mut keys = path.split('.');
+    let first = root.get(keys.next()?)?;
+    keys.try_fold(first, |value, key| value.get(key))
+}
+
+/// Reads as much of a text as possible. The parser reports its mistakes.
+fn read_leniently(text: &str) -> Table {
+    let root = toml::de::Deserializer::from(DeTable::parse_recoverable(text).0);
+    serde::Deserialize::deserialize(root).unwrap_or_default()
+}
+
+/// Adds the missing keys to a table, and the items of lists to its lists.
+pub(crate) fn complete<'t>(table: &mut DeTable<'t>, with: DeTable<'t>) {
+    for (key, value) in with {
+        let name: &str = key.get_ref();
+        let Some(own) = table.get_mut(name).map(Spanned::get_mut) else {
+            table.insert(key, value);
+            continue;
+        };
+        match (own, value.into_inner()) {
+            (DeValue::Table(inner), DeValue::Table(more)) => complete(inner, more),
+            (DeValue::Array(items), DeValue::Array(more)) => {
+                for item in more {
+                    items.push(item);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Reads the table itself, and returns the project's folder. Reports mistakes as findings.
+pub(crate) fn read_supabase(section: &Section<'_, '_>) -> Option<String> {
+    if let Some(host) = section.required_text("host", "api.example.com") {
+        // Only reports mistakes: the applications already have the name.
+        drop(read_name(section, "host", host));
+    }
+    let project = section.text("project").map(str::to_owned);
+    section.finish();
+    project
+}

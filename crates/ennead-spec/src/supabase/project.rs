@@ -1,0 +1,68 @@
+//! The folder that Supabase's CLI made, as far as it decides which applications a spec has.
+
+use camino::Utf8Path;
+use ennead_host::files;
+use ennead_model::Finding;
+use toml::Table;
+
+use super::{lookup, read_leniently};
+use crate::text::without_errors;
+
+/// The place of findings about a project.
+pub(super) const PLACE: &str = "supabase.project";
+
+/// What was found in the folder that `[supabase] project` names. The default is an empty folder.
+#[derive(Debug, Default)]
+pub struct Project {
+    /// The content of `config.toml`.
+    pub(super) config: Table,
+    /// The folders in `functions/` that have an `index.ts`.
+    pub(super) functions: Vec<String>,
+    /// Why the folder could not be read.
+    pub(super) problem: Option<Finding>,
+}
+
+impl Project {
+    /// Reads the project of a spec, given the spec's text and folder. The parser reports what went wrong.
+    pub fn read(text: &str, folder: &Utf8Path) -> Self {
+        let spec = read_leniently(&without_errors(text));
+        let Some(name) = lookup(&spec, "supabase.project").and_then(toml::Value::as_str) else {
+            return Self::default();
+        };
+        Self::read_folder(&folder.join(name)).unwrap_or_else(|message| {
+            let hint = "`project` names the folder that `supabase init` made, relative to the spec";
+            let problem = Finding::error("supabase-project", PLACE, message).hint(hint);
+            Self { problem: Some(problem), ..Self::default() }
+        })
+    }
+
+    fn read_folder(folder: &Utf8Path) -> Result<Self, String> {
+        if !folder.is_dir() {
+            return Err(format!("there is no folder {folder}"));
+        }
+        let path = folder.join("config.toml");
+        // A link could lead to any file of the operator.
+        if path.is_symlink() {
+            return Err(format!("{path} is a link"));
+        }
+        let text = files::read_text(&path).map_err(|error| error.to_string())?.unwrap_or_default();
+        let config = text.parse().map_err(|error: toml::de::Error| {
+            let before = text.get(..error.span().unwrap_or(0..0).start).unwrap_or_default();
+            format!("{path}:{}: {}", before.split('\n').count(), error.message())
+        })?;
+        let folder = folder.join("functions");
+        let mut functions = if folder.is_dir() {
+            files::list(&folder).map_err(|error| error.to_string())?
+        } else {
+            Vec::new()
+        };
+        functions.retain(|name| is_function(name) && folder.join(name).join("index.ts").is_file());
+        Ok(Self { config, functions, problem: None })
+    }
+}
+
+/// Returns whether Supabase's CLI accepts a name for a function.
+pub(super) fn is_function(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
+}
