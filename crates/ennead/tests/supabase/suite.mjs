@@ -137,20 +137,38 @@ const runs = (name) => ennead('kubectl', 'get', 'deployments', '-o', 'name').inc
 const auth = !runs('supabase-auth') && 'supabase-auth is not deployed'
 const storage = !runs('supabase-storage') && 'supabase-storage is not deployed'
 
+// A project's triggers would treat the user as a real one: give it rows that outlive the test, or make it the first administrator.
+const createUser = (id) => {
+  const login = { email: `${id}@example.com`, password: randomUUID() }
+  const hash = `extensions.crypt('${login.password}', extensions.gen_salt('bf', 10))`
+  sql(`SET lock_timeout = '3s';
+    DO $$ DECLARE
+      names name[] := ARRAY(SELECT tgname FROM pg_trigger WHERE tgrelid = 'auth.users'::regclass AND tgenabled = 'O' AND NOT tgisinternal);
+      name name;
+    BEGIN
+      FOREACH name IN ARRAY names LOOP EXECUTE format('ALTER TABLE auth.users DISABLE TRIGGER %I', name); END LOOP;
+      INSERT INTO auth.users (instance_id, id, aud, role, email, encrypted_password, email_confirmed_at, created_at, updated_at,
+                              confirmation_token, recovery_token, email_change, email_change_token_new)
+      VALUES (extensions.uuid_nil(), '${id}', 'authenticated', 'authenticated', '${login.email}', ${hash}, now(), now(), now(), '', '', '', '');
+      FOREACH name IN ARRAY names LOOP EXECUTE format('ALTER TABLE auth.users ENABLE TRIGGER %I', name); END LOOP;
+    END $$`)
+  return login
+}
+
 test('users sign in, use their rows, and sign out', { skip: auth }, async () => {
-  const login = { email: `${ann}@example.com`, password: randomUUID() }
-  const { user: made } = good(await service.auth.admin.createUser({ ...login, email_confirm: true }))
+  const id = randomUUID()
+  const login = createUser(id)
   try {
     const browser = client(anonKey)
     good(await browser.auth.signInWithPassword(login))
-    assert.equal(good(await browser.auth.getUser()).user.id, made.id)
+    assert.equal(good(await browser.auth.getUser()).user.id, id)
     good(await browser.from('judge_notes').insert({ text: 'signed in' }))
     assert.deepEqual(good(await browser.from('judge_notes').select('text')), [{ text: 'signed in' }])
     good(await browser.auth.refreshSession())
     assert.equal((await browser.auth.signOut()).error, null)
     assert.deepEqual(good(await browser.from('judge_notes').select('text')), [])
   } finally {
-    good(await service.auth.admin.deleteUser(made.id))
+    good(await service.auth.admin.deleteUser(id))
   }
 })
 
@@ -160,8 +178,8 @@ test('tokens are signed with ES256, and anyone can verify them', { skip: auth },
   const ids = (list) => list.filter((key) => key.kty === 'EC').map((key) => key.kid).sort()
   assert.deepEqual(ids(keys), ids(accepted))
   assert.ok(keys.length >= 2 && keys.every((key) => !key.d && !key.k))
-  const login = { email: `${ben}@example.com`, password: randomUUID() }
-  const { user: made } = good(await service.auth.admin.createUser({ ...login, email_confirm: true }))
+  const id = randomUUID()
+  const login = createUser(id)
   try {
     const signed = good(await client(anonKey).auth.signInWithPassword(login)).session.access_token
     const [header, claims, signature] = signed.split('.')
@@ -178,7 +196,7 @@ test('tokens are signed with ES256, and anyone can verify them', { skip: auth },
       assert.deepEqual([await works(signed), await works(forged)], [true, false], path)
     }
   } finally {
-    good(await service.auth.admin.deleteUser(made.id))
+    good(await service.auth.admin.deleteUser(id))
   }
 })
 
