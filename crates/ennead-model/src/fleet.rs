@@ -156,6 +156,9 @@ pub struct Fleet {
     /// The folder that Supabase's CLI made, relative to the spec's folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub supabase_project: Option<String>,
+    /// The extensions that a deploy creates in Supabase's database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub supabase_extensions: Vec<String>,
     /// Buckets for applications and backups.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub buckets: BTreeMap<BucketName, Bucket>,

@@ -80,7 +80,10 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
     let operator = read_operator(root.section("operator").as_ref());
     let (mut options, options_whole) = read_options(document, &root);
     options.base.ssh_public_keys.clone_from(&operator.ssh_public_keys);
-    let supabase_project = root.section("supabase").and_then(|section| read_supabase(&section));
+    let supabase = root.section("supabase");
+    let extensions = supabase.iter().flat_map(|section| section.texts("extensions"));
+    let supabase_extensions = extensions.map(|(_, name)| name.to_owned()).collect();
+    let supabase_project = supabase.and_then(|section| read_supabase(&section));
     let buckets = root.section("buckets").map(|section| read_buckets(&section, cloud.is_lab()));
     let fleet = read_fleet(&root, &options, buckets.unwrap_or_default(), catalogue);
     root.finish();
@@ -97,6 +100,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
     let mut fleet = fleet.filter(|_| options_whole)?;
     fleet.platform.clone_from(&platform);
     fleet.supabase_project = supabase_project;
+    fleet.supabase_extensions = supabase_extensions;
     fleet.home = crate::fleet::choose_home(&root, home_site, &fleet, &promises);
     Some(Spec { platform, drills, promises, budget_per_month, cloud, operator, fleet, options })
 }

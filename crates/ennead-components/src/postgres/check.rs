@@ -48,12 +48,14 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 fn named_extensions(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     let known = extensions::known();
-    let of_cluster =
-        context.options.postgres.extensions.iter().map(|it| ("components.postgres".to_owned(), it));
     let apps = || context.fleet.apps.values();
-    let of_apps =
-        apps().flat_map(|app| app.extensions.iter().map(|it| (format!("apps.{}", app.name), it)));
-    for (place, name) in of_cluster.chain(of_apps).filter(|(_, it)| !known.contains(it.as_str())) {
+    let named = extensions::named(context);
+    for (place, _) in named.iter().filter(|(_, name)| *name == extensions::HTTP) {
+        let message = "with `http`, SQL sends requests from the database's servers, which reach all nodes and the cloud's metadata service";
+        let finding = Finding::warning("http-extension", format!("{place}.extensions"), message);
+        findings.push(finding.hint("keep it only if you trust whoever writes SQL, and users cannot choose a URL; see docs/reference/threats.md"));
+    }
+    for (place, name) in named.iter().filter(|(_, name)| !known.contains(name)) {
         let finding = Finding::error(
             "unknown-extension",
             format!("{place}.extensions"),

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::Context;
+use ennead_model::NodeAction;
+
+use crate::action::file;
+use crate::{Context, supabase};
 
 /// Extensions with a package of their own: the name, the end of Debian's package name, and whether PostgreSQL must load
 /// it when it starts.
-const PACKAGED: [(&str, &str, bool); 7] = [
+const PACKAGED: [(&str, &str, bool); 8] = [
+    (HTTP, "http", false),
     ("hypopg", "hypopg", false),
     (CRON, "cron", true),
     ("pg_partman", "partman", false),
@@ -16,7 +20,7 @@ const PACKAGED: [(&str, &str, bool); 7] = [
     ("vector", "pgvector", false),
 ];
 /// Those that come with PostgreSQL, except for the ones that open files or connections.
-const BUILT_IN: [&str; 19] = [
+const BUILT_IN: [&str; 20] = [
     "bloom",
     "btree_gin",
     "btree_gist",
@@ -30,6 +34,7 @@ const BUILT_IN: [&str; 19] = [
     "isn",
     "lo",
     "ltree",
+    "moddatetime",
     "pg_stat_statements",
     "pg_trgm",
     "pgcrypto",
@@ -39,6 +44,44 @@ const BUILT_IN: [&str; 19] = [
 ];
 /// The scheduler of jobs, which serves a single database.
 pub const CRON: &str = "pg_cron";
+/// The extension that sends requests from the database's own server.
+pub(super) const HTTP: &str = "http";
+/// Extensions of Supabase that Debian lacks, and that exist here only by name. The functions of `pg_net` come from a deploy.
+const EMPTY: [&str; 2] = ["pg_net", "pgjwt"];
+
+/// Returns each extension that the spec names, with the table that names it.
+pub(super) fn named<'a>(context: &Context<'a>) -> Vec<(String, &'a str)> {
+    let Context { fleet, options, .. } = *context;
+    let mut named = Vec::new();
+    let mut add = |table: &str, name: &'a str| named.push((table.to_owned(), name));
+    for name in &options.postgres.extensions {
+        add("components.postgres", name);
+    }
+    for name in &fleet.supabase_extensions {
+        add("supabase", name);
+    }
+    for app in fleet.apps.values() {
+        for name in &app.extensions {
+            add(&format!("apps.{}", app.name), name);
+        }
+    }
+    named
+}
+
+/// Returns the files of the [`EMPTY`] extensions; none without Supabase.
+pub(super) fn files(context: &Context<'_>) -> Vec<NodeAction> {
+    if !context.fleet.apps.contains_key(supabase::REST) {
+        return Vec::new();
+    }
+    let folder = format!("/usr/share/postgresql/{}/extension", context.options.postgres.version);
+    let of_extension = |name: &str| {
+        [
+            file(&format!("{folder}/{name}.control"), include_str!("templates/extension.control")),
+            file(&format!("{folder}/{name}--1.sql"), include_str!("templates/extension.sql")),
+        ]
+    };
+    EMPTY.into_iter().flat_map(of_extension).collect()
+}
 
 /// Returns the names of all extensions.
 pub fn known() -> BTreeSet<&'static str> {
@@ -51,9 +94,8 @@ pub fn installed(context: &Context<'_>) -> BTreeSet<&'static str> {
 }
 
 fn packaged(context: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static str, bool)> {
-    let of_apps = context.fleet.apps.values().flat_map(|app| &app.extensions);
     let named: BTreeSet<String> =
-        context.options.postgres.extensions.iter().chain(of_apps).cloned().collect();
+        named(context).iter().map(|(_, name)| (*name).to_owned()).collect();
     PACKAGED.into_iter().filter(move |(name, ..)| named.contains(*name))
 }
 
@@ -68,8 +110,10 @@ pub(super) fn preloaded(context: &Context<'_>) -> String {
     ["pg_stat_statements"].into_iter().chain(own).collect::<Vec<_>>().join(",")
 }
 
-/// Returns the databases of the applications that ask for [`CRON`]. `check` allows one.
+/// Returns the databases that ask for [`CRON`]. `check` allows one.
 pub fn cron_databases<'a>(context: &Context<'a>) -> BTreeSet<&'a str> {
     let apps = context.fleet.apps.values().filter(|app| app.extensions.iter().any(|it| it == CRON));
-    apps.filter_map(|app| app.database.as_deref()).collect()
+    let in_supabase = context.fleet.supabase_extensions.iter().any(|name| name == CRON);
+    let supabase = in_supabase.then_some(supabase::DATABASE);
+    apps.filter_map(|app| app.database.as_deref()).chain(supabase).collect()
 }

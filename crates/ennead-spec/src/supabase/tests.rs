@@ -41,7 +41,10 @@ fn a_spec_changes_single_values_of_the_applications() {
     assert_eq!(parsed.findings, []);
     let apps = parsed.spec.unwrap().fleet.apps;
     let names = apps.keys().map(AppName::as_str).map(|name| name.trim_start_matches("supabase-"));
-    assert_eq!(names.collect::<Vec<_>>(), ["auth", "meta", "rest", "storage", "studio"]);
+    assert_eq!(
+        names.collect::<Vec<_>>(),
+        ["auth", "meta", "rest", "storage", "studio", "webhooks"]
+    );
     assert!(!apps["supabase-meta"].is_public() && !apps["supabase-studio"].is_public());
     let rest = &apps["supabase-rest"];
     assert_eq!((rest.replicas, rest.port), (4, Some(3000)));

@@ -24,16 +24,15 @@ use crate::ui;
 /// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows ten.
 const PARALLEL: usize = 4;
 
-/// Deploys applications in parallel, except for those that share a database. After a failure, no more are started.
+/// Deploys applications with their images in parallel, except for those that share a database. After a failure, no more are started.
 pub(crate) async fn all(
     session: &Session,
     cluster: &Cluster,
-    apps: &[&App],
-    images: &[String],
+    apps: &[(&App, &str)],
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
     let mut groups: BTreeMap<&str, Vec<(&App, String)>> = BTreeMap::new();
-    for (app, built) in apps.iter().zip(images) {
+    for &(app, built) in apps {
         // Push one image at a time, so that each registry is forwarded to its usual local port. With another port,
         // buildah would upload all layers again.
         let image = push(session, app, built).await?;

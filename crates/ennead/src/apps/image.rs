@@ -12,6 +12,7 @@ use ennead_spec::vault::Vault;
 use serde_json::Value;
 
 use super::build_secrets::BuildSecrets;
+use super::built_in;
 use super::dockerfile::{FILES, bases, rewrite};
 use super::functions;
 use super::tokens::TokenFiles;
@@ -68,6 +69,12 @@ pub(crate) async fn make(
     vault: Option<&Vault>,
 ) -> Result<String, CommandError> {
     let built = match &app.source {
+        AppSource::Build(source) if source.folder == built_in::WEBHOOKS => {
+            say_with_time(&format!("{}: building", app.name));
+            let source = Build { folder: ".".to_owned(), ..source.clone() };
+            let secrets = BuildSecrets::read(app, vault)?;
+            build(spec, app, &source, &built_in::unpack()?, &secrets).await?
+        }
         AppSource::Build(source) => {
             let project = global.spec.parent().unwrap_or(".".into());
             say_with_time(&format!("{}: building {}", app.name, project.join(&source.folder)));

@@ -2,6 +2,7 @@
 
 pub(crate) mod bucket;
 pub(crate) mod build_secrets;
+mod built_in;
 pub(crate) mod cluster;
 pub(crate) mod deploy;
 mod dockerfile;

@@ -1,6 +1,7 @@
 //! `ennead deploy`: builds or pulls the images of applications, and runs them.
 
 use ennead_components::haproxy::entries;
+use ennead_components::supabase::{AUTH, STORAGE};
 use ennead_host::clock;
 use ennead_model::{App, AppName, Node};
 use ennead_spec::Spec;
@@ -16,6 +17,7 @@ use crate::cli::apps::DeployArgs;
 use crate::deploy_keys::Grant;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::platform::project::Migrations;
 use crate::platform::supabase;
 use crate::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
@@ -30,6 +32,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let session = Session::open_to_change(global).await?;
     let apps = choose(session.spec(), &args.apps)?;
     tell_new_secrets(session.vault(), &apps, begun);
+    let migrations = Migrations::for_deploy(&session, &apps)?;
     // Building needs no lock, so others can change the platform in the meantime.
     let images = image::make_all(global, session.spec(), &apps, Some(session.vault())).await?;
     let _lock = session.lock("deploy", true).await?;
@@ -38,12 +41,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
     let unknown = listing::unknown(session.spec(), &running);
     let (left, kept) = if args.prune { (unknown, Vec::new()) } else { (Vec::new(), unknown) };
-    if !kept.is_empty() {
-        let names = kept.join(", ");
-        ui::say(format!(
-            "Not in this spec, but running: {names}. `ennead deploy --prune` removes them."
-        ));
-    }
+    tell_kept(&kept);
     if apps.is_empty() && left.is_empty() {
         return Err(no_applications());
     }
@@ -55,7 +53,13 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         let left = prune::describe(&cluster, &left).await?;
         let routes_differ = stages.prepare(&cluster, &kept, &left).await?;
         let supabase = supabase::ensure(&session).await?;
-        deploy::all(&session, &cluster, &apps, &images, &cancel).await?;
+        // The project's migrations need the services' schemas, and the other applications need the migrations.
+        let built = apps.iter().copied().zip(images.iter().map(String::as_str));
+        let (services, others): (Vec<_>, Vec<_>) =
+            built.partition(|(app, _)| [AUTH, STORAGE].contains(&app.name.as_str()));
+        deploy::all(&session, &cluster, &services, &cancel).await?;
+        migrations.apply(&session, &cancel).await?;
+        deploy::all(&session, &cluster, &others, &cancel).await?;
         if routes_differ {
             stages.switch(!left.is_empty()).await?;
         }
@@ -81,6 +85,15 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
     Ok(Exit::Done)
+}
+
+fn tell_kept(kept: &[String]) {
+    if !kept.is_empty() {
+        let names = kept.join(", ");
+        ui::say(format!(
+            "Not in this spec, but running: {names}. `ennead deploy --prune` removes them."
+        ));
+    }
 }
 
 async fn build_only(global: &Global, names: &[AppName]) -> Result<Exit, CommandError> {

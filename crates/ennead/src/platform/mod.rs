@@ -9,6 +9,7 @@ pub(crate) mod leaders;
 pub(crate) mod logs;
 pub(crate) mod operation;
 pub(crate) mod prices;
+pub(crate) mod project;
 pub(crate) mod purchase;
 pub(crate) mod restore;
 pub(crate) mod restore_target;

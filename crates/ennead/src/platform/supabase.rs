@@ -1,12 +1,13 @@
 //! Prepares Supabase's database, and finds what is unprotected there.
 
-use ennead_components::postgres::SORT_ORDER;
+use ennead_components::postgres::{SORT_ORDER, interactive_psql, stand_in};
 use ennead_components::supabase::{DATABASE, REST, login_secret};
 use ennead_model::{NodeName, Ref, RefKind, RefResolver as _};
 use serde::{Deserialize, Serialize};
 
-use super::database::{primary, query, run_script};
+use super::database::{create_extensions, primary, query, role_of, run_script};
 use crate::error::CommandError;
+use crate::exit_code::Exit;
 use crate::session::Session;
 use crate::ui::{self, Tone};
 
@@ -16,7 +17,8 @@ const BOOTSTRAP: &str = include_str!("supabase.sql");
 const FOR_STUDIO: &str = "ALTER ROLE supabase BYPASSRLS;\n";
 
 /// The roles with which services log in.
-const LOGINS: [&str; 3] = ["authenticator", "supabase_auth_admin", "supabase_storage_admin"];
+const LOGINS: [&str; 4] =
+    ["authenticator", "supabase_auth_admin", "supabase_storage_admin", "supabase_webhooks"];
 
 /// Something that anyone with the public key can use, past row-level security.
 #[derive(Debug, Deserialize, Serialize)]
@@ -48,7 +50,31 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
     let script = format!("{BOOTSTRAP}{studio}{logins}");
     run_script(session, &primary, &[("database", DATABASE), ("order", SORT_ORDER)], &script)
         .await?;
+    let extensions = session.spec().fleet.supabase_extensions.iter();
+    let extensions = extensions.map(|name| (name.as_str(), "extensions"));
+    create_extensions(session, &primary, DATABASE, extensions).await?;
+    let role = owner(session, &primary).await?;
+    run_as_owner(session, &primary, &role, include_str!("supabase-net.sql")).await?;
     Ok(Some(primary))
+}
+
+/// Returns the role that acts as the owner of Supabase's database.
+pub(super) async fn owner(session: &Session, primary: &NodeName) -> Result<String, CommandError> {
+    let role = role_of(session, primary, stand_in(DATABASE, "")).await?;
+    role.ok_or_else(|| CommandError::new(Exit::Usage, format!("{DATABASE} belongs to a superuser")))
+}
+
+/// Runs a script as the role from [`owner`], and returns its rows.
+pub(super) async fn run_as_owner(
+    session: &Session,
+    primary: &NodeName,
+    role: &str,
+    script: &str,
+) -> Result<String, CommandError> {
+    let options =
+        ["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set=ON_ERROR_STOP=1"];
+    let psql = interactive_psql(DATABASE, Some(role)).args(options);
+    session.run_on(primary, psql.stdin(script)).await
 }
 
 /// Returns what anyone with the public key can use.

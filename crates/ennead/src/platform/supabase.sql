@@ -10,13 +10,16 @@ BEGIN;
 
 -- Roles may already exist, because they remain if the database is dropped.
 SELECT format('CREATE ROLE %I NOINHERIT', name) FROM unnest(ARRAY[
-  'anon', 'authenticated', 'service_role', 'authenticator', 'supabase_auth_admin', 'supabase_storage_admin',
+  'anon', 'authenticated', 'service_role', 'authenticator', 'supabase_auth_admin', 'supabase_storage_admin', 'supabase_webhooks',
   -- Only because dumps name them.
   'supabase_admin', 'supabase_functions_admin', 'supabase_read_only_user', 'supabase_realtime_admin', 'dashboard_user'
 ]) name WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name) \gexec
+ALTER ROLE supabase_webhooks CONNECTION LIMIT 10;
 
 -- Migrations of ordinary projects refer to the services' tables, and add triggers and policies to them.
 GRANT supabase_auth_admin, supabase_storage_admin TO supabase;
+-- Data is loaded without triggers. As on Supabase's own platform, the owner may turn them off for its session.
+GRANT SET ON PARAMETER session_replication_role TO supabase;
 SELECT 'CREATE PUBLICATION supabase_realtime; ALTER PUBLICATION supabase_realtime OWNER TO supabase'
 WHERE NOT EXISTS (SELECT FROM pg_publication WHERE pubname = 'supabase_realtime') \gexec
 

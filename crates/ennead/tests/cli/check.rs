@@ -58,6 +58,17 @@ fn unavailable_prices_are_an_error_of_one_line() {
 }
 
 #[test]
+fn requests_from_the_databases_own_server_get_a_warning() {
+    let check = |extension: &str| {
+        let table = format!("[supabase]\nhost = \"api.example.com\"\nextensions = [{extension:?}]");
+        Place::new("cli", &[preset("compact"), &table].concat()).ennead(&["check"])
+    };
+    assert!(check("http").expect_code(0).out.contains("metadata service"));
+    assert!(!check("moddatetime").expect_code(0).out.contains("metadata service"));
+    assert!(check("pg_graphql").expect_code(3).out.contains("no extension"));
+}
+
+#[test]
 fn applications_get_no_secret_and_no_role_of_others() {
     let check =
         |apps: &str| Place::new("cli", &[preset("compact"), apps].concat()).ennead(&["check"]);

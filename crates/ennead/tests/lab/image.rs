@@ -43,6 +43,21 @@ fn an_import_is_the_same_as_its_source_or_says_how_it_differs() {
 }
 
 #[test]
+fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
+    let files = [
+        "src/platform/supabase.sql",
+        "src/platform/supabase-net.sql",
+        "src/platform/project/history.sql",
+        "src/platform/project/migrate.sh",
+        "src/apps/webhooks/send.py",
+        "../ennead-components/src/postgres/stand-in.sql",
+        "../ennead-components/src/postgres/templates/extension.control",
+        "../ennead-components/src/postgres/templates/extension.sql",
+    ];
+    run_in_image("project.py", &files);
+}
+
+#[test]
 fn no_component_starts_by_itself() {
     let enabled = image().join("etc/systemd/system/multi-user.target.wants");
     assert!(enabled.join("ssh.service").symlink_metadata().is_ok());

@@ -1,0 +1,95 @@
+//! Says where a migration has failed, and what to do about it.
+
+use ennead_host::{Output, one_line};
+
+use super::Migration;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+
+/// The exit status of `migrate.sh` if a part of the migration is committed.
+const PARTLY_APPLIED: i32 = 75;
+
+/// Error codes. Source: PostgreSQL 17, appendix A.
+const NOT_SUPPORTED: &str = "0A000";
+const NO_PRIVILEGE: &str = "42501";
+const DUPLICATE: &str = "42710";
+const LOCKED: &str = "55P03";
+
+/// Returns the error for the output of `migrate.sh`.
+pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
+    let said = String::from_utf8_lossy(&output.stderr);
+    let said = said.lines().filter(|line| !line.starts_with("LOCATION:")).take(12);
+    let said = one_line(&said.collect::<Vec<_>>().join("\n"));
+    let failed = |place: &str, why: &str| {
+        let message = format!("the migration {}{place} failed: {why:.1000}", migration.file);
+        CommandError::new(Exit::ApplyFailed, message)
+    };
+    let error = match parse(&said) {
+        None => failed("", &said),
+        Some((line, code, why)) => {
+            let error = failed(&format!(":{line}"), why);
+            match hint(code, &statement(&migration.text, line)) {
+                Some(hint) => error.hint(hint),
+                None => error,
+            }
+        }
+    };
+    error.hint(if output.status == PARTLY_APPLIED {
+        "a part of it is committed, and the next deploy starts it again: undo that part in `ennead psql -d supabase`"
+    } else {
+        "the migrations before it are applied; the next deploy continues with this one"
+    })
+}
+
+/// Returns the last line of the failed statement, the error's code, and its message. psql's own errors have no code.
+fn parse(said: &str) -> Option<(usize, &str, &str)> {
+    let (line, rest) = said.strip_prefix("psql:migration:")?.split_once(": ")?;
+    let of_server = rest.strip_prefix("ERROR:").and_then(|rest| rest.trim_start().split_once(": "));
+    let (code, why) = of_server.unwrap_or(("", rest));
+    Some((line.parse().ok()?, code, why))
+}
+
+/// Returns roughly the statement that ends in a line, without comments and in lower case.
+fn statement(text: &str, last_line: usize) -> String {
+    let code = text.lines().take(last_line).map(|line| line.split("--").next().unwrap_or_default());
+    let code = code.collect::<Vec<_>>().join("\n");
+    code.trim_end().trim_end_matches(';').rsplit(';').next().unwrap_or_default().to_lowercase()
+}
+
+fn hint(code: &str, statement: &str) -> Option<&'static str> {
+    let words = || statement.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    let has = |wanted: &str| words().any(|word| word == wanted);
+    match code {
+        NO_PRIVILEGE if has("postgres") => Some(
+            "`postgres` is the superuser here: write CURRENT_USER instead, which works on Supabase too",
+        ),
+        NO_PRIVILEGE | NOT_SUPPORTED if has("extension") => Some(
+            "add the extension to `extensions` in [supabase], and run `ennead up`; if `ennead check` does not know it, remove the statement",
+        ),
+        DUPLICATE if has("extension") => Some("write CREATE EXTENSION IF NOT EXISTS"),
+        LOCKED => Some("a long transaction uses the table; try again when it has ended"),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_is_about_the_statement_that_failed() {
+        let text = "GRANT ALL ON a TO postgres;\n-- for postgres\nCREATE EXTENSION http;\nALTER TABLE a\n  OWNER TO \"postgres\";\nDROP ROLE anon;";
+        let migration = Migration { file: "1_a.sql".to_owned(), text: text.to_owned() };
+        let fail_at = |line: usize| {
+            let said =
+                format!("psql:migration:{line}: ERROR:  42501: denied\nLOCATION:  acl.c:5\n");
+            let error =
+                explain(&migration, &Output { status: 1, stdout: Vec::new(), stderr: said.into() });
+            assert_eq!(error.message, format!("the migration 1_a.sql:{line} failed: denied"));
+            format!("{error:?}")
+        };
+        assert!(fail_at(3).contains("`extensions` in [supabase]"));
+        assert!(fail_at(5).contains("CURRENT_USER"));
+        assert!(!fail_at(6).contains("CURRENT_USER"));
+    }
+}

@@ -1,0 +1,57 @@
+-- The functions of pg_net, which only queue requests: the application `supabase-webhooks` sends them.
+-- The database's owner runs this at each deploy.
+SET client_min_messages = error;
+BEGIN;
+CREATE SCHEMA IF NOT EXISTS net;
+
+CREATE TABLE IF NOT EXISTS net.http_request_queue (
+  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  method text NOT NULL,
+  url text NOT NULL,
+  params jsonb NOT NULL CHECK (jsonb_typeof(params) = 'object'),
+  headers jsonb NOT NULL CHECK (jsonb_typeof(headers) = 'object'),
+  body bytea,
+  timeout_milliseconds int NOT NULL,
+  attempts int NOT NULL DEFAULT 0,
+  -- If a sender dies, another takes the request after this time.
+  taken_until timestamptz NOT NULL DEFAULT '-infinity'
+);
+
+CREATE TABLE IF NOT EXISTS net._http_response (
+  id bigint PRIMARY KEY,
+  status_code int,
+  content_type text,
+  headers jsonb,
+  content text,
+  timed_out bool,
+  error_msg text,
+  created timestamptz NOT NULL DEFAULT now()
+);
+
+-- Triggers call it with the role of a client, which must not read the queue: headers contain other users' tokens.
+CREATE OR REPLACE FUNCTION net._queue(method text, url text, params jsonb, headers jsonb, body jsonb, timeout_milliseconds int)
+RETURNS bigint LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+  SELECT pg_notify('webhooks', '');
+  INSERT INTO net.http_request_queue (method, url, params, headers, body, timeout_milliseconds)
+  VALUES (method, url, coalesce(params, '{}'), coalesce(headers, '{}'), convert_to(body::text, 'UTF8'), timeout_milliseconds)
+  RETURNING id
+$$;
+
+CREATE OR REPLACE FUNCTION net.http_get(
+  url text, params jsonb DEFAULT '{}', headers jsonb DEFAULT '{}', timeout_milliseconds int DEFAULT 5000
+) RETURNS bigint LANGUAGE sql AS $$ SELECT net._queue('GET', url, params, headers, NULL, timeout_milliseconds) $$;
+
+CREATE OR REPLACE FUNCTION net.http_post(
+  url text, body jsonb DEFAULT '{}', params jsonb DEFAULT '{}', headers jsonb DEFAULT '{}', timeout_milliseconds int DEFAULT 5000
+) RETURNS bigint LANGUAGE sql AS $$ SELECT net._queue('POST', url, params, headers, body, timeout_milliseconds) $$;
+
+CREATE OR REPLACE FUNCTION net.http_delete(
+  url text, params jsonb DEFAULT '{}', headers jsonb DEFAULT '{}', timeout_milliseconds int DEFAULT 5000, body jsonb DEFAULT NULL
+) RETURNS bigint LANGUAGE sql AS $$ SELECT net._queue('DELETE', url, params, headers, body, timeout_milliseconds) $$;
+
+GRANT USAGE ON SCHEMA net TO anon, authenticated, service_role, supabase_auth_admin, supabase_storage_admin, supabase_webhooks;
+GRANT SELECT ON net._http_response TO service_role;
+GRANT CONNECT ON DATABASE supabase TO supabase_webhooks;
+GRANT SELECT, UPDATE, DELETE ON net.http_request_queue TO supabase_webhooks;
+GRANT SELECT (created), INSERT, DELETE ON net._http_response TO supabase_webhooks;
+COMMIT;

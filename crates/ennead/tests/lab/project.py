@@ -1,0 +1,154 @@
+"""Runs the scripts for a Supabase project's migrations and webhooks against a real PostgreSQL."""
+import http.server
+import json
+import os
+import queue
+import shutil
+import subprocess
+import threading
+import time
+import unittest
+
+os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp")
+
+
+def run(*argv, user="nobody", stdin="", check=True):
+    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
+    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
+    return done
+
+
+def sql(text, *options, role="as-supabase", database="supabase"):
+    return run("psql", "-XqAt", "-U", role, "-d", database, "-v", "ON_ERROR_STOP=1", *options, stdin=text).stdout.strip()
+
+
+def wait_for(query):
+    while not (found := sql(query)):
+        time.sleep(0.05)
+    return found
+
+
+def migrate(version, text, lost_bytes=0):
+    size = str(len(text.encode()) + lost_bytes)
+    return run("bash", "/srv/migrate.sh", f"{version}_a_b.sql", size, "-U", "as-supabase", "-d", "supabase", stdin=text, check=False)
+
+
+def recorded(version):
+    return sql(f"SELECT name, statements[1] FROM supabase_migrations.schema_migrations WHERE version = '{version}'")
+
+
+def setUpModule():
+    run("ip", "link", "set", "lo", "up", user="root")
+    shutil.copy("/srv/extension.control", "/usr/share/postgresql/17/extension/pg_net.control")
+    shutil.copy("/srv/extension.sql", "/usr/share/postgresql/17/extension/pg_net--1.sql")
+    run("initdb", "--no-sync", "--auth=trust", "/tmp/data", user="postgres")
+    run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", "-k /tmp -c fsync=off", "start", user="postgres")
+    sql("\\i /srv/supabase.sql\nALTER ROLE supabase_webhooks LOGIN;\n\\i /srv/stand-in.sql",
+        "-vdatabase=supabase", "-vorder=", "-vpreferred=", role="postgres", database="postgres")
+    sql("\\i /srv/supabase-net.sql\n\\i /srv/supabase-net.sql\n\\i /srv/history.sql")
+
+
+class Migrations(unittest.TestCase):
+    def test_one_is_recorded_with_its_text(self):
+        text = ("CREATE EXTENSION pg_net; DROP EXTENSION pg_net CASCADE; CREATE EXTENSION pg_net SCHEMA extensions;\n"
+                "SET search_path = ''; SELECT 'é\\ `id`', net.http_get(NULL) WHERE false -- the end")
+        self.assertEqual(migrate(1, text).stderr, "")
+        self.assertEqual(recorded(1), f"a_b|{text}")
+
+    def test_one_that_fails_leaves_nothing(self):
+        for text, lost_bytes, error in [
+            ("ALTER TABLE two\nOWNER TO postgres;", 0, "psql:migration:3: ERROR:  42501:"),
+            ("RESET ROLE; SET ROLE NONE; COPY two FROM PROGRAM 'true';", 0, "42501"),
+            ("\\! touch /tmp/ran", 0, "restricted"),
+            ("SELECT `touch /tmp/ran` \\g |touch /tmp/ran", 0, "restricted"),
+            ("\\unrestrict key", 0, "wrong key"),
+            ("", 1, "incomplete"),
+        ]:
+            done = migrate(2, f"CREATE TABLE two ();\n{text}", lost_bytes)
+            self.assertIn(error, done.stderr)
+            self.assertEqual((done.returncode, recorded(2), sql("SELECT to_regclass('two')")), (1, "", ""))
+        self.assertFalse(os.path.exists("/tmp/ran"))
+
+    def test_an_index_is_built_concurrently_but_nothing_runs_twice(self):
+        self.assertEqual(migrate(3, "CREATE TABLE three (n int); CREATE INDEX CONCURRENTLY ON three (n);").stderr, "")
+        done = migrate(4, "INSERT INTO three VALUES (1); COMMIT; BEGIN; CREATE INDEX CONCURRENTLY ON three (n);")
+        self.assertEqual((done.returncode, recorded(4), sql("SELECT count(*) FROM three")), (75, "", "1"))
+
+    def test_queries_get_past_one_that_waits_for_a_lock(self):
+        sql("CREATE TABLE five ()")
+        with subprocess.Popen(["psql", "-Xq", "-U", "as-supabase", "supabase"], stdin=subprocess.PIPE, text=True) as holder:
+            print("BEGIN; LOCK five IN ACCESS SHARE MODE;", file=holder.stdin, flush=True)
+            wait_for("SELECT 1 FROM pg_locks WHERE relation = 'five'::regclass")
+            migration = threading.Thread(target=migrate, args=(5, "ALTER TABLE five ADD n int"))
+            migration.start()
+            wait_for("SELECT 1 FROM pg_locks WHERE NOT granted")
+            sql("SET statement_timeout = '60s'; TABLE five")
+        migration.join()
+        self.assertTrue(recorded(5))
+
+
+class Receiver(http.server.BaseHTTPRequestHandler):
+    requests = queue.Queue()
+    may_answer = threading.Event()
+
+    def do_POST(self):
+        self.requests.put((self.path, self.headers, self.rfile.read(int(self.headers.get("content-length", 0)))))
+        if self.path == "/slow":
+            self.may_answer.wait()
+        self.send_response(302 if self.path == "/moved" else 200)
+        self.send_header("Location", "http://127.0.0.1:8000/")
+        self.end_headers()
+        self.wfile.write(b"a\0b")
+
+    do_GET = do_POST
+
+
+class Webhooks(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        threading.Thread(target=http.server.ThreadingHTTPServer(("", 8000), Receiver).serve_forever, daemon=True).start()
+        with open("/etc/hosts", "w") as hosts:
+            hosts.write("127.0.0.1 localhost shop inside\n")
+        variables = dict(DATABASE_URL="postgresql://supabase_webhooks@127.0.0.1/supabase", PRIVATE_HOSTS="shop")
+        cls.addClassCleanup(subprocess.Popen(["python3", "/srv/send.py"], user="nobody", env=os.environ | variables).kill)
+
+    def setUp(self):
+        Receiver.requests = queue.Queue()
+        Receiver.may_answer.clear()
+
+    def response(self, number):
+        return json.loads(wait_for(f"SELECT to_json(response) FROM net._http_response response WHERE id = {number}"))
+
+    def test_only_what_is_committed_is_sent(self):
+        sql("BEGIN; SELECT net.http_get('http://shop:8000/never'); ROLLBACK")
+        number = sql("""SET ROLE anon; SELECT net.http_post('http://shop:8000/a?b=1', '{"c": "é"}', '{"d": "e &"}',
+                        '{"Authorization": "f", "HOST": "inside"}', 60000)""", role="postgres")
+        self.assertEqual(self.response(number)["content"], "a\ufffdb")
+        [(path, headers, body)] = Receiver.requests.queue
+        self.assertEqual((path, json.loads(body)), ("/a?b=1&d=e%20%26", {"c": "é"}))
+        self.assertEqual([headers[name] for name in ["authorization", "host", "content-type"]], ["f", "shop:8000", "application/json"])
+
+    def test_private_addresses_are_out_of_reach(self):
+        for host in ["inside", "127.0.0.1", "2130706433", "169.254.169.254", "10.0.0.1"]:
+            response = self.response(sql(f"SELECT net.http_get('http://{host}:8000/', timeout_milliseconds := 60000)"))
+            self.assertIn("not on the internet", response["error_msg"])
+        self.assertEqual(self.response(sql("SELECT net.http_get('http://shop:8000/moved', timeout_milliseconds := 60000)"))["status_code"], 302)
+        self.assertEqual(Receiver.requests.qsize(), 1)
+
+    def test_a_request_ends_at_its_timeout(self):
+        self.assertTrue(self.response(sql("SELECT net.http_get('http://shop:8000/slow', timeout_milliseconds := 500)"))["timed_out"])
+
+    def test_a_lost_connection_sends_nothing_twice(self):
+        number = sql("SELECT net.http_get('http://shop:8000/slow', timeout_milliseconds := 60000)")
+        Receiver.requests.get()
+        sql("SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE usename = 'supabase_webhooks'", role="postgres")
+        Receiver.may_answer.set()
+        self.assertEqual((self.response(number)["status_code"], Receiver.requests.qsize()), (200, 0))
+
+    def test_clients_read_no_requests_and_the_sender_no_tables(self):
+        sql("CREATE TABLE notes ()")
+        reads = "SELECT has_table_privilege('authenticated', 'net.http_request_queue', 'SELECT'), has_table_privilege('supabase_webhooks', 'notes', 'SELECT')"
+        self.assertEqual(sql(reads), "f|f")
+
+
+unittest.main()
