@@ -1,5 +1,6 @@
-//! `ennead supabase`: prints settings for clients, and runs tests. Also prepares Supabase's database for `ennead
-//! deploy`.
+//! `ennead supabase`: prints settings for clients, runs tests, and imports a project.
+
+mod import;
 
 use std::time::Duration;
 
@@ -20,9 +21,9 @@ use crate::ui;
 
 /// The tests of `ennead supabase test`.
 const SUITE: [(&str, &str); 3] = [
-    ("package.json", include_str!("../../tests/supabase/package.json")),
-    ("package-lock.json", include_str!("../../tests/supabase/package-lock.json")),
-    ("suite.mjs", include_str!("../../tests/supabase/suite.mjs")),
+    ("package.json", include_str!("../../../tests/supabase/package.json")),
+    ("package-lock.json", include_str!("../../../tests/supabase/package-lock.json")),
+    ("suite.mjs", include_str!("../../../tests/supabase/suite.mjs")),
 ];
 const TEST_MAX: Duration = Duration::from_mins(15);
 
@@ -37,8 +38,10 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
             .hint("add [supabase] with `host`; see docs/guide/supabase.md")
     })?;
     let (spec, inventory) = (session.spec(), Inventory::empty());
-    if matches!(command, SupabaseCommand::Test) {
-        return test(global, &session).await;
+    match command {
+        SupabaseCommand::Test => return test(global, &session).await,
+        SupabaseCommand::Import { yes } => return import::run(global, &session, *yes).await,
+        SupabaseCommand::Keys => {}
     }
     let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
     let url = format!("https://{}", apps::host(&context, rest));
@@ -55,11 +58,18 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
     Ok(Exit::Done)
 }
 
-/// Runs the tests, which are included in this program, and prints their output.
-async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> {
-    let folder = state_directory().join("supabase-test");
+/// Unpacks a program for Node.js, and returns the command that installs its packages and runs `node` with `arguments`.
+/// The program can call ennead, and reach the platform's API.
+async fn node(
+    global: &Global,
+    session: &Session,
+    name: &str,
+    program: &[(&str, &str)],
+    arguments: &str,
+) -> Result<Command, CommandError> {
+    let folder = state_directory().join(name);
     files::make_directory(&folder).or_exit(Exit::Internal)?;
-    for (name, text) in SUITE {
+    for (name, text) in program {
         files::write(&folder.join(name), text).or_exit(Exit::Internal)?;
     }
     let authority = Ref::new(RefKind::Ca, "platform");
@@ -68,18 +78,24 @@ async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> 
     let program = std::env::current_exe().or_exit(Exit::Internal)?;
     let spec = std::path::absolute(&global.spec).or_exit(Exit::Internal)?;
     let script = r#"cd "$1"; command -v npm > /dev/null || { echo "npm is missing: install Node.js" >&2; exit 1; }
-        npm ci --silent; exec node --test --test-reporter spec suite.mjs"#;
+        npm ci --silent; exec node $2"#;
     let mut run = Command::new("sh")
-        .args(["-ec", script, "sh", folder.as_str()])
+        .args(["-ec", script, "sh", folder.as_str(), arguments])
         .env("ENNEAD", program.to_string_lossy())
         .env("ENNEAD_SPEC", spec.to_string_lossy())
         .env("ENNEAD_LAB", &global.lab)
-        .env("NODE_EXTRA_CA_CERTS", folder.join("ca.pem"))
-        .deadline(TEST_MAX);
+        .env("NODE_EXTRA_CA_CERTS", folder.join("ca.pem"));
     if session.is_lab() {
         // Only the lab's own name server knows its names.
         run = run.env("ADDRESS", session.public_address().await?.to_string());
     }
+    Ok(run)
+}
+
+/// Runs the tests, which are included in this program, and prints their output.
+async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> {
+    let arguments = "--test --test-reporter spec suite.mjs";
+    let run = node(global, session, "supabase-test", &SUITE, arguments).await?.deadline(TEST_MAX);
     let ran = tell_while("testing Supabase", LocalHost::new("this machine").run(&run)).await;
     let output = ran.or_exit(Exit::Internal)?;
     ui::line(output.stdout_text().trim_end());
