@@ -20,6 +20,9 @@ const CORE: &str = "core";
 /// The scenario that consists of the lab's own tests with real servers.
 const LAB: &str = "lab";
 
+/// The scenario in which the CRM's agents ask a real language model. It needs no platform.
+const MODEL: &str = "model";
+
 /// The same packages and targets as in `./test`, so that nothing is compiled again.
 const CARGO_TEST: &str = "cargo test --locked --workspace --no-fail-fast";
 
@@ -73,10 +76,10 @@ pub(crate) fn run(options: &Options) -> ExitCode {
     for (name, minutes) in scenarios() {
         let is_core = is_usual && name == CORE;
         if options.all || is_core || options.names.iter().any(|it| it == name) {
-            let (format, command) = if name == LAB {
-                (Format::Libtest, format!("{CARGO_TEST} --test real"))
-            } else {
-                (Format::Tap, format!("{CARGO_TEST} --test scenarios -- --scenario={name}"))
+            let (format, command) = match name {
+                LAB => (Format::Libtest, format!("{CARGO_TEST} --test real")),
+                MODEL => (Format::Status, "apps/crm/test --model".to_owned()),
+                _ => (Format::Tap, format!("{CARGO_TEST} --test scenarios -- --scenario={name}")),
             };
             let suite = Suite::new(name, format, &command, minutes * SLOWEST);
             let mut result = run_scenario(&suite);

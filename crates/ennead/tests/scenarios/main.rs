@@ -71,8 +71,8 @@ const SCENARIOS: &[(&str, Scenario)] = &[
 /// Runs the scenario that `--scenario=NAME` names, so a plain `cargo test` runs none.
 fn main() -> ExitCode {
     let listed = include_str!("list.txt").lines().map(|line| line.split(' ').next().unwrap());
-    // The lab has its own test program.
-    let listed = listed.filter(|name| *name != "lab");
+    // These have their own test programs.
+    let listed = listed.filter(|name| !["lab", "model"].contains(name));
     assert!(listed.eq(SCENARIOS.iter().map(|it| it.0)), "list.txt has other scenarios");
     let name = std::env::args().find_map(|it| Some(it.strip_prefix("--scenario=")?.to_owned()));
     let Some(name) = name else { return ExitCode::SUCCESS };
