@@ -89,7 +89,7 @@ pub(super) fn sql(lab: &TestLab, text: &str) -> String {
     lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).expect_code(0).out
 }
 
-fn cut_the_power(lab: &TestLab) {
+pub(super) fn cut_the_power(lab: &TestLab) {
     // How long writes stop depends on this machine, so it must not decide the test.
     let primary = lab.primary();
     let drill = ["drill", "power-loss", "--rto-limit", "300", "--json"];

@@ -37,6 +37,7 @@ mod routine;
 mod secrets;
 mod stock_debian;
 mod story;
+mod supabase;
 mod switchover;
 mod system;
 mod team;
@@ -61,6 +62,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("move-in", move_in::run),
     ("quiet", quiet::run),
     ("routine", routine::run),
+    ("supabase", supabase::run),
     ("switchover", switchover::run),
     ("team", team::run),
     ("tutorial", tutorial::run),

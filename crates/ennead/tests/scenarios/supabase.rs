@@ -1,0 +1,54 @@
+//! Supabase's own client works with Supabase's own servers, also after the primary has lost its power.
+
+use std::process::{Command, ExitCode};
+
+use ennead_model::{AppSource, Catalogue};
+use ennead_spec::parse_spec;
+
+use super::checks::Checks;
+use super::core::cut_the_power;
+use super::lab::{TestLab, in_repository};
+
+const SUPABASE: &str = r#"
+[buckets.files]
+
+[supabase]
+host = "api.example.com"
+
+[apps.supabase-storage]
+bucket = "files"
+"#;
+
+pub(super) fn run() -> ExitCode {
+    let (platform, _) = include_str!("core.toml").split_once("[apps.").unwrap();
+    let platform = platform.replace(r#", "valkey", "backup", "prometheus", "logs""#, "");
+    let mut checks = Checks::new(TestLab::new("supabase", &(platform + SUPABASE)));
+    checks.require("this machine has the images", require_images);
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("the services are deployed", |lab| {
+        lab.place.ennead(&["deploy"]).expect_code(0);
+    });
+    checks.run("`supabase test` passes whole", expect_the_whole_suite);
+    let cut = checks.run("the primary loses its power", cut_the_power);
+    checks.after(&cut, "`supabase test` passes again", expect_the_whole_suite);
+    checks.finish()
+}
+
+/// Skips the scenario unless Supabase's images are on this machine, or can be pulled.
+fn require_images(lab: &TestLab) {
+    let apps = parse_spec(&lab.place.spec(), Catalogue::embedded()).spec.unwrap().fleet.apps;
+    for name in ["supabase-auth", "supabase-storage"] {
+        let AppSource::Image(image) = &apps[name].source else { panic!("{name} has no image") };
+        let pulled = Command::new("buildah").args(["pull", "--policy=missing", image]).output();
+        let is_here = pulled.is_ok_and(|pulled| pulled.status.success());
+        assert!(is_here, "NOT RUN: {image} is not on this machine, and cannot be pulled");
+    }
+    let built = Command::new(in_repository("scripts/base-images")).output().unwrap();
+    assert!(built.status.success(), "{built:?}");
+}
+
+fn expect_the_whole_suite(lab: &TestLab) {
+    let report = lab.place.ennead(&["supabase", "test"]).expect_code(0).out;
+    // The suite skips the tests of a service that does not run.
+    assert!(report.contains("skipped 0") && !report.contains("pass 0"), "{report}");
+}
