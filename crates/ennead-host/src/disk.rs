@@ -150,6 +150,18 @@ pub(crate) fn remove_all(path: &Utf8Path) -> io::Result<bool> {
     Ok(optional(fs::remove_dir_all(path))?.is_some())
 }
 
+pub(crate) fn empty_directory(path: &Utf8Path) -> io::Result<()> {
+    for entry in fs::read_dir(path)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?;
+        } else {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns the names in a directory, sorted; empty if the directory does not exist.
 pub(crate) fn list(path: &Utf8Path) -> io::Result<Vec<String>> {
     let Some(entries) = optional(fs::read_dir(path))? else { return Ok(Vec::new()) };

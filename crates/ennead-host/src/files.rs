@@ -96,6 +96,11 @@ pub fn remove_all(path: &Utf8Path) -> Result<bool, HostError> {
     disk::remove_all(path).map_err(failed(THIS_MACHINE, "remove", path))
 }
 
+/// Removes everything in a directory. Links are not followed.
+pub fn empty_directory(path: &Utf8Path) -> Result<(), HostError> {
+    disk::empty_directory(path).map_err(failed(THIS_MACHINE, "empty", path))
+}
+
 /// Waits until no other process holds the lock on a file, then locks the file. The file is created if it does not
 /// exist, and is not deleted. The lock is released when the returned value is dropped, and by the kernel if the process
 /// dies.

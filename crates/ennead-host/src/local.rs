@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command as Process};
 
 use crate::command::{Command, Output};
@@ -83,6 +84,22 @@ pub(crate) fn process(program: &str, args: &[String]) -> Process {
     let mut process = Process::new(program);
     process.args(args);
     process
+}
+
+/// Runs a program that redraws a line of progress, and passes on each version of that line. Returns the exit status.
+/// The program stays in this one's process group, so that it is killed with it.
+pub async fn follow(
+    program: &str,
+    args: &[String],
+    mut report: impl FnMut(&str),
+) -> io::Result<i32> {
+    let mut child = process(program, args).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+    let mut lines = BufReader::new(output).split(b'\r');
+    while let Some(line) = lines.next_segment().await? {
+        report(&String::from_utf8_lossy(&line));
+    }
+    Ok(exit_status(child.wait().await?))
 }
 
 /// Kills a program's process group when dropped, unless `leader` is `None`.

@@ -1,4 +1,4 @@
-//! What runs on a node: apply, confirm, observe, test, reach, audit, tunnel, probe, guard, entry.
+//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, tunnel, probe, guard, entry.
 //!
 //! To carry out an order, the operator's machine starts `ennead` on the node over SSH. The program reads the order as
 //! JSON and writes a report. It makes no choices, because an order is complete. Its state is in `/var/lib/ennead` (see
@@ -10,6 +10,7 @@ pub mod audit;
 mod changes;
 pub mod commands;
 pub mod condition;
+pub mod disks;
 pub mod entry;
 pub mod guard;
 pub mod migration;

@@ -1,22 +1,21 @@
 //! Where a node keeps its data and keys: encrypted, and on a volume. See `README.md`.
 
 mod check;
-mod homes;
+mod moves;
+mod node;
 mod plan;
 
 use ennead_host::{Command, Host};
 use ennead_model::Inventory;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use homes::{Moves, data_stays, moves};
+pub(crate) use moves::{Moves, data_stays, moves};
+pub use node::{BACKINGS_PATH, Helper, PROBLEM_PATH, SETTINGS_PATH, Seen, Settings};
 
 use crate::Component;
 use crate::component::{ComponentError, Facts, Observed};
 
 const NAME: &str = "disks";
-const PROGRAM: &str = "/etc/ennead/disks";
-/// Where the program records each folder, before it moves it.
-const HOMES_PATH: &str = "/var/lib/ennead/homes.json";
 const UNIT: &str = "ennead-disks.service";
 /// Usage of the volume in percent from which `status` warns.
 const VOLUME_WARNING: u32 = 85;
@@ -57,20 +56,20 @@ fn all_say(inventory: &Inventory, (fact, value): (&str, &str)) -> bool {
     })
 }
 
-/// What `disks observe` prints.
-#[derive(Deserialize)]
-struct Seen {
-    facts: Facts,
-    drift: Vec<String>,
+/// Returns the arguments that run `ennead node disks`.
+fn command(verb: &str, folders: &[String]) -> Vec<String> {
+    let program = ["/usr/local/bin/ennead", "node", NAME, verb].map(str::to_owned);
+    [&program, folders].concat()
 }
 
 async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    if host.facts(PROGRAM.into()).await?.is_none() && host.facts(HOMES_PATH.into()).await?.is_none()
+    if host.facts(SETTINGS_PATH.into()).await?.is_none()
+        && host.facts(BACKINGS_PATH.into()).await?.is_none()
     {
         let facts = [NO_FOLDERS, NOTHING_ENCRYPTED].map(|it| (it.0.to_owned(), it.1.to_owned()));
         return Ok(Observed { facts: facts.into(), ..Observed::default() });
     }
-    let output = host.run_ok(&Command::new(PROGRAM).arg("observe")).await?;
+    let output = host.run_ok(&Command::from_argv(&command("observe", &[]))).await?;
     let Seen { facts, drift } = serde_json::from_slice(&output.stdout)
         .map_err(|error| ComponentError::Answer { component: NAME, what: error.to_string() })?;
     Ok(Observed { role: None, facts, drift })

@@ -1,15 +1,13 @@
 //! What a node needs to open its disks.
 
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
-use serde_json::json;
 
-use super::{PROGRAM, UNIT};
-use crate::action::{file, script, succeeds, unit};
+use super::{Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command};
+use crate::action::{file, succeeds, unit};
 use crate::{Context, Declaration, SecretRequest, postgres, tang};
 
-const SETTINGS_PATH: &str = "/etc/ennead/disks.json";
-/// Prints why the unit still waits, if it does.
-const NO_PROBLEM: &str = "! cat /run/ennead-disks-problem 2> /dev/null | grep . >&2";
+/// Earlier versions unlocked the disks with these. They are deleted last, when the unit no longer needs them.
+const OLD_SCRIPTS: [&str; 2] = ["/etc/ennead/disks", "/etc/ennead/disk_keys.py"];
 const RECOVERY: &str = "disk-recovery";
 /// How many other nodes can unlock a node: enough for the loss of any two, or of a site.
 const HELPERS: usize = 4;
@@ -20,38 +18,41 @@ const HEALTH_DEADLINE_S: u32 = 30;
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let encrypted = context.options.disks.encrypted;
     let helpers = if encrypted { helpers(context, node) } else { Vec::new() };
-    let helper = |it: &&Node| {
-        let (address, generation) = (it.address, tang::generation(it));
-        json!({ "name": it.name, "address": address, "port": tang::PORT, "generation": generation })
+    let helper = |other: &Node| Helper {
+        address: other.address,
+        generation: tang::generation(other),
+        name: other.name.to_string(),
+        port: tang::PORT,
     };
-    let settings = json!({
-        "encrypted": encrypted,
-        "has_database": node.components.contains(postgres::NAME),
-        "volume_gb": postgres::volume_of(context, node).map(|volume| volume.size_gb),
-        "helpers": helpers.iter().map(helper).collect::<Vec<_>>(),
-    });
+    let settings = Settings {
+        encrypted,
+        has_database: node.components.contains(postgres::NAME),
+        helpers: helpers.into_iter().map(helper).collect(),
+        volume_gb: postgres::volume_of(context, node).map(|volume| volume.size_gb),
+    };
+    // Prints why the unit still waits, if it does.
+    let no_problem = format!("! cat {PROBLEM_PATH} 2> /dev/null | grep . >&2");
     let mut declaration = Declaration {
-        packages: ["clevis", "e2fsprogs", "jose", "python3", "rsync"].map(str::to_owned).to_vec(),
+        packages: ["clevis", "e2fsprogs", "jose", "rsync"].map(str::to_owned).to_vec(),
         files: vec![
-            script(PROGRAM, include_str!("templates/disks.py")),
-            file("/etc/ennead/disk_keys.py", include_str!("templates/disk_keys.py")),
-            file(SETTINGS_PATH, format!("{settings:#}\n")),
+            file(SETTINGS_PATH, format!("{:#}\n", serde_json::json!(settings))),
             file(
                 &format!("/etc/systemd/system/{UNIT}"),
                 include_str!("templates/ennead-disks.service"),
             ),
         ],
         prepare: vec![NodeAction::Command {
-            argv: vec![PROGRAM.to_owned(), "prepare".to_owned()],
+            argv: command("prepare", &[]),
             stdin: encrypted.then(|| Ref::new(RefKind::Secret, RECOVERY).to_string()),
             user: "root".to_owned(),
             unless: None,
             deadline_s: PREPARE_DEADLINE_S,
         }],
         units: vec![unit(UNIT, OnChange::Nothing, &[])],
+        finish: OLD_SCRIPTS.map(|path| NodeAction::Absent { path: path.into() }).to_vec(),
         health: Some(Condition::All {
             of: vec![
-                succeeds(&["sh", "-c", NO_PROBLEM]),
+                succeeds(&["sh", "-c", &no_problem]),
                 Condition::UnitActive { unit: UNIT.to_owned() },
             ],
         }),

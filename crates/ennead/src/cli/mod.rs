@@ -4,6 +4,7 @@ pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod database;
+mod disks;
 pub(crate) mod drill;
 pub(crate) mod groups;
 pub(crate) mod logs;
@@ -22,6 +23,7 @@ use crate::cli::apps::{AppsArgs, DeployArgs, ExecArgs, RollbackArgs, ScaleArgs, 
 use crate::cli::audit::AuditCommand;
 pub(crate) use crate::cli::audit::NodeAuditCommand;
 use crate::cli::backup::{BackupArgs, RestoreArgs};
+pub(crate) use crate::cli::disks::NodeDisksCommand;
 use crate::cli::drill::DrillCommand;
 use crate::cli::logs::LogsArgs;
 use crate::cli::secrets::{CertsCommand, SecretsCommand};
@@ -455,6 +457,9 @@ pub(crate) enum NodeCommand {
     /// Read or extend this node's copy of the audit log
     #[command(subcommand)]
     Audit(NodeAuditCommand),
+    /// Unlock, mount and move the folders that are encrypted or on a volume
+    #[command(subcommand)]
+    Disks(NodeDisksCommand),
     /// Print the line of authorized_keys for a deploy key
     AuthorizeKey {
         /// The account that it wants to log in to

@@ -3,14 +3,15 @@
 use std::process::ExitCode;
 
 use camino::Utf8Path;
-use ennead_host::LocalHost;
 use ennead_host::clock::now;
+use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{commands, entry, probe};
+use ennead_node::{commands, disks, entry, probe};
+use secrecy::ExposeSecret as _;
 use tokio::io::BufReader;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::{NodeAuditCommand, NodeCommand};
+use crate::cli::{NodeAuditCommand, NodeCommand, NodeDisksCommand};
 use crate::deploy_keys::gateway;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
@@ -42,6 +43,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
         NodeCommand::Audit(NodeAuditCommand::Append) => {
             commands::audit_append().await.or_exit(Exit::Internal)?;
         }
+        NodeCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
         NodeCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
         NodeCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
         NodeCommand::Tunnel { .. } => {
@@ -72,6 +74,31 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
         NodeCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+async fn run_disks(command: &NodeDisksCommand) -> Result<Exit, CommandError> {
+    let host = LocalHost::new("this node");
+    match command {
+        NodeDisksCommand::Prepare => {
+            let recovery_key = terminal::read_piped().or_exit(Exit::Usage)?;
+            let prepared = disks::prepare(&host, recovery_key.expose_secret().trim()).await;
+            prepared.or_exit(Exit::ApplyFailed)?;
+        }
+        NodeDisksCommand::Open => disks::open(&host).await,
+        NodeDisksCommand::Move { folders } => {
+            disks::move_folders(&host, folders).await.or_exit(Exit::ApplyFailed)?;
+        }
+        NodeDisksCommand::AreMoved { folders } => {
+            if !disks::are_moved(&host, folders).or_exit(Exit::Internal)? {
+                return Ok(Exit::ApplyFailed);
+            }
+        }
+        NodeDisksCommand::Observe => {
+            let seen = disks::observe(&host).await.or_exit(Exit::Internal)?;
+            ui::line(serde_json::json!(seen).to_string());
+        }
+    }
+    Ok(Exit::Done)
 }
 
 async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use camino::Utf8Path;
 use ennead_model::{Condition, Node, NodeAction};
 
-use super::{NAME, PROGRAM, UNIT};
+use super::{NAME, UNIT, command};
 use crate::action::{directory, file, succeeds};
 use crate::{COPY_DEADLINE_S, Component, Context, Declaration, postgres};
 
@@ -65,16 +65,12 @@ pub(crate) fn moves(
 
 /// Returns a condition that holds unless these folders are about to move.
 pub(crate) fn data_stays(folders: &[String]) -> Condition {
-    succeeds(&command("at-home", folders))
-}
-
-fn command<'a>(verb: &'a str, folders: &'a [String]) -> Vec<&'a str> {
-    [PROGRAM, verb].into_iter().chain(folders.iter().map(String::as_str)).collect()
+    succeeds(&command("are-moved", folders).iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 fn move_folders(folders: &[String]) -> Option<NodeAction> {
     (!folders.is_empty()).then(|| NodeAction::Command {
-        argv: command("move", folders).into_iter().map(str::to_owned).collect(),
+        argv: command("move", folders),
         stdin: None,
         user: "root".to_owned(),
         unless: Some(data_stays(folders)),
@@ -124,7 +120,7 @@ mod tests {
                 for action in order_for(component, &context, node).actions {
                     match action {
                         NodeAction::Command { argv, .. }
-                            if argv.starts_with(&[PROGRAM.into(), "move".into()]) =>
+                            if argv.starts_with(&command("move", &[])) =>
                         {
                             assert!(!argv.iter().any(|it| shared.contains(&&**it)), "{argv:?}");
                             safe.extend(argv);

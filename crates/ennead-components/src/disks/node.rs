@@ -1,0 +1,40 @@
+//! What the component and `ennead node disks` tell each other.
+
+use std::net::Ipv4Addr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::component::Facts;
+
+/// Has the [`Settings`], as JSON.
+pub const SETTINGS_PATH: &str = "/etc/ennead/disks.json";
+/// Where the node records each folder, before it moves it.
+pub const BACKINGS_PATH: &str = "/var/lib/ennead/homes.json";
+/// Says why the node's folders are not mounted yet, for as long as it waits.
+pub const PROBLEM_PATH: &str = "/run/ennead-disks-problem";
+
+/// What a node needs to know about its disks.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Settings {
+    pub encrypted: bool,
+    pub has_database: bool,
+    pub helpers: Vec<Helper>,
+    pub volume_gb: Option<u32>,
+}
+
+/// Another node, whose `tang` can unlock this one.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Helper {
+    pub address: Ipv4Addr,
+    /// Changes whenever its `tang` gets new keys.
+    pub generation: String,
+    pub name: String,
+    pub port: u16,
+}
+
+/// What `ennead node disks observe` prints.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Seen {
+    pub facts: Facts,
+    pub drift: Vec<String>,
+}

@@ -1,0 +1,182 @@
+//! The encrypted folder of a file system, and the ways to its key.
+//!
+//! The key is in the folder itself. Beside the folder it is sealed once with the recovery key, and once by `clevis` for
+//! each helper: another node, whose `tang` must take part in unsealing it. Running nodes have these files: keep their
+//! names and formats.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::disks::Helper;
+use ennead_host::clock::timeout;
+use ennead_host::{Command, Host, files};
+use ennead_model::sha256_hex;
+use rustix::io::Errno;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+use tokio::net::TcpStream;
+
+use super::cannot;
+use super::fscrypt::{self, Key};
+use crate::problem::Problem;
+
+const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
+const UNSEAL_DEADLINE: Duration = Duration::from_secs(20);
+
+pub(super) struct EncryptedFolder<'a> {
+    host: &'a dyn Host,
+    /// Contains the folder and its seals.
+    pub(super) root: &'a Utf8Path,
+    path: Utf8PathBuf,
+    seals: Utf8PathBuf,
+}
+
+impl<'a> EncryptedFolder<'a> {
+    pub(super) fn new(host: &'a dyn Host, root: &'a str) -> Self {
+        let root = Utf8Path::new(root);
+        Self { host, root, path: root.join("encrypted"), seals: root.join("seals") }
+    }
+
+    pub(super) fn exists(&self) -> Result<bool, Problem> {
+        Ok(files::exists(&self.path)?)
+    }
+
+    /// While the folder is locked, the names of its files are encrypted too.
+    pub(super) fn is_unlocked(&self) -> bool {
+        self.path.join("key").exists()
+    }
+
+    /// Creates the folder with a new key. It gets its name only when the recovery key can unlock it.
+    pub(super) async fn create(&self, recovery_key: &str) -> Result<(), Problem> {
+        let (root, staging) = (self.root, self.root.join("encrypted.new"));
+        for folder in [&staging, &self.seals] {
+            files::remove_all(folder)?;
+            files::make_private_directory(folder)?;
+        }
+        let key: Key = rand::random();
+        match fscrypt::add_key(root, &key).and_then(|id| fscrypt::encrypt(&staging, id)) {
+            Ok(()) => {}
+            Err(Errno::OPNOTSUPP | Errno::NOTTY) => {
+                return Err(Problem::new(format!(
+                    "the file system of {root} cannot encrypt: it has to be ext4. In the lab, run \
+                     `ennead lab up --own-disks`, then `ennead replace` for each node"
+                )));
+            }
+            Err(error) => return Err(cannot("encrypt", &staging, error)),
+        }
+        files::write_private(&staging.join("key"), key)?;
+        self.seal_for_recovery(&staging.join("key"), recovery_key).await?;
+        let rename = ["--no-target-directory", staging.as_str(), self.path.as_str()];
+        self.host.run_ok(&Command::new("mv").args(rename)).await?;
+        self.host.run_ok(&Command::new("sync").arg(root.as_str())).await?;
+        Ok(())
+    }
+
+    /// Unlocks the folder with the recovery key, or else with the first helper that can.
+    pub(super) async fn unlock(
+        &self,
+        helpers: &[Helper],
+        recovery_key: Option<&str>,
+    ) -> Result<(), Problem> {
+        if let Some(recovery_key) = recovery_key.filter(|_| !self.is_unlocked()) {
+            // After a rotation this fails, and only the helpers can unlock it.
+            let seal = self.seals.join("recovery");
+            self.try_key(&jose("dec", recovery_key).args(["-i", seal.as_str()])).await;
+        }
+        let seals = files::list(&self.seals)?;
+        for helper in helpers {
+            let prefix = format!("{}-", helper.address);
+            for name in seals.iter().filter(|name| name.starts_with(&prefix)) {
+                if !self.is_unlocked() && answers(helper).await {
+                    let decrypt = clevis(&self.seals.join(name)).arg("decrypt");
+                    self.try_key(&decrypt.deadline(UNSEAL_DEADLINE)).await;
+                }
+            }
+        }
+        if self.is_unlocked() {
+            return Ok(());
+        }
+        let names: Vec<&str> = helpers.iter().map(|helper| helper.name.as_str()).collect();
+        let (root, names) = (self.root, names.join(", "));
+        let advice = if recovery_key.is_some() {
+            "the recovery key does not fit; if it was rotated, run `ennead up --allow-older` with the previous secrets"
+        } else {
+            "`ennead up` unlocks it with the recovery key"
+        };
+        Err(Problem::new(format!(
+            "{root} is locked, and none of {names} could unlock it: {advice}"
+        )))
+    }
+
+    /// Gives the kernel the key that a command prints. A failure only means that the folder stays locked.
+    async fn try_key(&self, unseal: &Command) {
+        let Ok(output) = self.host.run_ok(unseal).await else { return };
+        if let Ok(key) = Key::try_from(output.stdout) {
+            fscrypt::add_key(self.root, &key).ok();
+        }
+    }
+
+    /// Seals the key for recovery and for each helper that answers. Then removes the seals of former helpers.
+    pub(super) async fn seal(&self, helpers: &[Helper], recovery_key: &str) -> Result<(), Problem> {
+        let key = self.path.join("key");
+        self.seal_for_recovery(&key, recovery_key).await?;
+        for helper in self.helpers_without_seal(helpers).await {
+            let pin = json!({ "url": format!("http://{}:{}", helper.address, helper.port) });
+            let encrypt = clevis(&key).args(["encrypt", "tang", &pin.to_string(), "-y"]);
+            files::write_private(&self.seal_of(helper), self.host.run_ok(&encrypt).await?.stdout)?;
+        }
+        let wanted: Vec<Utf8PathBuf> = helpers.iter().map(|helper| self.seal_of(helper)).collect();
+        if !wanted.iter().any(|seal| seal.exists()) {
+            return Err(Problem::new(
+                "no other node answers, so this one could not start by itself: see `ennead status`",
+            ));
+        }
+        for name in files::list(&self.seals)? {
+            let seal = self.seals.join(&name);
+            if name != "recovery" && !wanted.contains(&seal) {
+                files::remove(&seal)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the helpers that answer, but cannot unlock the folder yet.
+    pub(super) async fn helpers_without_seal<'h>(&self, helpers: &'h [Helper]) -> Vec<&'h Helper> {
+        let mut found = Vec::new();
+        for helper in helpers {
+            if !self.seal_of(helper).exists() && answers(helper).await {
+                found.push(helper);
+            }
+        }
+        found
+    }
+
+    async fn seal_for_recovery(&self, key: &Utf8Path, recovery_key: &str) -> Result<(), Problem> {
+        let encrypt = jose("enc", recovery_key).args(["--compact", "-I", key.as_str()]);
+        let seal = self.host.run_ok(&encrypt).await?.stdout;
+        Ok(files::write_private(&self.seals.join("recovery"), seal)?)
+    }
+
+    fn seal_of(&self, helper: &Helper) -> Utf8PathBuf {
+        self.seals.join(format!("{}-{:.12}", helper.address, sha256_hex(&helper.generation)))
+    }
+}
+
+/// Returns `jose jwe enc` or `dec` with the recovery key. That is random, so a digest makes it a key for AES.
+fn jose(verb: &str, recovery_key: &str) -> Command {
+    let digest = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(recovery_key));
+    let key = json!({ "kty": "oct", "alg": "A256KW", "k": digest });
+    Command::new("jose").args(["jwe", verb, "-k", "-"]).stdin(key.to_string())
+}
+
+/// Returns `clevis` with a file as its standard input.
+fn clevis(input: &Utf8Path) -> Command {
+    Command::new("sh").args(["-c", r#"exec clevis "$@" < "$0""#, input.as_str()])
+}
+
+async fn answers(helper: &Helper) -> bool {
+    let connection = timeout(CONNECT_DEADLINE, TcpStream::connect((helper.address, helper.port)));
+    matches!(connection.await, Some(Ok(_)))
+}

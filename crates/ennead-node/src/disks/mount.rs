@@ -1,0 +1,92 @@
+//! Mounts backing folders, and deletes the data that they replace.
+
+use std::fs::Permissions;
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+
+use camino::Utf8Path;
+use ennead_host::files;
+use nix::sched::{CloneFlags, unshare};
+use rustix::mount::{MountPropagationFlags, UnmountFlags, mount_change, unmount};
+
+use super::backing::Backing;
+use super::{Disks, cannot};
+use crate::problem::Problem;
+
+impl Disks<'_> {
+    /// Makes a folder show its data: the backing folder if the copy is complete, and otherwise the previous one.
+    pub(super) async fn mount(&self, folder: &Utf8Path, backing: &Backing) -> Result<(), Problem> {
+        let path = &backing.path;
+        let current = if files::exists(path)? { Some(path) } else { backing.previous.as_ref() };
+        let Some(current) = current else {
+            return Err(Problem::new(format!(
+                "{path} is gone, and with it the data of {folder}: `ennead replace` gives the node a new server"
+            )));
+        };
+        if is_mounted(folder, current)? {
+            return Ok(());
+        }
+        if backing.previous.as_deref() != Some(folder) && backing.shows_previous(folder)? {
+            self.run("umount", &["--lazy", folder.as_str()]).await?;
+        }
+        self.run("mount", &["--bind", current.as_str(), folder.as_str()]).await?;
+        Ok(())
+    }
+
+    /// Ends a move by deleting the old data. Does nothing unless the folder shows its new backing folder.
+    pub(super) async fn delete_previous(
+        &self,
+        folder: &Utf8Path,
+        backing: &Backing,
+    ) -> Result<(), Problem> {
+        let Some(previous) = &backing.previous else { return Ok(()) };
+        if !is_mounted(folder, &backing.path)? {
+            return Ok(());
+        }
+        if previous == folder {
+            in_private_mounts(|| empty_mount_point(folder, &backing.path))?;
+        } else {
+            self.run("rm", &["--recursive", "--force", "--", previous.as_str()]).await?;
+        }
+        self.record(folder, &Backing { path: backing.path.clone(), previous: None }).await
+    }
+}
+
+/// Returns whether both paths exist, and are the same folder.
+pub(super) fn is_mounted(folder: &Utf8Path, backing: &Utf8Path) -> Result<bool, Problem> {
+    let inode = |path: &Utf8Path| match path.metadata() {
+        Ok(metadata) => Ok(Some((metadata.dev(), metadata.ino()))),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(cannot("inspect", path, error)),
+    };
+    let shown = inode(folder)?;
+    Ok(shown.is_some() && shown == inode(backing)?)
+}
+
+/// Works in a thread whose mounts and unmounts nobody else sees.
+pub(super) fn in_private_mounts(
+    work: impl FnOnce() -> Result<(), Problem> + Send,
+) -> Result<(), Problem> {
+    let isolated = || {
+        let root = Utf8Path::new("/");
+        unshare(CloneFlags::CLONE_NEWNS).map_err(|error| cannot("isolate", root, error))?;
+        mount_change("/", MountPropagationFlags::PRIVATE | MountPropagationFlags::REC)
+            .map_err(|error| cannot("isolate", root, error))?;
+        work()
+    };
+    let ended = std::thread::scope(|scope| scope.spawn(isolated).join());
+    ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Unmounts a backing folder, and deletes what it covered.
+fn empty_mount_point(folder: &Utf8Path, backing: &Utf8Path) -> Result<(), Problem> {
+    while is_mounted(folder, backing)? {
+        unmount(folder.as_std_path(), UnmountFlags::DETACH)
+            .map_err(|error| cannot("unmount", folder, error))?;
+    }
+    // No program can begin anew in it while its backing folder is away.
+    chown(folder, Some(0), Some(0))
+        .and_then(|()| std::fs::set_permissions(folder, Permissions::from_mode(0o000)))
+        .map_err(|error| cannot("close", folder, error))?;
+    Ok(files::empty_directory(folder)?)
+}
