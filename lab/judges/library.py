@@ -17,7 +17,7 @@ from hcloud.locations import Location
 from hcloud.networks import NetworkRoute, NetworkSubnet
 from hcloud.server_types import ServerType
 from hcloud.servers import ServerCreatePublicNetwork
-from hcloud.zones import ZoneRecord, ZoneRRSet
+from hcloud.zones import ZoneRecord
 
 client = Client(
     token=os.environ["HCLOUD_TOKEN"],

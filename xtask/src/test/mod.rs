@@ -34,7 +34,7 @@ const PLANNER: &str = "cargo test --locked --package ennead-planner --no-fail-fa
 const OTHERS: &str = "cargo test --locked --workspace --exclude ennead-planner --no-fail-fast";
 
 /// What needs no platform, the longest first: name, format of its output, shell command.
-const SUITES: [(&str, Format, &str); 8] = [
+const SUITES: [(&str, Format, &str); 9] = [
     ("rust", Format::Libtest, OTHERS),
     ("planner", Format::Libtest, PLANNER),
     ("go", Format::Status, "scripts/test-go"),
@@ -42,6 +42,7 @@ const SUITES: [(&str, Format, &str); 8] = [
     ("judges", Format::Tap, "lab/judges/run"),
     ("clippy", Format::Status, CLIPPY),
     ("shellcheck", Format::Status, "scripts/lint-shell"),
+    ("pyflakes", Format::Status, "scripts/lint-python"),
     ("rustfmt", Format::Status, "cargo fmt --all --check"),
 ];
 

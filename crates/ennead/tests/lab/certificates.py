@@ -1,8 +1,8 @@
 # Makes `ennead node entry` order certificates, with a real HAProxy, etcd and ACME authority (pebble), and a minimal DNS
 # server and cloud.
-import struct, urllib.request
+import json, os, socket, ssl, struct, subprocess, sys, threading, time, urllib.request
 
-from visitors import *
+from visitors import BALANCER, Application, Server, begin, write_files
 
 HERE, ELSEWHERE = "127.0.0.1", "127.0.0.2"
 ADDRESSES = {"shop.example.com": [HERE], "moved.example.com": [HERE, ELSEWHERE]}

@@ -127,7 +127,7 @@ fn nobody_logs_in_without_the_password(lab: &TestLab, url: &str) {
         tries.extend([format!("{role}:"), format!("{role}:wrong")]);
     }
     let input = format!("{}\n---\n{}", include_str!("login.py"), tries.join("\n"));
-    let script = "import sys; code, _, tries = sys.stdin.read().partition('\\n---\\n'); exec(code)";
+    let script = "import sys; code, _, tries = sys.stdin.read().partition('\\n---\\n'); exec(code); main(tries)";
     let answer =
         lab.place.ennead_with_input(&["ssh", "seed-3", "--", "python3", "-c", script], &input);
     let entered = answer.expect_code(0).out;

@@ -56,8 +56,9 @@ def enters(port, role, password):
     return answer(connection)[0] == b"R"
 
 
-for port in [5000, 6432, 5432]:
-    for line in tries.split():
-        role, _, password = line.partition(":")
-        if enters(port, role, password):
-            print(role, "at", port)
+def main(tries):
+    for port in [5000, 6432, 5432]:
+        for line in tries.split():
+            role, _, password = line.partition(":")
+            if enters(port, role, password):
+                print(role, "at", port)
