@@ -33,8 +33,9 @@ enum Task {
     Test(test::Options),
     /// Write the generated pages in docs/reference
     Docs,
-    /// Measure the README's figures in the lab; subcommands measure more
-    Bench(bench::Options),
+    /// Measure the README's figures in the lab
+    #[command(subcommand)]
+    Bench(bench::Bench),
     /// Build the Debian packages and the archive, with checksums and a software bill of materials
     Release(release::Options),
 }
@@ -43,7 +44,7 @@ fn main() -> ExitCode {
     let done = match Cli::parse().command {
         Task::Test(options) => return test::run(&options),
         Task::Docs => docs(),
-        Task::Bench(options) => bench::run(&options),
+        Task::Bench(bench) => bench::run(&bench),
         Task::Release(options) => release::run_release(&options),
     };
     match done {

@@ -94,13 +94,6 @@ pub enum Event {
         /// What was opened, for example `ssh db-1`. Never its arguments, which may be secret.
         command: String,
     },
-    /// Records of another operator. Only programs from before 21 December 2026 wrote this.
-    Joined {
-        /// Hash of the last record that both logs had.
-        common: Digest,
-        /// The other log's records after that one.
-        records: Vec<Record>,
-    },
 }
 
 /// A record of the log.

@@ -81,7 +81,6 @@ pub fn runs(records: &[Record]) -> Vec<Run> {
                 plans: Vec::new(),
                 ending: Ending::Access,
             }),
-            Event::Joined { records, .. } => found.extend(runs(records)),
         }
     }
     found.sort_by_key(|run| (run.at, run.sequence));

@@ -38,11 +38,9 @@ fn identity(name: &str) -> String {
     format!("{name}.{}", if is_of_etcd { "etcd.invalid" } else { NOT_OF_ETCD })
 }
 
-/// Returns the DNS names that a server accepts if it cannot check common names. Certificates from before identities
-/// have `localhost` instead, and keep working while `up` replaces them.
+/// Returns the DNS names that a server accepts if it cannot check common names.
 pub(crate) fn identities(clients: &[&str]) -> String {
-    let names = clients.iter().map(|name| identity(name)).chain(["localhost".to_owned()]);
-    names.collect::<Vec<_>>().join(",")
+    clients.iter().map(|name| identity(name)).collect::<Vec<_>>().join(",")
 }
 
 /// The owner and purpose of a certificate.

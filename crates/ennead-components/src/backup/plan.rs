@@ -282,7 +282,7 @@ fn add_database(
     };
     declaration.files.extend([
         file(SERVER_CONFIG_PATH, render(&server)),
-        // Where older versions had the key.
+        // The node may have kept backups until now.
         NodeAction::Absent { path: CERTIFICATE.key_path() },
         secret_file(CONFIG_PATH, all, "root", USER),
         owned_file("/etc/pgbackrest/archive-push", push, "root", "root", 0o755),

@@ -20,8 +20,6 @@ const ANSWER_DEADLINE: Duration = Duration::from_secs(3);
 const HAND_OVER_DEADLINE: Duration = Duration::from_secs(10);
 /// Initial pause between checks.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Removes the files of the Valkey cluster that ennead ran until December 2026.
-const CLEAN: &str = include_str!("remove-old-cluster.sh");
 
 pub(super) async fn apply(
     host: &dyn Host,
@@ -29,7 +27,7 @@ pub(super) async fn apply(
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
     if ["test", "hand-over"].contains(&verb) && host.read(NODES_PATH.into()).await?.is_none() {
-        // The instance has left, or this node still runs the old cluster, whose nodes are upgraded one at a time.
+        // The instance has left.
         return Ok(false);
     }
     let local = Local::new(host).await?;
@@ -75,14 +73,11 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    /// Reads the output of `INFO replication cluster memory`. Ignores instances of the old cluster.
+    /// Reads the output of `INFO replication memory`.
     fn read(address: Ipv4Addr, text: &str) -> Option<Self> {
         let value = |name: &str| {
             text.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(':'))
         };
-        if value("cluster_enabled") == Some("1") {
-            return None;
-        }
         let online = text.lines().filter(|line| line.contains(",state=online,"));
         let offset = |line: &str| line.split_once(",offset=")?.1.split(',').next()?.parse().ok();
         // Each replica reports once a second.
@@ -124,8 +119,7 @@ impl<'a> Local<'a> {
     }
 
     async fn inspect(&self, address: Ipv4Addr) -> Result<Seen, ComponentError> {
-        let output =
-            self.run(client(address).args(["INFO", "replication", "cluster", "memory"])).await?;
+        let output = self.run(client(address).args(["INFO", "replication", "memory"])).await?;
         Seen::read(address, &output)
             .ok_or_else(|| failure(format!("{address} answered {}", output.trim())))
     }
@@ -186,13 +180,12 @@ impl<'a> Local<'a> {
         Ok(true)
     }
 
-    /// Loads the users into the running instance, and removes files of the old cluster.
+    /// Loads the users into the running instance.
     async fn settle(&self) -> Result<bool, ComponentError> {
         let output = self.run(client(self.nodes.own).args(["ACL", "LOAD"])).await?;
         if output.trim() != "OK" {
             return Err(failure(format!("Valkey did not load its users: {}", output.trim())));
         }
-        self.run(Command::new("sh").args(["-c", CLEAN])).await?;
         Ok(false)
     }
 

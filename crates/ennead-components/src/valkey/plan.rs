@@ -293,12 +293,9 @@ pub(super) fn client(address: Ipv4Addr) -> Command {
     with_client(r#"exec $client -t 1 -h "$@""#).arg(address.to_string())
 }
 
-/// Returns the command `valkey-cli` for the node's Sentinel. Until `up` has reached it, a Sentinel of an older version
-/// asks for the certificate.
+/// Returns the command `valkey-cli` for the node's Sentinel.
 pub(super) fn sentinel() -> Command {
-    let (certificate, key) = (SERVER.cert_path(), SERVER.key_path());
-    let login = ["--cert", certificate.as_str(), "--key", key.as_str()];
-    client(Ipv4Addr::LOCALHOST).args(["-p", &SENTINEL_PORT.to_string()]).args(login)
+    client(Ipv4Addr::LOCALHOST).args(["-p", &SENTINEL_PORT.to_string()])
 }
 
 /// Returns the command that opens a console on the primary. It works on any node with an instance.

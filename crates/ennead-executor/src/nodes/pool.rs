@@ -311,9 +311,7 @@ impl NodePool {
 
     /// Like [`NodePool::observe`], for some components. That takes much less of the node's processor time.
     pub async fn observe_scope(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
-        // Only older versions read the format's version.
-        let question = serde_json::json!({ "format_version": 1, "components": scope.components });
-        let asked = self.call(node, "observe", question.to_string(), OBSERVE);
+        let asked = self.call(node, "observe", serde_json::json!(scope).to_string(), OBSERVE);
         match tokio::time::timeout(OBSERVE, asked).await {
             Ok(Ok(facts)) => Known::Known(facts),
             Ok(Err(error)) => Known::unknown(ennead_host::with_causes(&error)),

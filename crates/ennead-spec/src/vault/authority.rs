@@ -33,19 +33,10 @@ impl Authority {
             number,
         };
         authority.certificate = authority.sign_itself(platform, None)?;
-        authority.complete(platform)?;
-        Ok(authority)
-    }
-
-    /// Adds the certificate for etcd. Returns whether it was missing.
-    pub(super) fn complete(&mut self, platform: &str) -> Result<bool, VaultError> {
-        if !self.for_etcd.is_empty() {
-            return Ok(false);
-        }
         let excluded_subtrees = vec![GeneralSubtree::DnsName(NOT_OF_ETCD.to_owned())];
         let constraints = NameConstraints { permitted_subtrees: Vec::new(), excluded_subtrees };
-        self.for_etcd = self.sign_itself(platform, Some(constraints))?;
-        Ok(true)
+        authority.for_etcd = authority.sign_itself(platform, Some(constraints))?;
+        Ok(authority)
     }
 
     fn sign_itself(

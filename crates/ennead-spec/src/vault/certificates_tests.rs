@@ -88,18 +88,3 @@ fn a_certificate_is_reported_sixty_days_before_its_end_until_its_node_has_anothe
     vault.confirm_rolled_out(&seen);
     assert_eq!(findings(&vault, due), []);
 }
-
-#[test]
-fn a_vault_of_the_first_format_opens_with_one_authority_and_no_recipients() {
-    let mut json = serde_json::to_value(founded()).unwrap();
-    json["authority"].as_object_mut().unwrap().remove("number");
-    for leaf in json["leaves"].as_object_mut().unwrap().values_mut() {
-        leaf.as_object_mut().unwrap().remove("issuer");
-    }
-    let fields: Vec<&String> = json.as_object().unwrap().keys().collect();
-    assert!(!fields.iter().any(|field| *field == "overlap" || *field == "recipients"));
-    let vault: Vault = serde_json::from_value(json).unwrap();
-    assert_eq!(vault.trust_phase(), super::super::TrustPhase::Single);
-    assert!(vault.certificates().all(|one| one.authority == 1 && one.on_node.is_none()));
-    assert!(!vault.clone().ensure(&wanted(), now()).unwrap());
-}

@@ -12,8 +12,7 @@ use super::recipients::Recipients;
 use super::trust::Overlap;
 use super::wanted::LeafRequest;
 
-/// Version of the JSON inside the encrypted file. Version 1 had neither recipients nor a second authority, version 2 no
-/// revision, version 3 no former keys, version 4 no history. Older versions are read, and written as the newest.
+/// Version of the JSON inside the encrypted file.
 pub(super) const FORMAT_VERSION: u32 = 5;
 
 /// A text that `Debug` does not show and that is wiped from memory when it is dropped. It is serialized only to be
@@ -65,14 +64,12 @@ pub(super) struct Password {
 pub(super) struct Authority {
     /// PEM.
     pub(super) certificate: String,
-    /// The same with a name constraint, for etcd; empty in vaults of format 4.
-    #[serde(default)]
+    /// The same with a name constraint, for etcd.
     pub(super) for_etcd: String,
     /// PKCS 8 PEM.
     pub(super) key: Secret,
     pub(super) not_after: Timestamp,
     /// Its number among the platform's authorities, starting at 1.
-    #[serde(default = "first")]
     pub(super) number: u32,
 }
 
@@ -88,7 +85,6 @@ pub(super) struct Leaf {
     pub(super) not_before: Timestamp,
     pub(super) not_after: Timestamp,
     /// Number of the authority that issued it.
-    #[serde(default = "first")]
     pub(super) issuer: u32,
     /// Validity of the one that its node may still have: the oldest since the last confirmed rollout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -112,10 +108,8 @@ pub(super) struct KeyPair {
 pub struct Vault {
     pub(super) format_version: u32,
     /// Grows by a random number whenever a value or a recipient changes, so that two copies never agree by chance.
-    #[serde(default)]
     pub(super) revision: u64,
-    /// The earlier revisions. Those before the first counted up by one.
-    #[serde(default)]
+    /// The earlier revisions.
     pub(super) history: Vec<u64>,
     /// Part of every fingerprint, so that nobody can guess a value from its fingerprint.
     pub(super) salt: Secret,
@@ -163,9 +157,7 @@ impl Vault {
 
     /// Returns whether this vault has that revision, or was made from it.
     pub fn descends_from(&self, revision: u64) -> bool {
-        revision <= *self.history.first().unwrap_or(&self.revision)
-            || revision == self.revision
-            || self.history.contains(&revision)
+        revision == self.revision || self.history.contains(&revision)
     }
 
     pub(super) fn revise(&mut self) {
@@ -221,9 +213,4 @@ impl Default for Vault {
     fn default() -> Self {
         Self::new()
     }
-}
-
-/// The number of a platform's first authority.
-pub(super) fn first() -> u32 {
-    1
 }

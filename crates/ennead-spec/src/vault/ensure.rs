@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::VaultError;
-use super::contents::{Authority, Password, Secret, Vault, first};
+use super::contents::{Authority, Password, Secret, Vault};
 use super::keys::{random_text, ssh_key_pair, wireguard_key_pair};
 use super::wanted::{LeafRequest, Wanted};
 
@@ -62,13 +62,8 @@ impl Vault {
         if self.authority.is_none() {
             // Leaf certificates are useless without their authority.
             self.leaves.clear();
-            self.authority = Some(Authority::make(&wanted.platform, first(), now)?);
+            self.authority = Some(Authority::make(&wanted.platform, 1, now)?);
             changed = true;
-        }
-        for authority in
-            self.authority.iter_mut().chain(self.overlap.iter_mut().map(|it| &mut it.other))
-        {
-            changed |= authority.complete(&wanted.platform)?;
         }
         for (name, request) in &wanted.leaves {
             if !self.leaves.contains_key(name) {
@@ -84,7 +79,7 @@ impl Vault {
         self.leaves
             .retain(|name, _| wanted.leaves.contains_key(name) || is_of_dropped(name, wanted));
         let mut changed = self.leaves.len() < before;
-        let issuer = self.authority.as_ref().map_or_else(first, |authority| authority.number);
+        let issuer = self.authority.as_ref().map_or(1, |authority| authority.number);
         for (name, request) in &wanted.leaves {
             if !self.leaves.get(name).is_some_and(|leaf| leaf.is_good(request, issuer, now)) {
                 self.issue_leaf(name, request, now)?;

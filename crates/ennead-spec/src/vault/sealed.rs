@@ -80,8 +80,6 @@ pub(super) fn open(sealed: &[u8], identities: &[Identity]) -> Result<Vault, Open
         return Err(OpenFailure::Newer(header.format_version));
     }
     // serde's message could contain a value, so only the position is reported.
-    let mut vault: Vault = serde_json::from_str(json)
-        .map_err(|error| OpenFailure::Damaged(format!("line {} is not a vault", error.line())))?;
-    vault.format_version = FORMAT_VERSION;
-    Ok(vault)
+    serde_json::from_str(json)
+        .map_err(|error| OpenFailure::Damaged(format!("line {} is not a vault", error.line())))
 }
