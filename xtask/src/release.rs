@@ -96,7 +96,7 @@ fn stage_program(program: &Path, root: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(&shared)?;
     fs::copy("LICENSE", shared.join("copyright"))?;
     run(Command::new("cp")
-        .args(["-r", "README.md", "CHANGELOG.md", "docs", "examples"])
+        .args(["-r", "README.md", "CHANGELOG.md", "SECURITY.md", "docs", "examples"])
         .arg(shared))
 }
 

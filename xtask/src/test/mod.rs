@@ -34,13 +34,14 @@ const PLANNER: &str = "cargo test --locked --package ennead-planner --no-fail-fa
 const OTHERS: &str = "cargo test --locked --workspace --exclude ennead-planner --no-fail-fast";
 
 /// What needs no platform, the longest first: name, format of its output, shell command.
-const SUITES: [(&str, Format, &str); 9] = [
+const SUITES: [(&str, Format, &str); 10] = [
     ("rust", Format::Libtest, OTHERS),
     ("planner", Format::Libtest, PLANNER),
     ("go", Format::Status, "scripts/test-go"),
     ("crm", Format::Status, "apps/crm/test"),
     ("judges", Format::Tap, "lab/judges/run"),
     ("clippy", Format::Status, CLIPPY),
+    ("dependencies", Format::Status, "scripts/check-dependencies"),
     ("shellcheck", Format::Status, "scripts/lint-shell"),
     ("pyflakes", Format::Status, "scripts/lint-python"),
     ("rustfmt", Format::Status, "cargo fmt --all --check"),

@@ -1,0 +1,43 @@
+# Runs ./test for each change. Once a week it runs all scenarios, and the property tests with new seeds.
+name: test
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - name: Install the Rust of rust-toolchain.toml
+        run: rustup toolchain install
+      # The lab needs root, with the runner's compilers.
+      - name: Test
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: sudo env PATH="$PATH" RUSTUP_HOME="$HOME/.rustup" CI=true ./test
+      - name: Test everything, with a new seed
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: |
+          echo "To repeat this run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test --all"
+          sudo env PATH="$PATH" RUSTUP_HOME="$HOME/.rustup" CI=true PROPTEST_RNG_SEED="$GITHUB_RUN_ID" ./test --all
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs
+          path: target/test/*.log
