@@ -71,7 +71,10 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
                 pause_for(RETRY).await;
             }
         }
-        pause_for(INTERVAL).await;
+        // A first miss is checked again at once.
+        if missed != 1 {
+            pause_for(INTERVAL).await;
+        }
     }
 }
 
