@@ -100,7 +100,7 @@ async fn wait_for_spread(session: &Session, app: &App) -> Result<(), CommandErro
     let waiting = wait_until(SPREAD_MAX, Duration::from_secs(1), look);
     // If they stay there, the drill shows what that costs.
     if let Err(late) = tell_while("waiting for replicas on several workers", waiting).await {
-        say_with_time(late.last_seen);
+        say_with_time(&late.last_seen);
     }
     Ok(())
 }
