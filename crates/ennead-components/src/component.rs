@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
+use std::sync::LazyLock;
 
 use ennead_host::{Host, HostError};
 use ennead_model::{ComponentName, Condition, Finding, Fleet, Inventory, Node, NodeName};
@@ -21,7 +22,13 @@ pub struct Context<'a> {
     pub inventory: &'a Inventory,
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    /// Returns the context of a platform that was not observed.
+    pub fn new(fleet: &'a Fleet, options: &'a Options) -> Self {
+        static NOTHING: LazyLock<Inventory> = LazyLock::new(Inventory::empty);
+        Self { fleet, options, inventory: &NOTHING }
+    }
+
     /// Returns a warning if only one node lists the component. `message` says what is lost if that node fails.
     pub(crate) fn warn_if_single(&self, component: &str, message: &str) -> Vec<Finding> {
         if self.fleet.running(component).count() != 1 {
@@ -33,12 +40,12 @@ impl Context<'_> {
     }
 
     /// Returns an error for each name in an option that is not a node. `role` says what the option names.
-    pub(crate) fn unknown_nodes<'a>(
+    pub(crate) fn unknown_nodes<'n>(
         &self,
         code: &str,
         place: &str,
         role: &str,
-        names: impl IntoIterator<Item = &'a NodeName>,
+        names: impl IntoIterator<Item = &'n NodeName>,
     ) -> Vec<Finding> {
         let nodes = &self.fleet.nodes;
         let hint = nodes.keys().map(NodeName::as_str).collect::<Vec<_>>().join(", ");

@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 
 use ennead_model::fleet::Prefix;
 use ennead_model::{
-    ComponentName, Fleet, Inventory, Node, NodeAction, NodeName, NodeOrder, Ref, RefKind, Site,
-    SiteName, TierName,
+    ComponentName, Fleet, Node, NodeAction, NodeName, NodeOrder, Ref, RefKind, Site, SiteName,
+    TierName,
 };
 
 use crate::disks::{self, Moves};
@@ -135,8 +135,8 @@ pub fn wanted(context: &Context<'_>) -> Wanted {
 /// new nodes start without downloads.
 pub fn image_packages() -> Vec<String> {
     let fleet = everything();
-    let (options, inventory) = (Options::default(), Inventory::empty());
-    let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+    let options = Options::default();
+    let context = Context::new(&fleet, &options);
     let packages: BTreeSet<String> = fleet
         .nodes
         .values()
@@ -196,8 +196,8 @@ mod tests {
 
     #[test]
     fn orders_repeat_byte_for_byte_and_end_with_health() {
-        let (fleet, options, inventory) = (everything(), Options::default(), Inventory::empty());
-        let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+        let (fleet, options) = (everything(), Options::default());
+        let context = Context::new(&fleet, &options);
         for node in fleet.nodes.values() {
             for component in components_of(&context, node) {
                 let order = order_for(component, &context, node);
@@ -215,8 +215,8 @@ mod tests {
     /// that authority.
     #[test]
     fn a_program_that_trusts_the_authority_reloads_for_a_new_one() {
-        let (fleet, options, inventory) = (everything(), Options::default(), Inventory::empty());
-        let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+        let (fleet, options) = (everything(), Options::default());
+        let context = Context::new(&fleet, &options);
         let Some(node) = fleet.nodes.values().next() else { panic!("a node") };
         let mut trusting = BTreeSet::new();
         for component in ALL.iter().filter(|component| component.name != "base") {
@@ -240,8 +240,8 @@ mod tests {
 
     #[test]
     fn a_priority_belongs_to_a_unit_of_the_same_component() {
-        let (fleet, options, inventory) = (everything(), Options::default(), Inventory::empty());
-        let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+        let (fleet, options) = (everything(), Options::default());
+        let context = Context::new(&fleet, &options);
         let Some(node) = fleet.nodes.values().next() else { panic!("a node") };
         for declaration in ALL.iter().map(|component| component.declare(&context, node)) {
             for (unit, _) in &declaration.priorities {
@@ -258,11 +258,10 @@ mod tests {
         };
         let secrets =
             [CloudToken, HostKey, Key, OtherSecret, Scram, Secret, SupabaseKey, WgPrivate];
-        let (fleet, mut options, inventory) =
-            (everything(), Options::default(), Inventory::empty());
+        let (fleet, mut options) = (everything(), Options::default());
         for distribution in [Distribution::Kube, Distribution::K3s] {
             options.kubernetes.distribution = distribution;
-            let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+            let context = Context::new(&fleet, &options);
             let Some(node) = fleet.nodes.values().next() else { panic!("a node") };
             for component in ALL {
                 for action in order_for(component, &context, node).all_actions() {

@@ -15,8 +15,8 @@ use camino::Utf8PathBuf;
 use ennead_components::{Context, Options, find, order_for};
 use ennead_model::fleet::Prefix;
 use ennead_model::{
-    App, AppName, Bucket, ComponentName, Entry, EntryName, Fleet, Inventory, Node, NodeAction,
-    NodeName, Route, RouteName, Site, SiteName, TierName,
+    App, AppName, Bucket, ComponentName, Entry, EntryName, Fleet, Node, NodeAction, NodeName,
+    Route, RouteName, Site, SiteName, TierName,
 };
 use serde::Deserialize;
 
@@ -92,8 +92,7 @@ impl From<ShortFleet> for Fleet {
 }
 
 fn render(component: &str, case: &Case, fleet: &Fleet) -> String {
-    let inventory = Inventory::empty();
-    let context = Context { fleet, options: &case.options, inventory: &inventory };
+    let context = Context::new(fleet, &case.options);
     let component = find(component).unwrap();
     let findings = component.check(&context).into_iter().map(|finding| format!("{finding}\n"));
     let mut text = format!("{}\n\n=== findings\n{}", case.about, findings.collect::<String>());

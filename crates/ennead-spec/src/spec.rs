@@ -1,7 +1,7 @@
 //! The parsed spec, with all defaults filled in and all names resolved.
 
 use camino::Utf8PathBuf;
-use ennead_components::Options;
+use ennead_components::{Context, Options};
 use ennead_model::Fleet;
 use rust_decimal::Decimal;
 
@@ -30,6 +30,13 @@ pub struct Spec {
     pub fleet: Fleet,
     /// The options of all components.
     pub options: Options,
+}
+
+impl Spec {
+    /// Returns what components need to know to declare their parts, without an inventory.
+    pub fn context(&self) -> Context<'_> {
+        Context::new(&self.fleet, &self.options)
+    }
 }
 
 /// Where servers come from.

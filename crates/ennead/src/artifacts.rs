@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use camino::Utf8Path;
 use ennead_components::artifact::{Artifact, find};
-use ennead_components::{Context, components_of};
+use ennead_components::components_of;
 use ennead_host::{Command, Host as _, LocalHost, files};
-use ennead_model::Inventory;
 use ennead_spec::Spec;
 
 use crate::error::{CommandError, OrExit as _};
@@ -19,8 +18,7 @@ const MAKE_MAX: std::time::Duration = std::time::Duration::from_hours(2);
 
 /// Builds the artifacts that the spec's nodes need, unless this machine already has them.
 pub(crate) async fn ensure_for(spec: &Spec) -> Result<(), CommandError> {
-    let inventory = Inventory::empty();
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let context = spec.context();
     let mut wanted = BTreeSet::new();
     for node in spec.fleet.nodes.values() {
         for component in components_of(&context, node) {

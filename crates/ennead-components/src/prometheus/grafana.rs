@@ -182,15 +182,14 @@ mod tests {
     use std::collections::BTreeSet;
 
     use crate::Options;
-    use ennead_model::Inventory;
 
     use super::*;
 
     #[test]
     fn dashboards_are_json_with_unique_ids() {
         let fleet = crate::orders::everything();
-        let (options, inventory) = (Options::default(), Inventory::empty());
-        let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+        let options = Options::default();
+        let context = Context::new(&fleet, &options);
         let mut ids = BTreeSet::new();
         for (name, text) in dashboards(&context) {
             let read: serde_json::Value = serde_json::from_str(&text).expect(name);

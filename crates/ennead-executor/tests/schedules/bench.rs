@@ -10,7 +10,7 @@ use ennead_lab::fault::Faults;
 use ennead_lab::state::State;
 use ennead_lab::world::memory::MemoryWorld;
 use ennead_lab::{LabInMemory, ServeOptions, lab_in_memory_with};
-use ennead_model::{CloudInventory, FloatingIpFacts, Inventory, ServerFacts};
+use ennead_model::{CloudInventory, FloatingIpFacts, ServerFacts};
 use ennead_planner::plan::objects::{floating_ip_name, is_ours, volume_name};
 use ennead_planner::plan::wanted_firewalls;
 
@@ -28,9 +28,9 @@ impl Bench {
     pub(crate) async fn open(wish: &'static Wish, requests_per_hour: u32) -> Self {
         let options = ServeOptions { requests_per_hour, ..ServeOptions::default() };
         let lab = lab_in_memory_with(options, Arc::new(MemoryWorld::new())).await.unwrap();
-        let (nodes, inventory) = (SimulatedWorld::new(), Inventory::empty());
+        let nodes = SimulatedWorld::new();
         let (fleet, options) = (&wish.spec.fleet, &wish.spec.options);
-        nodes.set_members(&Context { fleet, options, inventory: &inventory }, ALL);
+        nodes.set_members(&Context::new(fleet, options), ALL);
         Self { lab, nodes, wish }
     }
 

@@ -17,8 +17,8 @@ mod supabase;
 
 use std::cmp::Reverse;
 
-use ennead_components::{ALL, Context};
-use ennead_model::{Catalogue, Finding, Inventory, Severity};
+use ennead_components::ALL;
+use ennead_model::{Catalogue, Finding, Severity};
 use ennead_spec::{Parsed, Places, Spec};
 
 use crate::cost::{PriceList, check_budget};
@@ -37,8 +37,7 @@ pub fn check(parsed: &Parsed) -> Vec<Finding> {
 
 /// Returns all findings about a parsed spec. `places` adds line numbers to them and may be empty.
 pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
-    let inventory = Inventory::empty();
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let context = spec.context();
     let mut findings = placement::check_placement(&context, places);
     findings.extend(quorum::check_quorums(&context));
     findings.extend(entries::check_entries(&context));

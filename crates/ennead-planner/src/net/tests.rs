@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::Context;
 use ennead_model::reach::{Protocol, Reached, Seen};
-use ennead_model::{Catalogue, Inventory, Known, NodeName};
+use ennead_model::{Catalogue, Known, NodeName};
 use ennead_spec::{Spec, parse_spec};
 
 use super::{Pair, judge, pairs, targets};
@@ -48,8 +47,7 @@ fn spec() -> Spec {
 }
 
 fn all(spec: &Spec) -> Vec<Pair> {
-    let inventory = Inventory::empty();
-    pairs(&Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory })
+    pairs(&spec.context())
 }
 
 fn name(text: &str) -> NodeName {

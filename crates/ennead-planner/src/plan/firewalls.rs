@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ennead_components::access::{openings, operator_prefixes};
 use ennead_components::{Context, Options, Peers};
 use ennead_model::cloud::CloudRule;
-use ennead_model::{CloudAction, Fleet, Inventory, Node, NodeName, StepId, sha256_hex};
+use ennead_model::{CloudAction, Fleet, Node, NodeName, StepId, sha256_hex};
 
 use super::PlanInput;
 use super::cloud::CloudPart;
@@ -31,8 +31,7 @@ pub struct WantedFirewall {
 /// Returns the firewalls that a platform needs, by name. The name contains the ports but not the allowed addresses: if
 /// the operator's address changes, only the firewall's rules change.
 pub fn wanted_firewalls(fleet: &Fleet, options: &Options) -> BTreeMap<String, WantedFirewall> {
-    let inventory = Inventory::empty();
-    let context = Context { fleet, options, inventory: &inventory };
+    let context = Context::new(fleet, options);
     let mut all: BTreeMap<String, WantedFirewall> = BTreeMap::new();
     for node in fleet.nodes.values() {
         let (name, rules) = of_node(&context, node);
@@ -87,9 +86,7 @@ pub(super) fn plan_firewalls(input: &PlanInput<'_>, part: &mut CloudPart) {
 
 /// Returns the firewall of a node's server.
 pub(super) fn firewall_of(input: &PlanInput<'_>, node: &Node) -> String {
-    let context =
-        Context { fleet: input.fleet, options: input.options, inventory: input.inventory };
-    of_node(&context, node).0
+    of_node(&input.context(), node).0
 }
 
 fn plan_rules(input: &PlanInput<'_>, name: &str, wanted: &WantedFirewall, part: &mut CloudPart) {

@@ -18,8 +18,7 @@ pub(super) fn leaving(
     input: &PlanInput<'_>,
     components: &[&'static Component],
 ) -> BTreeSet<(&'static str, NodeName)> {
-    let PlanInput { fleet, options, inventory, .. } = *input;
-    let context = Context { fleet, options, inventory };
+    let context @ Context { fleet, inventory, .. } = input.context();
     let mut leaving = BTreeSet::new();
     for node in fleet.nodes.values() {
         let Some(Known::Known(facts)) = inventory.nodes.get(&node.name) else { continue };
@@ -32,8 +31,7 @@ pub(super) fn leaving(
 
 /// Blocks removals that are impossible, or that need the operator's permission.
 pub(super) fn refuse(input: &PlanInput<'_>, components: &[&'static Component]) -> Vec<Blocked> {
-    let PlanInput { fleet, options, inventory, .. } = *input;
-    let context = Context { fleet, options, inventory };
+    let context @ Context { fleet, inventory, .. } = input.context();
     let refuse = |(name, node): (&str, NodeName)| {
         let component = components.iter().find(|it| it.name == name)?;
         let has_cluster = component.holds_data

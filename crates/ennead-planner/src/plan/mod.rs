@@ -81,6 +81,12 @@ pub struct PlanInput<'a> {
     pub allow_destroy: &'a BTreeSet<NodeName>,
 }
 
+impl<'a> PlanInput<'a> {
+    fn context(&self) -> Context<'a> {
+        Context { fleet: self.fleet, options: self.options, inventory: self.inventory }
+    }
+}
+
 /// Returns the plan. If anything is blocked, its steps are only for information: the executor refuses such a plan.
 pub fn plan(input: &PlanInput<'_>) -> Plan {
     plan_with(input, ennead_components::ALL)
@@ -151,7 +157,7 @@ fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Pla
     let mut blocked = leave::refuse(spec, components);
     let fleet = operate::as_it_is(spec, components);
     let input = &PlanInput { fleet: &fleet, ..*spec };
-    let context = Context { fleet: &fleet, options: input.options, inventory: input.inventory };
+    let context = input.context();
     let cloud = cloud::plan_cloud(input);
     let mut nodes = nodes::plan_nodes(input, &context, components, &leaving);
     nodes.needs.retain(|need| need.is_worth_sending(spec));

@@ -52,8 +52,7 @@ pub(super) struct Need {
 impl Need {
     /// Returns false for an instance that the spec does not have, unless it works and its certificates still exist.
     pub(super) fn is_worth_sending(&self, spec: &PlanInput<'_>) -> bool {
-        let context =
-            Context { fleet: spec.fleet, options: spec.options, inventory: spec.inventory };
+        let context = spec.context();
         let node = spec.fleet.nodes.get(&self.order.node);
         if node.is_some_and(|node| runs_on(self.component, &context, node)) {
             return true;

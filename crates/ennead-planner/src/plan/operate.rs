@@ -233,7 +233,7 @@ impl<'a> Steps<'a> {
     pub(super) fn new(input: &'a PlanInput<'a>, fleet: &'a Fleet) -> Self {
         Self {
             input,
-            context: Context { fleet, options: input.options, inventory: input.inventory },
+            context: Context { fleet, ..input.context() },
             generation: input.inventory.generation().saturating_add(1),
             why: String::new(),
             health: BTreeMap::new(),

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ennead_components::{ALL, Component, Context, Options};
-use ennead_model::{ComponentName, Finding, Fleet, Inventory, NodeName};
+use ennead_model::{ComponentName, Finding, Fleet, NodeName};
 
 use super::Exceptions;
 
@@ -38,8 +38,7 @@ pub(crate) fn place_components(
 
 /// Returns the components that the platform gives to every node of this fleet.
 fn everywhere(fleet: &Fleet, options: &Options) -> Vec<ComponentName> {
-    let inventory = Inventory::empty();
-    let context = Context { fleet, options, inventory: &inventory };
+    let context = Context::new(fleet, options);
     let is_everywhere = |component: &&&Component| component.everywhere(&context);
     ALL.iter().filter(is_everywhere).filter_map(|it| ComponentName::new(it.name).ok()).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use ennead_components::{ALL, Context, Declaration, Options, Usage};
-use ennead_model::{Fleet, Inventory, NodeName};
+use ennead_model::{Fleet, NodeName};
 use serde::{Deserialize, Serialize};
 
 /// The contents of a leaf certificate. If any of them changes, a new certificate is issued.
@@ -38,8 +38,7 @@ pub struct Wanted {
 impl Wanted {
     /// Computes what is wanted from the declarations of every component on every node.
     pub fn of(fleet: &Fleet, options: &Options) -> Self {
-        let inventory = Inventory::empty();
-        let context = Context { fleet, options, inventory: &inventory };
+        let context = Context::new(fleet, options);
         let mut wanted = Self::nothing(&fleet.platform, fleet.nodes.keys().cloned());
         for component in ALL {
             for node in fleet.running(component.name) {

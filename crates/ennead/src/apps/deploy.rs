@@ -3,11 +3,10 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use ennead_components::Context;
 use ennead_components::kubernetes::apps;
 use ennead_components::kubernetes::variables::{self, Piece};
 use ennead_model::reference::resolve_text;
-use ennead_model::{App, Inventory, Ref, RefKind, RefResolver as _, sha256_hex};
+use ennead_model::{App, Ref, RefKind, RefResolver as _, sha256_hex};
 use futures::{StreamExt as _, stream};
 use tokio_util::sync::CancellationToken;
 
@@ -89,8 +88,7 @@ fn secret(session: &Session, name: &str) -> Result<String, CommandError> {
 }
 
 fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
-    let (spec, inventory) = (session.spec(), Inventory::empty());
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let context = session.spec().context();
     let own =
         app.secrets.iter().map(|name| Ok((name.clone(), secret(session, &app.secret_name(name))?)));
     let mut secrets: BTreeMap<_, _> = own.collect::<Result<_, CommandError>>()?;

@@ -1,8 +1,7 @@
 //! `ennead net check`: checks whether nodes can connect to the ports that they need, and to no others.
 
-use ennead_components::Context;
 use ennead_host::clock::Stopwatch;
-use ennead_model::{Inventory, Severity};
+use ennead_model::Severity;
 use ennead_planner::net::{NetReport, judge, pairs, targets};
 use serde::Serialize;
 
@@ -28,9 +27,7 @@ pub(crate) async fn run(global: &Global, command: &NetCommand) -> Result<Exit, C
     let session = Session::open(global).await?;
     session.observe_cloud().await?;
     let spec = session.spec();
-    let inventory = Inventory::empty();
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
-    let pairs = pairs(&context);
+    let pairs = pairs(&spec.context());
     let watch = Stopwatch::start();
     let answers = session.reach_from_each(targets(&pairs)).await;
     let report = judge(&pairs, &answers);

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ennead_components::{Context, components_of, prometheus};
+use ennead_components::{components_of, prometheus};
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_host::clock::{self, pause_for};
-use ennead_model::Inventory;
 use ennead_terminal::units::ago;
 use serde_json::Value;
 
@@ -68,12 +67,12 @@ fn grouped(session: &Session, firing: &BTreeSet<Firing>) -> Vec<Alert> {
 
 /// Returns the paths of the pages with an alert's charts and log lines.
 fn links(session: &Session, alert: &Firing) -> [String; 2] {
-    let (spec, inventory) = (session.spec(), Inventory::empty());
+    let spec = session.spec();
     if let Some(app) = spec.fleet.apps.get(alert.app.as_str()) {
         return [format!("/apps/{}", app.name), format!("/logs/{}", app.name)];
     }
     // The dashboard of the component that declares the alert, or else the overview.
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let context = spec.context();
     let offers = spec.fleet.nodes.values().flat_map(|node| {
         components_of(&context, node).into_iter().map(move |it| it.offers(&context, node))
     });

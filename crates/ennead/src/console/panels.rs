@@ -1,10 +1,10 @@
 //! Reads Grafana's dashboards, and fills their panels from Prometheus.
 
-use ennead_components::{Context, prometheus};
+use ennead_components::prometheus;
 use ennead_console::board::{Board, Panel, Series};
 use ennead_console::view::Tone;
 use ennead_host::{clock, files};
-use ennead_model::{AppSource, Inventory};
+use ennead_model::AppSource;
 use serde_json::Value;
 
 use super::metrics::points;
@@ -22,8 +22,8 @@ const FAILOVERS: &str = r#"max by (instance) (ALERTS{alertname="DatabaseSwitched
 
 /// Returns the dashboards of the components, the overview first, then those in the source folders of applications.
 pub(super) fn dashboards(session: &Session) -> Vec<Value> {
-    let (spec, inventory) = (session.spec(), Inventory::empty());
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let spec = session.spec();
+    let context = spec.context();
     let mut texts: Vec<_> = prometheus::dashboards(&context).into_iter().collect();
     texts.sort_by_key(|(name, _)| *name != prometheus::NAME);
     let of_apps = spec.fleet.apps.values().filter_map(|app| {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
 use ennead_components::postgres::{SORT_ORDER, psql, shares_sql};
-use ennead_components::{Context, supabase};
-use ennead_model::{Inventory, NodeName};
+use ennead_components::supabase;
+use ennead_model::NodeName;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::time::timeout;
@@ -132,8 +132,7 @@ pub(crate) async fn create_extensions(
 
 /// Returns a script that divides the connections among the databases.
 pub(crate) fn limits(session: &Session) -> String {
-    let (spec, inventory) = (session.spec(), Inventory::empty());
-    shares_sql(&Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory })
+    shares_sql(&session.spec().context())
 }
 
 /// Runs a script with `psql`, which stops at the first error. Its variables may be secret: they are passed through

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::Context;
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{Restore, goal, in_use, report};
 use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
 use ennead_components::postgres;
-use ennead_model::{Inventory, Plan, Step};
+use ennead_model::{Plan, Step};
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use tokio_util::sync::CancellationToken;
@@ -59,8 +58,7 @@ async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandErro
         return Err(CommandError::new(Exit::Blocked, message)
             .hint("`ennead restore` restores the database to an earlier time"));
     }
-    let (spec, inventory) = (session.spec(), Inventory::empty());
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let context = session.spec().context();
     let survivors = Restore::of(&context, None).survivors(&host).await;
     if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
         let message = "no backup survived; the platform runs with an empty database";

@@ -5,8 +5,8 @@ use std::net::TcpListener;
 
 use ennead_components::access::openings;
 use ennead_components::kubelet::PODS_ADDRESS;
-use ennead_components::{Context, Peers, Protocol, Usage, wanted};
-use ennead_model::{Catalogue, Inventory};
+use ennead_components::{Peers, Protocol, Usage, wanted};
+use ennead_model::Catalogue;
 
 use super::lab::TestLab;
 use crate::support::command_output;
@@ -15,8 +15,7 @@ use crate::support::command_output;
 /// is in the way.
 pub(super) fn offer_every_certificate(lab: &TestLab) {
     let spec = ennead_spec::parse_spec(&lab.place.spec(), Catalogue::embedded()).spec.unwrap();
-    let inventory = Inventory::empty();
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let context = spec.context();
     let mut steal = vec!["umask 077; mkdir -p /root/stolen; cd /root/stolen".to_owned()];
     for (node, certificates) in wanted(&context).certificates {
         let clients = certificates.iter().filter(|it| it.usage != Usage::Server);

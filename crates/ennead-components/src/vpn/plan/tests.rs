@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use ennead_host::{Command, Host as _, LocalHost};
 use ennead_model::fleet::Prefix;
-use ennead_model::{Fleet, Inventory, NodeAction, Site};
+use ennead_model::{Fleet, NodeAction, Site};
 
 use super::*;
 use crate::vpn::Person;
@@ -48,8 +48,8 @@ fn person(name: &str, last: u8, expires: Option<i64>) -> Person {
 
 /// Returns a file of the gateway's declaration.
 fn file_of(options: &crate::Options, path: &str) -> String {
-    let (fleet, inventory) = (fleet(), Inventory::empty());
-    let context = Context { fleet: &fleet, options, inventory: &inventory };
+    let fleet = fleet();
+    let context = Context::new(&fleet, options);
     let declaration = declare(&context, fleet.node("n1").unwrap());
     let files = declaration.files.into_iter().find_map(|action| match action {
         NodeAction::File { path: at, content, .. } if at == path => Some(content),

@@ -6,9 +6,9 @@ mod manage;
 use std::process::ExitCode;
 
 use ennead_components::haproxy::WRITE_PORT;
+use ennead_components::leaf;
 use ennead_components::postgres::{self, interactive_psql};
-use ennead_components::{Context, leaf};
-use ennead_model::{Inventory, NodeName};
+use ennead_model::NodeName;
 use ennead_planner::plan::{promote_plan, switchover_plan};
 use ennead_spec::vault::random_password;
 
@@ -122,10 +122,7 @@ async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(),
     let variables = [("name", name), ("password", &password), ("order", postgres::SORT_ORDER)];
     let script = [NO_ADOPTION, include_str!("create.sql"), &limits(session)].concat();
     run_script(session, primary, &variables, &script).await?;
-    let spec = session.spec();
-    let inventory = Inventory::empty();
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
-    let host = leaf::database_name(&context);
+    let host = leaf::database_name(&session.spec().context());
     ui::say(format!(
         "Database {name} is ready. Applications on the platform's nodes connect with this; the \
          password is shown only once:"

@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use ennead_components::Context;
 use ennead_components::kubernetes::apps::host;
 use ennead_drill::LOAD;
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_model::Inventory;
 use serde_json::json;
 
 use super::apps::app_with_users;
@@ -29,7 +27,7 @@ const RATE_LEAST: f64 = 0.95;
 pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
-    let (spec, inventory) = (session.spec(), Inventory::empty());
+    let spec = session.spec();
     let app = app_with_users(&session, args.app.as_ref())?;
     let Some(route) = app.route.as_ref().filter(|_| app.is_public()) else {
         return Err(CommandError::new(Exit::Usage, format!("users cannot reach {}", app.name)));
@@ -39,8 +37,7 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
     }
     let addresses = session.public_addresses().await?;
     require_room(&session, args, addresses.len())?;
-    let host =
-        host(&Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory }, app);
+    let host = host(&spec.context(), app);
     let own = [route.path.as_str().to_owned()];
     let paths = if args.paths.is_empty() { &own[..] } else { &args.paths };
     let urls = paths.iter().map(|path| format!("https://{host}{path}")).collect();

@@ -4,12 +4,11 @@ mod import;
 
 use std::time::Duration;
 
-use ennead_components::Context;
 use ennead_components::kubernetes::apps;
 use ennead_components::supabase::{KEY_ROLES, REST, key};
 use ennead_host::environment::state_directory;
 use ennead_host::{Command, Host as _, LocalHost, files};
-use ennead_model::{Inventory, Ref, RefKind, RefResolver as _};
+use ennead_model::{Ref, RefKind, RefResolver as _};
 
 use crate::cli::Global;
 use crate::cli::apps::SupabaseCommand;
@@ -37,14 +36,13 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
         CommandError::new(Exit::Usage, "the spec has no Supabase")
             .hint("add [supabase] with `host`; see docs/guide/supabase.md")
     })?;
-    let (spec, inventory) = (session.spec(), Inventory::empty());
+
     match command {
         SupabaseCommand::Test => return test(global, &session).await,
         SupabaseCommand::Import { yes } => return import::run(global, &session, *yes).await,
         SupabaseCommand::Keys => {}
     }
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
-    let url = format!("https://{}", apps::host(&context, rest));
+    let url = format!("https://{}", apps::host(&session.spec().context(), rest));
     ui::line(format!("SUPABASE_URL={url}"));
     ui::line(format!("SUPABASE_JWKS_URL={url}/auth/v1/.well-known/jwks.json"));
     for (variable, role) in KEY_VARIABLES.into_iter().zip(KEY_ROLES) {

@@ -8,8 +8,8 @@ mod job;
 mod source;
 mod unit;
 
-use ennead_components::{Context, postgres};
-use ennead_model::{Inventory, NodeName};
+use ennead_components::postgres;
+use ennead_model::NodeName;
 use ennead_spec::vault::random_password;
 
 pub(crate) use self::job::{Input, Job};
@@ -76,8 +76,8 @@ pub(crate) async fn obstacles(
     name: &str,
     facts: &Facts,
 ) -> Result<Vec<String>, CommandError> {
-    let (spec, inventory) = (session.spec(), Inventory::empty());
-    let context = Context { fleet: &spec.fleet, options: &spec.options, inventory: &inventory };
+    let spec = session.spec();
+    let context = spec.context();
     let mut found = Vec::new();
     let installed = postgres::extensions::installed(&context);
     for (extension, _) in &facts.extensions {
