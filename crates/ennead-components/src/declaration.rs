@@ -8,7 +8,7 @@ pub use ennead_model::reach::Protocol;
 use ennead_model::{ComponentName, Condition, NodeAction};
 use serde::{Deserialize, Serialize};
 
-use crate::Priority;
+use crate::{Priority, SecretRequest};
 
 /// Everything that a component needs on one node. An order contains its parts in this sequence: artifacts, packages,
 /// users, directories, certificates, files, priorities, sysctls, prepare, units, finish, confirm.
@@ -217,17 +217,4 @@ pub struct Certificate {
     pub owner: String,
     /// Group of both files.
     pub group: String,
-}
-
-/// The end of a secret's purpose if another service issues the secret. The operator has to replace the random value
-/// that ennead creates.
-pub const SET_BY_YOU: &str = "to be set by you";
-
-/// A secret. If it does not exist yet, ennead creates it with a random value.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SecretRequest {
-    /// Its name, unique in the platform, for example `patroni-rest`.
-    pub name: String,
-    /// What the secret is for, as `ennead secrets list` shows it.
-    pub purpose: String,
 }

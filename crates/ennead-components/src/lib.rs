@@ -36,6 +36,7 @@ mod priority;
 pub mod prometheus;
 pub mod registry;
 mod render;
+mod secret;
 pub mod supabase;
 pub mod tang;
 pub mod valkey;
@@ -45,12 +46,13 @@ pub mod wireguard;
 pub use component::{Component, ComponentError, Context};
 pub use declaration::{
     Certificate, Declaration, Disruption, Endpoint, Exporter, Interface, Peers, Port, Protocol,
-    SET_BY_YOU, SecretRequest, Usage,
+    Usage,
 };
 pub use orders::{
     Wanted, component_name, components_of, image_packages, order_for, runs_on, wanted,
 };
 pub use priority::Priority;
+pub use secret::{SecretKind, SecretRequest};
 
 use serde::{Deserialize, Serialize};
 

@@ -32,15 +32,15 @@ pub const PRIVATE_KEYS: &str = "private-keys";
 /// Returns the secret that signs keys, for components that use a key.
 pub fn jwt_secret() -> SecretRequest {
     let purpose = "signs the keys of Supabase and the tokens of its users";
-    SecretRequest { name: JWT_SECRET.to_owned(), purpose: purpose.to_owned() }
+    SecretRequest::generated(JWT_SECRET, purpose)
 }
 
 /// Returns the secrets from which the key of a role, or a set of keys, is derived.
 pub(crate) fn secrets_of_key(name: &str) -> Vec<SecretRequest> {
     let mut secrets = vec![jwt_secret()];
     if !KEY_ROLES.contains(&name) {
-        let purpose = "signs the tokens of Supabase's users".to_owned();
-        secrets.push(SecretRequest { name: SIGNING_KEY.to_owned(), purpose });
+        let purpose = "signs the tokens of Supabase's users";
+        secrets.push(SecretRequest::generated(SIGNING_KEY, purpose));
     }
     secrets
 }

@@ -340,8 +340,8 @@ fn timer_is_active(unit: &NodeAction) -> Option<Condition> {
 }
 
 fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
-    let purpose = "encrypts backups; without it, none can be restored".to_owned();
-    let passphrase = SecretRequest { name: PASSPHRASE.to_owned(), purpose };
+    let purpose = "encrypts backups; without it, none can be restored";
+    let passphrase = SecretRequest::generated(PASSPHRASE, purpose);
     let of_bucket = context.options.backup.bucket_in(context.fleet).map(bucket::secret_request);
     [passphrase].into_iter().chain(of_bucket).collect()
 }

@@ -98,7 +98,6 @@ fn key_folders(declaration: &Declaration) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use ennead_model::Inventory;
 
     use super::*;
     use crate::kubernetes::Distribution;
@@ -107,13 +106,12 @@ mod tests {
 
     #[test]
     fn no_secret_is_written_before_its_folder_is_encrypted() {
-        let (fleet, mut options, inventory) =
-            (everything(), Options::default(), Inventory::empty());
+        let (fleet, mut options) = (everything(), Options::default());
         options.disks.encrypted = true;
         let shared = ["/etc/ennead", "/etc/default", "/etc/systemd"];
         for distribution in [Distribution::Kube, Distribution::K3s] {
             options.kubernetes.distribution = distribution;
-            let context = Context { fleet: &fleet, options: &options, inventory: &inventory };
+            let context = Context::new(&fleet, &options);
             let node = fleet.nodes.values().next().unwrap();
             for component in ALL {
                 let mut safe = OPEN_FOLDERS.map(str::to_owned).to_vec();

@@ -61,8 +61,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..Declaration::default()
     };
     if encrypted {
-        let purpose = "unlocks the disks of a node that no other node can unlock".to_owned();
-        declaration.secrets.push(SecretRequest { name: RECOVERY.to_owned(), purpose });
+        let purpose = "unlocks the disks of a node that no other node can unlock";
+        declaration.secrets.push(SecretRequest::generated(RECOVERY, purpose));
     }
     declaration
 }

@@ -101,10 +101,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             key_path: KEY_PATH.into(),
             ..leaf(context, node, &STATUS)
         }],
-        secrets: vec![SecretRequest {
-            name: STATS_SECRET.to_owned(),
-            purpose: "password of `ennead` for the load balancers' statistics".to_owned(),
-        }],
+        secrets: vec![SecretRequest::generated(
+            STATS_SECRET,
+            "password of `ennead` for the load balancers' statistics",
+        )],
         files: vec![
             file(DEFAULT_PATH, render(&Defaults { users: USERS_PATH })),
             secret_file(USERS_PATH, render(&users), "root", "root"),

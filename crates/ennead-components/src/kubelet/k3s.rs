@@ -53,7 +53,7 @@ pub(super) fn add(node: &Node, mut declaration: Declaration) -> Declaration {
         file(&service, render(&Unit { program: program() })),
     ]);
     let purpose = format!("proves to K3s that a worker is {}", node.name);
-    declaration.secrets.extend([request, SecretRequest { name: password, purpose }]);
+    declaration.secrets.extend([request, SecretRequest::generated(password, purpose)]);
     let mut watches: Vec<Utf8PathBuf> = ["kubelet.yaml", "kubelet.conf", "reserve-memory"]
         .into_iter()
         .chain(["kube-proxy.yaml", "kube-proxy.conf"])

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::variables::{self, Piece};
 use super::{placement, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
-use crate::{Context, SET_BY_YOU, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
+use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
 /// Annotation with the time when a version of an application was deployed.
 pub const VERSION: &str = "ennead/version";
@@ -36,8 +36,6 @@ pub const DATABASE_URL: &str = "DATABASE_URL";
 pub const DIRECT_URL: &str = "DIRECT_DATABASE_URL";
 /// The parts of `DATABASE_URL`, under libpq's names.
 const PARTS: [&str; 5] = ["PGHOST", "PGPORT", "PGUSER", "PGPASSWORD", "PGDATABASE"];
-/// How a secret's purpose ends if only applications read the secret. The operator may set such a secret to any value.
-pub const UNTIL_SET: &str = "random until set";
 /// How long a replica of an application without a port must run before it counts as started, in seconds.
 const WORKER_STEADY_S: u32 = 10;
 /// Number of earlier versions that `ennead rollback` can return to.
@@ -104,14 +102,17 @@ pub fn database_secret(database: &str) -> String {
 
 /// Returns the secrets that applications need.
 pub(super) fn secret_requests(context: &Context<'_>) -> Vec<SecretRequest> {
-    let request = |name, purpose| SecretRequest { name, purpose };
     let of_app = |app: &App| {
-        let mut requests: Vec<_> = app
-            .all_secrets()
-            .map(|it| request(app.secret_name(it), format!("{it} of {}; {UNTIL_SET}", app.name)))
-            .collect();
+        let own = |variable: &String| SecretRequest {
+            name: app.secret_name(variable),
+            kind: SecretKind::Variable { app: app.name.clone(), variable: variable.clone() },
+        };
+        let mut requests: Vec<_> = app.all_secrets().map(own).collect();
         requests.extend(app.database.as_ref().map(|name| {
-            request(database_secret(name), format!("password of the database {name}"))
+            SecretRequest::generated(
+                database_secret(name),
+                format!("password of the database {name}"),
+            )
         }));
         requests.extend(context.fleet.bucket_of(app).map(bucket::secret_request));
         requests.extend(app.environment.values().flat_map(|it| of_value(it)));
@@ -122,22 +123,22 @@ pub(super) fn secret_requests(context: &Context<'_>) -> Vec<SecretRequest> {
 
 /// Returns the secrets that a value in the environment refers to.
 fn of_value(value: &str) -> Vec<SecretRequest> {
-    let request = |it: &Ref| match it.kind {
-        RefKind::SupabaseKey => supabase::secrets_of_key(&it.name),
-        _ if it.name == supabase::JWT_SECRET => vec![supabase::jwt_secret()],
-        // Inside a longer value, such as a URL, special characters could have another meaning, so they are not allowed.
-        _ if value.len() > it.to_string().len() => {
-            let purpose = if it.name.starts_with(supabase::PREFIX) {
-                "password of a service of Supabase".to_owned()
-            } else {
-                format!("in values of applications; {SET_BY_YOU}")
-            };
-            vec![SecretRequest { name: it.name.clone(), purpose }]
+    let request = |secret: &Ref| {
+        if secret.kind == RefKind::SupabaseKey {
+            return supabase::secrets_of_key(&secret.name);
         }
-        _ => vec![SecretRequest {
-            name: it.name.clone(),
-            purpose: format!("a value of applications; {UNTIL_SET}"),
-        }],
+        if secret.name == supabase::JWT_SECRET {
+            return vec![supabase::jwt_secret()];
+        }
+        // Inside a longer value, such as a URL, special characters could have another meaning, so they are not allowed.
+        let kind = if value == secret.to_string() {
+            SecretKind::Shared
+        } else if secret.name.starts_with(supabase::PREFIX) {
+            SecretKind::Generated("password of a service of Supabase".to_owned())
+        } else {
+            SecretKind::Issued("in values of applications".to_owned())
+        };
+        vec![SecretRequest { name: secret.name.clone(), kind }]
     };
     references(value).unwrap_or_default().iter().flat_map(request).collect()
 }

@@ -71,8 +71,8 @@ pub(crate) fn directories() -> [NodeAction; 2] {
 
 /// Returns the secret with which workers join, and its file.
 pub(crate) fn join_secret(path: &str) -> (SecretRequest, NodeAction) {
-    let purpose = "lets workers join K3s".to_owned();
-    let request = SecretRequest { name: JOIN_SECRET.to_owned(), purpose };
+    let purpose = "lets workers join K3s";
+    let request = SecretRequest::generated(JOIN_SECRET, purpose);
     let value = Ref::new(RefKind::Secret, JOIN_SECRET).to_string();
     (request, secret_file(path, value, "root", "root"))
 }

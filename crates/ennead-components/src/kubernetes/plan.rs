@@ -161,11 +161,10 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             directory("/etc/kubernetes", "root", NAME, 0o750),
             directory(SERVER.directory, "root", NAME, 0o750),
         ],
-        secrets: [SecretRequest {
-            name: SECRET.to_owned(),
-            purpose: "encrypts the secrets of Kubernetes and signs the tokens of its pods"
-                .to_owned(),
-        }]
+        secrets: [SecretRequest::generated(
+            SECRET,
+            "encrypts the secrets of Kubernetes and signs the tokens of its pods",
+        )]
         .into_iter()
         .chain(super::apps::secret_requests(context))
         .collect(),

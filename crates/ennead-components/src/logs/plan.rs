@@ -115,10 +115,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         }],
         directories: vec![directory(TLS_DIRECTORY, "root", USER, 0o750)],
         certificates: vec![certificate],
-        secrets: vec![SecretRequest {
-            name: SECRET.to_owned(),
-            purpose: "password of the log store, used by its load balancer".to_owned(),
-        }],
+        secrets: vec![SecretRequest::generated(
+            SECRET,
+            "password of the log store, used by its load balancer",
+        )],
         files: files(context, node),
         units,
         ports: vec![

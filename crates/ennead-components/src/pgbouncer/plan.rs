@@ -112,10 +112,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         pooler: postgres::POOLER,
         pooler_password: Ref::new(RefKind::Scram, POOLER_SECRET),
     };
-    let secret = |name: &str, purpose: &str| SecretRequest {
-        name: name.to_owned(),
-        purpose: purpose.to_owned(),
-    };
     Declaration {
         packages: vec!["pgbouncer".to_owned()],
         directories: vec![
@@ -125,8 +121,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         certificates: vec![database_leaf(context, node, &SERVER)],
         secrets: vec![
-            secret(ADMIN_SECRET, "password of `pgbouncer` for the poolers' own console"),
-            secret(POOLER_SECRET, "password of `pooler`, which looks up the passwords of others"),
+            SecretRequest::generated(
+                ADMIN_SECRET,
+                "password of `pgbouncer` for the poolers' own console",
+            ),
+            SecretRequest::generated(
+                POOLER_SECRET,
+                "password of `pooler`, which looks up the passwords of others",
+            ),
         ],
         files: vec![
             owned_file(CONFIG_PATH, render(&config), "root", postgres::USER, 0o640),

@@ -124,10 +124,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             directory("/var/lib/ennead-pooler", USER, USER, 0o700),
         ],
         certificates: vec![certificate],
-        secrets: vec![SecretRequest {
-            name: SECRET.to_owned(),
-            purpose: "keeps clients of the workers' poolers from using their own role".to_owned(),
-        }],
+        secrets: vec![SecretRequest::generated(
+            SECRET,
+            "keeps clients of the workers' poolers from using their own role",
+        )],
         files: files(context, node),
         priorities: ["", "-route"]
             .map(|name| (format!("{USER}{name}.service"), Priority::Query))

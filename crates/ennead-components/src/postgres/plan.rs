@@ -407,7 +407,7 @@ fn secrets() -> Vec<SecretRequest> {
         (APP_SECRET, "password of the application's role `app`"),
         ("patroni-rest", "password of `patroni` for changes over Patroni's REST API"),
     ]
-    .map(|(name, purpose)| SecretRequest { name: name.to_owned(), purpose: purpose.to_owned() })
+    .map(|(name, purpose)| SecretRequest::generated(name, purpose))
     .to_vec()
 }
 

@@ -114,10 +114,9 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
     let dashboards = dashboards(context).into_iter();
     let dashboard = |(name, text)| file(&format!("{DASHBOARDS}/{name}.json"), text);
     declaration.files.extend(dashboards.map(dashboard));
-    declaration.secrets.push(SecretRequest {
-        name: ADMIN_SECRET.to_owned(),
-        purpose: "password of `admin` in Grafana".to_owned(),
-    });
+    declaration
+        .secrets
+        .push(SecretRequest::generated(ADMIN_SECRET, "password of `admin` in Grafana"));
     declaration.finish.extend([
         fetch_key(),
         // Not in `packages`: Debian does not package it, and this same order adds its package source.

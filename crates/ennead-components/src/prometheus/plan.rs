@@ -16,7 +16,7 @@ use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::metrics::{drop_in, restart_always};
 use crate::render::render;
 use crate::{
-    Context, Declaration, SET_BY_YOU, SecretRequest, Usage, components_of, kubelet, kubernetes,
+    Context, Declaration, SecretKind, SecretRequest, Usage, components_of, kubelet, kubernetes,
 };
 
 const FOLDER: &str = "/etc/prometheus";
@@ -342,7 +342,7 @@ fn secrets(options: &Options) -> Vec<SecretRequest> {
     .filter(|(is_needed, ..)| *is_needed)
     .map(|(_, name, purpose)| SecretRequest {
         name: name.to_owned(),
-        purpose: format!("{purpose}, through which alerts are sent; {SET_BY_YOU}"),
+        kind: SecretKind::Issued(format!("{purpose}, through which alerts are sent")),
     })
     .collect()
 }

@@ -41,12 +41,16 @@ pub(super) fn users(context: &Context<'_>) -> Vec<User> {
 }
 
 pub(super) fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
-    let request = |name: String, purpose: String| SecretRequest { name, purpose };
     let mut secrets = vec![
-        request(ADMIN_SECRET.into(), "password of `admin`, with all rights to the cache".into()),
-        request(METRICS_SECRET.into(), "password with which the cache's metrics are read".into()),
+        SecretRequest::generated(ADMIN_SECRET, "password of `admin`, with all rights to the cache"),
+        SecretRequest::generated(
+            METRICS_SECRET,
+            "password with which the cache's metrics are read",
+        ),
     ];
-    let of_app = |name| request(cache_secret(name), format!("password of {name} for the cache"));
+    let of_app = |name| {
+        SecretRequest::generated(cache_secret(name), format!("password of {name} for the cache"))
+    };
     secrets.extend(names(context).into_iter().map(of_app));
     secrets
 }

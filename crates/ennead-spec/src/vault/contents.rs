@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ennead_components::SecretKind;
 use ennead_model::NodeName;
 use jiff::Timestamp;
 use secrecy::{ExposeSecret, SecretString};
@@ -45,7 +46,8 @@ impl<'de> Deserialize<'de> for Secret {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Password {
-    pub(super) purpose: String,
+    #[serde(rename = "purpose")]
+    pub(super) kind: SecretKind,
     pub(super) value: Secret,
     /// When the value was created or set; absent if it comes from version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]

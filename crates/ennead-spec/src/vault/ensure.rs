@@ -31,15 +31,15 @@ impl Vault {
             });
         }
         let mut changed = false;
-        for (name, purpose) in &wanted.secrets {
+        for (name, kind) in &wanted.secrets {
             match self.secrets.get_mut(name) {
-                Some(secret) if secret.purpose == *purpose => continue,
-                Some(secret) => secret.purpose.clone_from(purpose),
+                Some(secret) if secret.kind == *kind => continue,
+                Some(secret) => secret.kind.clone_from(kind),
                 None => {
                     let value = Secret::new(random_text());
-                    let (purpose, since) = (purpose.clone(), Some(now));
+                    let (kind, since) = (kind.clone(), Some(now));
                     let password =
-                        Password { purpose, value, since, other: None, earlier: Vec::new() };
+                        Password { kind, value, since, other: None, earlier: Vec::new() };
                     self.secrets.insert(name.clone(), password);
                 }
             }
@@ -119,6 +119,7 @@ fn is_of_dropped(leaf: &str, wanted: &Wanted) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use ennead_components::SecretKind;
     use std::collections::BTreeSet;
 
     use ennead_components::Usage;
@@ -131,7 +132,7 @@ mod tests {
 
     fn wanted() -> Wanted {
         let mut wanted = Wanted::nothing("demo", ["a", "b"].map(|name| name.parse().unwrap()));
-        wanted.secrets.insert("postgres-app".into(), "the application's".into());
+        wanted.secrets.insert("postgres-app".into(), SecretKind::Shared);
         for node in ["a", "b"] {
             let request = LeafRequest {
                 common_name: node.into(),

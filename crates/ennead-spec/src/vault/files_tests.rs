@@ -194,7 +194,7 @@ fn concurrent_changes_are_all_kept() {
     let folder = Folder::new();
     let names: Vec<String> = (0..CHANGES).map(|index| format!("secret-{index}")).collect();
     let mut wanted = Wanted::nothing("demo", []);
-    wanted.secrets.extend(names.iter().map(|name| (name.clone(), "for a test".to_owned())));
+    wanted.secrets.extend(names.iter().map(|name| (name.clone(), "for a test".to_owned().into())));
     let now: Timestamp = "2026-11-23T12:00:00Z".parse().unwrap();
     folder.files("one").open(&wanted, true, now).unwrap();
     std::thread::scope(|scope| {

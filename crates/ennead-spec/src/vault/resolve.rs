@@ -220,7 +220,7 @@ mod tests {
     fn vault() -> Vault {
         let mut vault = Vault::new();
         let mut wanted = Wanted::nothing("demo", ["a".parse().unwrap()]);
-        wanted.secrets.insert("one".into(), "for a test".into());
+        wanted.secrets.insert("one".into(), "for a test".to_owned().into());
         vault.ensure(&wanted, "2026-11-23T12:00:00Z".parse().unwrap()).unwrap();
         vault
     }
@@ -257,7 +257,7 @@ mod tests {
         let anon = ennead_components::supabase::key("anon");
         assert!(vault.resolve(&anon).is_err());
         let mut wanted = Wanted::nothing("demo", []);
-        wanted.secrets.insert(JWT_SECRET.into(), "for a test".into());
+        wanted.secrets.insert(JWT_SECRET.into(), "for a test".to_owned().into());
         let now = "2026-11-23T12:00:00Z".parse().unwrap();
         vault.ensure(&wanted, now).unwrap();
         vault.set_secret(JWT_SECRET, &"test-secret-of-32-characters-long".into(), now).unwrap();

@@ -80,7 +80,7 @@ mod tests {
         let now = "2026-11-23T12:00:00Z".parse().unwrap();
         let mut wanted = Wanted::nothing("demo", ["a".parse().unwrap()]);
         for name in ["app", "api-key"] {
-            wanted.secrets.insert(name.to_owned(), String::new());
+            wanted.secrets.insert(name.to_owned(), String::new().into());
         }
         let mut first = Vault::new();
         first.ensure(&wanted, now).unwrap();

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::bucket;
-use ennead_components::kubernetes::apps::UNTIL_SET;
+use ennead_components::SecretKind;
 use ennead_host::redaction::SECRET_WORD_CHARS;
 use jiff::Timestamp;
 use secrecy::{ExposeSecret as _, SecretString};
@@ -17,12 +16,14 @@ use crate::text::did_you_mean;
 /// limit.
 const VALUE_CHARS_MAX: usize = 128;
 
+/// What a value may have besides letters and digits.
+const WORD_SIGNS: &str = "- _";
+
 /// Facts about a password; never its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SecretFacts<'a> {
     pub name: &'a str,
-    /// What it is for.
-    pub purpose: &'a str,
+    pub kind: &'a SecretKind,
     /// When its value was created or set; `None` if an older ennead created it, which did not record the time.
     pub since: Option<Timestamp>,
 }
@@ -35,7 +36,7 @@ impl Vault {
     pub fn secrets(&self) -> impl Iterator<Item = SecretFacts<'_>> {
         self.secrets.iter().map(|(name, password)| SecretFacts {
             name,
-            purpose: &password.purpose,
+            kind: &password.kind,
             since: password.since,
         })
     }
@@ -53,7 +54,7 @@ impl Vault {
     ) -> Result<bool, VaultError> {
         let password = self.password(name)?;
         let value = value.expose_secret();
-        check_value(value, &password.purpose)
+        check_value(value, &password.kind)
             .map_err(|why| refused(format!("the value for {name} {why}")))?;
         if password.value.expose() == value {
             return Ok(false);
@@ -98,8 +99,8 @@ impl Vault {
         for (name, password) in &self.secrets {
             let value = password.value.expose();
             let quoted = serde_json::Value::from(value).to_string();
-            let value = if check_value(value, "").is_ok() { value } else { &quoted };
-            text.extend(["\n# ", &password.purpose, "\n", name, " = ", value, "\n"]);
+            let value = if check_word(value, WORD_SIGNS).is_ok() { value } else { &quoted };
+            text.extend(["\n# ", &password.kind.to_string(), "\n", name, " = ", value, "\n"]);
         }
         text.into()
     }
@@ -126,7 +127,7 @@ impl Vault {
             };
             let quoted: Option<String> = serde_json::from_str(value).ok();
             let value = quoted.as_deref().unwrap_or(value);
-            check_value(value, &password.purpose)
+            check_value(value, &password.kind)
                 .map_err(|why| refused(format!("the value for {name} {why}")))?;
             if read.insert(name.to_owned(), value.to_owned().into()).is_some() {
                 return Err(refused(format!("{name} appears twice")));
@@ -167,15 +168,19 @@ impl Vault {
 }
 
 /// Returns what is wrong with a value, as the end of a sentence.
-///
-/// Values are used unquoted in configuration files, passphrase files and URLs. Also, ennead hides words of this form in
-/// the output of programs that fail.
-fn check_value(value: &str, purpose: &str) -> Result<(), String> {
-    if purpose.ends_with(UNTIL_SET) {
+fn check_value(value: &str, kind: &SecretKind) -> Result<(), String> {
+    match kind {
+        SecretKind::Generated(_) | SecretKind::Issued(_) => check_word(value, WORD_SIGNS),
+        SecretKind::BucketKey => check_word(value, "- _ + / ="),
         // Only an application reads it, in an environment variable.
-        return if value.contains('\0') { Err("has a zero byte".to_owned()) } else { Ok(()) };
+        _ if value.contains('\0') => Err("has a zero byte".to_owned()),
+        SecretKind::Variable { .. } | SecretKind::Shared => Ok(()),
     }
-    let signs = if purpose == bucket::SECRET_PURPOSE { "- _ + / =" } else { "- _" };
+}
+
+/// Checks a value that is used unquoted in configuration files, passphrase files and URLs. ennead hides words of this
+/// form in the output of programs that fail.
+fn check_word(value: &str, signs: &str) -> Result<(), String> {
     let part = |c: char| c.is_ascii_alphanumeric() || (c != ' ' && signs.contains(c));
     if !value.chars().all(part) {
         return Err(format!("has characters other than A-Z a-z 0-9 {signs}"));

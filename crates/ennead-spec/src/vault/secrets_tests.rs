@@ -12,7 +12,9 @@ fn now() -> Timestamp {
 fn vault() -> Vault {
     let mut wanted = Wanted::nothing("demo", []);
     for name in ["app", "replication"] {
-        wanted.secrets.insert(name.to_owned(), format!("password of {name}"));
+        wanted
+            .secrets
+            .insert(name.to_owned(), SecretKind::Generated(format!("password of {name}")));
     }
     let mut vault = Vault::new();
     vault.ensure(&wanted, now()).unwrap();
@@ -38,7 +40,7 @@ fn setting_a_new_value_resets_its_age() {
 #[test]
 fn only_the_key_of_a_bucket_may_be_in_base64() {
     let (mut vault, mut wanted) = (vault(), Wanted::nothing("demo", []));
-    wanted.secrets.insert("files-s3".to_owned(), bucket::SECRET_PURPOSE.to_owned());
+    wanted.secrets.insert("files-s3".to_owned(), SecretKind::BucketKey);
     vault.ensure(&wanted, now()).unwrap();
     let mut accepts = |name, value: &str| vault.set_secret(name, &value.into(), now()).is_ok();
     assert!(accepts("files-s3", "abcdefgh/ijklmnop+q="));
@@ -70,7 +72,7 @@ fn unusable_values_are_rejected_and_not_shown() {
 #[test]
 fn values_for_applications_may_be_anything() {
     let mut wanted = Wanted::nothing("demo", []);
-    wanted.secrets.insert("shop-key".to_owned(), format!("KEY of shop; {UNTIL_SET}"));
+    wanted.secrets.insert("shop-key".to_owned(), SecretKind::Shared);
     let mut vault = Vault::new();
     vault.ensure(&wanted, now()).unwrap();
     for any in ["{\"a\": \"b\"}\n", "+/=.$x", "\"", " two  words ", "1", ""] {

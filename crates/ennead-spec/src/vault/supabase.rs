@@ -104,7 +104,9 @@ mod tests {
 
     fn vault() -> (Vault, Wanted) {
         let mut wanted = Wanted::nothing("demo", []);
-        wanted.secrets.extend([JWT_SECRET, SIGNING_KEY].map(|name| (name.into(), String::new())));
+        wanted
+            .secrets
+            .extend([JWT_SECRET, SIGNING_KEY].map(|name| (name.into(), String::new().into())));
         let mut vault = Vault::new();
         vault.ensure(&wanted, NOW).unwrap();
         (vault, wanted)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use ennead_components::{ALL, Context, Declaration, Options, Usage};
+use ennead_components::{ALL, Context, Declaration, Options, SecretKind, Usage};
 use ennead_model::{Fleet, NodeName};
 use serde::{Deserialize, Serialize};
 
@@ -27,8 +27,8 @@ pub struct LeafRequest {
 pub struct Wanted {
     /// The platform's name; part of the names of the authority and the operator's key.
     pub platform: String,
-    /// Passwords by name, with what each is for.
-    pub secrets: BTreeMap<String, String>,
+    /// Passwords by name.
+    pub secrets: BTreeMap<String, SecretKind>,
     /// Leaf certificates by `NAME/NODE`.
     pub leaves: BTreeMap<String, LeafRequest>,
     /// Nodes, each of which gets an SSH host key and a WireGuard key.
@@ -61,7 +61,7 @@ impl Wanted {
     /// Adds what one declaration needs.
     pub fn take(&mut self, node: &NodeName, declaration: Declaration) {
         for secret in declaration.secrets {
-            self.secrets.insert(secret.name, secret.purpose);
+            self.secrets.insert(secret.name, secret.kind);
         }
         for certificate in declaration.certificates {
             let request = LeafRequest {

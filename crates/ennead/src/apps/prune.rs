@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use ennead_components::SecretKind;
 use ennead_components::kubernetes::apps::{DATABASE_URL, migration_name};
 use ennead_model::{App, AppSource, Backends, Pooling, Route};
 
@@ -84,9 +85,10 @@ pub(crate) async fn remove(
     let is_used = |secret: &str| {
         others().any(|app| app.all_secrets().any(|it| app.secret_name(it) == secret))
     };
-    let secrets =
-        session.vault().secrets().filter(|it| it.purpose.contains(&format!(" of {name};")));
-    let secrets: Vec<&str> = secrets.map(|it| it.name).filter(|it| !is_used(it)).collect();
+    let is_own =
+        |kind: &SecretKind| matches!(kind, SecretKind::Variable { app, .. } if app == name);
+    let own = session.vault().secrets().filter(|secret| is_own(secret.kind));
+    let secrets: Vec<&str> = own.map(|secret| secret.name).filter(|it| !is_used(it)).collect();
     if !secrets.is_empty() {
         ui::say(format!(
             "{name}: its secrets stay in the vault: {}. `ennead secrets edit` lets you copy their values.",

@@ -28,7 +28,7 @@ const ROLL_OUT: &str = "run `ennead up` next, or `ennead deploy` for secrets of 
 #[derive(Debug, Serialize)]
 struct Listed<'a> {
     name: &'a str,
-    purpose: &'a str,
+    purpose: String,
     /// When its value was set; null if unknown.
     since: Option<String>,
     /// Whole days since then.
@@ -59,20 +59,20 @@ pub(crate) async fn run(global: &Global, command: &SecretsCommand) -> Result<Exi
 fn list(vault: &Vault, json: bool) {
     let now = clock::now();
     let age = |since| now.duration_since(since).as_hours().div_euclid(24);
-    let secrets: Vec<_> = vault.secrets().map(|one| (one, one.since.map(age))).collect();
+    let secrets: Vec<_> = vault.secrets().map(|secret| (secret, secret.since.map(age))).collect();
     if json {
-        let secrets = secrets.iter().map(|(one, age_days)| Listed {
-            name: one.name,
-            purpose: one.purpose,
-            since: one.since.map(|since| since.to_string()),
+        let secrets = secrets.iter().map(|(secret, age_days)| Listed {
+            name: secret.name,
+            purpose: secret.kind.to_string(),
+            since: secret.since.map(|since| since.to_string()),
             age_days: *age_days,
-            can_change: why_kept(one.name).is_none(),
+            can_change: why_kept(secret.name).is_none(),
         });
         return ui::json(&secrets.collect::<Vec<_>>());
     }
-    let row = |(one, age): &(SecretFacts<'_>, Option<i64>)| {
+    let row = |(secret, age): &(SecretFacts<'_>, Option<i64>)| {
         let age = age.map_or_else(|| "unknown".to_owned(), |days| format!("{days} days"));
-        vec![one.name.into(), Cell(age, Tone::Plain), one.purpose.into()]
+        vec![secret.name.into(), Cell(age, Tone::Plain), Cell(secret.kind.to_string(), Tone::Plain)]
     };
     ui::table(&["SECRET", "AGE", "PURPOSE"], secrets.iter().map(row).collect());
 }

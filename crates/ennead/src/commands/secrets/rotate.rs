@@ -1,9 +1,7 @@
 //! `ennead secrets rotate --all`: after a leak, renews all secrets that can change without downtime, and lists the
 //! rest.
 
-use ennead_components::ALL;
-use ennead_components::kubernetes::apps::UNTIL_SET;
-use ennead_components::{SET_BY_YOU, supabase};
+use ennead_components::{ALL, SecretKind, supabase};
 use ennead_host::clock;
 use ennead_spec::vault::{SecretFacts, TrustPhase, Vault};
 
@@ -15,7 +13,7 @@ use crate::ui;
 pub(super) fn run(vault: &mut OperatorVault) -> Result<(), CommandError> {
     // The vault keeps only one former key, so keys are not replaced again before the nodes have the new ones.
     let has_old_nodes = vault.open(false)?.former_operator_key().is_some();
-    let can_change = |one: &SecretFacts<'_>| why_left(one).is_none();
+    let can_change = |secret: &SecretFacts<'_>| why_left(secret).is_none();
     let path = vault.path();
     let count = vault.change(|vault, wanted| vault.rotate_all(wanted, clock::now(), can_change))?;
     let vault = vault.open(false)?;
@@ -47,23 +45,23 @@ fn left(vault: &Vault) -> Vec<(&str, String)> {
     let wireguard = "sites would lose their connection during the change; replace each node with one that has a new name";
     let mut left =
         vec![("certificate authority", authority), ("WireGuard keys", wireguard.to_owned())];
-    for one in vault.secrets() {
+    for secret in vault.secrets() {
         let again = || {
-            let name = one.name.strip_prefix("database-")?;
+            let name = secret.name.strip_prefix("database-")?;
             Some(format!(
                 "the old password works until the next change; after `ennead deploy`, run `ennead secrets rotate \
                  database-{name} && ennead deploy`"
             ))
         };
-        left.extend(why_left(&one).or_else(again).map(|why| (one.name, why)));
+        left.extend(why_left(&secret).or_else(again).map(|why| (secret.name, why)));
     }
     left
 }
 
 /// Returns why a password is not renewed, and what to do instead.
-fn why_left(one: &SecretFacts<'_>) -> Option<String> {
-    let name = one.name;
-    if [UNTIL_SET, SET_BY_YOU].iter().any(|end| one.purpose.ends_with(end)) {
+fn why_left(secret: &SecretFacts<'_>) -> Option<String> {
+    let name = secret.name;
+    if !matches!(secret.kind, SecretKind::Generated(_)) {
         return Some(format!("replace it at its issuer, then `ennead secrets set {name}`"));
     }
     if let Some(why) = why_kept(name) {
@@ -87,6 +85,6 @@ fn why_left(one: &SecretFacts<'_>) -> Option<String> {
 
 /// Returns why a secret cannot change on a running platform.
 pub(super) fn why_kept(secret: &str) -> Option<&'static str> {
-    let mut kept = ALL.iter().flat_map(|one| one.kept_secrets);
+    let mut kept = ALL.iter().flat_map(|component| component.kept_secrets);
     kept.find(|(name, _)| *name == secret).map(|(_, why)| *why)
 }
