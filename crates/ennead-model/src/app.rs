@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{AppName, BucketName};
+use crate::names::{AppName, BucketName, DatabaseName};
 use crate::route::Route;
 
 /// The source of an application's image.
@@ -84,7 +84,7 @@ pub struct App {
     /// Environment variables whose values are in the vault.
     pub secrets: Vec<String>,
     /// The database that `DATABASE_URL` points to.
-    pub database: Option<String>,
+    pub database: Option<DatabaseName>,
     #[serde(default)]
     pub pooling: Pooling,
     /// The extensions that a deploy creates in that database.
@@ -106,6 +106,10 @@ impl App {
     /// Returns whether it receives requests from the internet.
     pub fn is_public(&self) -> bool {
         self.route.is_some() && !self.internal
+    }
+
+    pub fn database_name(&self) -> Option<&str> {
+        self.database.as_ref().map(DatabaseName::as_str)
     }
 
     /// Returns the path for health checks.

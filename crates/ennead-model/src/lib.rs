@@ -39,8 +39,8 @@ pub use inventory::{
 };
 pub use known::Known;
 pub use names::{
-    AppName, BucketName, ComponentName, EntryName, NameError, NodeName, PersonName, RouteName,
-    SiteName, TierName, VolumeName,
+    AppName, BucketName, ComponentName, DatabaseName, EntryName, NameError, NodeName, PersonName,
+    RouteName, SiteName, TierName, VolumeName,
 };
 pub use order::{Condition, NodeAction, NodeOrder, OnChange};
 pub use outcome::{ActionReport, NodeReport, Outcome};

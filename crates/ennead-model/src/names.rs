@@ -9,13 +9,13 @@ use thiserror::Error;
 /// Maximum length of a name in bytes. Source: RFC 1123 label; Hetzner refuses longer server names.
 pub const NAME_BYTES_MAX: usize = 63;
 
-/// The text is not an RFC 1123 label.
+/// The text breaks the rule for a name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error(
-    "{text:?} is not a name: use 1 to 63 of a-z, 0-9 and '-', starting and ending with a letter or digit"
-)]
+#[error("{text:?} is not a name: {rule}")]
 pub struct NameError {
     pub text: String,
+    /// What a name has to look like, as advice.
+    pub rule: &'static str,
 }
 
 fn check_label(text: &str) -> Result<(), NameError> {
@@ -25,11 +25,24 @@ fn check_label(text: &str) -> Result<(), NameError> {
         && text.chars().all(inner)
         && !text.starts_with('-')
         && !text.ends_with('-');
-    if good { Ok(()) } else { Err(NameError { text: text.to_owned() }) }
+    let rule = "use 1 to 63 of a-z, 0-9 and '-', starting and ending with a letter or digit";
+    if good { Ok(()) } else { Err(NameError { text: text.to_owned(), rule }) }
+}
+
+/// PostgreSQL truncates names after 63 bytes too.
+fn check_identifier(text: &str) -> Result<(), NameError> {
+    let good = text.len() <= NAME_BYTES_MAX
+        && text.starts_with(|c: char| c.is_ascii_lowercase())
+        && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
+    let rule = "use a letter, then letters, digits and _ in lower case, such as shop";
+    if good { Ok(()) } else { Err(NameError { text: text.to_owned(), rule }) }
 }
 
 macro_rules! name {
     ($(#[$doc:meta])* $type:ident) => {
+        name!($(#[$doc])* $type, check_label);
+    };
+    ($(#[$doc:meta])* $type:ident, $check:ident) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
@@ -39,10 +52,10 @@ macro_rules! name {
             /// Creates a name from a text.
             ///
             /// # Errors
-            /// [`NameError`] if the text is not an RFC 1123 label.
+            /// [`NameError`] if the text breaks the rule for such names.
             pub fn new(text: impl Into<String>) -> Result<Self, NameError> {
                 let text = text.into();
-                check_label(&text).map(|()| Self(text))
+                $check(&text).map(|()| Self(text))
             }
 
             /// Returns the name as text.
@@ -115,6 +128,11 @@ name!(
     /// The name of an application.
     AppName
 );
+name!(
+    /// The name of a database. It needs no quoting in SQL strings, URLs, paths or the names of units.
+    DatabaseName,
+    check_identifier
+);
 name!(VolumeName);
 name!(
     /// The name of a bucket in the spec; its provider may call it something else.
@@ -140,6 +158,16 @@ mod tests {
         }
         for bad in ["", "-a", "a-", "A", "a.b", "a b", "é", &"a".repeat(64)] {
             assert!(NodeName::new(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_databases_name_is_harmless_in_sql_and_in_paths() {
+        for good in ["a", "crm_reports2", &"a".repeat(63)] {
+            assert!(DatabaseName::new(good).is_ok(), "{good}");
+        }
+        for bad in ["", "..", "a/b", "a'b", "a b", "a-b", "a=b", "_a", "1a", "A", &"a".repeat(64)] {
+            assert!(DatabaseName::new(bad).is_err(), "{bad}");
         }
     }
 }

@@ -8,8 +8,8 @@ use ennead_components::supabase::may_have_key;
 use ennead_components::vpn::gateways;
 use ennead_model::reference::references;
 use ennead_model::{
-    App, AppName, AppSource, Backends, Build, Finding, Fleet, Pooling, Ref, RefKind, Route,
-    RouteName,
+    App, AppName, AppSource, Backends, Build, DatabaseName, Finding, Fleet, Pooling, Ref, RefKind,
+    Route, RouteName,
 };
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
@@ -290,25 +290,18 @@ fn read_cache(table: &Section<'_, '_>, own: &AppName) -> Option<AppName> {
     }
 }
 
-/// Reads a name that needs no quoting anywhere, not even in a URL.
-fn read_database(table: &Section<'_, '_>, name: &str) -> Option<String> {
-    let good = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
-    let begins = name.starts_with(|c: char| c.is_ascii_lowercase());
-    let is_reserved = is_reserved(name);
-    if begins
-        && name.chars().all(good)
-        && migration_role(name).len() <= NAME_BYTES_MAX
-        && !is_reserved
-    {
-        return Some(name.to_owned());
-    }
+/// Reads the name of a database, which must leave room for the names of its roles.
+fn read_database(table: &Section<'_, '_>, name: &str) -> Option<DatabaseName> {
+    let hint = match DatabaseName::new(name) {
+        Err(error) => error.rule,
+        Ok(_) if is_reserved(name) => {
+            "it is reserved for PostgreSQL or for roles of the platform: choose another name"
+        }
+        Ok(name) if migration_role(&name).len() > NAME_BYTES_MAX => "choose a shorter one",
+        Ok(name) => return Some(name),
+    };
     let shown: String = name.chars().take(80).collect();
     let message = format!("{shown:?} cannot be a database's name");
-    let hint = if is_reserved {
-        "it is reserved for PostgreSQL or for roles of the platform: choose another name"
-    } else {
-        "use a letter, then letters, digits and _ in lower case, such as shop"
-    };
     table.note(Finding::error("bad-name", table.place("database"), message).hint(hint));
     None
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_model::reference::references;
-use ennead_model::{App, Backends, Home, Pooling, Ref, RefKind, sha256_hex};
+use ennead_model::{App, Backends, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -96,8 +96,8 @@ pub fn host(context: &Context<'_>, app: &App) -> String {
 }
 
 /// Returns the name under which the vault stores the password of a database.
-pub fn database_secret(database: &str) -> String {
-    format!("database-{}", database.replace('_', "-"))
+pub fn database_secret(database: impl AsRef<str>) -> String {
+    format!("database-{}", database.as_ref().replace('_', "-"))
 }
 
 /// Returns the secrets that applications need.
@@ -161,7 +161,7 @@ pub fn platform_variables(
             }
         };
         let login = login_role(name, &password);
-        let parts = [&host, &port.to_string(), &login, &password, name];
+        let parts = [&host, &port.to_string(), &login, &password, &name.to_string()];
         variables.extend(PARTS.map(str::to_owned).into_iter().zip(parts.map(String::clone)));
         for (variable, host, port) in [
             (DATABASE_URL, &host, port),
@@ -312,13 +312,13 @@ pub const LOGIN_DIGITS: usize = 7;
 
 /// Returns the role with which applications log in. After the login, the session acts as the database's owner. Each
 /// password has its own role, so that a new password does not lock out replicas that still use the old one.
-pub fn login_role(database: &str, password: &str) -> String {
+pub fn login_role(database: &DatabaseName, password: &str) -> String {
     format!("{database}_{:.LOGIN_DIGITS$}", sha256_hex(password.as_bytes()))
 }
 
 /// Returns the role with which migrations log in. The session acts as the database's owner. The role tells a deploy which
 /// sessions to cancel if other queries queue up behind them.
-pub fn migration_role(database: &str) -> String {
+pub fn migration_role(database: &DatabaseName) -> String {
     format!("{database}_migrate")
 }
 

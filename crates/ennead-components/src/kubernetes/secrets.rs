@@ -41,7 +41,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 
 /// Returns whether a secret is the application's own, or one that applications may use.
 fn may_name(app: &App, secret: &str) -> bool {
-    let of_database = app.database.as_deref().map(database_secret);
+    let of_database = app.database_name().map(database_secret);
     let is_of_supabase =
         secret.starts_with(supabase::PREFIX) || secret == database_secret(supabase::DATABASE);
     app.secrets.iter().any(|variable| app.secret_name(variable) == secret)

@@ -115,5 +115,5 @@ pub fn cron_databases<'a>(context: &Context<'a>) -> BTreeSet<&'a str> {
     let apps = context.fleet.apps.values().filter(|app| app.extensions.iter().any(|it| it == CRON));
     let in_supabase = context.fleet.supabase_extensions.iter().any(|name| name == CRON);
     let supabase = in_supabase.then_some(supabase::DATABASE);
-    apps.filter_map(|app| app.database.as_deref()).chain(supabase).collect()
+    apps.filter_map(|app| app.database_name()).chain(supabase).collect()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
-use ennead_model::{App, Finding, Pooling};
+use ennead_model::{App, DatabaseName, Finding, Pooling};
 
 use super::{APP, connections_max};
 use crate::kubernetes::apps::LOGIN_DIGITS;
@@ -45,7 +45,7 @@ impl<'a> Shares<'a> {
         for app in context.fleet.apps.values() {
             // Supabase's services have logins of their own instead of `database`.
             let is_service = has_supabase && app.name.as_str().starts_with(supabase::PREFIX);
-            let database = app.database.as_deref().or(is_service.then_some(supabase::DATABASE));
+            let database = app.database_name().or(is_service.then_some(supabase::DATABASE));
             if let Some(name) = database.filter(|it| !set.contains_key(*it)) {
                 *weights.entry(name).or_default() +=
                     u64::from(app.replicas.max(1)) * u64::from(app.memory_mib);
@@ -76,11 +76,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let place = "components.postgres.connections";
     let (shares, least, available) = (Shares::of(context), least(context), available(context));
     let mut findings = Vec::new();
-    let is_name = |name: &str| {
-        name.starts_with(|c: char| c.is_ascii_lowercase())
-            && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
-            && (name == APP || !super::is_reserved(name))
-    };
+    let is_name =
+        |name: &str| DatabaseName::new(name).is_ok() && (name == APP || !super::is_reserved(name));
     for (name, share) in &context.options.postgres.connections {
         if !is_name(name) || *share < least {
             let message = format!("needs the name of a database, and at least {least} connections");
@@ -102,7 +99,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 
 /// Says how many sessions each replica of a database's applications may open; `None` if they all use the pooler.
 fn sessions(context: &Context<'_>, database: &str, share: u32) -> Option<Finding> {
-    let apps = context.fleet.apps.values().filter(|app| app.database.as_deref() == Some(database));
+    let apps = context.fleet.apps.values().filter(|app| app.database_name() == Some(database));
     let (pooled, direct): (Vec<&App>, Vec<&App>) =
         apps.partition(|app| app.pooling == Pooling::Transaction);
     let place = format!("apps.{}.database", direct.first()?.name);

@@ -35,7 +35,7 @@ pub(crate) async fn all(
         // Push one image at a time, so that each registry is forwarded to its usual local port. With another port,
         // buildah would upload all layers again.
         let image = push(session, app, built).await?;
-        let group = app.database.as_deref().unwrap_or(app.name.as_str());
+        let group = app.database_name().unwrap_or(app.name.as_str());
         groups.entry(group).or_default().push((app, image));
     }
     let has_failed = Cell::new(false);

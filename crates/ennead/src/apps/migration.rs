@@ -99,7 +99,7 @@ impl Migration<'_> {
     async fn require_valid_indexes(&self) -> Result<(), CommandError> {
         let invalid = self.ask(Task::ListInvalidIndexes).await?;
         let Some(first) = invalid.first() else { return Ok(()) };
-        let (name, database) = (&self.app.name, self.app.database.as_deref().unwrap_or_default());
+        let (name, database) = (&self.app.name, self.app.database_name().unwrap_or_default());
         let message = format!(
             "{name}: after the migration, these indexes are invalid: {}",
             invalid.join(", ")

@@ -56,7 +56,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         disk_gib: 0,
         environment: BTreeMap::new(),
         secrets: Vec::new(),
-        database: variable(DATABASE_URL).and_then(|url| Some(url.rsplit_once('/')?.1.to_owned())),
+        database: variable(DATABASE_URL).and_then(|url| url.rsplit_once('/')?.1.parse().ok()),
         cache: variable("REDIS_URL").and_then(cache),
         pooling: Pooling::None,
         ephemeral: Vec::new(),

@@ -4,7 +4,7 @@ use std::str::FromStr as _;
 
 use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
-use ennead_model::NodeName;
+use ennead_model::{DatabaseName, NodeName};
 
 use super::SurvivorArgs;
 
@@ -16,19 +16,19 @@ pub(crate) enum DatabaseCommand {
     /// Create a database and its user, and print the connection string
     Create {
         /// Name of the database and its user
-        name: String,
+        name: DatabaseName,
     },
     /// Bring a database in, from a dump or from the URL on standard input
     Import(ImportArgs),
     /// Write a dump for `pg_restore` to standard output
     Export {
         /// The database
-        name: String,
+        name: DatabaseName,
     },
     /// Open a local port to a database, and print a URL for it
     Tunnel {
         /// The database
-        name: String,
+        name: DatabaseName,
         /// Allow changes
         #[arg(long)]
         write: bool,
@@ -36,7 +36,7 @@ pub(crate) enum DatabaseCommand {
     /// Delete a database and its users
     Drop {
         /// The database
-        name: String,
+        name: DatabaseName,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
@@ -55,7 +55,7 @@ pub(crate) enum DatabaseCommand {
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
     /// The database on the platform; it must have no tables
-    pub(crate) name: String,
+    pub(crate) name: DatabaseName,
     /// A plain or custom dump of `pg_dump`
     #[arg(conflicts_with_all = ["follow", "finish"])]
     pub(crate) file: Option<Utf8PathBuf>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
 use ennead_components::postgres::{SORT_ORDER, psql, shares_sql};
 use ennead_components::supabase;
-use ennead_model::NodeName;
+use ennead_model::{DatabaseName, NodeName};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::time::timeout;
@@ -64,6 +64,16 @@ pub(crate) async fn query(
     session.run_on(node, query.user("postgres")).await
 }
 
+/// Returns whether a node's instance has a database.
+pub(crate) async fn exists(
+    session: &Session,
+    node: &NodeName,
+    name: &DatabaseName,
+) -> Result<bool, CommandError> {
+    let sql = format!("SELECT 1 FROM pg_database WHERE datname = '{name}'");
+    Ok(!query(session, node, "postgres", &sql).await?.trim().is_empty())
+}
+
 /// Runs the command of `postgres::stand_in`, and returns its role. `None` means the superuser.
 pub(crate) async fn role_of(
     session: &Session,
@@ -85,12 +95,12 @@ pub(crate) enum Former {
 /// Creates the database of an application and the role that logs in with this password, unless they exist.
 pub(crate) async fn ensure(
     session: &Session,
-    name: &str,
+    name: &DatabaseName,
     password: &str,
     former: Former,
 ) -> Result<(), CommandError> {
     let variables = [
-        ("name", name),
+        ("name", name.as_str()),
         ("login", &login_role(name, password)),
         ("migrates", &migration_role(name)),
         ("password", password),
@@ -104,9 +114,8 @@ pub(crate) async fn ensure(
         super::import::refuse_unfinished(session, &primary, name).await?;
     }
     run_script(session, &primary, &variables, &script).await?;
-    let apps =
-        session.spec().fleet.apps.values().filter(|app| app.database.as_deref() == Some(name));
-    let schema = if name == supabase::DATABASE { "extensions" } else { "public" };
+    let apps = session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
+    let schema = if name.as_str() == supabase::DATABASE { "extensions" } else { "public" };
     let extensions = apps.flat_map(|app| &app.extensions).map(|it| (it.as_str(), schema));
     create_extensions(session, &primary, name, extensions).await
 }
@@ -115,12 +124,12 @@ pub(crate) async fn ensure(
 pub(crate) async fn create_extensions(
     session: &Session,
     primary: &NodeName,
-    name: &str,
+    name: &DatabaseName,
     extensions: impl Iterator<Item = (&str, &str)>,
 ) -> Result<(), CommandError> {
     let script = ["\\connect :name\n", include_str!("extension.sql")].concat();
     for (extension, schema) in extensions {
-        let variables = [("name", name), ("extension", extension), ("schema", schema)];
+        let variables = [("name", name.as_str()), ("extension", extension), ("schema", schema)];
         run_script(session, primary, &variables, &script).await.map_err(|error| {
             error.hint(format!(
                 "{extension} could not be created; if it is new in the spec, run `ennead up` first"

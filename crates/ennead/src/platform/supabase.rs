@@ -2,10 +2,10 @@
 
 use ennead_components::postgres::{SORT_ORDER, interactive_psql, stand_in};
 use ennead_components::supabase::{DATABASE, REST, login_secret};
-use ennead_model::{NodeName, Ref, RefKind, RefResolver as _};
+use ennead_model::{DatabaseName, NodeName, Ref, RefKind, RefResolver as _};
 use serde::{Deserialize, Serialize};
 
-use super::database::{create_extensions, primary, query, role_of, run_script};
+use super::database::{create_extensions, exists, primary, query, role_of, run_script};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::session::Session;
@@ -32,6 +32,10 @@ pub(crate) enum Open {
     Unknown(String),
 }
 
+fn database() -> DatabaseName {
+    DatabaseName::new(DATABASE).expect("the constant is a valid name")
+}
+
 /// Creates Supabase's database and sets its services' passwords. Returns the primary; `None` without Supabase.
 pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError> {
     if !session.spec().fleet.apps.contains_key(REST) {
@@ -52,7 +56,7 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
         .await?;
     let extensions = session.spec().fleet.supabase_extensions.iter();
     let extensions = extensions.map(|name| (name.as_str(), "extensions"));
-    create_extensions(session, &primary, DATABASE, extensions).await?;
+    create_extensions(session, &primary, &database(), extensions).await?;
     let role = owner(session, &primary).await?;
     run_as_owner(session, &primary, &role, include_str!("supabase-net.sql")).await?;
     Ok(Some(primary))
@@ -83,9 +87,7 @@ pub(crate) async fn open_objects(session: &Session, primary: &NodeName) -> Vec<O
         return Vec::new();
     }
     // The first deploy creates the database.
-    let exists = format!("SELECT 1 FROM pg_database WHERE datname = '{DATABASE}'");
-    if query(session, primary, "postgres", &exists).await.is_ok_and(|found| found.trim().is_empty())
-    {
+    if matches!(exists(session, primary, &database()).await, Ok(false)) {
         return Vec::new();
     }
     let read = |line: &str| {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ennead_host::terminal;
+use ennead_model::DatabaseName;
 use ennead_terminal::units::size;
 use futures::future::join_all;
 use secrecy::ExposeSecret as _;
@@ -22,7 +23,7 @@ use crate::ui;
 const STOP_MAX: Duration = Duration::from_secs(15);
 
 pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, CommandError> {
-    let name = args.name.as_str();
+    let name = &args.name;
     let node = &primary(session).await?;
     let job = Job { session, node, name };
     let _lock = job.lock().await?;
@@ -120,7 +121,7 @@ async fn carry_out(
 }
 
 /// Fails unless the comparison has found no differences. The database stays, because only the operator can judge them.
-fn require_same(name: &str, differences: Option<u32>) -> Result<(), CommandError> {
+fn require_same(name: &DatabaseName, differences: Option<u32>) -> Result<(), CommandError> {
     let message = match differences {
         Some(0) => return Ok(()),
         Some(count) => format!(
@@ -174,7 +175,7 @@ async fn begin(job: &Job<'_>, state: State, args: &ImportArgs) -> Result<(), Com
     job.start(input, mode, &import::admit(session, node, name).await?).await
 }
 
-fn describe(name: &str, facts: &Facts) {
+fn describe(name: &DatabaseName, facts: &Facts) {
     let extensions: Vec<&str> = facts.extensions.iter().map(|(name, _)| name.as_str()).collect();
     let extensions = if extensions.is_empty() { "none".to_owned() } else { extensions.join(", ") };
     let size = size(facts.bytes);
@@ -206,7 +207,7 @@ async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
     if !yes {
         ui::say("This makes the source refuse writes for good, and disconnects its clients.");
-        confirm(name)?;
+        confirm(name.as_str())?;
     }
     // A job on a former primary would fail later, and then open the source for writes again.
     let others = session.spec().fleet.running("postgres").filter(|it| it.name != *node);

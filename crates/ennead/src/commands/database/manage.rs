@@ -6,14 +6,14 @@ use std::time::Duration;
 use ennead_components::postgres;
 use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::{Command, environment, terminal};
-use ennead_model::{NodeName, sha256_hex};
+use ennead_model::{DatabaseName, NodeName, sha256_hex};
 use ennead_spec::vault::random_password;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::{limits, primary, query, role_of, run_script};
+use crate::platform::database::{exists, limits, primary, query, role_of, run_script};
 use crate::platform::import::{Job, UNSUBSCRIBE, loader};
 use crate::platform::operation::confirm;
 use crate::progress::tell_while;
@@ -40,10 +40,9 @@ pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
 }
 
 /// Returns the primary, if it has the database.
-async fn find(session: &Session, name: &str) -> Result<NodeName, CommandError> {
+async fn find(session: &Session, name: &DatabaseName) -> Result<NodeName, CommandError> {
     let primary = primary(session).await?;
-    let sql = format!("SELECT 1 FROM pg_database WHERE datname = '{name}'");
-    if query(session, &primary, "postgres", &sql).await?.trim().is_empty() {
+    if !exists(session, &primary, name).await? {
         return Err(CommandError::new(Exit::Usage, format!("there is no database {name}"))
             .hint("see `ennead database list`"));
     }
@@ -51,13 +50,13 @@ async fn find(session: &Session, name: &str) -> Result<NodeName, CommandError> {
 }
 
 /// Writes a dump to standard output.
-pub(super) async fn export(session: &Session, name: &str) -> Result<(), CommandError> {
+pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(), CommandError> {
     if terminal::is_shown() {
         return Err(CommandError::new(Exit::Usage, "a dump does not belong on a terminal")
             .hint(format!("ennead database export {name} > {name}.dump")));
     }
     let node = find(session, name).await?;
-    let role = role_of(session, &node, postgres::stand_in(name, "")).await?;
+    let role = role_of(session, &node, postgres::stand_in(name.as_str(), "")).await?;
     let role = role
         .ok_or_else(|| CommandError::new(Exit::Usage, format!("{name} belongs to a superuser")))?;
     let dump = Command::new("pg_dump").args([
@@ -68,7 +67,8 @@ pub(super) async fn export(session: &Session, name: &str) -> Result<(), CommandE
     ]);
     // The role may do what the owner may. As itself, it also sees the rows that policies hide from the owner.
     let dump = dump.args(["--exclude-extension=pg_cron", "--exclude-schema=ennead_import"]);
-    let dump = postgres::log_in(dump.args(["--role", &role, "--dbname", name]), Some(&role));
+    let dump =
+        postgres::log_in(dump.args(["--role", &role, "--dbname", name.as_str()]), Some(&role));
     let command = [vec![dump.program], dump.args].concat();
     let run = async {
         match crate::progress::tell_while("exporting", session.shell(&node, &command)).await? {
@@ -84,23 +84,24 @@ pub(super) async fn export(session: &Session, name: &str) -> Result<(), CommandE
 
 pub(super) async fn drop_database(
     session: &Session,
-    name: &str,
+    name: &DatabaseName,
     yes: bool,
 ) -> Result<(), CommandError> {
     let node = find(session, name).await?;
     if !yes {
         let mut users =
-            session.spec().fleet.apps.values().filter(|app| app.database.as_deref() == Some(name));
+            session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
         let user = users.next().map(|app| format!(" {} uses it.", app.name)).unwrap_or_default();
         ui::say(format!("This deletes all data of {name}.{user}"));
-        confirm(name)?;
+        confirm(name.as_str())?;
     }
     let run = async {
         Job { session, node: &node, name }.clear().await?;
         let sql = "SELECT subslotname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database() AND subslotname IS NOT NULL";
-        let slot = query(session, &node, name, sql).await.unwrap_or_default();
+        let slot = query(session, &node, name.as_str(), sql).await.unwrap_or_default();
         let script = [UNSUBSCRIBE, include_str!("drop.sql"), &limits(session)].concat();
-        run_script(session, &node, &[("name", name), ("loader", &loader(name))], &script).await?;
+        run_script(session, &node, &[("name", name.as_str()), ("loader", &loader(name))], &script)
+            .await?;
         for slot in slot.lines() {
             ui::say(format!(
                 "Its source keeps WAL until you run there: SELECT pg_drop_replication_slot('{slot}'); DROP PUBLICATION {slot};"
@@ -114,7 +115,11 @@ pub(super) async fn drop_database(
 }
 
 /// Forwards a local port to the primary until Ctrl-C, with a role for this person.
-pub(super) async fn tunnel(session: &Session, name: &str, write: bool) -> Result<(), CommandError> {
+pub(super) async fn tunnel(
+    session: &Session,
+    name: &DatabaseName,
+    write: bool,
+) -> Result<(), CommandError> {
     let mut interrupt = signal(SignalKind::interrupt()).or_exit(Exit::Internal)?;
     let node = find(session, name).await?;
     let password = random_password();
@@ -123,7 +128,7 @@ pub(super) async fn tunnel(session: &Session, name: &str, write: bool) -> Result
     let role = format!("{person}-tunnel-{:.6}", sha256_hex(random_password()));
     let access = if write { "write" } else { "read" };
     let variables = [
-        ("name", name),
+        ("name", name.as_str()),
         ("role", &role),
         ("password", &password),
         ("access", access),

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use ennead_components::haproxy::WRITE_PORT;
 use ennead_components::leaf;
 use ennead_components::postgres::{self, interactive_psql};
-use ennead_model::NodeName;
+use ennead_model::{DatabaseName, NodeName};
 use ennead_planner::plan::{promote_plan, switchover_plan};
 use ennead_spec::vault::random_password;
 
@@ -17,13 +17,10 @@ use crate::cli::{Global, PsqlArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::copy;
-use crate::platform::database::{NO_ADOPTION, limits, primary, query, role_of, run_script};
+use crate::platform::database::{NO_ADOPTION, exists, limits, primary, role_of, run_script};
 use crate::platform::operation::{announce, carry_out, continue_with, show};
 use crate::session::Session;
 use crate::ui;
-
-/// Maximum length of names in PostgreSQL, in bytes. Longer ones are truncated.
-const NAME_BYTES_MAX: usize = 63;
 
 /// Opens `psql` as the owner of a database, on the primary or in the copy of the database, and returns its exit status.
 pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCode, CommandError> {
@@ -48,12 +45,13 @@ pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCod
 
 /// Runs a subcommand of `database`.
 pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Exit, CommandError> {
-    let open = async |name: &str| {
+    let open = async |name: &DatabaseName| {
         // The platform's own database may be looked at.
         let only_looks =
             matches!(command, DatabaseCommand::Export { .. } | DatabaseCommand::Tunnel { .. });
-        if !(only_looks && name == postgres::APP) {
-            check_name(name)?;
+        if postgres::is_reserved(name.as_str()) && !(only_looks && name.as_str() == postgres::APP) {
+            let message = format!("{name} is reserved for PostgreSQL or for roles of the platform");
+            return Err(CommandError::new(Exit::Usage, message).hint("choose another name"));
         }
         Session::open(global).await
     };
@@ -104,10 +102,9 @@ async fn switch_over(global: &Global, to: Option<&NodeName>) -> Result<Exit, Com
 }
 
 /// Checks that the name is free, and returns the primary.
-async fn may_create(session: &Session, name: &str) -> Result<NodeName, CommandError> {
+async fn may_create(session: &Session, name: &DatabaseName) -> Result<NodeName, CommandError> {
     let primary = primary(session).await?;
-    let sql = format!("SELECT 'exists' FROM pg_database WHERE datname = '{name}'");
-    if query(session, &primary, "postgres", &sql).await?.contains("exists") {
+    if exists(session, &primary, name).await? {
         let message = format!("the database {name} already exists");
         return Err(CommandError::new(Exit::Usage, message).hint(format!(
             "`ennead psql --database {name}` opens it; `\\password {name}` there sets a new password"
@@ -117,9 +114,14 @@ async fn may_create(session: &Session, name: &str) -> Result<NodeName, CommandEr
 }
 
 /// Creates a database with its own role, and prints the connection string for applications.
-async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(), CommandError> {
+async fn create(
+    session: &Session,
+    primary: &NodeName,
+    name: &DatabaseName,
+) -> Result<(), CommandError> {
     let password = random_password();
-    let variables = [("name", name), ("password", &password), ("order", postgres::SORT_ORDER)];
+    let variables =
+        [("name", name.as_str()), ("password", &password), ("order", postgres::SORT_ORDER)];
     let script = [NO_ADOPTION, include_str!("create.sql"), &limits(session)].concat();
     run_script(session, primary, &variables, &script).await?;
     let host = leaf::database_name(&session.spec().context());
@@ -132,20 +134,4 @@ async fn create(session: &Session, primary: &NodeName, name: &str) -> Result<(),
         leaf::CA_PATH
     ));
     Ok(())
-}
-
-/// Checks that a name needs no quoting, in SQL or in URLs, and is not reserved.
-fn check_name(name: &str) -> Result<(), CommandError> {
-    let good = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
-    let begins = name.starts_with(|c: char| c.is_ascii_lowercase());
-    let is_reserved = postgres::is_reserved(name);
-    if begins && name.chars().all(good) && name.len() <= NAME_BYTES_MAX && !is_reserved {
-        return Ok(());
-    }
-    if is_reserved {
-        let message = format!("{name} is reserved for PostgreSQL or for roles of the platform");
-        return Err(CommandError::new(Exit::Usage, message).hint("choose another name"));
-    }
-    Err(CommandError::new(Exit::Usage, format!("{name:?} cannot be a database's name"))
-        .hint("use a letter, then letters, digits and _ in lower case, such as crm_reports"))
 }

@@ -3,7 +3,7 @@
 use camino::Utf8Path;
 use ennead_host::ssh::Conversation;
 use ennead_host::{Command, files};
-use ennead_model::{NodeName, sha256_hex};
+use ennead_model::{DatabaseName, NodeName, sha256_hex};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::Source;
@@ -50,7 +50,7 @@ pub(crate) enum Input<'a> {
 pub(crate) struct Job<'a> {
     pub(crate) session: &'a Session,
     pub(crate) node: &'a NodeName,
-    pub(crate) name: &'a str,
+    pub(crate) name: &'a DatabaseName,
 }
 
 impl Job<'_> {
@@ -65,7 +65,7 @@ impl Job<'_> {
 
     /// The system's user that exists for this import alone.
     pub(super) fn account(&self) -> String {
-        format!("ennead-import-{:.12}", sha256_hex(self.name))
+        format!("ennead-import-{:.12}", sha256_hex(self.name.as_str()))
     }
 
     /// The folder for scripts and passwords, which is in memory. The account can only read it.

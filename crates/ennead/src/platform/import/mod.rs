@@ -9,13 +9,13 @@ mod source;
 mod unit;
 
 use ennead_components::postgres;
-use ennead_model::NodeName;
+use ennead_model::{DatabaseName, NodeName};
 use ennead_spec::vault::random_password;
 
 pub(crate) use self::job::{Input, Job};
 pub(crate) use self::source::{Facts, OPEN_SOURCE, Source};
 pub(crate) use self::unit::Mode;
-use super::database::{NO_ADOPTION, create_extensions, limits, query, run_script};
+use super::database::{NO_ADOPTION, create_extensions, exists, limits, query, run_script};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::session::Session;
@@ -40,26 +40,25 @@ pub(crate) enum State {
 }
 
 /// Returns the role that loads a database. No database can have this name.
-pub(crate) fn loader(name: &str) -> String {
+pub(crate) fn loader(name: &DatabaseName) -> String {
     format!("{:.63}", format!("import-{name}"))
 }
 
 pub(crate) async fn state(
     session: &Session,
     primary: &NodeName,
-    name: &str,
+    name: &DatabaseName,
 ) -> Result<State, CommandError> {
-    let exists = format!("SELECT 1 FROM pg_database WHERE datname = '{name}'");
-    if query(session, primary, "postgres", &exists).await?.trim().is_empty() {
+    if !exists(session, primary, name).await? {
         return Ok(State::Missing);
     }
-    let seen = query(session, primary, name, include_str!("state.sql")).await?;
+    let seen = query(session, primary, name.as_str(), include_str!("state.sql")).await?;
     Ok(match seen.trim() {
         "empty" => State::Empty,
         "following" => State::Following,
         "imports" | "unsubscribes" => {
             let is_complete = "SELECT is_complete FROM ennead_import.state";
-            match (query(session, primary, name, is_complete).await?.trim(), seen.trim()) {
+            match (query(session, primary, name.as_str(), is_complete).await?.trim(), seen.trim()) {
                 ("t", "unsubscribes") => State::Finishing,
                 ("t", _) => State::Loaded,
                 _ => State::Unfinished,
@@ -73,7 +72,7 @@ pub(crate) async fn state(
 pub(crate) async fn obstacles(
     session: &Session,
     primary: &NodeName,
-    name: &str,
+    name: &DatabaseName,
     facts: &Facts,
 ) -> Result<Vec<String>, CommandError> {
     let spec = session.spec();
@@ -82,7 +81,7 @@ pub(crate) async fn obstacles(
     let installed = postgres::extensions::installed(&context);
     for (extension, _) in &facts.extensions {
         if extension == postgres::extensions::CRON
-            && !postgres::extensions::cron_databases(&context).contains(name)
+            && !postgres::extensions::cron_databases(&context).contains(name.as_str())
         {
             found.push(format!("add \"{extension}\" to `extensions` of the application that uses {name}, and run `ennead up`"));
         } else if !postgres::extensions::known().contains(extension.as_str()) {
@@ -99,9 +98,8 @@ pub(crate) async fn obstacles(
         ));
     }
     let roles = query(session, primary, "postgres", "SELECT rolname FROM pg_roles").await?;
-    for role in facts.roles.iter().filter(|it| {
-        !["public", name].contains(&it.as_str()) && !roles.lines().any(|known| known == *it)
-    }) {
+    let known: Vec<&str> = roles.lines().chain(["public", name.as_str()]).collect();
+    for role in facts.roles.iter().filter(|role| !known.contains(&role.as_str())) {
         found.push(format!("a policy names the role {role}: create it with `ennead psql`"));
     }
     found.extend(facts.no_import.iter().cloned());
@@ -139,7 +137,7 @@ pub(crate) async fn prepare(
     let follows = if mode == Mode::Follow { "on" } else { "off" };
     let settings = facts.settings.iter().map(String::as_str).collect::<Vec<_>>().join(",");
     let variables = [
-        ("name", name),
+        ("name", name.as_str()),
         ("app_role", facts.app_role.as_deref().unwrap_or_default()),
         ("settings", settings.as_str()),
         ("loader", role.as_str()),
@@ -163,7 +161,7 @@ pub(crate) async fn prepare(
 pub(crate) async fn admit(
     session: &Session,
     primary: &NodeName,
-    name: &str,
+    name: &DatabaseName,
 ) -> Result<String, CommandError> {
     let password = random_password();
     let variables = [("loader", &*loader(name)), ("password", &password)];
@@ -177,11 +175,12 @@ pub(crate) async fn admit(
 pub(crate) async fn conclude(
     session: &Session,
     primary: &NodeName,
-    name: &str,
+    name: &DatabaseName,
 ) -> Result<Option<u32>, CommandError> {
     let found =
-        query(session, primary, name, "SELECT differences FROM ennead_import.state").await?;
-    let variables = [("name", name), ("loader", &loader(name))];
+        query(session, primary, name.as_str(), "SELECT differences FROM ennead_import.state")
+            .await?;
+    let variables = [("name", name.as_str()), ("loader", &loader(name))];
     run_script(session, primary, &variables, include_str!("conclude.sql")).await?;
     Ok(found.trim().parse().ok())
 }
@@ -190,7 +189,7 @@ pub(crate) async fn conclude(
 pub(crate) async fn refuse_unfinished(
     session: &Session,
     primary: &NodeName,
-    name: &str,
+    name: &DatabaseName,
 ) -> Result<(), CommandError> {
     let hint = match state(session, primary, name).await? {
         State::Following => format!("`ennead database import {name} --finish` finishes it"),

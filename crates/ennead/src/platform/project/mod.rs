@@ -38,7 +38,7 @@ impl Migrations {
     /// Reads the migrations that a deploy of these applications applies: none, unless one of them uses Supabase's database.
     pub(crate) fn for_deploy(session: &Session, apps: &[&App]) -> Result<Self, CommandError> {
         let uses_database = |app: &&App| {
-            app.name.as_str().starts_with(PREFIX) || app.database.as_deref() == Some(DATABASE)
+            app.name.as_str().starts_with(PREFIX) || app.database_name() == Some(DATABASE)
         };
         match &session.spec().fleet.supabase_project {
             Some(project) if apps.iter().any(uses_database) => {
