@@ -7,7 +7,6 @@ use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_host::Command;
 use ennead_model::{Condition, Entry, Node, NodeAction, OnChange, Ref, RefKind, SiteName};
-use jiff::Timestamp;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{NAME, Options, USER, database, grafana};
@@ -363,17 +362,6 @@ fn curl() -> Command {
 pub fn query(node: &Node, expression: &str) -> Command {
     let url = format!("https://{}:{PORT}/api/v1/query", node.address);
     curl().args(["--data-urlencode", &format!("query={expression}"), &url])
-}
-
-/// Returns the command that evaluates an expression on a node with Prometheus, every 30 seconds in the hour before
-/// `until`. It prints the response of `/api/v1/query_range`.
-pub fn query_hour(node: &Node, expression: &str, until: Timestamp) -> Command {
-    let url = format!("https://{}:{PORT}/api/v1/query_range", node.address);
-    let until = until.as_second();
-    let (start, end) = (format!("start={}", until - 3600), format!("end={until}"));
-    let query = format!("query={expression}");
-    let fields = [query.as_str(), &start, &end, "step=30"];
-    curl().args(fields.iter().flat_map(|field| ["--data-urlencode", field])).arg(url)
 }
 
 /// Returns the command that evaluates expressions on a node with Prometheus, each from a start to an end in steps, all in

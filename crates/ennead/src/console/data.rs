@@ -3,21 +3,18 @@
 use std::time::Duration;
 
 use ennead_components::backup::prove::Outcome;
-use ennead_components::prometheus;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_terminal::units::ago;
 use ennead_terminal::units::size;
 use jiff::Timestamp;
-use serde_json::Value;
 
-use super::metrics::named;
 use super::orders::in_words;
 use super::servers::wait_for_visitors;
 use super::{Shown, change};
-use crate::apps::traffic::ask_prometheus;
 use crate::platform::backups::{Listed, look, repositories};
 use crate::platform::database::{primary, query};
+use crate::platform::metrics::{self, named};
 use crate::platform::status::Status;
 use crate::session::Session;
 
@@ -128,15 +125,9 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
         named("clients", "sum(redis_connected_clients)"),
         named("evicted", "sum(increase(redis_evicted_keys_total[1h]))"),
     ];
-    let question = question.join(" or ");
-    let answer = ask_prometheus(session, |node| prometheus::query(node, &question)).await;
-    let answer = answer.unwrap_or_default();
-    let value = |name: &str| {
-        let mut series = answer["data"]["result"].as_array().into_iter().flatten();
-        let value = &series.find(|it: &&Value| it["metric"]["what"] == name)?["value"][1];
-        value.as_str()?.parse::<f64>().ok().filter(|value| value.is_finite())
-    };
-    let figure = |title, name, unit: &str| Some((title, format!("{:.0}{unit}", value(name)?)));
+    let answer = metrics::query(session, &question.join(" or ")).await;
+    let figure =
+        |title, name, unit: &str| Some((title, format!("{:.0}{unit}", answer.find(name)?.value())));
     let figures = [
         figure("Found in the cache", "hits", " %"),
         figure("Memory used", "memory", " %"),

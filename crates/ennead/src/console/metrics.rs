@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ennead_components::{components_of, prometheus};
+use ennead_components::components_of;
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_host::clock::{self, pause_for};
 use ennead_terminal::units::ago;
@@ -12,8 +12,9 @@ use serde_json::Value;
 use super::servers::wait_for_visitors;
 use super::trial::sentence;
 use super::{Shown, change};
-use crate::apps::traffic::{ask_prometheus, slowest};
+use crate::apps::traffic::slowest;
 use crate::platform::alerts::{Alert as Firing, firing};
+use crate::platform::metrics::{named, query, query_ranges};
 use crate::session::Session;
 
 /// Pause between two updates. Prometheus scrapes its targets every 15 seconds.
@@ -87,11 +88,6 @@ fn links(session: &Session, alert: &Firing) -> [String; 2] {
     ]
 }
 
-/// Adds a label to a series, to find it in the response.
-pub(super) fn named(name: &str, expression: &str) -> String {
-    format!(r#"label_replace({expression}, "what", "{name}", "", "")"#)
-}
-
 async fn lines(session: &Session) -> Vec<Line> {
     let routes = |codes: &str| {
         format!(
@@ -111,13 +107,12 @@ async fn lines(session: &Session) -> Vec<Line> {
     if !times.is_empty() {
         questions.push(named("time", &format!("max({})", times.join(" or "))));
     }
-    let (question, now) = (questions.join(" or "), clock::now());
-    let answer = ask_prometheus(session, |node| prometheus::query_hour(node, &question, now)).await;
-    let answer = answer.unwrap_or_default();
+    let (question, now) = (questions.join(" or "), clock::now().as_second());
+    let answers =
+        query_ranges(session, &[(&question, [now - 3600, now, 30])]).await.unwrap_or_default();
     let line = |name: &str, title, unit: &str, is_bad| {
-        let mut series = answer["data"]["result"].as_array().into_iter().flatten();
-        let points = points(&series.find(|it| it["metric"]["what"] == name)?["values"]);
-        let now = format!("{} {unit}", rounded(points.last()?.1));
+        let series = answers.first()?.find(name)?;
+        let (now, points) = (format!("{} {unit}", rounded(series.value())), series.points.clone());
         Some(Line { title, now, points, is_bad })
     };
     let lines = [
@@ -129,14 +124,6 @@ async fn lines(session: &Session) -> Vec<Line> {
     lines.into_iter().flatten().collect()
 }
 
-/// Parses pairs of time and value, whose value is a string. Leaves out times without requests, whose value is not a
-/// number.
-pub(super) fn points(values: &Value) -> Vec<(f64, f64)> {
-    let pair = |pair: &Value| Some((pair[0].as_f64()?, pair[1].as_str()?.parse().ok()?));
-    let pairs = values.as_array().into_iter().flatten().filter_map(pair);
-    pairs.filter(|(_, value): &(f64, f64)| value.is_finite()).collect()
-}
-
 fn rounded(number: f64) -> String {
     if number < 9.95 && number > 0.0 { format!("{number:.1}") } else { format!("{number:.0}") }
 }
@@ -145,17 +132,15 @@ async fn load(session: &Session) -> BTreeMap<String, Load> {
     let busy = r#"100 * (1 - avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[1m])))"#;
     let full = "100 * (1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes)";
     let question = [named("processor", busy), named("memory", full)].join(" or ");
-    let answer = ask_prometheus(session, |node| prometheus::query(node, &question)).await;
     let mut servers: BTreeMap<String, Load> = BTreeMap::new();
-    for series in answer.unwrap_or_default()["data"]["result"].as_array().into_iter().flatten() {
-        let (labels, value) = (&series["metric"], series["value"][1].as_str());
-        let value = value.and_then(|value| value.parse::<f64>().ok());
-        let Some((server, value)) = labels["instance"].as_str().zip(value) else { continue };
+    for series in query(session, &question).await.series {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "0 to 100")]
-        let percent = value.clamp(0.0, 100.0).round() as u8;
-        let load = servers.entry(server.to_owned()).or_default();
-        *(if labels["what"] == "memory" { &mut load.memory } else { &mut load.processor }) =
-            percent;
+        let percent = series.value().clamp(0.0, 100.0).round() as u8;
+        let load = servers.entry(series.label("instance").to_owned()).or_default();
+        match series.name() {
+            "memory" => load.memory = percent,
+            _ => load.processor = percent,
+        }
     }
     servers
 }

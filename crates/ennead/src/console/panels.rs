@@ -7,8 +7,7 @@ use ennead_host::{clock, files};
 use ennead_model::AppSource;
 use serde_json::Value;
 
-use super::metrics::points;
-use crate::apps::traffic::ask_many;
+use crate::platform::metrics::{self, Answer, query_ranges};
 use crate::session::Session;
 
 /// Points of a chart, at most.
@@ -51,7 +50,7 @@ pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value
         let times = if panel["type"] == "stat" { moment } else { period };
         questions.extend(targets(panel).map(|it| (text(&it["expr"]), times)));
     }
-    let Some(answers) = ask_many(session, &questions).await else {
+    let Some(answers) = query_ranges(session, &questions).await else {
         board.error = Some("No Prometheus answers; see `ennead status`.".to_owned());
         return;
     };
@@ -60,16 +59,14 @@ pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value
     for panel in panels {
         let mut shown = describe(panel);
         for (target, answer) in targets(panel).zip(&mut answers) {
-            if let Some(error) = answer["error"].as_str() {
+            if let Some(error) = answer.error {
                 shown.description = format!("Its query failed: {error}");
             }
-            let series = |it: &Value| Series {
-                name: legend(text(&target["legendFormat"]), &it["metric"]),
-                points: points(&it["values"]),
+            let line = |series: metrics::Series| Series {
+                name: legend(text(&target["legendFormat"]), &series),
+                points: series.points,
             };
-            shown.series.extend(
-                results(&answer).take(SERIES_MAX).map(series).filter(|it| !it.points.is_empty()),
-            );
+            shown.series.extend(answer.series.into_iter().take(SERIES_MAX).map(line));
         }
         board.panels.push(shown);
     }
@@ -81,10 +78,6 @@ fn text(value: &Value) -> &str {
 
 fn targets(panel: &Value) -> impl Iterator<Item = &Value> {
     panel["targets"].as_array().into_iter().flatten()
-}
-
-fn results(answer: &Value) -> impl Iterator<Item = &Value> {
-    answer["data"]["result"].as_array().into_iter().flatten()
 }
 
 fn describe(panel: &Value) -> Panel {
@@ -116,27 +109,26 @@ fn describe(panel: &Value) -> Panel {
 }
 
 /// Replaces `{{LABEL}}` with the label's value.
-fn legend(format: &str, labels: &Value) -> String {
+fn legend(format: &str, series: &metrics::Series) -> String {
     let part = |part: &str| match part.split_once("}}") {
-        Some((label, rest)) => format!("{}{rest}", text(&labels[label.trim()])),
+        Some((label, rest)) => format!("{}{rest}", series.label(label.trim())),
         None => part.to_owned(),
     };
     format.split("{{").map(part).collect()
 }
 
-fn marks(changes: &Value, failovers: &Value) -> Vec<(f64, String)> {
+/// Returns the times of changes and failovers, each with what happened.
+fn marks(changes: &Answer, failovers: &Answer) -> Vec<(f64, String)> {
     let mut marks = Vec::new();
-    for change in results(changes) {
-        let what = legend("{{command}} by {{who}}", &change["metric"]);
-        marks.extend(points(&change["values"]).into_iter().map(|(_, time)| (time, what.clone())));
+    for change in &changes.series {
+        let what = legend("{{command}} by {{who}}", change);
+        marks.extend(change.points.iter().map(|(_, changed_at)| (*changed_at, what.clone())));
     }
-    for failover in results(failovers) {
+    for failover in &failovers.series {
+        let what = legend("{{instance}} became the primary", failover);
         // The alert fires for two minutes.
-        let times = points(&failover["values"]);
-        let starts = times.chunk_by(|one, next| next.0 - one.0 < 120.0).filter_map(<[_]>::first);
-        marks.extend(
-            starts.map(|it| (it.0, legend("{{instance}} became the primary", &failover["metric"]))),
-        );
+        let firings = failover.points.chunk_by(|(time, _), (next, _)| next - time < 120.0);
+        marks.extend(firings.filter_map(<[_]>::first).map(|(began, _)| (*began, what.clone())));
     }
     marks.sort_by(|one, other| one.0.total_cmp(&other.0));
     marks.dedup();

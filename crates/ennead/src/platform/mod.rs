@@ -7,6 +7,7 @@ pub(crate) mod database;
 pub(crate) mod import;
 pub(crate) mod leaders;
 pub(crate) mod logs;
+pub(crate) mod metrics;
 pub(crate) mod operation;
 pub(crate) mod prices;
 pub(crate) mod project;
