@@ -48,6 +48,12 @@ struct Summary {
     entrances: Vec<String>,
 }
 
+/// What was observed, and the plan that follows from it.
+struct Seen {
+    inventory: Inventory,
+    plan: Plan,
+}
+
 /// Makes the platform match the spec.
 pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandError> {
     let watch = Stopwatch::start();
@@ -61,14 +67,18 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     }
     let mut lock = Some(session.lock("up", args.wait).await?);
     let mut seen = look(&session, &args).await?;
-    if let Some(permitted) = ask_to_destroy(&seen.1, args.json) {
+    if let Some(permitted) = ask_to_destroy(&seen.plan, args.json) {
         args.allow_destroy.extend(permitted);
         seen = look(&session, &args).await?;
     }
-    if seen.1.blocked.is_empty() && must_approve(&session, &seen.0, &args) {
-        purchase::approve(global, &session, &seen.0.cloud, args.yes).await?;
+    if seen.plan.blocked.is_empty() && must_approve(&session, &seen.inventory, &args) {
+        purchase::approve(global, &session, &seen.inventory.cloud, args.yes).await?;
     }
-    if seen.1.blocked.is_empty() && !args.yes && !args.json && may_switch_off(&session, &seen.0) {
+    if seen.plan.blocked.is_empty()
+        && !args.yes
+        && !args.json
+        && may_switch_off(&session, &seen.inventory)
+    {
         args.yes = true;
         seen = look(&session, &args).await?;
     }
@@ -77,38 +87,37 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     // From here on, Ctrl-C no longer ends the program directly: observing may be interrupted at any time, but changes
     // may not.
     let cancel = cancelled_by_ctrl_c()?;
-    if !seen.1.blocked.is_empty() {
-        return show(&seen.1, args.json);
+    if !seen.plan.blocked.is_empty() {
+        return show(&seen.plan, args.json);
     }
     // The audit log outlives a platform that was deleted without `ennead down`, for example with its lab.
-    let is_new =
-        seen.0.cloud.servers.is_empty() && seen.0.cloud.volumes.is_empty() && !args.restore;
+    let cloud = &seen.inventory.cloud;
+    let is_new = cloud.servers.is_empty() && cloud.volumes.is_empty() && !args.restore;
     if args.allow_older || is_new {
         session.allow_older();
-    } else if !seen.1.steps.is_empty() {
+    } else if !seen.plan.steps.is_empty() {
         session.require_newest().await?;
-        routes::require_all_apps(&session, &seen.0, &seen.1).await?;
+        routes::require_all_apps(&session, &seen.inventory, &seen.plan).await?;
     }
-    leaders::require_a_majority(&session, &seen.0).await?;
-    leaders::require_a_primary(&session, &seen.0).await?;
-    let mut tally = nothing_yet();
-    let inventory = if seen.1.steps.is_empty() {
-        seen.0
-    } else {
-        let audit = session.begin_audit("up", Some(&seen.1)).await?;
-        let run = Rounds { session: &session, args, audit: &audit, cancel: &cancel };
-        let answer = run.walk(seen, &mut lock, &mut summary, &mut tally).await;
-        if answer.is_err() && tally.verdict == Verdict::Done {
+    leaders::require_a_majority(&session, &seen.inventory).await?;
+    leaders::require_a_primary(&session, &seen.inventory).await?;
+    if !seen.plan.steps.is_empty() {
+        let (audit, mut tally) =
+            (session.begin_audit("up", Some(&seen.plan)).await?, nothing_yet());
+        let rounds = Rounds { session: &session, args, audit: &audit, cancel: &cancel };
+        let walked = rounds.walk(seen, &mut lock, &mut summary, &mut tally).await;
+        let is_done = walked.as_ref().is_ok_and(|last| last.plan.blocked.is_empty());
+        if !is_done && tally.verdict == Verdict::Done {
             tally.verdict = Verdict::Failed;
         }
         let ended = audit.end(tally, true).await;
-        let answer = answer?;
+        seen = walked?;
         ended?;
-        match answer {
-            Ok(inventory) => inventory,
-            Err(blocked) => return Ok(blocked),
+        if !is_done {
+            return show(&seen.plan, args.json);
         }
-    };
+    }
+    let inventory = seen.inventory;
     session.confirm_rolled_out(&inventory)?;
     if args.restore {
         restore::onto_empty(global, args.allow_older, &cancel).await?;
@@ -187,28 +196,19 @@ struct Rounds<'a> {
 }
 
 impl Rounds<'_> {
-    /// Executes plans until one has nothing to do. Returns the last inventory, or the exit code if a later plan is
-    /// blocked.
+    /// Executes plans until one is blocked or has nothing to do, and returns that one.
     async fn walk(
         &self,
-        mut seen: (Inventory, Plan),
+        mut seen: Seen,
         lock: &mut Option<ChangeLock>,
         summary: &mut Summary,
         tally: &mut Tally,
-    ) -> Result<Result<Inventory, Exit>, CommandError> {
+    ) -> Result<Seen, CommandError> {
         let Self { session, args, .. } = self;
-        let rounds_max = rounds_max(&session.spec().fleet, &seen.0);
-        loop {
-            let (inventory, next) = seen;
-            if !next.blocked.is_empty() {
-                tally.verdict = Verdict::Failed;
-                return Ok(Err(show(&next, args.json)?));
-            }
-            if next.steps.is_empty() {
-                return Ok(Ok(inventory));
-            }
+        let rounds_max = rounds_max(&session.spec().fleet, &seen.inventory);
+        while seen.plan.blocked.is_empty() && !seen.plan.steps.is_empty() {
+            let next = seen.plan;
             if summary.rounds == rounds_max {
-                tally.verdict = Verdict::Failed;
                 return Err(unsettled(&next));
             }
             if summary.rounds == 0 && !args.json {
@@ -235,6 +235,7 @@ impl Rounds<'_> {
             }
             seen = look(session, args).await?;
         }
+        Ok(seen)
     }
 }
 
@@ -264,11 +265,11 @@ async fn running_costs(session: &Session) -> Option<String> {
 
 /// Observes and plans. If the only reason to send orders is that instances seem unhealthy, it observes again first: a
 /// busy machine answers late, and the orders would change nothing.
-async fn look(session: &Session, args: &UpArgs) -> Result<(Inventory, Plan), CommandError> {
+async fn look(session: &Session, args: &UpArgs) -> Result<Seen, CommandError> {
     let believed = wait_sparingly(DOUBT_MAX, DOUBT_PAUSE, || async {
         match look_once(session, args).await {
-            Ok((inventory, next))
-                if session.is_only_doubt(&inventory, &args.allow_destroy, &next) =>
+            Ok(Seen { inventory, plan })
+                if session.is_only_doubt(&inventory, &args.allow_destroy, &plan) =>
             {
                 say_with_time("some instances answer late or are unhealthy: checking again");
                 Err(String::new())
@@ -283,11 +284,10 @@ async fn look(session: &Session, args: &UpArgs) -> Result<(Inventory, Plan), Com
     }
 }
 
-async fn look_once(session: &Session, args: &UpArgs) -> Result<(Inventory, Plan), CommandError> {
+async fn look_once(session: &Session, args: &UpArgs) -> Result<Seen, CommandError> {
     let inventory = session.observe().await?;
     let decide = |input: &PlanInput<'_>| next_plan(input, args.yes);
-    let next = session.decide(&inventory, &args.allow_destroy, decide);
-    Ok((inventory, next))
+    Ok(Seen { plan: session.decide(&inventory, &args.allow_destroy, decide), inventory })
 }
 
 fn finish(
