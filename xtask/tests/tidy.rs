@@ -5,6 +5,7 @@
     reason = "a test; helpers are outside its test functions"
 )]
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Maximum length of a file, in lines. Source: ARCHITECTURE.md.
@@ -106,4 +107,60 @@ fn commands_are_nobodys_library() {
         let is_inside = path.starts_with(program.join("commands"));
         assert!(!(is_inside && code.contains(outside)), "{} imports a command", path.display());
     }
+}
+
+/// Returns the paths that the code after `crate::` or `super::` names: `a::{b, c::d};` has `a::b` and `a::c::d`.
+fn paths(code: &str) -> Vec<Vec<&str>> {
+    let (mut found, mut path, mut groups) = (Vec::new(), Vec::new(), Vec::new());
+    for piece in code.split_inclusive(|c: char| !c.is_alphanumeric() && c != '_') {
+        let word = piece.trim_end_matches(|c: char| !c.is_alphanumeric() && c != '_');
+        path.extend((!word.is_empty()).then_some(word));
+        match (&piece[word.len()..], groups.last().copied()) {
+            (":", _) | (" " | "\n", Some(_)) => {}
+            ("{", _) => groups.push(path.len()),
+            (end @ ("," | "}"), Some(length)) => {
+                found.push(path.clone());
+                path.truncate(length);
+                groups.truncate(groups.len() - usize::from(end == "}"));
+            }
+            _ => break,
+        }
+    }
+    found.push(path);
+    found
+}
+
+/// No modules of one folder use each other, directly or through others. A module may use its parent.
+#[test]
+fn the_programs_modules_form_no_circle() {
+    let program = root().join("crates/ennead/src");
+    let mut uses = BTreeSet::new();
+    for file in files("crates/ennead/src", "rs") {
+        let name = file.strip_prefix(&program).unwrap().to_str().unwrap();
+        let module: Vec<&str> =
+            name.trim_end_matches(".rs").split('/').filter(|it| *it != "mod").collect();
+        let text = std::fs::read_to_string(&file).unwrap();
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        for (start, base) in [("crate::", &module[..0]), ("super::", &module[..module.len() - 1])] {
+            for path in code.split(start).skip(1).flat_map(paths) {
+                let used = [base, &path].concat();
+                if let Some(at) = module.iter().zip(&used).position(|(own, other)| own != other) {
+                    uses.insert((module[..=at].join("/"), used[..=at].join("/")));
+                }
+            }
+        }
+    }
+    assert!(uses.contains(&("apps".to_owned(), "session".to_owned())));
+    // What is left without the ends of chains belongs to a circle.
+    loop {
+        let before = uses.clone();
+        uses.retain(|(user, used)| {
+            before.iter().any(|(next, _)| next == used)
+                && before.iter().any(|(_, last)| last == user)
+        });
+        if uses == before {
+            break;
+        }
+    }
+    assert!(uses.is_empty(), "{uses:#?}");
 }

@@ -23,6 +23,7 @@ use crate::ui;
 
 /// Timeout for each replica of a new version to become ready: some programs load for minutes.
 const ROLLOUT_MAX: Duration = Duration::from_mins(10);
+const FAILED_LOG_LINES: &str = "--tail=20";
 const WAITING_LOG_LINES: &str = "--tail=8";
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(300);
@@ -212,6 +213,21 @@ impl Cluster {
                 self.show_new_lines(app, &wait.pod, &mut shown).await;
             }
         }
+    }
+
+    /// Prints the last lines of a failed pod's log with the application's name, because several are deployed in parallel.
+    pub(super) async fn show_log(&self, app: &AppName, pod: &str) {
+        if pod.is_empty() {
+            return;
+        }
+        let mut log = self.kubectl(&["logs", pod, FAILED_LOG_LINES]).await.unwrap_or_default();
+        if log.trim().is_empty() {
+            log = self
+                .kubectl(&["logs", pod, FAILED_LOG_LINES, "--previous"])
+                .await
+                .unwrap_or_default();
+        }
+        log.lines().for_each(|line| ui::say(format!("  {app}: {line}")));
     }
 
     /// Prints the last lines of a pod's log, without those that were printed the time before.

@@ -16,7 +16,8 @@ use super::release::IfUnchanged;
 use super::settings::Settings;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::{self, Former};
+use crate::platform::database::{self, OldPassword};
+use crate::platform::import::refuse_unfinished;
 use crate::session::Session;
 use crate::ui;
 
@@ -75,7 +76,9 @@ pub(crate) async fn one(
 ) -> Result<(), CommandError> {
     if let Some(name) = &app.database {
         let password = secret(session, &apps::database_secret(name))?;
-        database::ensure(session, name, &password, Former::Last).await?;
+        let primary = database::primary(session).await?;
+        refuse_unfinished(session, &primary, name).await?;
+        database::ensure(session, &primary, name, &password, OldPassword::Keep).await?;
     }
     let settings = settings(session, app)?;
     let origin = super::origin::of(session.spec_path(), app).await;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Failure};
 use super::objects::Kind;
-use super::release::{log_of, show};
+
 use super::rollout::of_job;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -113,7 +113,7 @@ impl Migration<'_> {
 
     async fn give_up(&self, failure: &Failure, was_cancelled: bool) -> CommandError {
         let Self { cluster, app, .. } = self;
-        show(app, &log_of(cluster, &failure.pod).await);
+        cluster.show_log(&app.name, &failure.pod).await;
         // Delete the job, or Kubernetes could retry it later.
         let name = apps::migration_name(app);
         if let Err(error) = cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await {

@@ -11,10 +11,6 @@ use super::versions::Versions;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
-use crate::ui;
-
-/// Number of lines shown of a failed replica's log.
-const LOG_LINES: &str = "--tail=20";
 
 /// Annotation of a deployment with its [`fingerprint`].
 const FINGERPRINT: &str = "ennead/fingerprint";
@@ -105,7 +101,7 @@ async fn serve_or_roll_back(
     versions: &Versions<'_>,
 ) -> Result<(), CommandError> {
     let Err(failure) = versions.wait_until_serving().await else { return Ok(()) };
-    show(app, &log_of(cluster, &failure.pod).await);
+    cluster.show_log(&app.name, &failure.pod).await;
     let hint = if versions.roll_back().await? {
         "the previous version still runs"
     } else {
@@ -114,21 +110,4 @@ async fn serve_or_roll_back(
     };
     let message = format!("{}: the new version does not run: {}", app.name, failure.why);
     Err(CommandError::new(Exit::ApplyFailed, message).hint(hint))
-}
-
-/// Returns the last lines of a pod's log.
-pub(super) async fn log_of(cluster: &Cluster, pod: &str) -> String {
-    if pod.is_empty() {
-        return String::new();
-    }
-    let text = cluster.kubectl(&["logs", pod, LOG_LINES]).await.unwrap_or_default();
-    if !text.trim().is_empty() {
-        return text;
-    }
-    cluster.kubectl(&["logs", pod, LOG_LINES, "--previous"]).await.unwrap_or_default()
-}
-
-/// Prints log lines with the application's name, because several applications are deployed in parallel.
-pub(super) fn show(app: &App, log: &str) {
-    log.lines().for_each(|line| ui::say(format!("  {}: {line}", app.name)));
 }

@@ -22,7 +22,7 @@ pub(super) async fn look(session: &Session) -> Apps {
     }
     match list(session).await {
         Ok(apps) => Apps { apps, ..known },
-        Err(error) => Apps { error: Some(super::orders::in_words(&error)), ..known },
+        Err(error) => Apps { error: Some(super::in_words(&error)), ..known },
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::apps::{OBJECTS, app};
-use super::orders::in_words;
+use super::in_words;
 use super::panels::{dashboards, fill};
 use crate::apps::cluster::Cluster;
 use crate::apps::listing::listed;

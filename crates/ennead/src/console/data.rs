@@ -9,9 +9,7 @@ use ennead_terminal::units::ago;
 use ennead_terminal::units::size;
 use jiff::Timestamp;
 
-use super::orders::in_words;
-use super::servers::wait_for_visitors;
-use super::{Shown, change};
+use super::{Shown, change, in_words, wait_for_visitors};
 use crate::platform::backups::{Listed, look, repositories};
 use crate::platform::database::{primary, query};
 use crate::platform::metrics::{self, named};

@@ -9,9 +9,7 @@ use ennead_host::clock::{self, pause_for};
 use ennead_terminal::units::ago;
 use serde_json::Value;
 
-use super::servers::wait_for_visitors;
-use super::trial::sentence;
-use super::{Shown, change};
+use super::{Shown, change, sentence, wait_for_visitors};
 use crate::apps::traffic::slowest;
 use crate::platform::alerts::{Alert as Firing, firing};
 use crate::platform::metrics::{named, query, query_ranges};

@@ -31,6 +31,9 @@ use crate::exit_code::Exit;
 use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
+/// Pause between two checks whether a page is open.
+const NOTICE: Duration = Duration::from_millis(200);
+
 /// The data that the pages show. Each observer updates its part.
 type Shown = watch::Sender<Arc<Model>>;
 
@@ -118,4 +121,28 @@ pub(crate) async fn open(url: &str) {
 /// Changes the data that the pages show.
 fn change(shown: &Shown, work: impl FnOnce(&mut Model)) {
     shown.send_modify(|model| work(Arc::make_mut(model)));
+}
+
+/// Returns whether a page is open. The first receiver is the web server itself.
+fn is_watched(shown: &Shown) -> bool {
+    shown.receiver_count() > 1
+}
+
+/// Waits until a page is open and the servers' addresses are known.
+async fn wait_for_visitors(shown: &Shown) {
+    while !is_watched(shown) || shown.borrow().platform.looked.is_none() {
+        clock::pause_for(NOTICE).await;
+    }
+}
+
+/// Returns an error and its hints as sentences.
+fn in_words(error: &CommandError) -> String {
+    let parts = std::iter::once(&error.message).chain(&error.hints);
+    parts.map(|part| sentence(part.trim_end_matches('.')) + ".").collect::<Vec<_>>().join(" ")
+}
+
+/// Capitalizes the first letter.
+fn sentence(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }

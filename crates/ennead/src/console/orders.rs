@@ -8,8 +8,7 @@ use ennead_model::AppName;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio_util::sync::CancellationToken;
 
-use super::trial::sentence;
-use super::{Shown, change, trial};
+use super::{Shown, change, in_words, trial};
 use crate::apps::versions::roll_back;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
@@ -72,10 +71,4 @@ pub(super) async fn carry_out(
 async fn return_to_previous(global: &Global, app: &str) -> Result<(), CommandError> {
     let app = AppName::new(app).or_exit(Exit::Usage)?;
     roll_back(&Session::open(global).await?, &app, None).await
-}
-
-/// Returns an error and its hints as sentences.
-pub(super) fn in_words(error: &CommandError) -> String {
-    let parts = std::iter::once(&error.message).chain(&error.hints);
-    parts.map(|part| sentence(part.trim_end_matches('.')) + ".").collect::<Vec<_>>().join(" ")
 }

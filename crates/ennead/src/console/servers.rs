@@ -13,7 +13,7 @@ use futures::StreamExt as _;
 
 use super::data::databases;
 use super::duties::duties;
-use super::{Shown, change};
+use super::{NOTICE, Shown, change, is_watched};
 use crate::error::CommandError;
 use crate::platform::status::{ComponentStatus, NodeStatus, Status, status_of};
 use crate::platform::survival::needed;
@@ -24,8 +24,6 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// Pause between two checks if less than half of the API's hourly requests are left: the guards need them to switch off
 /// dead servers.
 const LONG_PAUSE: Duration = Duration::from_mins(1);
-/// Pause between two checks whether a page is open.
-const NOTICE: Duration = Duration::from_millis(200);
 
 /// Returns the platform in the spec, before it was observed.
 pub(super) fn from_spec(spec: &Spec) -> Platform {
@@ -50,18 +48,6 @@ pub(super) async fn keep_looking(session: &Session, shown: &Shown) {
         while !is_watched(shown) {
             pause_for(NOTICE).await;
         }
-    }
-}
-
-/// Returns whether a page is open. The first receiver is the web server itself.
-fn is_watched(shown: &Shown) -> bool {
-    shown.receiver_count() > 1
-}
-
-/// Waits until a page is open and the servers' addresses are known.
-pub(super) async fn wait_for_visitors(shown: &Shown) {
-    while !is_watched(shown) || shown.borrow().platform.looked.is_none() {
-        pause_for(NOTICE).await;
     }
 }
 

@@ -12,8 +12,7 @@ use ennead_host::files;
 use ennead_model::NodeName;
 use tokio_util::sync::CancellationToken;
 
-use super::orders::in_words;
-use super::{Shown, change};
+use super::{Shown, change, in_words, sentence};
 use crate::cli::Global;
 use crate::cli::drill::{Asked, RunOptions};
 use crate::drills::addresses::Addresses;
@@ -148,12 +147,6 @@ impl DrillState {
         }
         self.now = words.unwrap_or_else(|| sentence(&progress.text));
     }
-}
-
-/// Capitalizes the first letter.
-pub(super) fn sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }
 
 /// Describes an event; `None` if it is not interesting for people.

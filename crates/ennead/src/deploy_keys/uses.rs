@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use ennead_audit::Verdict;
+use ennead_audit::{Event, Tally, Verdict, Who};
 use ennead_components::kubernetes;
+use ennead_executor::audit::Recorder;
 use ennead_host::{Command, Host as _, LocalHost, clock};
+use ennead_model::Digest;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -12,7 +14,8 @@ use serde_json::json;
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::cli::Global;
-use crate::error::CommandError;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
 use crate::progress::tell_while;
 use crate::session::{OperatorVault, Session};
 use crate::ui;
@@ -65,13 +68,43 @@ pub(crate) async fn collect(session: &Session, cluster: &Cluster) -> Result<(), 
                 || clock::now().duration_since(it.began) > CHANGE_MAX
         };
         if let Some(used) = used.filter(is_over) {
-            tell_while("copying what deploy keys did", Box::pin(session.note_use_of_key(&used)))
-                .await?;
+            tell_while("copying what deploy keys did", Box::pin(record(session, &used))).await?;
             done.push(&object.metadata.name);
         }
     }
     if done.len() > options {
         cluster.kubectl(&done).await?;
+    }
+    Ok(())
+}
+
+/// Adds what a deploy key has done to the log, unless it is there already.
+async fn record(session: &Session, used: &Use) -> Result<(), CommandError> {
+    let who = Who { name: used.who.clone(), key: None };
+    let (recorder, pool) = (Recorder { who, ..session.recorder()? }, session.pool());
+    let known =
+        recorder.catch_up(pool, &recorder.keepers, used.began).await.or_exit(Exit::Internal)?;
+    if known.iter().any(|record| record.at == used.began && record.who == recorder.who) {
+        return Ok(());
+    }
+    let (command, spec_sha256) = (used.command.clone(), Digest(String::new()));
+    let first = if used.will_end {
+        Event::Began {
+            command,
+            spec_sha256,
+            secrets_revision: None,
+            plan_sha256: None,
+            copies_seen: 0,
+        }
+    } else {
+        Event::Accessed { command }
+    };
+    let first = recorder.record(pool, &recorder.keepers, used.began, |_| first).await;
+    if let Some((run, (at, verdict))) = first.or_exit(Exit::Internal)?.hash.zip(used.ended) {
+        let failed = u64::from(verdict != Verdict::Done);
+        let tally = Tally { verdict, steps: 1, changed: 1 - failed, failed, not_started: 0 };
+        let ended = recorder.record(pool, &recorder.keepers, at, |_| Event::Ended { run, tally });
+        ended.await.or_exit(Exit::Internal)?;
     }
     Ok(())
 }

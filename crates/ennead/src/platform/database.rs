@@ -84,40 +84,37 @@ pub(crate) async fn role_of(
     Ok(Some(role.trim().to_owned()).filter(|role| !role.is_empty()))
 }
 
-/// Which of an application's earlier passwords keep working.
+/// What becomes of an application's previous password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Former {
-    None,
+pub(crate) enum OldPassword {
+    Revoke,
     /// Old replicas use it until new ones are ready.
-    Last,
+    Keep,
 }
 
 /// Creates the database of an application and the role that logs in with this password, unless they exist.
 pub(crate) async fn ensure(
     session: &Session,
+    primary: &NodeName,
     name: &DatabaseName,
     password: &str,
-    former: Former,
+    old_password: OldPassword,
 ) -> Result<(), CommandError> {
     let variables = [
         ("name", name.as_str()),
         ("login", &login_role(name, password)),
         ("migrates", &migration_role(name)),
         ("password", password),
-        ("former", if former == Former::Last { "1" } else { "0" }),
+        ("former", if old_password == OldPassword::Keep { "1" } else { "0" }),
         ("order", SORT_ORDER),
         ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
     ];
     let script = [NO_ADOPTION, include_str!("application.sql"), &limits(session)].concat();
-    let primary = primary(session).await?;
-    if former == Former::Last {
-        super::import::refuse_unfinished(session, &primary, name).await?;
-    }
-    run_script(session, &primary, &variables, &script).await?;
+    run_script(session, primary, &variables, &script).await?;
     let apps = session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
     let schema = if name.as_str() == supabase::DATABASE { "extensions" } else { "public" };
     let extensions = apps.flat_map(|app| &app.extensions).map(|it| (it.as_str(), schema));
-    create_extensions(session, &primary, name, extensions).await
+    create_extensions(session, primary, name, extensions).await
 }
 
 /// Creates extensions in a database, each in its schema, unless they exist.

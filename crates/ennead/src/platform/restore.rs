@@ -11,7 +11,7 @@ use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use tokio_util::sync::CancellationToken;
 
-use super::database::Former;
+use super::database::OldPassword;
 use super::operation::{self, Run};
 use super::{database, supabase};
 use crate::cli::Global;
@@ -104,18 +104,17 @@ pub(crate) async fn carry_out(
 /// Makes the applications' current passwords the only ones that work: the restored database may have retired ones.
 async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     let apps = session.spec().fleet.apps.values();
-    let mut known = Vec::new();
+    let (primary, mut known) = (database::primary(session).await?, Vec::new());
     for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
         let password = Ref::new(RefKind::Secret, database_secret(name));
         let password = session.vault().resolve(&password).or_exit(Exit::Internal)?;
-        database::ensure(session, name, &password, Former::None).await?;
+        database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;
         known.extend([login_role(name, &password), migration_role(name)]);
     }
     supabase::ensure(session).await?;
     let sql =
         "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL ORDER BY 1";
-    let roles =
-        database::query(session, &database::primary(session).await?, "postgres", sql).await?;
+    let roles = database::query(session, &primary, "postgres", sql).await?;
     let is_other =
         |role: &&str| !known.iter().any(|it| it == role) && !postgres::is_platforms_role(role);
     let others: Vec<&str> = roles.lines().filter(is_other).collect();

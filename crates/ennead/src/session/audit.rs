@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{Purpose, Session};
 use crate::cli::Global;
-use crate::deploy_keys::uses::Use;
+
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::{paths, ui};
@@ -116,38 +116,6 @@ impl Session {
         }
     }
 
-    /// Adds what a deploy key has done to the log, unless it is there already.
-    pub(crate) async fn note_use_of_key(&self, used: &Use) -> Result<(), CommandError> {
-        let who = Who { name: used.who.clone(), key: None };
-        let (recorder, pool) = (Recorder { who, ..self.recorder()? }, self.pool.as_ref());
-        let known =
-            recorder.catch_up(pool, &recorder.keepers, used.began).await.or_exit(Exit::Internal)?;
-        if known.iter().any(|it| it.at == used.began && it.who == recorder.who) {
-            return Ok(());
-        }
-        let (command, spec_sha256) = (used.command.clone(), Digest(String::new()));
-        let first = if used.will_end {
-            Event::Began {
-                command,
-                spec_sha256,
-                secrets_revision: None,
-                plan_sha256: None,
-                copies_seen: 0,
-            }
-        } else {
-            Event::Accessed { command }
-        };
-        let first = recorder.record(pool, &recorder.keepers, used.began, |_| first).await;
-        if let Some((run, (at, verdict))) = first.or_exit(Exit::Internal)?.hash.zip(used.ended) {
-            let failed = u64::from(verdict != Verdict::Done);
-            let tally = Tally { verdict, steps: 1, changed: 1 - failed, failed, not_started: 0 };
-            let ended =
-                recorder.record(pool, &recorder.keepers, at, |_| Event::Ended { run, tally });
-            ended.await.or_exit(Exit::Internal)?;
-        }
-        Ok(())
-    }
-
     /// Refuses secrets or a spec that are older than those on the platform, unless the operator agrees.
     ///
     /// # Errors
@@ -206,7 +174,7 @@ impl Session {
             .hint("or go back to the older one with `ennead up --allow-older`"))
     }
 
-    fn recorder(&self) -> Result<Recorder, CommandError> {
+    pub(crate) fn recorder(&self) -> Result<Recorder, CommandError> {
         Ok(Recorder {
             log: AuditLog::new(paths::audit_log(&self.global, &self.spec)),
             platform: self.spec.platform.clone(),
