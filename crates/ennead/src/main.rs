@@ -15,6 +15,8 @@ mod progress;
 #[cfg(test)]
 mod reference;
 mod session;
+#[cfg(test)]
+mod testing;
 
 use std::io::IsTerminal as _;
 use std::process::ExitCode;

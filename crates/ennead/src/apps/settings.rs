@@ -99,15 +99,12 @@ impl Settings {
 
 #[cfg(test)]
 mod tests {
-    use ennead_model::Catalogue;
-    use ennead_spec::parse_spec;
 
     use super::*;
 
     fn app(host: &str) -> App {
         let table = format!("[apps.page]\nimage = \"page\"\nport = 80\nhost = {host}\n");
-        let text = [include_str!("../../../../examples/compact.toml"), &table].concat();
-        parse_spec(&text, Catalogue::embedded()).spec.unwrap().fleet.apps["page"].clone()
+        crate::testing::spec(&table).fleet.apps["page"].clone()
     }
 
     #[test]

@@ -7,8 +7,8 @@ use std::time::Duration;
 use ennead_components::kubernetes::apps::{DIRECT_URL, Origin, Release};
 use ennead_host::FakeHost;
 use ennead_host::fake::output;
-use ennead_model::{Catalogue, Node};
-use ennead_spec::{Spec, parse_spec};
+use ennead_model::Node;
+use ennead_spec::Spec;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Timing};
@@ -23,9 +23,9 @@ const CANCELLED: &str = "canceling statement";
 const INVALID: &str = "invalid";
 
 fn spec(settings: &str) -> Spec {
-    let app = format!("[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}");
-    let text = [include_str!("../../../../examples/compact.toml"), &app].concat();
-    parse_spec(&text, Catalogue::embedded()).spec.unwrap()
+    crate::testing::spec(&format!(
+        "[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}"
+    ))
 }
 
 fn metadata(name: &str, revision: &str, served: Option<&str>) -> Value {

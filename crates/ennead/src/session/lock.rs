@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use camino::Utf8Path;
 use ennead_components::{home, kubernetes};
 use ennead_host::clock::wait_until;
 use ennead_host::files::FileLock;
 use ennead_host::ssh::Conversation;
 use ennead_host::{Command, clock, environment, files};
-use ennead_model::{Node, NodeName};
+use ennead_model::{CloudInventory, Fleet, Node, NodeName};
 use ennead_spec::store;
 use futures::future::join_all;
 use tokio::io::AsyncReadExt as _;
@@ -42,6 +43,20 @@ pub(crate) struct ChangeLock {
     _on_nodes: Vec<Conversation>,
 }
 
+/// Why the lock was not taken.
+#[derive(Debug)]
+enum NotTaken {
+    /// Who holds it, and since when.
+    HeldBy(String),
+    Failed(CommandError),
+}
+
+impl From<CommandError> for NotTaken {
+    fn from(error: CommandError) -> Self {
+        Self::Failed(error)
+    }
+}
+
 impl Session {
     /// Takes the lock of a platform for a command.
     ///
@@ -57,14 +72,18 @@ impl Session {
             CommandError::new(Exit::Blocked, message)
                 .hint("run the same command again when that change is finished; `up` and `down` can wait with --wait")
         };
-        let holder = match self.try_lock(&who).await? {
+        let holder = match self.try_lock(&who).await {
             Ok(lock) => return Ok(lock),
-            Err(holder) if !wait => return Err(busy(&holder)),
-            Err(holder) => holder,
+            Err(NotTaken::Failed(error)) => return Err(error),
+            Err(NotTaken::HeldBy(holder)) if !wait => return Err(busy(&holder)),
+            Err(NotTaken::HeldBy(holder)) => holder,
         };
         ui::say(format!("Waiting for {holder}."));
         let taken = wait_until(WAIT_MAX, PAUSE, || async {
-            self.try_lock(&who).await.map_err(|error| error.message)?
+            self.try_lock(&who).await.map_err(|why| match why {
+                NotTaken::HeldBy(holder) => holder,
+                NotTaken::Failed(error) => error.message,
+            })
         });
         let taken = tell_while("waiting for another change to end", taken);
         taken.await.map_err(|late| busy(&late.last_seen))
@@ -92,58 +111,104 @@ impl Session {
         done
     }
 
-    /// Takes the lock, or returns its holder.
-    async fn try_lock(&self, who: &str) -> Result<Result<ChangeLock, String>, CommandError> {
+    /// Takes the lock on this machine, and on those nodes that answer. A new platform has no nodes yet.
+    async fn try_lock(&self, who: &str) -> Result<ChangeLock, NotTaken> {
         let (path, holder) = paths::change_lock(&self.global, &self.spec);
-        // Also creates the folder.
-        store::create(&path, b"").or_exit(Exit::Internal)?;
-        let Some(here) = files::try_lock(&path).or_exit(Exit::Internal)? else {
-            let known = files::read_text(&holder).or_exit(Exit::Internal)?;
-            return Ok(Err(known.unwrap_or_else(|| "by another program here".to_owned())));
-        };
-        store::replace(&holder, who.as_bytes()).or_exit(Exit::Internal)?;
-        let on_nodes = self.lock_nodes(who).await?;
-        Ok(on_nodes.map(|on_nodes| ChangeLock { _here: here, _on_nodes: on_nodes }))
-    }
-
-    /// Takes the lock on the first nodes, except for those that do not answer. A new platform has no nodes yet.
-    async fn lock_nodes(
-        &self,
-        who: &str,
-    ) -> Result<Result<Vec<Conversation>, String>, CommandError> {
-        let servers = self.observe_cloud().await?.cloud.servers;
-        let running = servers.into_iter().filter(|(_, server)| server.is_running());
-        let nodes = running.filter_map(|(name, _)| NodeName::new(name).ok()).enumerate();
-        // Deploy keys, and instances that bring a primary home, take the lock of the node on which they run.
-        let fleet = &self.spec.fleet;
-        let acts = |node: &Node| {
-            node.components.contains(kubernetes::NAME) || home::may_take_over(fleet, node)
-        };
-        let nodes =
-            nodes.filter(|(at, node)| *at < NODES || fleet.nodes.get(node).is_some_and(acts));
-        let nodes: Vec<NodeName> = nodes.map(|(_, node)| node).collect();
+        let here = lock_here(&path, &holder, who)?;
+        let nodes = nodes_to_lock(&self.spec.fleet, &self.observe_cloud().await?.cloud);
         // Connect in parallel, because a node that does not answer takes long.
         let hosts = join_all(nodes.iter().map(|node| self.pool.host(node))).await;
         let hold = Command::new("sh")
             .args(["-c", HOLD, "sh"])
             .args(home::CHANGE_LOCK)
             .args([who, home::STAY_PATH]);
-        let mut held = Vec::new();
+        let mut on_nodes = Vec::new();
         for host in hosts.into_iter().flatten() {
             let Ok(mut talk) = host.spawn(&hold).await else { continue };
-            let mut output = vec![0; 512];
+            let mut output = [0; 512];
             let Some(stdout) = talk.stdout.as_mut() else { continue };
-            let Ok(length) = stdout.read(&mut output).await else { continue };
-            if length == 0 {
-                continue;
+            let Ok(length @ 1..) = stdout.read(&mut output).await else { continue };
+            match &*String::from_utf8_lossy(&output[..length]) {
+                HELD => on_nodes.push(talk),
+                holder => return Err(NotTaken::HeldBy(holder.trim_end().to_owned())),
             }
-            output.truncate(length);
-            let output = String::from_utf8_lossy(&output).into_owned();
-            if output != HELD {
-                return Ok(Err(output.trim_end().to_owned()));
-            }
-            held.push(talk);
         }
-        Ok(Ok(held))
+        Ok(ChangeLock { _here: here, _on_nodes: on_nodes })
+    }
+}
+
+fn lock_here(path: &Utf8Path, holder: &Utf8Path, who: &str) -> Result<FileLock, NotTaken> {
+    // Also creates the folder.
+    store::create(path, b"").or_exit(Exit::Internal)?;
+    let Some(lock) = files::try_lock(path).or_exit(Exit::Internal)? else {
+        let known = files::read_text(holder).or_exit(Exit::Internal)?;
+        return Err(NotTaken::HeldBy(
+            known.unwrap_or_else(|| "by another program here".to_owned()),
+        ));
+    };
+    store::replace(holder, who.as_bytes()).or_exit(Exit::Internal)?;
+    Ok(lock)
+}
+
+/// Returns the first running nodes, and those that make changes themselves: deploy keys, and instances that bring a
+/// primary home, take the lock of the node on which they run.
+fn nodes_to_lock(fleet: &Fleet, cloud: &CloudInventory) -> Vec<NodeName> {
+    let acts = |node: &Node| {
+        node.components.contains(kubernetes::NAME) || home::may_take_over(fleet, node)
+    };
+    let running = cloud.servers.iter().filter(|(_, server)| server.is_running());
+    let nodes = running.filter_map(|(name, _)| NodeName::new(name).ok()).enumerate();
+    let nodes = nodes.filter(|(at, node)| *at < NODES || fleet.nodes.get(node).is_some_and(acts));
+    nodes.map(|(_, node)| node).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::{Host as _, LocalHost};
+
+    use super::*;
+    use crate::testing::{folder, running, spec};
+
+    #[test]
+    fn a_second_change_on_this_machine_learns_who_holds_the_lock() {
+        let (_guard, folder) = folder();
+        let (path, holder) = (folder.join("new/lock"), folder.join("new/holder"));
+        let _first = lock_here(&path, &holder, "Ann").unwrap();
+        // Being refused must not make Bob the holder.
+        for who in ["Bob", "Cay"] {
+            let refused = lock_here(&path, &holder, who);
+            assert!(matches!(refused, Err(NotTaken::HeldBy(holder)) if holder == "Ann"));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_node_refuses_an_operator_while_a_deploy_key_holds_its_lock() {
+        let (_guard, folder) = folder();
+        let hold = async |lock: &str| {
+            let [lock, holder, stay] =
+                [lock, "holder", "stay"].map(|name| folder.join(name).into_string());
+            let hold = Command::new("sh").args(["-c", HOLD, "sh", &lock, &holder, "Bob", &stay]);
+            LocalHost::new("test").run(&hold).await.unwrap().stdout_text()
+        };
+        let _key = lock_here(&folder.join("taken"), &folder.join("holder"), "a key").unwrap();
+        assert_eq!(hold("taken").await, "a key\n");
+        assert_eq!(hold("free").await, HELD);
+        assert_eq!(files::read_text(&folder.join("holder")).unwrap().unwrap(), "Bob");
+    }
+
+    #[test]
+    fn the_first_running_nodes_are_locked_and_all_that_make_changes_themselves() {
+        let spec = spec("");
+        let mut cloud = running(&spec);
+        let locked = |cloud: &CloudInventory, node: &str| {
+            nodes_to_lock(&spec.fleet, cloud).iter().any(|locked| locked.as_str() == node)
+        };
+        assert!(locked(&cloud, "crm-app-hil-1"), "it is among the first");
+        assert!(locked(&cloud, "crm-ctrl-ash-2"), "it serves deploy keys");
+        assert!(!locked(&cloud, "crm-ctrl-hil-1"));
+        for node in ["crm-app-ash-1", "crm-app-hil-1"] {
+            cloud.servers.get_mut(node).unwrap().status = "off".to_owned();
+        }
+        assert!(!locked(&cloud, "crm-app-hil-1") && locked(&cloud, "crm-ctrl-hil-1"));
     }
 }

@@ -110,3 +110,24 @@ pub(super) async fn exists_in_cloud(client: &Client, spec: &Spec) -> Result<bool
     let name = ssh_key_name(&spec.platform);
     Ok(key.iter().any(|key| key.name == name && is_ours(&key.labels, &spec.platform)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{folder, running, spec};
+
+    #[test]
+    fn addresses_are_reused_only_if_recent_complete_and_from_the_same_vault() {
+        let ((_guard, vault), spec) = (folder(), spec(""));
+        let (by, at, cloud) = (String::new(), clock::now(), running(&spec));
+        let last = Remembered { vault: vault.clone(), by, at, cloud };
+        assert!(last.is_fresh(&spec, &vault));
+        assert!(!last.is_fresh(&spec, &vault.join("..")), "another vault");
+        for at in [at - FRESH, at + FRESH] {
+            assert!(!Remembered { at, ..last.clone() }.is_fresh(&spec, &vault), "{at}");
+        }
+        let mut partial = last;
+        partial.cloud.servers.pop_first();
+        assert!(!partial.is_fresh(&spec, &vault), "a server is missing");
+    }
+}

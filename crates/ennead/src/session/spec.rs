@@ -138,3 +138,41 @@ fn read_word(path: &Utf8Path) -> Result<Option<String>, CommandError> {
     let text = files::read_text(path).or_exit(Exit::Usage)?;
     Ok(text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
 }
+
+#[cfg(test)]
+mod tests {
+    use secrecy::ExposeSecret as _;
+
+    use super::*;
+    use crate::testing::{folder, spec};
+
+    #[test]
+    fn each_cloud_and_its_nodes_get_their_own_token() {
+        let (_guard, folder) = folder();
+        files::make_private_directory(&folder.join("lab")).unwrap();
+        for file in ["lab/endpoint", "lab/endpoint-of-servers", "lab/token", "own", "nodes"] {
+            files::write(&folder.join(file), format!("{file}\n")).unwrap();
+        }
+        let (path, lab) = (folder.join("ennead.toml"), "lab".to_owned());
+        let global =
+            Global { spec: path, endpoint: None, lab, lab_state: Some(folder), verbose: 0 };
+        let mut cloud = spec("").cloud;
+        let lab = cloud_access(&global, &cloud).unwrap();
+        assert!(lab.is_lab);
+        assert_eq!(lab.token.expose_secret(), "lab/token");
+        assert_eq!(lab.endpoint_of_nodes, "lab/endpoint-of-servers");
+
+        cloud.endpoint = Some("https://cloud".to_owned());
+        cloud.token = TokenSource::File("own".into());
+        cloud.token_of_nodes = Some(TokenSource::File("nodes".into()));
+        let real = cloud_access(&global, &cloud).unwrap();
+        assert_eq!((real.is_lab, real.endpoint_of_nodes.as_str()), (false, "https://cloud"));
+        assert_eq!(
+            [real.token.expose_secret(), real.token_of_nodes.expose_secret()],
+            ["own", "nodes"]
+        );
+
+        cloud.token_of_nodes = Some(TokenSource::File("missing".into()));
+        assert!(cloud_access(&global, &cloud).is_err(), "nodes must not get the operator's token");
+    }
+}

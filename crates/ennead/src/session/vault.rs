@@ -159,3 +159,36 @@ pub(crate) fn certificate_findings(global: &Global) -> Vec<Finding> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use camino::Utf8Path;
+
+    use super::*;
+    use crate::testing::folder;
+
+    fn vault_of(platform: &str, folder: &Utf8Path) -> OperatorVault {
+        let files = VaultFiles::beside(&folder.join("ennead.toml"), folder);
+        OperatorVault { files, wanted: Wanted::nothing(platform, []) }
+    }
+
+    #[test]
+    fn only_a_change_writes_the_vault() {
+        let (_guard, folder) = folder();
+        for purpose in [Purpose::Look, Purpose::Plan, Purpose::Delete, Purpose::Change] {
+            let mut vault = vault_of("shop", &folder);
+            vault.open_for(purpose).unwrap();
+            assert_eq!(vault.exists().unwrap(), purpose == Purpose::Change, "{purpose:?}");
+        }
+    }
+
+    #[test]
+    fn the_vault_of_another_platform_allows_only_deleting() {
+        let (_guard, folder) = folder();
+        vault_of("shop", &folder).open_for(Purpose::Change).unwrap();
+        for purpose in [Purpose::Look, Purpose::Plan, Purpose::Change, Purpose::Delete] {
+            let opened = vault_of("blog", &folder).open_for(purpose);
+            assert_eq!(opened.is_ok(), purpose == Purpose::Delete, "{purpose:?}");
+        }
+    }
+}
