@@ -34,9 +34,8 @@ pub(crate) async fn run(
     let Some(text) = environment::read(VARIABLE) else { return Ok(None) };
     let request = match command {
         cli::Command::Deploy(args) if !args.build_only => {
-            return Box::pin(deploy(global, args, &Client::connect(&text).await?))
-                .await
-                .map(|it| Some(it.into()));
+            let client = Client::connect(&text).await?;
+            return Ok(Some(Box::pin(deploy(global, args, &client)).await?.into()));
         }
         cli::Command::Rollback(args) => {
             Request::Rollback { app: args.app.clone(), version: args.version.clone() }
@@ -88,15 +87,12 @@ async fn deploy(global: &Global, args: &DeployArgs, client: &Client) -> Result<u
     for (app, image) in apps.into_iter().zip(images) {
         say_with_time(&format!("{}: pushing", app.name));
         let folder = environment::state_directory().join(format!("push-{}", std::process::id()));
-        let pushed =
-            tell_while(&format!("pushing {}", app.name), client.push(&app.name, &image, &folder))
-                .await;
+        let push = client.push(&app.name, &image, &folder);
+        let pushed = tell_while(&format!("pushing {}", app.name), push).await;
         files::remove_all(&folder).or_exit(Exit::Internal)?;
         let origin = origin::of(&global.spec, app).await;
-        match client
-            .ask(&Request::Deploy { app: Box::new(app.clone()), digest: pushed?, origin })
-            .await?
-        {
+        let request = Request::Deploy { app: Box::new(app.clone()), digest: pushed?, origin };
+        match client.ask(&request).await? {
             0 => ui::line(format!("{} is deployed", app.name)),
             status => return Ok(status),
         }
@@ -145,13 +141,9 @@ impl Client {
         folder: &Utf8Path,
     ) -> Result<String, CommandError> {
         files::make_private_directory(folder).or_exit(Exit::Internal)?;
-        let export = Command::new("buildah").args([
-            "push",
-            "--format=oci",
-            "--disable-compression=false",
-            image,
-        ]);
-        let export = export.arg(format!("oci:{folder}")).deadline(EXPORT_MAX);
+        let push = ["push", "--format=oci", "--disable-compression=false", image];
+        let export =
+            Command::new("buildah").args(push).arg(format!("oci:{folder}")).deadline(EXPORT_MAX);
         LocalHost::new("this machine").run_ok(&export).await.or_exit(Exit::ApplyFailed)?;
         let index = files::read(&folder.join("index.json")).or_exit(Exit::Internal)?;
         let index: Value =
@@ -160,20 +152,22 @@ impl Client {
         let blobs = files::list(&folder.join("blobs/sha256")).or_exit(Exit::Internal)?;
         let digests =
             blobs.iter().map(|it| format!("sha256:{it}")).filter(|it| *it != manifest).collect();
-        let lacks = Command::new(encode(REQUEST, &Request::Lacks { app: app.clone(), digests }));
-        let lacks = self.host.run(&lacks).await.or_exit(Exit::ApplyFailed)?;
-        let mut problem = format!("no registry answers. {}", lacks.stderr_tail());
-        let lacks: Vec<Option<Vec<String>>> =
-            serde_json::from_slice(&lacks.stdout).unwrap_or_default();
+        let request = Request::MissingBlobs { app: app.clone(), digests };
+        let answer = self
+            .host
+            .run(&Command::new(encode(REQUEST, &request)))
+            .await
+            .or_exit(Exit::ApplyFailed)?;
+        let mut problem = format!("no registry answers. {}", answer.stderr_tail());
+        let missing: Vec<Option<Vec<String>>> =
+            serde_json::from_slice(&answer.stdout).unwrap_or_default();
         let mut is_pushed = false;
-        for (registry, blobs) in
-            lacks.into_iter().enumerate().filter_map(|(at, it)| Some((at, it?)))
-        {
+        for (registry, blobs) in missing.into_iter().enumerate() {
+            let Some(blobs) = blobs else { continue };
             let put = async {
                 for blob in blobs.into_iter().map(Some).chain([None]) {
-                    let path = folder
-                        .join("blobs")
-                        .join(blob.as_ref().unwrap_or(&manifest).replace(':', "/"));
+                    let file = blob.as_ref().unwrap_or(&manifest).replace(':', "/");
+                    let path = folder.join("blobs").join(file);
                     self.send(&Request::Put { app: app.clone(), registry, blob }, &path).await?;
                 }
                 Ok::<(), CommandError>(())
@@ -183,23 +177,15 @@ impl Client {
                 Err(error) => problem = error.message,
             }
         }
-        let failed = || {
-            CommandError::new(
-                Exit::ApplyFailed,
-                format!("{app}: the image was not pushed: {problem}"),
-            )
-        };
-        is_pushed.then_some(manifest).ok_or_else(failed)
+        let message = format!("{app}: the image was not pushed: {problem}");
+        if is_pushed { Ok(manifest) } else { Err(CommandError::new(Exit::ApplyFailed, message)) }
     }
 
     /// Sends a request with a file as its input.
     async fn send(&self, request: &Request, path: &Utf8Path) -> Result<(), CommandError> {
         let mut file = files::open_to_stream(path).await.or_exit(Exit::Internal)?;
-        let mut talk = self
-            .host
-            .spawn(&Command::new(encode(REQUEST, request)))
-            .await
-            .or_exit(Exit::ApplyFailed)?;
+        let command = Command::new(encode(REQUEST, request));
+        let mut talk = self.host.spawn(&command).await.or_exit(Exit::ApplyFailed)?;
         let mut why = String::new();
         // If either fails, the status says so.
         if let Some(mut stdin) = talk.stdin.take() {

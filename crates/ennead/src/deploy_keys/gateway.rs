@@ -9,11 +9,11 @@ use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
 use ennead_components::registry;
 use ennead_host::clock::{self, pause_for, wait_until};
 use ennead_host::{Command, Host as _, LocalHost, environment, files, terminal};
-use ennead_model::{App, AppName};
+use ennead_model::App;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::uses::Use;
-use super::{Grant, REQUEST, Request, decode, id, images};
+use super::{Grant, Request, id, images};
 use crate::apps::cluster::{Cluster, logs_command};
 use crate::apps::objects::Kind;
 use crate::apps::release::IfUnchanged;
@@ -64,7 +64,7 @@ pub(crate) async fn serve(id: &str) -> Result<ExitCode, CommandError> {
     if line == "true" {
         return Ok(Exit::Done.into());
     }
-    let Some(request) = line.split([' ', ';']).find_map(|word| decode(REQUEST, word)) else {
+    let Some(request) = Request::find_in(&line) else {
         return Err(CommandError::new(
             Exit::Usage,
             "a deploy key opens no shell, and this is no request that the node knows",
@@ -73,6 +73,7 @@ pub(crate) async fn serve(id: &str) -> Result<ExitCode, CommandError> {
     };
     let (gateway, cluster) = open()?;
     let grant = current(&cluster, id).await?.ok_or_else(ended)?;
+    grant.permit(&request)?;
     // A task of its own, because the holder can block this one by not reading its output.
     let (watched, id) = (open()?.1, id.to_owned());
     tokio::spawn(async move {
@@ -83,17 +84,18 @@ pub(crate) async fn serve(id: &str) -> Result<ExitCode, CommandError> {
         let end = Command::new("sh").args(["-c", &format!("kill -TERM -{}", std::process::id())]);
         drop(LocalHost::new("this node").run(&end).await);
     });
-    let holder = Holder { gateway: &gateway, cluster: &cluster, grant };
-    Box::pin(holder.carry_out(request)).await.map(ExitCode::from)
+    let handler = Handler { gateway: &gateway, cluster: &cluster, grant };
+    Box::pin(handler.carry_out(request)).await.map(ExitCode::from)
 }
 
-struct Holder<'a> {
+/// Carries out a request that the grant permits.
+struct Handler<'a> {
     gateway: &'a Gateway,
     cluster: &'a Cluster,
     grant: Grant,
 }
 
-impl Holder<'_> {
+impl Handler<'_> {
     async fn carry_out(&self, request: Request) -> Result<u8, CommandError> {
         let cluster = self.cluster;
         let hand_over =
@@ -101,19 +103,19 @@ impl Holder<'_> {
         match request {
             Request::Check { apps } => {
                 for app in &apps {
-                    self.settings(&app.name).await?.require_same(app)?;
+                    Settings::load(cluster, &app.name).await?.require_same(app)?;
                 }
             }
-            Request::Lacks { app, digests } => {
-                ui::json(&images::lacks(self.gateway, self.own(&app)?, &digests).await?);
+            Request::MissingBlobs { app, digests } => {
+                ui::json(&images::missing_blobs(self.gateway, &app, &digests).await?);
             }
             Request::Put { app, registry, blob } => {
-                let put = images::put(self.gateway, self.own(&app)?, registry, blob.as_deref())?;
+                let put = images::put(self.gateway, &app, registry, blob.as_deref())?;
                 return hand_over(put).await;
             }
-            Request::Deploy { app, digest, origin } => self.deploy(&app, &digest, origin).await?,
+            Request::Deploy { app, digest, origin } => self.deploy(&app, &digest, &origin).await?,
             Request::Rollback { app, version } => {
-                let versions = Versions::of(cluster, self.own(&app)?).keeping_settings();
+                let versions = Versions::of(cluster, &app).keeping_settings();
                 let change = async {
                     versions.return_to(version.as_deref()).await?;
                     versions.settle().await
@@ -121,39 +123,33 @@ impl Holder<'_> {
                 self.change(format!("rollback {app}"), change).await?;
             }
             Request::Apps { app: Some(app), json } => {
-                listing::print_versions(
-                    &Versions::of(cluster, self.own(&app)?).list().await?,
-                    json,
-                );
+                listing::print_versions(&Versions::of(cluster, &app).list().await?, json);
             }
             Request::Apps { app: None, json } => {
                 let seen =
                     cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Pod], "app").await?;
                 let mut listed = Vec::new();
                 for app in &self.grant.apps {
-                    listed.push(listing::listed(&self.settings(app).await?.app, &seen, None));
+                    listed.push(listing::listed(
+                        &Settings::load(cluster, app).await?.app,
+                        &seen,
+                        None,
+                    ));
                 }
                 listing::print(&listed, json);
             }
             Request::Logs { app, lines, follow } => {
-                let (runs, tail) = (
-                    format!("--selector={}={}", one_off::APP, self.own(&app)?),
-                    format!("--tail={lines}"),
-                );
-                cluster
-                    .kubectl(&["logs", "--prefix", &runs, &tail])
-                    .await
-                    .unwrap_or_default()
-                    .lines()
-                    .for_each(ui::line);
+                let runs = format!("--selector={}={app}", one_off::APP);
+                let of_runs =
+                    cluster.kubectl(&["logs", "--prefix", &runs, &format!("--tail={lines}")]).await;
+                of_runs.unwrap_or_default().lines().for_each(ui::line);
                 return hand_over(logs_command(&app, lines, follow)).await;
             }
             Request::Run(args) => {
-                self.use_for(format!("run {}", self.own(&args.app)?), false).store(cluster).await?;
-                if let Some(attach) =
-                    one_off::start(cluster, &args, terminal::is_typed(), Some(&self.grant.name))
-                        .await?
-                {
+                self.use_for(format!("run {}", args.app), false).store(cluster).await?;
+                let run =
+                    one_off::start(cluster, &args, terminal::is_typed(), Some(&self.grant.name));
+                if let Some(attach) = run.await? {
                     return hand_over(attach).await;
                 }
             }
@@ -161,45 +157,22 @@ impl Holder<'_> {
         Ok(0)
     }
 
-    /// Fails unless the key is for this application.
-    fn own<'a>(&self, app: &'a AppName) -> Result<&'a AppName, CommandError> {
-        if self.grant.apps.contains(app) {
-            return Ok(app);
-        }
-        let own: Vec<&str> = self.grant.apps.iter().map(AppName::as_str).collect();
-        Err(CommandError::new(
-            Exit::Usage,
-            format!("the deploy key {} is not for {app}", self.grant.name),
-        )
-        .hint(format!("it is for: {}", own.join(", "))))
-    }
-
-    async fn settings(&self, app: &AppName) -> Result<Settings, CommandError> {
-        Settings::load(self.cluster, self.own(app)?).await
-    }
-
-    async fn deploy(&self, app: &App, digest: &str, origin: Origin) -> Result<(), CommandError> {
-        let name = self.own(&app.name)?;
+    async fn deploy(&self, app: &App, digest: &str, origin: &Origin) -> Result<(), CommandError> {
+        let name = &app.name;
         let image = format!("{}/{name}@{}", registry::HOST, images::digest(digest)?);
-        let commit = origin.commit.chars().filter(char::is_ascii_hexdigit).take(40).collect();
-        let subject = origin.subject.chars().filter(|it| !it.is_control()).take(200).collect();
-        let origin = Origin { commit, subject, by: self.who(), ..origin };
+        let origin = attributed(origin, &self.grant);
         let command = format!("deploy {name} {}", origin.revision()).trim_end().to_owned();
         let change = async {
             // Read under the lock: an operator may just have changed them.
-            let settings = self.settings(name).await?;
+            let settings = Settings::load(self.cluster, name).await?;
             settings.require_same(app)?;
             settings.roll_out(self.cluster, &image, origin, IfUnchanged::Keep).await
         };
         self.change(command, Box::pin(change)).await
     }
 
-    fn who(&self) -> String {
-        self.grant.who()
-    }
-
     fn use_for(&self, command: String, will_end: bool) -> Use {
-        Use { who: self.who(), command, began: clock::now(), will_end, ended: None }
+        Use { who: self.grant.who(), command, began: clock::now(), will_end, ended: None }
     }
 
     /// Makes a change under the platform's lock, and records it.
@@ -219,11 +192,8 @@ impl Holder<'_> {
         let _ignored = [SignalKind::interrupt(), SignalKind::hangup()].map(signal);
         let mut used = self.use_for(command, true);
         let since = used.began.strftime("%Y-%m-%d %H:%M:%S UTC");
-        files::write(
-            holder.into(),
-            format!("`ennead {}` by {} since {since}", used.command, used.who),
-        )
-        .or_exit(Exit::Internal)?;
+        let who = format!("`ennead {}` by {} since {since}", used.command, used.who);
+        files::write(holder.into(), who).or_exit(Exit::Internal)?;
         used.store(self.cluster).await?;
         let done = change.await;
         used.ended =
@@ -233,4 +203,11 @@ impl Holder<'_> {
         }
         done
     }
+}
+
+/// Returns the origin that a key claims, under the key's name and without what could control a terminal.
+pub(super) fn attributed(claimed: &Origin, grant: &Grant) -> Origin {
+    let commit = claimed.commit.chars().filter(char::is_ascii_hexdigit).take(40).collect();
+    let subject = claimed.subject.chars().filter(|it| !it.is_control()).take(200).collect();
+    Origin { commit, subject, by: grant.who(), has_changes: claimed.has_changes }
 }

@@ -36,7 +36,7 @@ pub(super) fn digest(text: &str) -> Result<&str, CommandError> {
 }
 
 /// Returns for each registry the blobs that it lacks; `None` if it does not answer.
-pub(super) async fn lacks<'a>(
+pub(super) async fn missing_blobs<'a>(
     gateway: &Gateway,
     app: &AppName,
     digests: &'a [String],
@@ -48,14 +48,8 @@ pub(super) async fn lacks<'a>(
         let head = curl().args(["--head", "--fail-early"]).args(urls);
         let text = LocalHost::new("this node").run_ok(&head).await.ok()?.stdout_text();
         let statuses = text.lines().filter(|line| line.starts_with("HTTP/"));
-        Some(
-            digests
-                .iter()
-                .zip(statuses)
-                .filter(|(_, it)| !it.contains(" 200"))
-                .map(|(it, _)| *it)
-                .collect(),
-        )
+        let missing = digests.iter().zip(statuses).filter(|(_, status)| !status.contains(" 200"));
+        Some(missing.map(|(digest, _)| *digest).collect())
     };
     Ok(join_all(gateway.registries.iter().map(ask)).await)
 }

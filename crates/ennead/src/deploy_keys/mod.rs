@@ -6,6 +6,8 @@
 pub(crate) mod client;
 pub(crate) mod gateway;
 mod images;
+#[cfg(test)]
+mod tests;
 pub(crate) mod uses;
 
 use base64::Engine as _;
@@ -22,6 +24,7 @@ use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::cli::apps::RunArgs;
 use crate::error::CommandError;
+use crate::exit_code::Exit;
 
 /// The environment variable with a [`Token`].
 pub(crate) const VARIABLE: &str = "ENNEAD_DEPLOY_KEY";
@@ -60,7 +63,8 @@ enum Request {
         apps: Vec<App>,
     },
     /// Prints which of these blobs each registry lacks, as JSON; null for one that does not answer.
-    Lacks {
+    #[serde(rename = "Lacks")]
+    MissingBlobs {
         app: AppName,
         digests: Vec<String>,
     },
@@ -91,6 +95,27 @@ enum Request {
     Run(RunArgs),
 }
 
+impl Request {
+    /// Finds a request in the command that the SSH server has received.
+    fn find_in(command: &str) -> Option<Self> {
+        command.split([' ', ';']).find_map(|word| decode(REQUEST, word))
+    }
+
+    /// Returns the applications that it names.
+    fn apps(&self) -> Vec<&AppName> {
+        match self {
+            Self::Check { apps } => apps.iter().map(|app| &app.name).collect(),
+            Self::Deploy { app, .. } => vec![&app.name],
+            Self::Apps { app, .. } => app.iter().collect(),
+            Self::MissingBlobs { app, .. }
+            | Self::Put { app, .. }
+            | Self::Rollback { app, .. }
+            | Self::Logs { app, .. }
+            | Self::Run(RunArgs { app, .. }) => vec![app],
+        }
+    }
+}
+
 /// Returns a value as one word that needs no quoting.
 pub(crate) fn encode(prefix: &str, value: &impl Serialize) -> String {
     format!("{prefix}{}", URL_SAFE_NO_PAD.encode(json!(value).to_string()))
@@ -117,14 +142,23 @@ impl Grant {
 
     /// Takes an application from all keys, so that none gets a later one of the same name.
     pub(crate) async fn withdraw(cluster: &Cluster, app: &AppName) -> Result<(), CommandError> {
-        for mut grant in
-            Self::find(cluster, None).await?.into_iter().filter(|it| it.apps.contains(app))
-        {
+        let grants = Self::find(cluster, None).await?;
+        for mut grant in grants.into_iter().filter(|grant| grant.apps.contains(app)) {
             grant.apps.retain(|it| it != app);
             let patch = json!([{ "op": "replace", "path": "/data/grant", "value": json!(grant).to_string() }]);
             cluster.patch(&format!("configmap/{}", Self::object(&grant.name)), &patch).await?;
         }
         Ok(())
+    }
+
+    /// Fails unless the key is for every application that a request names.
+    fn permit(&self, request: &Request) -> Result<(), CommandError> {
+        let Some(other) = request.apps().into_iter().find(|app| !self.apps.contains(app)) else {
+            return Ok(());
+        };
+        let own: Vec<&str> = self.apps.iter().map(AppName::as_str).collect();
+        let message = format!("the deploy key {} is not for {other}", self.name);
+        Err(CommandError::new(Exit::Usage, message).hint(format!("it is for: {}", own.join(", "))))
     }
 
     pub(crate) fn is_current(&self, now: Timestamp) -> bool {

@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::Grant;
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::cli::Global;
@@ -36,12 +37,17 @@ pub(crate) struct Use {
 }
 
 impl Use {
+    /// Returns whether nothing more will be recorded about it.
+    pub(super) fn is_over(&self, grants: &[Grant], now: Timestamp) -> bool {
+        let has_key = grants.iter().any(|grant| grant.who() == self.who && grant.is_current(now));
+        let is_open = self.will_end && self.ended.is_none();
+        !(has_key && is_open) || now.duration_since(self.began) > CHANGE_MAX
+    }
+
     pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {
         let name = format!("key-use.{}", self.began.as_nanosecond());
-        let (metadata, data) = (
-            json!({ "name": name, "labels": { LABEL: "true" } }),
-            json!({ "use": json!(self).to_string() }),
-        );
+        let metadata = json!({ "name": name, "labels": { LABEL: "true" } });
+        let data = json!({ "use": json!(self).to_string() });
         let run = self.ended.map_or_else(|| json!("began"), |(_, verdict)| json!(verdict));
         let line = json!({ "who": self.who, "command": self.command, "run": run });
         let logger = Command::new("logger").args(["--tag", "ennead-audit"]).stdin(line.to_string());
@@ -54,26 +60,19 @@ impl Use {
 
 /// Moves the uses of all keys into the audit log.
 pub(crate) async fn collect(session: &Session, cluster: &Cluster) -> Result<(), CommandError> {
-    let mut done = vec!["delete", "configmap", "--ignore-not-found", "--wait=false"];
-    let (options, found) = (done.len(), cluster.get(&[Kind::ConfigMap], LABEL).await?.config_maps);
-    let grants = super::Grant::find(cluster, None).await?;
+    let found = cluster.get(&[Kind::ConfigMap], LABEL).await?.config_maps;
+    let mut done = Vec::new();
+    let grants = Grant::find(cluster, None).await?;
     for object in &found {
         let used = object.data.get("use").and_then(|it| serde_json::from_str::<Use>(it).ok());
-        let is_over = |it: &Use| {
-            let has_key =
-                grants.iter().any(|key| key.who() == it.who && key.is_current(clock::now()));
-            !has_key
-                || !it.will_end
-                || it.ended.is_some()
-                || clock::now().duration_since(it.began) > CHANGE_MAX
-        };
-        if let Some(used) = used.filter(is_over) {
+        if let Some(used) = used.filter(|used| used.is_over(&grants, clock::now())) {
             tell_while("copying what deploy keys did", Box::pin(record(session, &used))).await?;
-            done.push(&object.metadata.name);
+            done.push(object.metadata.name.as_str());
         }
     }
-    if done.len() > options {
-        cluster.kubectl(&done).await?;
+    if !done.is_empty() {
+        let delete = vec!["delete", "configmap", "--ignore-not-found", "--wait=false"];
+        cluster.kubectl(&[delete, done].concat()).await?;
     }
     Ok(())
 }
