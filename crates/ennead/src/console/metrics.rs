@@ -6,6 +6,7 @@ use std::time::Duration;
 use ennead_components::components_of;
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_host::clock::{self, pause_for};
+use ennead_spec::Spec;
 use ennead_terminal::units::ago;
 use serde_json::Value;
 
@@ -24,7 +25,7 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
         wait_for_visitors(shown).await;
         let (lines, load) = (lines(session).await, load(session).await);
         let alerts = firing(session).await.ok();
-        let alerts = alerts.map(|alerts| grouped(session, &alerts));
+        let alerts = alerts.map(|alerts| grouped(session.spec(), &alerts));
         change(shown, |model| {
             let platform = &mut model.platform;
             // If no Prometheus answers, keep the old data.
@@ -43,30 +44,29 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
 }
 
 /// Returns each alert once, even if it affects several servers.
-fn grouped(session: &Session, firing: &BTreeSet<Firing>) -> Vec<Alert> {
+fn grouped(spec: &Spec, firing: &BTreeSet<Firing>) -> Vec<Alert> {
     let mut alerts: Vec<Alert> = Vec::new();
     // The others are events, which charts show as marks.
-    for it in firing.iter().filter(|it| it.severity != "info") {
-        if let Some(same) = alerts.iter_mut().find(|alert| alert.name == it.name) {
+    for alert in firing.iter().filter(|alert| alert.severity != "info") {
+        if let Some(same) = alerts.iter_mut().find(|shown| shown.name == alert.name) {
             same.more += 1;
             continue;
         }
         alerts.push(Alert {
-            name: it.name.clone(),
-            summary: sentence(&it.summary),
+            name: alert.name.clone(),
+            summary: sentence(&alert.summary),
             more: 0,
-            runbook: sentence(&it.runbook),
-            since: ago(clock::now().duration_since(it.since).as_secs()),
-            links: links(session, it),
-            is_critical: it.severity == "critical",
+            runbook: sentence(&alert.runbook),
+            since: ago(clock::now().duration_since(alert.since).as_secs()),
+            links: links(spec, alert),
+            is_critical: alert.severity == "critical",
         });
     }
     alerts
 }
 
 /// Returns the paths of the pages with an alert's charts and log lines.
-fn links(session: &Session, alert: &Firing) -> [String; 2] {
-    let spec = session.spec();
+fn links(spec: &Spec, alert: &Firing) -> [String; 2] {
     if let Some(app) = spec.fleet.apps.get(alert.app.as_str()) {
         return [format!("/apps/{}", app.name), format!("/logs/{}", app.name)];
     }
@@ -141,4 +141,39 @@ async fn load(session: &Session) -> BTreeMap<String, Load> {
         }
     }
     servers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::spec;
+
+    #[test]
+    fn an_alert_is_shown_once_and_links_only_to_what_the_spec_has() {
+        let firing = |[severity, name, node, app]: [&str; 4]| Firing {
+            severity: severity.to_owned(),
+            since: jiff::Timestamp::UNIX_EPOCH,
+            name: name.to_owned(),
+            summary: String::new(),
+            runbook: String::new(),
+            node: node.to_owned(),
+            app: app.to_owned(),
+        };
+        let all = [
+            ["critical", "Down", "crm-app-ash-1", ""],
+            ["critical", "Down", "crm-app-hil-1", ""],
+            ["info", "Switched", "", ""],
+            ["warning", "Odd", "../x", "../y"],
+            ["warning", "Slow", "", "shop"],
+        ];
+        let alerts = grouped(&spec("[apps.shop]\nimage = \"shop\"\n"), &all.map(firing).into());
+        let shown: Vec<_> =
+            alerts.iter().map(|alert| (&*alert.name, alert.more, &*alert.links[1])).collect();
+        let expected = [
+            ("Down", 1, "/logs/crm-app-ash-1"),
+            ("Odd", 0, "/logs/all"),
+            ("Slow", 0, "/logs/shop"),
+        ];
+        assert_eq!(shown, expected);
+    }
 }

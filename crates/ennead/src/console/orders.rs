@@ -72,3 +72,27 @@ async fn return_to_previous(global: &Global, app: &str) -> Result<(), CommandErr
     let app = AppName::new(app).or_exit(Exit::Usage)?;
     roll_back(&Session::open(global).await?, &app, None).await
 }
+
+#[cfg(test)]
+mod tests {
+    use ennead_console::view::End;
+
+    use super::*;
+
+    #[test]
+    fn an_action_is_refused_until_the_one_before_has_ended() {
+        let cut = Order::CutPower { server: "a".to_owned() };
+        let roll_back = Order::RollBack { app: "shop".to_owned() };
+        let shown = Shown::new(Arc::default());
+        let refuses_all = || [&cut, &roll_back].iter().all(|order| begin(&shown, order).is_err());
+
+        begin(&shown, &cut).unwrap();
+        assert!(refuses_all());
+        change(&shown, |model| model.trial.run.as_mut().unwrap().end = Some(End::default()));
+
+        begin(&shown, &roll_back).unwrap();
+        assert!(refuses_all());
+        change(&shown, |model| model.apps.action.as_mut().unwrap().tone = Tone::Bad);
+        assert!(begin(&shown, &cut).is_ok());
+    }
+}

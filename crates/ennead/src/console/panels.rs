@@ -134,3 +134,28 @@ fn marks(changes: &Answer, failovers: &Answer) -> Vec<(f64, String)> {
     marks.dedup();
     marks
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn answer(labels: &Value, points: &[(u32, &str)]) -> Answer {
+        let result = json!([{ "metric": labels, "values": points }]);
+        Answer::parse(&json!({ "data": { "result": result } }).to_string()).unwrap()
+    }
+
+    #[test]
+    fn each_change_and_each_failover_gets_one_mark() {
+        let changes =
+            answer(&json!({ "command": "up", "who": "Ann" }), &[(510, "500"), (525, "500")]);
+        let failovers = answer(&json!({ "instance": "a" }), &[(100, "1"), (115, "1"), (900, "1")]);
+        let failover = "a became the primary";
+        let expected = [(100.0, failover), (500.0, "up by Ann"), (900.0, failover)];
+        assert_eq!(
+            marks(&changes, &failovers),
+            expected.map(|(time, what)| (time, what.to_owned()))
+        );
+    }
+}

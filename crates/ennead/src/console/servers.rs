@@ -194,3 +194,30 @@ fn server(node: &NodeStatus, addresses: &[(String, String)]) -> Server {
         state,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{running, spec};
+
+    #[test]
+    fn a_server_is_judged_only_after_it_was_asked() {
+        let spec = spec("");
+        let mut seen = Inventory { cloud: running(&spec), ..Inventory::empty() };
+        seen.nodes
+            .extend(spec.fleet.nodes.keys().map(|node| (node.clone(), Known::unknown("timeout"))));
+        seen.cloud.servers.remove("crm-app-ash-1");
+        seen.cloud.servers.get_mut("crm-app-hil-1").unwrap().status = "off".to_owned();
+        let sites = sites(&spec, &status_of(&spec, "", &seen), &[], &["crm-ctrl-ash-1"].into());
+        let shown = |name: &str| {
+            let mut servers =
+                sites.iter().flat_map(|site| &site.tiers).flat_map(|tier| &tier.servers);
+            let server = servers.find(|server| server.name == name).unwrap();
+            (server.tone, server.state.as_str())
+        };
+        assert_eq!(shown("crm-app-ash-1"), (Tone::Bad, "does not exist"));
+        assert_eq!(shown("crm-app-hil-1"), (Tone::Bad, "is off"));
+        assert_eq!(shown("crm-ctrl-ash-2"), (Tone::Bad, "does not answer"));
+        assert_eq!(shown("crm-ctrl-ash-1"), (Tone::Unknown, ""));
+    }
+}
