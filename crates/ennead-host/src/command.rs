@@ -49,6 +49,11 @@ impl Command {
         Self { args: argv.collect(), ..Self::new(program) }
     }
 
+    /// Returns the program and its arguments.
+    pub fn into_argv(self) -> Vec<String> {
+        [vec![self.program], self.args].concat()
+    }
+
     /// Adds an argument.
     #[must_use]
     pub fn arg(mut self, arg: impl Into<String>) -> Self {

@@ -279,11 +279,8 @@ pub(crate) async fn kubectl_on_terminal(
     session: &Session,
     arguments: Vec<String>,
 ) -> Result<ExitCode, CommandError> {
-    let Command { program, args, .. } = kubectl().args(arguments);
-    session
-        .shell(&server(session).await?.name, &[vec![program], args].concat())
-        .await
-        .map(ExitCode::from)
+    let command = kubectl().args(arguments).into_argv();
+    session.shell(&server(session).await?.name, &command).await.map(ExitCode::from)
 }
 
 /// Returns the command for a control plane node that prints the lines of an application's running replicas.
@@ -293,8 +290,8 @@ pub(crate) fn logs_command(app: &AppName, lines: u32, follow: bool) -> Vec<Strin
         r#"set -o pipefail; "$@" | LC_ALL=C.UTF-8 sed -u 's/\t/    /g; s/[[:cntrl:]]/?/g'"#;
     let logs = kubectl().args(["logs", "--prefix", "--max-log-requests=1000"]);
     let logs = logs.args([format!("--selector=app={app}"), format!("--tail={lines}")]);
-    let Command { program, args, .. } = logs.args(follow.then_some("--follow"));
-    [["bash", "-c", filter, "bash", &program].map(str::to_owned).to_vec(), args].concat()
+    let logs = logs.args(follow.then_some("--follow"));
+    Command::new("bash").args(["-c", filter, "bash"]).args(logs.into_argv()).into_argv()
 }
 
 /// Timeout for the API to report that it is ready.

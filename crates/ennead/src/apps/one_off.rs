@@ -73,8 +73,8 @@ pub(crate) async fn start(
         &format!("job/{name}"),
         "--",
     ]);
-    let Command { program, args, .. } = exec.args(command);
-    Ok(Some([["bash", "-c", ATTACH, &name, &program].map(str::to_owned).to_vec(), args].concat()))
+    let attach = Command::new("bash").args(["-c", ATTACH, &name]);
+    Ok(Some(attach.args(exec.args(command).into_argv()).into_argv()))
 }
 
 /// Ends the runs with a label.

@@ -28,10 +28,7 @@ pub(crate) async fn run(global: &Global, command: &AuditCommand) -> Result<Exit,
 
 fn log_of(global: &Global) -> Result<(AuditLog, String), CommandError> {
     let checked = check_spec(&global.spec)?;
-    let spec = checked.spec().ok_or_else(|| {
-        CommandError::new(Exit::Findings, format!("{} cannot be read", global.spec))
-            .hint(format!("see `ennead --spec {} check`", global.spec))
-    })?;
+    let spec = checked.parsed()?;
     Ok((AuditLog::new(paths::audit_log(global, spec)), spec.platform.clone()))
 }
 

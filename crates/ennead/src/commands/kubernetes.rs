@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use camino::Utf8Path;
 use ennead_components::kubernetes::{ADMIN, API_PORT, administrator, kubectl};
-use ennead_host::{Command, files};
+use ennead_host::files;
 use ennead_model::{Ref, RefKind, RefResolver as _};
 
 use crate::apps::cluster::server;
@@ -26,9 +26,7 @@ pub(crate) async fn run(global: &Global, args: &KubectlArgs) -> Result<ExitCode,
     let (arguments, manifests) = read_files(&args.arguments)?;
     let command = kubectl().args(&arguments);
     let Some(manifests) = manifests else {
-        let Command { program, args: own, .. } = command;
-        let command = [vec![program], own].concat();
-        return session.shell(&node.name, &command).await.map(ExitCode::from);
+        return session.shell(&node.name, &command.into_argv()).await.map(ExitCode::from);
     };
     let output = session.pool().run(&node.name, &command.stdin(manifests)).await;
     let output = output.or_exit(Exit::ApplyFailed)?;

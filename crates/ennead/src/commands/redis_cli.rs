@@ -11,8 +11,7 @@ use crate::session::Session;
 
 /// Runs `valkey-cli` as the administrator, and returns its exit status.
 pub(crate) async fn run(global: &Global, args: &RedisCliArgs) -> Result<ExitCode, CommandError> {
-    let console = valkey::console(&args.arguments);
-    let command = [&[console.program], console.args.as_slice()].concat();
+    let command = valkey::console(&args.arguments).into_argv();
     let session = Session::open(global).await?;
     session.observe_cloud_or_remember().await?;
     let nodes = session.running(valkey::NAME).await?;

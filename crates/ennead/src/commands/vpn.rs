@@ -177,10 +177,7 @@ struct Listed<'a> {
 
 fn list(global: &Global, json: bool) -> Result<Exit, CommandError> {
     let checked = check_spec(&global.spec)?;
-    let spec = checked.spec().ok_or_else(|| {
-        CommandError::new(Exit::Findings, format!("{} cannot be read", global.spec))
-            .hint(format!("see `ennead --spec {} check`", global.spec))
-    })?;
+    let spec = checked.parsed()?;
     let people = People::load(&People::beside(&global.spec)).map_err(people_error)?;
     let (now, prefix) = (clock::now(), spec.options.vpn.prefix);
     let listed = people.people.iter().map(|person| Listed {

@@ -28,44 +28,51 @@ pub(super) async fn look(session: &Session) -> Apps {
 
 async fn list(session: &Session) -> Result<Vec<App>, CommandError> {
     let seen = Cluster::open(session).await?.get(OBJECTS, "app").await?;
-    Ok(all(session, &seen).await.into_iter().map(|it| app(&kept(&seen, &it.app), it)).collect())
+    Ok(all(session, &seen)
+        .await
+        .into_iter()
+        .map(|it| describe(&kept(&seen, &it.app), it))
+        .collect())
 }
 
-pub(super) fn app(kept: &[KeptVersion], it: Listed) -> App {
-    let (tone, state) = match (&it.version, &it.schedule) {
+pub(super) fn describe(kept: &[KeptVersion], app: Listed) -> App {
+    let (tone, state) = match (&app.version, &app.schedule) {
         (None, _) => (Tone::Unknown, "is not deployed".to_owned()),
         (_, Some(schedule)) => {
-            let last = it.last_success.as_deref().map(|time| format!(", last ran {time}"));
+            let last = app.last_success.as_deref().map(|time| format!(", last ran {time}"));
             (Tone::Good, format!("runs at {schedule}{}", last.unwrap_or_default()))
         }
         (_, None) => {
-            let state = format!("{} of {} replicas ready", it.ready, it.replicas);
-            let tone = match it.ready {
-                0 if it.replicas > 0 => Tone::Bad,
-                ready if ready < it.replicas => Tone::Warn,
+            let state = format!("{} of {} replicas ready", app.ready, app.replicas);
+            let tone = match app.ready {
+                0 if app.replicas > 0 => Tone::Bad,
+                ready if ready < app.replicas => Tone::Warn,
                 _ => Tone::Good,
             };
             (tone, state)
         }
     };
     let mut figures = Vec::new();
-    if let Some([requests, errors, time, p99]) = it.traffic.map(|traffic| traffic.cells()) {
+    if let Some([requests, errors, time, p99]) = app.traffic.map(|traffic| traffic.cells()) {
         figures = vec![("Requests per minute", requests), ("Errors per minute", errors)];
         figures.extend([("Response time", time), ("99 % answered in", p99)]);
         figures.retain(|(_, value)| value != "-");
     }
-    figures.extend(it.version.map(|version| ("Version", version)));
-    let version = |it: &KeptVersion| {
-        let by =
-            if it.origin.by.is_empty() { String::new() } else { format!("by {}", it.origin.by) };
-        let origin = format!("{} {} {by}", it.origin.revision(), it.origin.subject);
-        Version { built: it.version.clone(), origin, state: it.state() }
+    figures.extend(app.version.map(|version| ("Version", version)));
+    let version = |kept: &KeptVersion| {
+        let by = if kept.origin.by.is_empty() {
+            String::new()
+        } else {
+            format!("by {}", kept.origin.by)
+        };
+        let origin = format!("{} {} {by}", kept.origin.revision(), kept.origin.subject);
+        Version { built: kept.version.clone(), origin, state: kept.state() }
     };
     App {
-        name: it.app,
+        name: app.app,
         tone,
         state,
-        nodes: it.nodes.into_iter().collect(),
+        nodes: app.nodes.into_iter().collect(),
         figures,
         can_return: kept.iter().any(|it| !it.is_current && it.served.is_some()),
         versions: kept.iter().map(version).collect(),

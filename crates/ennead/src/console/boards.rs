@@ -9,7 +9,7 @@ use futures::StreamExt as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::apps::{OBJECTS, app};
+use super::apps::{OBJECTS, describe};
 use super::in_words;
 use super::panels::{dashboards, fill};
 use crate::apps::cluster::Cluster;
@@ -24,8 +24,9 @@ use crate::session::Session;
 
 /// How many pages are fetched at a time. A node allows ten SSH sessions.
 const PARALLEL: usize = 2;
-/// Number of log lines: on the page of an application, and on their own.
-const LINES: [u32; 2] = [20, 200];
+/// Number of log lines on the page of an application, and on their own.
+const APP_LINES: u32 = 20;
+const LOG_LINES: u32 = 200;
 
 pub(super) async fn keep_answering(session: &Session, asked: &mut UnboundedReceiver<Question>) {
     let asked = futures::stream::poll_fn(|context| asked.poll_recv(context));
@@ -61,21 +62,21 @@ async fn look(
             fill(session, board, dashboard, seconds).await;
         }
         Subject::App(name) => {
-            let Some(it) = fleet.apps.get(name.as_str()) else {
+            let Some(app) = fleet.apps.get(name.as_str()) else {
                 board.error = Some(format!("The spec has no application {name}."));
                 return Ok(());
             };
             board.title = name;
-            let (dashboard, search) =
-                (dashboard_of(it), Search { app: Some(it.name.clone()), ..search });
+            let dashboard = dashboard_of(app);
+            let search = Search { app: Some(app.name.clone()), ..search };
             let ((), lines) = tokio::join!(
                 fill(session, board, &dashboard, seconds),
-                lines(session, &search, LINES[0])
+                lines(session, &search, APP_LINES)
             );
             let kinds = [OBJECTS, &[Kind::Job]].concat();
             let seen =
-                Cluster::open(session).await?.get(&kinds, &format!("app={}", it.name)).await?;
-            board.app = Some(app(&kept(&seen, it.name.as_str()), listed(it, &seen, None)));
+                Cluster::open(session).await?.get(&kinds, &format!("app={}", app.name)).await?;
+            board.app = Some(describe(&kept(&seen, app.name.as_str()), listed(app, &seen, None)));
             board.runs = seen.jobs.iter().map(run).collect();
             board.runs.sort_by(|one, other| other.0.cmp(&one.0));
             board.lines = lines?;
@@ -89,7 +90,8 @@ async fn look(
                 (None, Some(node)) => format!("Warnings and errors on {node}"),
                 (None, None) => "Warnings and errors".to_owned(),
             };
-            board.lines = lines(session, &Search { app, node, levels, ..search }, LINES[1]).await?;
+            board.lines =
+                lines(session, &Search { app, node, levels, ..search }, LOG_LINES).await?;
             board.error =
                 board.lines.is_none().then(|| "No node has the component `logs`.".to_owned());
         }

@@ -45,12 +45,12 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
     }
 }
 
-fn repository(it: &Listed<'_>) -> Repository {
+fn repository(listed: &Listed<'_>) -> Repository {
     let short = |time: Timestamp| time.strftime("%Y-%m-%d %H:%M UTC").to_string();
-    let (tone, text) = match (&it.error, it.restorable_until) {
+    let (tone, text) = match (&listed.error, listed.restorable_until) {
         (Some(error), _) => (Tone::Bad, format!("does not answer: {error}")),
         (None, None) => (Tone::Warn, "has no backup yet".to_owned()),
-        (None, Some(until)) if it.gaps.is_empty() => {
+        (None, Some(until)) if listed.gaps.is_empty() => {
             (Tone::Good, format!("restores to any time until {}", short(until)))
         }
         (None, Some(until)) => {
@@ -59,7 +59,7 @@ fn repository(it: &Listed<'_>) -> Repository {
     };
     let now = clock::now();
     let mut notes = Vec::new();
-    if let Some(proof) = &it.last_proof {
+    if let Some(proof) = &listed.last_proof {
         let since = ago(now.duration_since(proof.at).as_secs());
         notes.push(match &proof.outcome {
             Outcome::Whole { tables, rows, .. } => {
@@ -70,19 +70,19 @@ fn repository(it: &Listed<'_>) -> Repository {
             Outcome::Failed { why } => format!("The proof {since} ago failed: {why}"),
         });
     }
-    if let Some(newest) = it.backups.last() {
+    if let Some(newest) = listed.backups.last() {
         let (of, stored) = (size(newest.database_bytes), size(newest.stored_bytes));
         let since = ago(now.duration_since(newest.finished).as_secs());
         notes.push(format!("Newest backup {since} ago: {of}, stored in {stored}"));
     }
     let gap_end = |until: Option<Timestamp>| until.unwrap_or(now).as_second();
     Repository {
-        name: it.repository.to_owned(),
+        name: listed.repository.to_owned(),
         tone,
         text,
-        backups: it.backups.iter().map(|backup| backup.finished.as_second()).collect(),
-        until: it.restorable_until.unwrap_or_default().as_second(),
-        gaps: it.gaps.iter().map(|gap| (gap.from.as_second(), gap_end(gap.until))).collect(),
+        backups: listed.backups.iter().map(|backup| backup.finished.as_second()).collect(),
+        until: listed.restorable_until.unwrap_or_default().as_second(),
+        gaps: listed.gaps.iter().map(|gap| (gap.from.as_second(), gap_end(gap.until))).collect(),
         notes,
     }
 }

@@ -31,9 +31,12 @@ pub(super) fn dashboards(session: &Session) -> Vec<Value> {
         files::read_text(&folder.join("dashboard.json")).ok()?
     });
     let mut all: Vec<Value> = Vec::new();
-    for text in texts.into_iter().map(|it| it.1).chain(of_apps) {
-        let read = serde_json::from_str::<Value>(&text).ok().filter(|it| it["uid"].is_string());
-        all.extend(read.filter(|it| all.iter().all(|known| known["uid"] != it["uid"])));
+    for text in texts.into_iter().map(|(_, text)| text).chain(of_apps) {
+        let dashboard: Value = serde_json::from_str(&text).unwrap_or_default();
+        let uid = &dashboard["uid"];
+        if uid.is_string() && all.iter().all(|known| known["uid"] != *uid) {
+            all.push(dashboard);
+        }
     }
     all
 }
@@ -42,13 +45,13 @@ pub(super) fn dashboards(session: &Session) -> Vec<Value> {
 pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value, seconds: i64) {
     let (now, step) = (clock::now().as_second(), STEP_LEAST.max(seconds / POINTS));
     let (period, moment) = ([now - seconds, now, step], [now, now, step]);
-    let all = dashboard["panels"].as_array().into_iter().flatten();
+    let all = items(&dashboard["panels"]);
     let panels: Vec<&Value> =
         all.filter(|it| it["type"] == "stat" || it["type"] == "timeseries").collect();
     let mut questions = vec![(CHANGES, period), (FAILOVERS, period)];
     for panel in &panels {
         let times = if panel["type"] == "stat" { moment } else { period };
-        questions.extend(targets(panel).map(|it| (text(&it["expr"]), times)));
+        questions.extend(items(&panel["targets"]).map(|it| (text(&it["expr"]), times)));
     }
     let Some(answers) = query_ranges(session, &questions).await else {
         board.error = Some("No Prometheus answers; see `ennead status`.".to_owned());
@@ -58,7 +61,7 @@ pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value
     board.marks = marks(&answers.next().unwrap_or_default(), &answers.next().unwrap_or_default());
     for panel in panels {
         let mut shown = describe(panel);
-        for (target, answer) in targets(panel).zip(&mut answers) {
+        for (target, answer) in items(&panel["targets"]).zip(&mut answers) {
             if let Some(error) = answer.error {
                 shown.description = format!("Its query failed: {error}");
             }
@@ -76,8 +79,8 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-fn targets(panel: &Value) -> impl Iterator<Item = &Value> {
-    panel["targets"].as_array().into_iter().flatten()
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 fn describe(panel: &Value) -> Panel {
@@ -98,12 +101,7 @@ fn describe(panel: &Value) -> Panel {
         unit: text(&field["unit"]).to_owned(),
         decimals: field["decimals"].as_u64().and_then(|it| usize::try_from(it.min(9)).ok()),
         max: field["max"].as_f64(),
-        thresholds: field["thresholds"]["steps"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(threshold)
-            .collect(),
+        thresholds: items(&field["thresholds"]["steps"]).map(threshold).collect(),
         series: Vec::new(),
     }
 }

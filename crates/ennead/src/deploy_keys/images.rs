@@ -64,15 +64,11 @@ pub(super) fn put(
     let address = gateway.registries.get(registry);
     let address =
         address.ok_or_else(|| CommandError::new(Exit::Usage, "there is no such registry"))?;
-    let (url, blob) =
-        (format!("https://{address}:{PORT}"), blob.map(digest).transpose()?.unwrap_or_default());
+    let url = format!("https://{address}:{PORT}");
+    let blob = blob.map(digest).transpose()?.unwrap_or_default();
     let tag = clock::now().strftime("%Y%m%d-%H%M%S").to_string();
-    let Command { program, args, .. } = curl();
-    Ok([
-        ["bash", "-c", PUT, &url, app.as_str(), blob, &tag, &program].map(str::to_owned).to_vec(),
-        args,
-    ]
-    .concat())
+    let put = Command::new("bash").args(["-c", PUT, &url, app.as_str(), blob, &tag]);
+    Ok(put.args(curl().into_argv()).into_argv())
 }
 
 #[cfg(test)]

@@ -44,6 +44,16 @@ impl Checked {
         self.spec.as_ref()
     }
 
+    /// Like [`Checked::spec`], but fails without one.
+    pub(crate) fn parsed(&self) -> Result<&Spec, CommandError> {
+        self.spec().ok_or_else(|| self.refusal("cannot be read"))
+    }
+
+    fn refusal(&self, why: &str) -> CommandError {
+        CommandError::new(Exit::Findings, format!("{} {why}", self.path))
+            .hint(format!("see `ennead --spec {} check`", self.path))
+    }
+
     /// Returns whether there are errors, which prevent planning.
     pub(crate) fn has_errors(&self) -> bool {
         self.findings.iter().any(|finding| finding.severity == Severity::Error)
@@ -56,9 +66,7 @@ impl Checked {
             Some(spec) if !refused => Ok((spec, self.sha256)),
             _ => {
                 findings::say(&self.findings, Severity::Error);
-                let path = self.path;
-                Err(CommandError::new(Exit::Findings, format!("{path} has errors"))
-                    .hint(format!("see `ennead --spec {path} check`")))
+                Err(self.refusal("has errors"))
             }
         }
     }

@@ -37,29 +37,24 @@ impl Compose<'_> {
         let build = &service.keys["build"];
         if build.is_null() {
             let image = service.keys["image"].as_str();
-            set(
-                "image",
-                image.ok_or(format!(
-                    "the service {} has neither `build` nor `image`",
-                    service.name
-                ))?,
-            );
+            let neither = format!("the service {} has neither `build` nor `image`", service.name);
+            set("image", image.ok_or(neither)?);
             return Ok(());
         }
         let context = build["context"].as_str().unwrap_or(".");
         set("source", &self.project.source(context));
         for key in ["dockerfile", "target"] {
-            build[key].as_str().inspect(|value| set(key, value));
+            if let Some(value) = build[key].as_str() {
+                set(key, value);
+            }
         }
         if is_remote(context) || !(self.project.contains)(context) {
             table.ask("`source` is not in the project's folder, and the Dockerfile can read all of it: make sure that it is the right one");
         }
-        let dockerfile = build["dockerfile"]
-            .as_str()
-            .filter(|path| path.contains("..") || path.starts_with('/'));
-        if dockerfile.is_some_and(|path| {
-            !(self.project.contains)(camino::Utf8Path::new(context).join(path).as_str())
-        }) {
+        if let Some(path) = build["dockerfile"].as_str()
+            && (path.contains("..") || path.starts_with('/'))
+            && !(self.project.contains)(camino::Utf8Path::new(context).join(path).as_str())
+        {
             table.ask(
                 "`dockerfile` is not in the project's folder: make sure that it is the right one",
             );

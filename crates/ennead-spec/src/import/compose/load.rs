@@ -138,7 +138,9 @@ impl<'a> Loader<'a> {
         let folder = folder.first().map(Utf8PathBuf::as_path);
         let folder = folder.or_else(|| files.first()?.parent()).unwrap_or(above);
         let mut env_files = paths("env_file");
-        env_files.extend(env_files.is_empty().then(|| joined(folder, ".env")));
+        if env_files.is_empty() {
+            env_files.push(joined(folder, ".env"));
+        }
         let mut own = Variables::new();
         for path in env_files {
             own.extend(self.env_file(path.as_str(), variables, false)?.unwrap_or_default());

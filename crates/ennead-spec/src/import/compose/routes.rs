@@ -22,17 +22,12 @@ impl Compose<'_> {
         let addresses = values.flat_map(|(_, value)| self.addresses(&plain(value)));
         let of_urls =
             addresses.filter(|address| address.is_http && address.service.name == service.name);
+        let others = self.apps().filter(|app| app.name != service.name);
+        let variables = others.flat_map(Service::environment);
+        let mut targets = variables.flat_map(|(name, value)| self.targets(name, value));
         let is_wanted = self.exposure(service).is_some()
             || self.choice(service).is_some()
-            || self.apps().any(|app| {
-                app.environment().any(|(name, value)| {
-                    app.name != service.name
-                        && self
-                            .targets(name, value)
-                            .iter()
-                            .any(|target| target.name == service.name)
-                })
-            });
+            || targets.any(|target| target.name == service.name);
         let lines = self.dockerfile(service).filter(|_| is_wanted).unwrap_or_default();
         let of_dockerfile = lines
             .iter()
@@ -70,7 +65,9 @@ impl Compose<'_> {
 
     pub(super) fn add_route(&self, service: &Service, table: &mut Table) {
         let port = self.port(service);
-        port.inspect(|port| table.set("port", i64::from(*port)));
+        if let Some(port) = port {
+            table.set("port", i64::from(port));
+        }
         if let Some((_, path)) = service.health().filter(|(own, _)| Some(*own) == port) {
             table.set("health", path);
         }

@@ -71,13 +71,8 @@ impl Service {
         let aliases = entries(&self.keys["networks"]).flat_map(|(_, own)| items(&own["aliases"]));
         // A `hostname` with dots is usually the public one.
         let hostname = self.list("hostname").iter().filter(|name| !text(name).contains('.'));
-        self.name == host
-            || self
-                .list("container_name")
-                .iter()
-                .chain(hostname)
-                .chain(aliases)
-                .any(|name| name == host)
+        let mut names = self.list("container_name").iter().chain(hostname).chain(aliases);
+        self.name == host || names.any(|name| name == host)
     }
 
     /// Values may have marks: see [`super::template`].

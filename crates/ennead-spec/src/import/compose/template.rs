@@ -108,7 +108,11 @@ pub(super) fn interpolate(text: &str, variables: &Variables) -> Result<String, S
 fn split_at_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 1;
     let (at, _) = text.char_indices().find(|(_, letter)| {
-        depth += i32::from(*letter == '{') - i32::from(*letter == '}');
+        match letter {
+            '{' => depth += 1,
+            '}' => depth -= 1,
+            _ => {}
+        }
         depth == 0
     })?;
     Some((&text[..at], &text[at + 1..]))

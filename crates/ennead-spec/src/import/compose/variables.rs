@@ -114,12 +114,9 @@ impl Compose<'_> {
             }
         }
         // Empty variables could join `@` and `{`, or `$` and `{`.
-        if written.matches("@{").count()
-            > parts
-                .iter()
-                .filter(|piece| matches!(piece, Piece::Secret { .. } | Piece::Unset(_)))
-                .count()
-        {
+        let is_reference =
+            |piece: &&Piece<'_>| matches!(piece, Piece::Secret { .. } | Piece::Unset(_));
+        if written.matches("@{").count() > parts.iter().filter(is_reference).count() {
             return self.add_secret(name, name, &text, table);
         }
         table.variable(name, written);
@@ -132,10 +129,9 @@ impl Compose<'_> {
             [Piece::Secret { name, .. }] => name.to_owned(),
             _ => (*name).to_owned(),
         };
+        let of_source = all.iter().copied().filter(|pair| origin(pair) == source);
         let (same, different): (Vec<_>, Vec<_>) =
-            all.iter()
-                .filter(|pair| origin(pair) == source)
-                .partition::<Vec<&(&str, &str)>, _>(|(_, other)| plain(other) == value);
+            of_source.partition(|(_, other)| plain(other) == value);
         if (same.len() > 1 || source != name) && different.is_empty() {
             let reference = self.shared_secret(source, table);
             table.variable(name, reference);
@@ -183,11 +179,9 @@ impl Compose<'_> {
         };
         let port_of = |host: &str| {
             let stems = address_stems(host);
-            service.environment().find(|(other, _)| {
-                readings(other)
-                    .iter()
-                    .any(|(stem, part)| *part == Part::Port && stems.contains(stem))
-            })
+            let is_port =
+                |(stem, part): &(String, Part)| *part == Part::Port && stems.contains(stem);
+            service.environment().find(|(other, _)| readings(other).iter().any(is_port))
         };
         if let Some(other) = self.called(value).filter(|_| is_address(name)) {
             let port = port_of(name).and_then(|(_, port)| port.parse().ok());

@@ -69,7 +69,7 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
     let dump = dump.args(["--exclude-extension=pg_cron", "--exclude-schema=ennead_import"]);
     let dump =
         postgres::log_in(dump.args(["--role", &role, "--dbname", name.as_str()]), Some(&role));
-    let command = [vec![dump.program], dump.args].concat();
+    let command = dump.into_argv();
     let run = async {
         match crate::progress::tell_while("exporting", session.shell(&node, &command)).await? {
             0 => Ok(()),

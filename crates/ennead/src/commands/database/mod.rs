@@ -36,7 +36,7 @@ pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCod
     let role = if is_needless { None } else { role_of(&session, &node, stand_in).await? };
     let role = role.as_deref();
     let psql = if args.copy { copy.psql(name, role) } else { interactive_psql(name, role) };
-    let command = [vec![psql.program], psql.args, args.arguments.clone()].concat();
+    let command = psql.args(&args.arguments).into_argv();
     session
         .note_access(&format!("psql {name}{}", if role.is_none() { " as superuser" } else { "" }))
         .await;

@@ -15,6 +15,7 @@ use ennead_host::Command;
 use ennead_host::clock::{self, pause_for};
 use ennead_host::ssh::SshHost;
 use ennead_model::NodeName;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 
@@ -119,6 +120,8 @@ fn parameters(mut search: Search) -> String {
             ("g0.relative_time", "none".to_owned()),
         ]),
     }
-    let url = reqwest::Url::parse_with_params("http://page/", pairs);
-    url.ok().and_then(|url| url.query().map(str::to_owned)).unwrap_or_default()
+    let pair = |(key, value): &(&str, String)| {
+        format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
+    };
+    pairs.iter().map(pair).collect::<Vec<_>>().join("&")
 }

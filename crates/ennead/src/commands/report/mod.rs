@@ -2,6 +2,8 @@
 
 mod availability;
 
+use std::collections::BTreeMap;
+
 use ennead_audit::{Ending, Run, Verdict};
 use ennead_components::backup::prove::Outcome;
 use ennead_components::kubernetes;
@@ -28,8 +30,9 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
         let seen = session.ask_nodes(session.observe_cloud_or_remember().await?).await;
         let mut access = access(&session).await;
         let runs = session.audited_runs().await?;
-        let applied = runs.iter().rfind(|it| it.command.split(' ').next() == Some("up") && matches!(&it.ending, Ending::Ended { tally, .. } if tally.verdict == Verdict::Done));
-        if applied.is_none_or(|it| it.spec_sha256.0 != session.spec_sha256()) {
+        let applied =
+            runs.iter().rfind(|run| verb(run) == "up" && verdict(run) == Some(Verdict::Done));
+        if applied.is_none_or(|run| run.spec_sha256.0 != session.spec_sha256()) {
             access.gaps.push("The last successful `ennead up` had another spec, so the servers may let others in.".to_owned());
         }
         let listed = |title, about: &str, commands: &[&str]| {
@@ -71,6 +74,15 @@ fn time(at: Timestamp) -> String {
     at.strftime("%Y-%m-%d %H:%M UTC").to_string()
 }
 
+/// Returns the first word of a run's command.
+fn verb(run: &Run) -> &str {
+    run.command.split(' ').next().unwrap_or_default()
+}
+
+fn verdict(run: &Run) -> Option<Verdict> {
+    if let Ending::Ended { tally, .. } = &run.ending { Some(tally.verdict) } else { None }
+}
+
 fn changes<'a>(
     title: &'static str,
     about: &str,
@@ -78,15 +90,11 @@ fn changes<'a>(
     commands: &[&str],
 ) -> Section {
     let row = |run: &Run| {
-        let result = match &run.ending {
-            Ending::Ended { tally, .. } => tally.verdict.to_string(),
-            _ => "no end is recorded".to_owned(),
-        };
+        let result =
+            verdict(run).map_or_else(|| "no end is recorded".to_owned(), |it| it.to_string());
         vec![time(run.at), run.command.clone(), run.who.name.clone(), result]
     };
-    let rows = runs
-        .filter(|run| run.command.split(' ').next().is_some_and(|it| commands.contains(&it)))
-        .map(row);
+    let rows = runs.filter(|run| commands.contains(&verb(run))).map(row);
     Section {
         title,
         about: about.to_owned(),
@@ -97,15 +105,13 @@ fn changes<'a>(
 }
 
 fn opened<'a>(runs: impl Iterator<Item = &'a Run>) -> Section {
-    let mut counts = std::collections::BTreeMap::new();
+    let mut times: BTreeMap<(&str, &str), Vec<Timestamp>> = BTreeMap::new();
     for run in runs {
-        let entry =
-            counts.entry((run.who.name.clone(), run.command.clone())).or_insert((0_u32, run.at));
-        *entry = (entry.0 + 1, run.at);
+        times.entry((&run.who.name, &run.command)).or_default().push(run.at);
     }
-    let rows = counts
-        .into_iter()
-        .map(|((who, what), (count, last))| vec![who, what, count.to_string(), time(last)]);
+    let rows = times.into_iter().filter_map(|((who, what), times)| {
+        Some(vec![who.to_owned(), what.to_owned(), times.len().to_string(), time(*times.last()?)])
+    });
     let about =
         "Shells and consoles that were opened. What was done in them is not recorded.".to_owned();
     Section {
@@ -125,19 +131,18 @@ async fn restore_tests(session: &Session) -> Section {
         header: &["Backups on", "When", "Result"],
         ..Section::default()
     };
-    for it in
-        backups::look(session, &backups::repositories(session.spec()).unwrap_or_default()).await
-    {
-        let Some(proof) = it.last_proof else {
-            let why = it.error.unwrap_or_else(|| "they have not been tested yet".to_owned());
-            section.gaps.push(format!("Backups on {}: {why}.", it.repository));
+    let repositories = backups::repositories(session.spec()).unwrap_or_default();
+    for listed in backups::look(session, &repositories).await {
+        let Some(proof) = listed.last_proof else {
+            let why = listed.error.unwrap_or_else(|| "they have not been tested yet".to_owned());
+            section.gaps.push(format!("Backups on {}: {why}.", listed.repository));
             continue;
         };
         let result = match proof.outcome {
             Outcome::Whole { tables, rows, .. } => format!("passed: {tables} tables, {rows} rows"),
             Outcome::Failed { why } => format!("failed: {why}"),
         };
-        section.rows.push(vec![it.repository.to_owned(), time(proof.at), result]);
+        section.rows.push(vec![listed.repository.to_owned(), time(proof.at), result]);
     }
     section
 }
@@ -154,16 +159,13 @@ async fn access(session: &Session) -> Section {
     let mut add = |who: &str, what: &str, at| {
         section.rows.push(vec![who.to_owned(), what.to_owned(), until(at)]);
     };
-    let people: Vec<&str> = session.vault().recipients().map(|it| it.0).collect();
+    let people: Vec<&str> = session.vault().recipients().map(|(name, _)| name).collect();
     for name in if people.is_empty() { vec!["whoever created the platform"] } else { people } {
         add(name, "everything: the secrets", None);
     }
     for key in &session.spec().operator.ssh_public_keys {
-        add(
-            key.splitn(3, ' ').nth(2).unwrap_or("an SSH key without a name"),
-            "root on every server",
-            None,
-        );
+        let comment = key.splitn(3, ' ').nth(2);
+        add(comment.unwrap_or("an SSH key without a name"), "root on every server", None);
     }
     for person in &session.spec().options.vpn.people {
         add(person.name.as_str(), "the private networks, by VPN", person.expires);

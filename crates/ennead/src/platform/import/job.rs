@@ -149,18 +149,9 @@ impl Job<'_> {
             |error| CommandError::new(Exit::Usage, format!("cannot read {path}: {error}"));
         let mut file = files::open_to_stream(path).await.map_err(unreadable)?;
         let host = self.session.pool().host(self.node).await.or_exit(Exit::ApplyFailed)?;
-        let write = Command::new("runuser").args([
-            "-u",
-            &self.account(),
-            "--",
-            "dd",
-            "bs=1M",
-            "status=none",
-        ]);
-        let mut talk = host
-            .spawn(&write.arg(format!("of={}/dump", self.folder())))
-            .await
-            .or_exit(Exit::ApplyFailed)?;
+        let write = Command::new("runuser").args(["-u", &self.account(), "--", "dd", "bs=1M"]);
+        let write = write.args(["status=none", &format!("of={}/dump", self.folder())]);
+        let mut talk = host.spawn(&write).await.or_exit(Exit::ApplyFailed)?;
         let mut sent = false;
         if let Some(mut input) = talk.stdin.take() {
             let copy =

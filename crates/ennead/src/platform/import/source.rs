@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::postgres::SORT_ORDER;
+use percent_encoding::percent_decode_str;
 use reqwest::Url;
 
 use crate::error::CommandError;
@@ -48,13 +49,8 @@ impl Source {
     /// Reads the output of [`Source::connection_string`].
     pub(crate) fn from_connection_string(text: &str) -> Self {
         let pairs = text.lines().filter_map(|line| line.strip_suffix('\'')?.split_once("='"));
-        Self(
-            pairs
-                .map(|(key, value)| {
-                    (key.to_owned(), value.replace("\\'", "'").replace("\\\\", "\\"))
-                })
-                .collect(),
-        )
+        let unquoted = |value: &str| value.replace("\\'", "'").replace("\\\\", "\\");
+        Self(pairs.map(|(key, value)| (key.to_owned(), unquoted(value))).collect())
     }
 
     /// Returns the parameters as a subscription takes them, one on each line.
@@ -67,18 +63,13 @@ impl Source {
 
     /// Returns its section in libpq's file of services.
     pub(super) fn service(&self) -> String {
-        self.0
-            .iter()
-            .fold("[source]\n".to_owned(), |text, (key, value)| format!("{text}{key}={value}\n"))
+        let lines = self.0.iter().map(|(key, value)| format!("{key}={value}\n"));
+        ["[source]\n".to_owned()].into_iter().chain(lines).collect()
     }
 }
 
 fn decoded(text: &str) -> String {
-    let query = format!("x:?x={}", text.replace('+', "%2B").replace('&', "%26"));
-    Url::parse(&query)
-        .ok()
-        .and_then(|url| Some(url.query_pairs().next()?.1.into_owned()))
-        .unwrap_or_default()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 /// How to undo what `--finish` does to a source.
