@@ -268,7 +268,8 @@ mod tests {
                     let is_secret = matches!(action, NodeAction::File { secret: true, .. });
                     let references =
                         action.texts().into_iter().flat_map(|it| references(it).unwrap());
-                    let public = references.filter(|it| !is_secret && secrets.contains(&it.kind));
+                    let public = references
+                        .filter(|reference| !is_secret && secrets.contains(&reference.kind));
                     assert_eq!(public.collect::<Vec<_>>(), [], "{}", action.summary());
                 }
             }

@@ -76,16 +76,17 @@ impl Panel {
     }
 
     fn last(&self, series: &Series) -> String {
-        series.points.last().map(|point| self.text(point.1)).unwrap_or_default()
+        series.points.last().map(|(_, value)| self.text(*value)).unwrap_or_default()
     }
 
     fn tone(&self, series: &Series) -> &'static str {
-        let reached = |it: &&(f64, Tone)| series.points.last().is_some_and(|point| point.1 >= it.0);
-        self.thresholds.iter().rfind(reached).map_or("", |it| it.1.class())
+        let Some((_, last)) = series.points.last() else { return "" };
+        let reached = self.thresholds.iter().rfind(|(least, _)| last >= least);
+        reached.map_or("", |(_, tone)| tone.class())
     }
 
     fn top(&self) -> f64 {
-        let values = self.series.iter().flat_map(|it| &it.points).map(|point| point.1);
+        let values = self.series.iter().flat_map(|it| &it.points).map(|(_, value)| *value);
         self.max.unwrap_or_else(|| round_up(values.fold(0.0, f64::max), &self.unit))
     }
 
@@ -96,8 +97,8 @@ impl Panel {
 
     /// Returns the times and texts of each series, for the values under the pointer.
     fn values(&self) -> String {
-        let texts = |it: &Series| {
-            it.points.iter().map(|point| (point.0, self.text(point.1))).collect::<Vec<_>>()
+        let texts = |series: &Series| {
+            series.points.iter().map(|(time, value)| (*time, self.text(*value))).collect::<Vec<_>>()
         };
         serde_json::json!(self.series.iter().map(texts).collect::<Vec<_>>()).to_string()
     }
@@ -116,14 +117,15 @@ impl<'a> BoardPage<'a> {
     pub(crate) fn new(it: &'a Board, range: &'a str) -> Self {
         let charts = it.panels.iter().filter(|panel| !panel.is_figure);
         let times =
-            charts.flat_map(|panel| &panel.series).flat_map(|it| &it.points).map(|point| point.0);
+            charts.flat_map(|panel| &panel.series).flat_map(|it| &it.points).map(|(time, _)| *time);
         let (from, to) =
             times.fold((f64::MAX, 0.0_f64), |(from, to), time| (from.min(time), to.max(time)));
         Self { it, range, span: (from.min(to - 1.0), to) }
     }
 
     fn marks(&self) -> Vec<&(f64, String)> {
-        self.it.marks.iter().filter(|mark| (self.span.0..=self.span.1).contains(&mark.0)).collect()
+        let (from, to) = self.span;
+        self.it.marks.iter().filter(|(time, _)| (from..=to).contains(time)).collect()
     }
 
     fn last_marks(&self) -> Vec<&(f64, String)> {
@@ -132,12 +134,12 @@ impl<'a> BoardPage<'a> {
 
     /// Returns the value of a series at the right edge; nothing if it ended before.
     fn latest(&self, panel: &Panel, series: &Series) -> String {
-        let goes_on = series.points.last().is_some_and(|point| point.0 >= self.span.1);
+        let goes_on = series.points.last().is_some_and(|(time, _)| *time >= self.span.1);
         if goes_on { panel.last(series) } else { String::new() }
     }
 
     fn chart(&self, panel: &Panel) -> String {
-        let marks: Vec<f64> = self.marks().iter().map(|mark| mark.0).collect();
+        let marks: Vec<f64> = self.marks().iter().map(|(time, _)| *time).collect();
         chart::panel(&panel.series, self.span, panel.top(), &marks, &panel.title)
     }
 

@@ -33,7 +33,7 @@ pub(crate) fn panel(
     marks: &[f64],
     label: &str,
 ) -> String {
-    let steps = series.iter().flat_map(|it| it.points.iter().zip(it.points.iter().skip(1)));
+    let steps = series.iter().flat_map(|line| line.points.iter().zip(line.points.iter().skip(1)));
     let step = steps.map(|(one, next)| next.0 - one.0).fold(f64::MAX, f64::min);
     draw(label, span.0..span.1, top, |chart| {
         chart.draw_series(

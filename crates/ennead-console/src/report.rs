@@ -10,15 +10,22 @@ pub struct Report {
     pub sections: Vec<Section>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Section {
     pub title: &'static str,
     /// What the table shows, and where it comes from.
-    pub about: String,
+    pub about: &'static str,
     pub header: &'static [&'static str],
     pub rows: Vec<Vec<String>>,
     /// What is not known, and why.
     pub gaps: Vec<String>,
+}
+
+impl Section {
+    /// Creates a section without rows.
+    pub fn new(title: &'static str, about: &'static str, header: &'static [&'static str]) -> Self {
+        Self { title, about, header, rows: Vec::new(), gaps: Vec::new() }
+    }
 }
 
 impl Report {

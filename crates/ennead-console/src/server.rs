@@ -210,7 +210,7 @@ async fn board(
     RawQuery(query): RawQuery,
 ) -> Response {
     let wanted = query.as_deref().and_then(|it| it.strip_prefix("range="));
-    let range = RANGES.into_iter().find(|it| Some(it.0) == wanted).unwrap_or(RANGES[1]);
+    let range = RANGES.into_iter().find(|(name, _)| Some(*name) == wanted).unwrap_or(RANGES[1]);
     let (answer, answered) = oneshot::channel();
     // Without a receiver, there is no answer either.
     drop(console.questions.send(Question { subject, range, answer }));

@@ -30,7 +30,8 @@ fn scale(value: f64, unit: &str) -> (f64, &'static str) {
         }
         _ => &[(1.0, ""), (1e3, "k"), (1e6, "M"), (1e9, "G")],
     };
-    *multiples.iter().rfind(|it| value.abs() >= it.0).or(multiples.first()).unwrap_or(&(1.0, ""))
+    let reached = multiples.iter().rfind(|(size, _)| value.abs() >= *size);
+    *reached.or(multiples.first()).unwrap_or(&(1.0, ""))
 }
 
 /// Returns a round value that is at least as large, and whose half is round too.
@@ -40,11 +41,8 @@ pub(crate) fn round_up(value: f64, unit: &str) -> f64 {
         return 2.0 * factor;
     }
     let power = 10_f64.powf((value / factor).log10().floor()) * factor;
-    [1.0, 2.0, 4.0, 6.0, 8.0]
-        .into_iter()
-        .map(|it| it * power)
-        .find(|it| *it >= value)
-        .unwrap_or(10.0 * power)
+    let round = [1.0, 2.0, 4.0, 6.0, 8.0].map(|digit| digit * power);
+    round.into_iter().find(|top| *top >= value).unwrap_or(10.0 * power)
 }
 
 #[cfg(test)]

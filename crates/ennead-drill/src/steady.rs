@@ -141,8 +141,7 @@ pub fn is_streaming(inventory: &Inventory, node: &NodeName) -> bool {
 /// primary or a streaming replica.
 pub fn has_rejoined(fleet: &Fleet, inventory: &Inventory, name: &NodeName) -> bool {
     let Some(node) = fleet.node(name.as_str()) else { return false };
-    let whole = inventory.nodes.get(name).is_some_and(|facts| facts.known().is_some())
-        && unhealthy(node, inventory).is_empty();
+    let whole = inventory.answers(name) && unhealthy(node, inventory).is_empty();
     let runs_postgres = node.components.contains(POSTGRES);
     whole
         && (!runs_postgres || is_streaming(inventory, name) || {

@@ -45,8 +45,7 @@ pub async fn observe_until<T>(
 /// Asks again about what was wrong, and stops at the first thing that still is.
 async fn follow_up(platform: &dyn Platform, nodes: &[&Node], seen: &mut Inventory) {
     for node in nodes {
-        let is_known =
-            |seen: &Inventory| matches!(seen.nodes.get(&node.name), Some(Known::Known(_)));
+        let is_known = |seen: &Inventory| seen.answers(&node.name);
         if !is_known(seen) {
             seen.nodes
                 .insert(node.name.clone(), platform.observe_node(&node.name, &Scope::ALL).await);

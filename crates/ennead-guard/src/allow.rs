@@ -186,13 +186,14 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
 
 /// Returns whether this leadership lasts long enough to fence a node at `now_ms`.
 pub fn leads(leadership: Option<Leadership>, now_ms: u64, timing: &Timing) -> bool {
-    let enough = |it: Leadership| now_ms.saturating_add(timing.lease_margin_ms) < it.until_ms;
+    let enough = |own: Leadership| now_ms.saturating_add(timing.lease_margin_ms) < own.until_ms;
     leadership.is_some_and(enough)
 }
 
 fn ready(target: &NodeName, seen: &Seen, reached: &BTreeSet<NodeName>) -> u32 {
-    let fit =
-        |it: &&NodeName| *it != target && seen.streaming.contains(*it) && reached.contains(*it);
+    let fit = |replica: &&NodeName| {
+        *replica != target && seen.streaming.contains(*replica) && reached.contains(*replica)
+    };
     u32::try_from(seen.sync.standbys.iter().filter(fit).count()).unwrap_or(u32::MAX)
 }
 

@@ -158,7 +158,9 @@ mod tests {
             let orders = reaction.orders(&proof);
             let at: Vec<&str> = orders.iter().map(|order| order.at().as_str()).collect();
             assert_eq!(at, ["n1", "n3"]);
-            assert!(orders.iter().all(|it| it.dead().as_str() == "n2" && it.doing() == doing));
+            assert!(
+                orders.iter().all(|order| order.dead().as_str() == "n2" && order.doing() == doing)
+            );
         }
     }
 }

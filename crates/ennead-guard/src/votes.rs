@@ -104,7 +104,9 @@ pub fn is_dead(
 ) -> Decision {
     let counted: Vec<&Ballot> = ballots
         .iter()
-        .filter(|it| it.vantage != *node && it.in_majority && it.verdict != Verdict::Unknown)
+        .filter(|ballot| {
+            ballot.vantage != *node && ballot.in_majority && ballot.verdict != Verdict::Unknown
+        })
         .collect();
     let voters = |wanted: fn(&Verdict) -> bool| -> BTreeSet<NodeName> {
         let found = counted.iter().filter(|it| wanted(&it.verdict));
@@ -127,13 +129,13 @@ pub fn is_dead(
     if domains.len() >= DOMAINS_MIN {
         return dead();
     }
-    let domain_can_vote = ballots
-        .iter()
-        .any(|it| it.in_majority && it.vantage != *node && it.domain == watched.domain);
+    let domain_can_vote = ballots.iter().any(|ballot| {
+        ballot.in_majority && ballot.vantage != *node && ballot.domain == watched.domain
+    });
     if domain_can_vote {
         return Decision::Undecided(Doubt::OneDomain(watched.domain.clone()));
     }
-    let silent_for = counted.iter().map(|it| match it.verdict {
+    let silent_for = counted.iter().map(|ballot| match ballot.verdict {
         Verdict::Silent { for_ms } => for_ms,
         _ => 0,
     });

@@ -103,7 +103,8 @@ pub(crate) fn make_directory(path: &Utf8Path, mode: u32, owner: Owner) -> io::Re
     }
     // Whoever owns the parent could replace the directory with a link, and would be given the link's target.
     let parent = path.parent().and_then(|parent| fs::metadata(parent).ok());
-    let is_foreign = parent.is_some_and(|it| ![0, Uid::effective().as_raw()].contains(&it.uid()));
+    let is_foreign =
+        parent.is_some_and(|parent| ![0, Uid::effective().as_raw()].contains(&parent.uid()));
     let flags = if is_foreign { nix::libc::O_NOFOLLOW } else { 0 } | nix::libc::O_DIRECTORY;
     let directory = fs::OpenOptions::new().read(true).custom_flags(flags).open(path)?;
     if let Some((uid, gid)) = owner {

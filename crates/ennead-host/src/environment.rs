@@ -76,7 +76,7 @@ pub fn runtime_directory() -> Utf8PathBuf {
 fn claim(path: &Utf8Path, uid: u32) -> bool {
     drop(std::fs::DirBuilder::new().mode(0o700).create(path));
     let facts = std::fs::symlink_metadata(path);
-    facts.is_ok_and(|it| it.is_dir() && it.uid() == uid && it.mode() & 0o022 == 0)
+    facts.is_ok_and(|facts| facts.is_dir() && facts.uid() == uid && facts.mode() & 0o022 == 0)
 }
 
 #[cfg(test)]

@@ -251,6 +251,11 @@ impl Inventory {
         }
     }
 
+    /// Returns whether a node has answered.
+    pub fn answers(&self, node: &NodeName) -> bool {
+        self.nodes.get(node).is_some_and(|facts| facts.known().is_some())
+    }
+
     /// Returns the state of a component on a node, if it is known.
     pub fn observation(&self, node: &str, component: &str) -> Option<&Observation> {
         self.nodes.get(node)?.known()?.components.get(component)

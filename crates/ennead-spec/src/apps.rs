@@ -234,9 +234,9 @@ fn check_variables(table: &Section<'_, '_>, app: &App) {
 /// Reports environment variables that refer to anything but secrets and Supabase's API keys, for example to a node's
 /// private key.
 fn check_references(table: &Section<'_, '_>, app: &App) {
-    let is_good = |it: &Ref| match it.kind {
-        RefKind::Secret => !it.name.is_empty(),
-        RefKind::SupabaseKey => may_have_key(app.name.as_str(), &it.name),
+    let is_good = |reference: &Ref| match reference.kind {
+        RefKind::Secret => !reference.name.is_empty(),
+        RefKind::SupabaseKey => may_have_key(app.name.as_str(), &reference.name),
         _ => false,
     };
     for (name, value) in &app.environment {
@@ -308,7 +308,8 @@ fn read_database(table: &Section<'_, '_>, name: &str) -> Option<DatabaseName> {
 
 fn read_cpu(table: &Section<'_, '_>) -> Option<u32> {
     let cores = table.decimal("cpu")?;
-    let millis = cores.parse::<Decimal>().ok().and_then(|it| it.checked_mul(1000.into())?.to_u32());
+    let millis =
+        cores.parse::<Decimal>().ok().and_then(|cores| cores.checked_mul(1000.into())?.to_u32());
     let millis = millis.filter(|it| (10..=64_000).contains(it));
     if millis.is_none() {
         let message = format!("{cores:.40} is not from 0.01 to 64 cores");

@@ -13,8 +13,9 @@ const BUDGET_MAX: u32 = 10_000_000;
 /// Returns the budget; `None` if it is absent or invalid. Reports an invalid one.
 pub(crate) fn read_budget(platform: &Section<'_, '_>) -> Option<Decimal> {
     let written = platform.decimal(KEY)?;
-    let budget = written.parse().ok().filter(|it: &Decimal| {
-        *it > Decimal::ZERO && *it <= Decimal::from(BUDGET_MAX) && it.normalize().scale() <= 2
+    let budget = written.parse().ok().filter(|amount: &Decimal| {
+        let has_whole_cents = amount.normalize().scale() <= 2;
+        has_whole_cents && *amount > Decimal::ZERO && *amount <= Decimal::from(BUDGET_MAX)
     });
     if budget.is_none() {
         let shown: String = written.chars().take(40).collect();

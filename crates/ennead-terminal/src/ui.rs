@@ -52,7 +52,7 @@ fn harmless(text: &str) -> String {
     let is_colour = |rest: &str| {
         let is_parameter = |char: char| char.is_ascii_digit() || char == ';';
         rest.strip_prefix("\x1b[")
-            .is_some_and(|it| it.trim_start_matches(is_parameter).starts_with('m'))
+            .is_some_and(|sequence| sequence.trim_start_matches(is_parameter).starts_with('m'))
     };
     let mut shown = String::with_capacity(text.len());
     for (at, char) in text.char_indices() {

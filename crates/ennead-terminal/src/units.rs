@@ -1,4 +1,11 @@
-//! Formats durations and sizes for people.
+//! Formats times, durations and sizes for people.
+
+use jiff::Timestamp;
+
+/// Formats a time to the minute, in UTC.
+pub fn minute(time: Timestamp) -> String {
+    time.strftime("%Y-%m-%d %H:%M UTC").to_string()
+}
 
 /// Formats a duration in seconds, minutes, hours or days, for example `5 min`.
 pub fn ago(seconds: i64) -> String {

@@ -186,7 +186,7 @@ pub(crate) async fn unplug(place: &LabPlace, server: u64, network: u64) -> Resul
 /// nor restore them.
 pub(crate) async fn cut(place: &LabPlace, record: &ServerRecord) -> Result<(), Cause> {
     let names = place.names();
-    let private = record.attached.iter().map(|it| names.network(it.attachment.network));
+    let private = record.attached.iter().map(|attached| names.network(attached.attachment.network));
     let routers = std::iter::once(names.internet()).chain(private);
     let cuts = routers.map(|router| delete_link(router, router_link(record.seed.id)));
     try_join_all(cuts).await?;

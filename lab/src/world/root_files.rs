@@ -34,8 +34,9 @@ pub(crate) fn write(root: &Utf8Path, file: &RootFile) -> Result<(), Cause> {
 pub(crate) fn read(root: &Utf8Path, path: &str) -> Result<String, Cause> {
     let flags = OFlags::RDONLY | OFlags::CLOEXEC;
     let file = open_root(root).and_then(|handle| open(&handle, path, flags, Mode::empty()));
-    let text =
-        file.map_err(std::io::Error::from).and_then(|it| std::io::read_to_string(File::from(it)));
+    let text = file
+        .map_err(std::io::Error::from)
+        .and_then(|file| std::io::read_to_string(File::from(file)));
     text.map_err(|error| Cause(format!("read {path} in {root}: {error}")))
 }
 

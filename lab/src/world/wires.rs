@@ -145,7 +145,7 @@ impl Plan<'_> {
                 }
             }
         }
-        for treatment in all.values_mut().filter(|it| it.drop || it.lost >= 1_000_000) {
+        for treatment in all.values_mut().filter(|wire| wire.drop || wire.lost >= 1_000_000) {
             *treatment = Treatment { drop: true, lost: 0, hold: None };
         }
         all.retain(|_, treatment| *treatment != Treatment::default());
@@ -210,7 +210,8 @@ mod tests {
         let ms = Duration::from_millis;
         let plain = Hold { time: ms(30), jitter: ms(0) };
         assert_eq!(wires.holds, [plain, Hold { time: ms(35), jitter: ms(1) }]);
-        let chain = |n: &str| wires.rules.chains.iter().find(|it| it.0 == n).unwrap().1.clone();
+        let chain =
+            |n: &str| wires.rules.chains.iter().find(|(name, _)| *name == n).unwrap().1.clone();
         assert_eq!(chain("t0"), ["numgen random mod 1000000 < 500000 drop", "meta mark set 1"]);
         assert_eq!(chain("t1"), ["numgen random mod 1000000 < 500000 drop", "meta mark set 2"]);
         assert_eq!(chain("t2"), ["numgen random mod 1000000 < 750000 drop", "meta mark set 1"]);

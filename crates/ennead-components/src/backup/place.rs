@@ -57,7 +57,7 @@ pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repositor
 pub(super) fn place_beside_databases(options: &Options, nodes: &mut BTreeMap<NodeName, Node>) {
     let Ok(backup) = ComponentName::new(NAME) else { return };
     if options.bucket.is_some() || nodes.values().any(|node| node.components.contains(NAME)) {
-        let databases = nodes.values_mut().filter(|it| it.components.contains(postgres::NAME));
+        let databases = nodes.values_mut().filter(|node| node.components.contains(postgres::NAME));
         databases.for_each(|node| node.components.extend([backup.clone()]));
     }
 }

@@ -219,7 +219,7 @@ fn add_repositories(
     let databases: Vec<&str> = databases.iter().map(|database| database.name.as_str()).collect();
     let stanza = context.fleet.platform.as_str();
     let mut s3 = None;
-    let own = || repositories.iter().filter(|it| it.node.name == node.name);
+    let own = || repositories.iter().filter(|repository| repository.node.name == node.name);
     add_keeping(context, node, own().map(|it| it.store).collect(), declaration);
     for repository in own() {
         let (store, hour) = (repository.store, hour(repository.number));

@@ -73,7 +73,7 @@ pub struct Target {
 }
 
 /// What can be restored from a repository.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Contents {
     /// Its backups, the oldest first.
     pub backups: Vec<Backup>,
@@ -199,11 +199,8 @@ pub(super) async fn known_databases(
     host: &dyn Host,
     stanza: &str,
 ) -> Result<Vec<Database>, ComponentError> {
-    Ok(stanzas(host, Store::Disk, Some(stanza))
-        .await?
-        .into_iter()
-        .flat_map(|stanza| stanza.db)
-        .collect())
+    let found = stanzas(host, Store::Disk, Some(stanza)).await?;
+    Ok(found.into_iter().flat_map(|stanza| stanza.db).collect())
 }
 
 /// Returns the newest WAL in each repository of a node's settings, by the repository's number: the database's number in

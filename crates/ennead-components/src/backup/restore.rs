@@ -196,7 +196,8 @@ impl Restore {
 
     /// Starts the unit, unless it is already running or has finished this restore.
     async fn begin(&self, host: &dyn Host) -> Result<bool, ComponentError> {
-        let same = report(host).await?.filter(|it| it.to == goal(self.target) && it.old.is_none());
+        let same =
+            report(host).await?.filter(|last| last.to == goal(self.target) && last.old.is_none());
         let is_made = match same.map(|report| report.newest) {
             None => false,
             Some(None) => host.run(&systemctl("is-active", UNIT)).await?.success(),
@@ -347,7 +348,7 @@ impl Restore {
     async fn identifier(&self, host: &dyn Host, folder: &str) -> Result<String, ComponentError> {
         let output = host.run(&self.restored.program("pg_controldata").arg(folder)).await?;
         let text = output.stdout_text();
-        let line = text.lines().find_map(|it| it.strip_prefix("Database system identifier:"));
+        let line = text.lines().find_map(|line| line.strip_prefix("Database system identifier:"));
         Ok(line.unwrap_or_default().trim().to_owned())
     }
 

@@ -71,7 +71,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let of_routes = fleet.routes.values().map(|route| (format!("routes.{}", route.name), route));
     let of_apps = fleet.apps.values().filter_map(|app| app.route.as_ref());
     let mut findings = Vec::new();
-    for (place, route) in of_routes.chain(of_apps.map(|it| (format!("apps.{}", it.name), it))) {
+    for (place, route) in of_routes.chain(of_apps.map(|app| (format!("apps.{}", app.name), app))) {
         findings.extend(endless_redirect(fleet, route, &place));
         findings.extend(route.hosts.iter().filter_map(|host| needs_zone(context, host, &place)));
         if fleet.all_routes().filter(|other| backend(other) == backend(route)).count() > 1 {

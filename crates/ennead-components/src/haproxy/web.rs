@@ -144,7 +144,7 @@ pub fn route_ports(context: &Context<'_>, node: &Node) -> Vec<Port> {
     let port = |route: &Route| {
         let here = backends(context, route).into_iter().filter(|it| *it.ip() == node.address);
         let purpose = format!("route {}", route.name);
-        let ports = here.flat_map(|it| [Some(it.port()), health_port(route)]).flatten();
+        let ports = here.flat_map(|backends| [Some(backends.port()), health_port(route)]).flatten();
         ports.map(|port| tcp(port, peers(&[NAME]), &purpose)).collect::<Vec<_>>()
     };
     context.fleet.all_routes().flat_map(port).collect()

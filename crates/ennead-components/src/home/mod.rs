@@ -28,9 +28,9 @@ pub static COMPONENT: Component = Component {
     place: |_, nodes| {
         let has_peer_elsewhere = |node: &&Node| {
             let shares = |other: &Node| {
-                WITH_PRIMARY
-                    .iter()
-                    .any(|it| node.components.contains(*it) && other.components.contains(*it))
+                WITH_PRIMARY.iter().any(|component| {
+                    node.components.contains(*component) && other.components.contains(*component)
+                })
             };
             nodes.values().any(|other| other.site != node.site && shares(other))
         };

@@ -14,7 +14,8 @@ const STATUS_PATH: &str = "/run/ennead/entry.json";
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     let read = host.read(Utf8Path::new(STATUS_PATH)).await?.unwrap_or_default();
     let status: Value = serde_json::from_slice(&read).unwrap_or_default();
-    let role = status["is_master"].as_bool().map(|it| if it { "master" } else { "backup" });
+    let role =
+        status["is_master"].as_bool().map(|is_master| if is_master { "master" } else { "backup" });
     let failed = status["failed_orders"].as_object().into_iter().flatten();
     let failed: Vec<String> =
         failed.map(|(name, why)| format!("{name}: {}", why.as_str().unwrap_or_default())).collect();

@@ -114,13 +114,13 @@ struct Config<'a> {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
-    let others =
-        context.fleet.running(NAME).filter(|it| it.site == node.site && it.name != node.name);
-    let others: Vec<Peer> = others
-        .map(|it| Peer {
-            address: it.address,
-            public: Ref::new(RefKind::PublicIp, &it.name),
-            server: Ref::new(RefKind::ServerId, &it.name),
+    let here = context.fleet.running(NAME).filter(|other| other.site == node.site);
+    let others: Vec<Peer> = here
+        .filter(|other| other.name != node.name)
+        .map(|other| Peer {
+            address: other.address,
+            public: Ref::new(RefKind::PublicIp, &other.name),
+            server: Ref::new(RefKind::ServerId, &other.name),
         })
         .collect();
     let mut declaration = Declaration {
@@ -198,8 +198,8 @@ fn addresses(context: &Context<'_>, node: &Node) -> Vec<Address> {
 
 /// Adds Keepalived, which elects the site's master.
 fn elect(context: &Context<'_>, node: &Node, others: &[Peer], declaration: &mut Declaration) {
-    let before =
-        context.fleet.running(NAME).filter(|it| it.site == node.site && it.name < node.name);
+    let here = context.fleet.running(NAME).filter(|other| other.site == node.site);
+    let before = here.filter(|other| other.name < node.name);
     let config = Keepalived {
         node: node.name.as_str(),
         address: node.address,

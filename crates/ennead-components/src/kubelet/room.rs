@@ -32,8 +32,9 @@ pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
     let losses = losses.chain(sites.iter().map(|site| ("the site ", *site)));
     let mut survived = false;
     for (kind, lost) in losses {
-        let stays =
-            |it: &&Node| lost != if kind.is_empty() { it.name.as_str() } else { it.site.as_str() };
+        let stays = |worker: &&Node| {
+            lost != if kind.is_empty() { worker.name.as_str() } else { worker.site.as_str() }
+        };
         let left: Vec<&Node> = workers.iter().copied().filter(stays).collect();
         if let Some(app) = left_over(context, &left).filter(|_| !left.is_empty()) {
             let message = format!(
@@ -80,9 +81,11 @@ fn place<'a>(
     apps.sort_by_key(|app| Reverse((app.memory_mib, app.cpu_millis)));
     for app in apps {
         for _ in 0..replicas(app) {
-            let fits = |it: &&mut (u32, u32)| it.0 >= app.memory_mib && it.1 >= app.cpu_millis;
-            let Some(worker) = free.iter_mut().filter(fits).max() else { return Some(app) };
-            *worker = (worker.0 - app.memory_mib, worker.1 - app.cpu_millis);
+            let fits = |(memory, cpu): &&mut (u32, u32)| {
+                app.memory_mib <= *memory && app.cpu_millis <= *cpu
+            };
+            let Some((memory, cpu)) = free.iter_mut().filter(fits).max() else { return Some(app) };
+            (*memory, *cpu) = (*memory - app.memory_mib, *cpu - app.cpu_millis);
         }
     }
     None

@@ -27,7 +27,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     }
     for app in apps.values() {
         let named = app.environment.values().flat_map(|it| references(it).unwrap_or_default());
-        for secret in named.filter(|it| it.kind == RefKind::Secret && !may_name(app, &it.name)) {
+        let secrets = named.filter(|reference| reference.kind == RefKind::Secret);
+        for secret in secrets.filter(|secret| !may_name(app, &secret.name)) {
             let of_supabase = secret.name.starts_with(supabase::PREFIX).then_some("Supabase");
             if let Some(owner) = owners.get(&secret.name).map(String::as_str).or(of_supabase) {
                 let hint =
@@ -60,17 +61,17 @@ fn of_platform(context: &Context<'_>) -> BTreeMap<String, String> {
     let without_apps = Context { fleet: &fleet, ..*context };
     for component in ALL {
         let Some(node) = fleet.running(component.name).next() else { continue };
-        let secrets = component.declare(&without_apps, node).secrets.into_iter();
-        owners.extend(secrets.map(|it| (it.name, format!("the component {}", component.name))));
+        for secret in component.declare(&without_apps, node).secrets {
+            owners.insert(secret.name, format!("the component {}", component.name));
+        }
     }
-    let buckets = context.fleet.buckets.values();
-    owners.extend(buckets.map(|it| (it.secret_name(), format!("the bucket {}", it.name))));
+    for bucket in context.fleet.buckets.values() {
+        owners.insert(bucket.secret_name(), format!("the bucket {}", bucket.name));
+    }
     for app in context.fleet.apps.values() {
-        let database =
-            app.database.iter().map(|it| (database_secret(it), format!("the database {it}")));
-        let cache =
-            app.cache.iter().map(|it| (valkey::cache_secret(it), format!("the cache of {it}")));
-        owners.extend(database.chain(cache));
+        let of_database = |name| (database_secret(name), format!("the database {name}"));
+        let of_cache = |name| (valkey::cache_secret(name), format!("the cache of {name}"));
+        owners.extend(app.database.iter().map(of_database).chain(app.cache.iter().map(of_cache)));
     }
     owners
 }

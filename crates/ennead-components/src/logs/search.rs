@@ -116,7 +116,7 @@ pub(super) fn curl() -> [&'static str; 9] {
 /// Returns the filter for a word such as `FIELD:VALUE`; `None` for plain text, such as a URL or `error: no space`.
 fn filter(word: &str) -> Option<String> {
     let (name, value) = word.split_once(':')?;
-    let is_name = |it: char| it.is_ascii_alphanumeric() || "_.-".contains(it);
+    let is_name = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
     let begins = name.starts_with(|it: char| it.is_ascii_alphabetic() || it == '_');
     if !begins || !name.chars().all(is_name) || value.is_empty() || value.starts_with([' ', ':']) {
         return None;

@@ -122,7 +122,7 @@ fn settings(context: &Context<'_>) -> Vec<Finding> {
     }
     let is_locale = |name: &str| {
         name.strip_suffix(".UTF-8")
-            .is_some_and(|it| it.chars().all(|c| c.is_ascii_alphabetic() || c == '_'))
+            .is_some_and(|language| language.chars().all(|c| c.is_ascii_alphabetic() || c == '_'))
     };
     if !options.locales.iter().all(|it| is_locale(it)) {
         refuse("locales".to_owned(), "needs names such as en_US.UTF-8");

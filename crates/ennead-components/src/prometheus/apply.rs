@@ -46,7 +46,8 @@ pub(super) async fn apply(
             component: NAME,
             what: format!("silences of Alertmanager: {error}"),
         })?;
-    let is_ours = |it: &&Silence| it.created_by == CREATED_BY && it.status.state != "expired";
+    let is_ours =
+        |silence: &&Silence| silence.created_by == CREATED_BY && silence.status.state != "expired";
     let ours: Vec<&Silence> = silences.iter().filter(is_ours).collect();
     let begin = now();
     let (end, changed): (Timestamp, Vec<Option<&str>>) = match verb {

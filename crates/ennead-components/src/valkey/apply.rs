@@ -133,7 +133,8 @@ impl<'a> Local<'a> {
     async fn primary_except(&self, except: Ipv4Addr) -> Option<Ipv4Addr> {
         let others = self.nodes.all.iter().filter(|it| **it != except);
         let seen = join_all(others.map(|it| self.inspect(*it))).await;
-        let leads = |it: &Seen| it.is_primary && it.replicas >= self.nodes.replicas_least;
+        let leads =
+            |instance: &Seen| instance.is_primary && instance.replicas >= self.nodes.replicas_least;
         seen.into_iter().flatten().find(leads).map(|it| it.address)
     }
 
@@ -147,7 +148,7 @@ impl<'a> Local<'a> {
         let state = String::from_utf8_lossy(&state);
         let known = state.lines().find_map(|line| line.strip_prefix("sentinel monitor cache "));
         let known = known.and_then(|line| line.split(' ').next()?.parse().ok());
-        let known = known.filter(|it| self.nodes.all.contains(it));
+        let known = known.filter(|address| self.nodes.all.contains(address));
         Ok(known.or(self.nodes.all.first().copied()).unwrap_or(self.nodes.own))
     }
 

@@ -136,11 +136,8 @@ fn peers(context: &Context<'_>, node: &Node) -> Vec<Peer> {
 fn other_prefixes(context: &Context<'_>, node: &Node) -> Vec<Prefix> {
     let others = context.fleet.nodes.values().filter(|other| other.site != node.site);
     let sites: BTreeSet<_> = others.map(|other| &other.site).collect();
-    sites
-        .into_iter()
-        .filter_map(|site| context.fleet.sites.get(site))
-        .map(|site| site.private_prefix)
-        .collect()
+    let known = sites.into_iter().filter_map(|site| context.fleet.sites.get(site));
+    known.map(|site| site.private_prefix).collect()
 }
 
 /// The unit sets the routes only when it starts or reloads.

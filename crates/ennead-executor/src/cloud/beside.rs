@@ -180,7 +180,7 @@ impl Scope<'_> {
 
     pub(super) async fn floating_ip(&self, name: &str) -> Result<FloatingIp, Cause> {
         let found = self.client.floating_ip_named(name).await?;
-        self.own("floating IP", name, found.as_ref().map(|it| (it.id, it.labels.clone())))?;
+        self.own("floating IP", name, found.as_ref().map(|ip| (ip.id, ip.labels.clone())))?;
         found.ok_or_else(|| Cause::Missing { kind: "floating IP", name: name.to_owned() })
     }
 

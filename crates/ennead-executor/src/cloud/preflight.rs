@@ -31,8 +31,9 @@ pub async fn preflight(
     let (fingerprints, allow_destroy) = (&BTreeMap::new(), &BTreeSet::new());
     let input = PlanInput { fleet, options, image, inventory, fingerprints, allow_destroy };
     let blocked = blocked_in_cloud(&input).into_iter();
-    let mut findings: Vec<Finding> =
-        blocked.map(|it| Finding::error("cloud-blocks", it.what, it.why).hint(it.hint)).collect();
+    let mut findings: Vec<Finding> = blocked
+        .map(|blocked| Finding::error("cloud-blocks", blocked.what, blocked.why).hint(blocked.hint))
+        .collect();
     findings.extend(before_buying(client, fleet, &inventory.cloud, resolvers).await?);
     Ok(findings)
 }
@@ -80,7 +81,9 @@ fn sold_out(fleet: &Fleet, new: &[&Node], types: &[ServerType]) -> Vec<Finding> 
             continue;
         }
         let is_enough = |other: &&ServerType| {
-            kind.is_none_or(|it| other.architecture == it.architecture && other.memory >= it.memory)
+            kind.is_none_or(|wanted| {
+                other.architecture == wanted.architecture && other.memory >= wanted.memory
+            })
         };
         let others = types.iter().filter(is_enough).filter(|other| in_stock(other, location));
         let others: Vec<&str> = others.map(|other| other.name.as_str()).collect();

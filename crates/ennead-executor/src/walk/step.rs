@@ -99,7 +99,8 @@ impl Walk<'_> {
             () = cut => None,
         };
         let (held_up, hint) = match ended {
-            Some(Some(result)) => return result.unwrap_or_else(|it| failed(it.error, it.hint)),
+            Some(Some(Ok(done))) => return done,
+            Some(Some(Err(failure))) => return failed(failure.error, failure.hint),
             Some(None) => {
                 let hint = "find out what blocks it, then run the same command again";
                 (format!(": timed out after {} s", step.deadline_s), hint)

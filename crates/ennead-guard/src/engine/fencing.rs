@@ -64,7 +64,8 @@ impl Guard {
 
     fn is_still_dead(&self, node: &NodeName, now_ms: u64) -> bool {
         let watched = self.settings.nodes.get(node);
-        watched.is_some_and(|it| matches!(self.decide(node, it, now_ms), Decision::Dead(_)))
+        watched
+            .is_some_and(|watched| matches!(self.decide(node, watched, now_ms), Decision::Dead(_)))
     }
 
     pub(super) fn ask_power_off(
@@ -224,8 +225,8 @@ impl Guard {
         };
         let timing = &self.settings.timing;
         let mut reactions = self.reactions.iter();
-        let revocation =
-            reactions.find_map(|it| it.revocation(&proof, holder.as_ref(), now_ms, timing));
+        let revocation = reactions
+            .find_map(|reaction| reaction.revocation(&proof, holder.as_ref(), now_ms, timing));
         match revocation {
             Some(Ok(order)) => {
                 let (pending, lease) = (self.ask(now_ms), order.lease_id());

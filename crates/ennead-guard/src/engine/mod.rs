@@ -239,7 +239,8 @@ impl Guard {
 
     fn verdict(&self, node: &NodeName, now_ms: u64) -> Verdict {
         let detector = self.state.detectors.get(node);
-        detector.map_or(Verdict::Unknown, |it| it.verdict(now_ms, &self.settings.timing))
+        detector
+            .map_or(Verdict::Unknown, |detector| detector.verdict(now_ms, &self.settings.timing))
     }
 
     fn reached(&self, now_ms: u64) -> BTreeSet<NodeName> {
@@ -320,7 +321,7 @@ impl Guard {
                 .state
                 .seen
                 .as_ref()
-                .and_then(|it| Some(it.leader.as_ref()?.member.clone())),
+                .and_then(|seen| Some(seen.leader.as_ref()?.member.clone())),
             heard_majority_ms: self.state.majority_ms.map(|at| now_ms.saturating_sub(at)),
             verdicts: others.map(|node| (node.clone(), self.verdict(node, now_ms))).collect(),
             held_back: self.held_back(now_ms),

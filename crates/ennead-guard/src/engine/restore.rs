@@ -40,10 +40,11 @@ impl Guard {
         }
         let leader = self.state.seen.as_ref().and_then(|seen| seen.leader.clone());
         let is_over = leader.as_ref().is_some_and(|it| it.member != intent.node);
-        let is_reborn =
-            leader.as_ref().is_some_and(|it| it.member == intent.node && it.lease != intent.lease);
+        let is_reborn = leader
+            .as_ref()
+            .is_some_and(|leader| leader.member == intent.node && leader.lease != intent.lease);
         if is_over {
-            out.extend(leader.map(|it| record(intent.node.clone(), What::TakenOver(it))));
+            out.extend(leader.map(|leader| record(intent.node.clone(), What::TakenOver(leader))));
         } else if now_ms.saturating_sub(since_ms) >= self.settings.timing.takeover_ms {
             out.push(record(intent.node.clone(), What::NoTakeover));
         } else if !is_reborn && self.verdict(&intent.node, now_ms) != Verdict::Alive {

@@ -207,7 +207,7 @@ impl Guard {
             },
         );
         // If this is the primary's own node, another guard fences. The leadership is renewed all the time.
-        found.retain(|it| !matches!(it, Refusal::OwnNode | Refusal::NotLeading));
+        found.retain(|refusal| !matches!(refusal, Refusal::OwnNode | Refusal::NotLeading));
         found
     }
 
@@ -218,7 +218,7 @@ impl Guard {
         let mut ballots = self.state.book.ballots(own, now_ms, vantages, timing).into_iter();
         let may_lead = |vantage: &NodeName| vantage != own && leaders.contains(vantage);
         matches!(self.state.phase, Phase::Watching)
-            && ballots.any(|it| it.in_majority && may_lead(&it.vantage))
+            && ballots.any(|ballot| ballot.in_majority && may_lead(&ballot.vantage))
     }
 
     /// Returns the result of all votes, including this guard's own.
@@ -262,7 +262,7 @@ impl Guard {
             lease: permitted.lease(),
             by: self.settings.own.clone(),
             // Another guard may have requested the power-off without recording it.
-            action: earlier.map(|it| it.action.unwrap_or(ActionId(0))),
+            action: earlier.map(|intent| intent.action.unwrap_or(ActionId(0))),
             was_off: earlier.is_some_and(|it| it.was_off),
         }
     }

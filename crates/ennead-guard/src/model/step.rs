@@ -81,7 +81,9 @@ impl World {
     fn add_faults(&self, steps: &mut Vec<Step>) {
         let runs_off = |world: &Self| {
             let mut actions = world.actions.iter();
-            actions.any(|it| !it.switches_on && it.state == ActionState::Running && !it.is_stuck)
+            actions.any(|action| {
+                !action.switches_on && action.state == ActionState::Running && !action.is_stuck
+            })
         };
         if runs_off(self) {
             steps.extend([Step::ActionFails, Step::ActionSticks, Step::ActionLies]);
@@ -192,8 +194,8 @@ impl World {
     }
 
     fn end_power_off(&mut self, change: impl Fn(&mut super::world::Action)) {
-        let running = |it: &&mut super::world::Action| {
-            !it.switches_on && it.state == ActionState::Running && !it.is_stuck
+        let running = |action: &&mut super::world::Action| {
+            !action.switches_on && action.state == ActionState::Running && !action.is_stuck
         };
         if let Some(action) = self.actions.iter_mut().find(running) {
             change(action);

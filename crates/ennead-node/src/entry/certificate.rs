@@ -119,8 +119,8 @@ impl Certificates {
             self.failures.clear();
         }
         stored.retain(|name, _| acme.names.contains(name));
-        self.life_left =
-            stored.iter().map(|(name, it)| (name.clone(), life_left(&it.pem))).collect();
+        let lives = stored.iter().map(|(name, stored)| (name.clone(), life_left(&stored.pem)));
+        self.life_left = lives.collect();
         let mut problems = Vec::new();
         for (name, stored) in &stored {
             if let Err(why) = install(acme, name, &stored.pem).await {
@@ -137,7 +137,7 @@ impl Certificates {
 
     /// Returns the names whose last order failed, with the reasons.
     pub(super) fn failed_orders(&self) -> BTreeMap<String, String> {
-        self.failures.iter().map(|(name, it)| (name.clone(), it.why.clone())).collect()
+        self.failures.iter().map(|(name, failure)| (name.clone(), failure.why.clone())).collect()
     }
 
     async fn order(&self, config: &Config, acme: &Acme, name: &str) -> Result<Stored, Failure> {
@@ -168,7 +168,7 @@ impl Certificates {
     async fn account(&self, acme: &Acme) -> Result<Account, String> {
         let known: Option<Value> = self.read(ACCOUNT_KEY).await?;
         // An account is valid only with one authority.
-        let known = known.filter(|it| it["directory"] == acme.directory.as_str());
+        let known = known.filter(|account| account["directory"] == acme.directory.as_str());
         let known = known.and_then(|it| serde_json::from_value(it).ok());
         let (account, new) = acme::account(acme, known).await.map_err(|error| chain(&error))?;
         if let Some(new) = new {

@@ -42,7 +42,7 @@ impl Election {
             otherwise: vec![Part::Range(Keys::One(KEY.into()))],
         };
         let answer = self.etcd.txn(&txn).await?;
-        let held = answer.one(0).ok().flatten().is_some_and(|it| it.lease.0 == lease.0);
+        let held = answer.one(0).ok().flatten().is_some_and(|key| key.lease.0 == lease.0);
         Ok(answer.succeeded || held)
     }
 

@@ -71,7 +71,7 @@ impl Records {
         if wanted == now {
             return Ok(());
         }
-        let value = |it: &Ipv4Addr| ResourceRecord { value: it.to_string(), ..Default::default() };
+        let value = |ip: &Ipv4Addr| ResourceRecord { value: ip.to_string(), ..Default::default() };
         let records: Vec<ResourceRecord> = wanted.iter().map(value).collect();
         client.change_records(zone.id, (name, "A"), Change::Set, &records).await?;
         tracing::info!(name = %record.name, ?now, ?wanted, "changed the DNS record");
@@ -82,7 +82,8 @@ impl Records {
 /// Returns the floating IPs whose holders are out of use for planned work.
 async fn held_out_of_use(client: &Client) -> Result<BTreeSet<Ipv4Addr>, CloudError> {
     let out_of_use = client.servers(LABEL_MAINTENANCE).await?;
-    let is_held = |address: &&FloatingIp| out_of_use.iter().any(|it| Some(it.id) == address.server);
+    let is_held =
+        |address: &&FloatingIp| out_of_use.iter().any(|server| Some(server.id) == address.server);
     let all = client.floating_ips("").await?;
     Ok(all.iter().filter(is_held).filter_map(|address| address.ip.parse().ok()).collect())
 }

@@ -71,7 +71,7 @@ impl Status {
     pub fn read(path: &Utf8Path, now: Timestamp) -> Result<Self, StatusError> {
         let text = files::read_text(path)?.unwrap_or_default();
         let status: Option<Self> = serde_json::from_str(&text).ok();
-        let is_new = |it: &Self| (now.as_second() - it.at.as_second()).abs() <= AGE_MAX_S;
+        let is_new = |status: &Self| (now.as_second() - status.at.as_second()).abs() <= AGE_MAX_S;
         status.filter(is_new).ok_or_else(|| StatusError::Silent { path: path.to_string() })
     }
 
@@ -80,7 +80,8 @@ impl Status {
     /// # Errors
     /// [`StatusError::Troubled`] if a task has failed for too long.
     pub fn require_health(&self) -> Result<(), StatusError> {
-        let lasts = |it: &&Failure| self.at.as_second() - it.since.as_second() > FAILURE_MAX_S;
+        let lasts =
+            |failure: &&Failure| self.at.as_second() - failure.since.as_second() > FAILURE_MAX_S;
         let lasting = self.failures.values().filter(lasts).map(|it| it.why.as_str());
         let reasons: Vec<&str> = lasting.collect();
         if reasons.is_empty() { Ok(()) } else { Err(StatusError::Troubled(reasons.join("; "))) }

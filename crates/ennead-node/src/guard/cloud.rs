@@ -149,7 +149,7 @@ impl Cloud {
             // Only the cloud's own answers have a correlation id; an error page from a proxy has none.
             Err(CloudError::NotFound { at, .. }) if at.correlation.is_some() => {
                 // A new server with the same name may have replaced it, and may be running.
-                let name = self.servers.iter().find(|it| it.0 == server).map(|it| &it.1);
+                let name = self.servers.iter().find(|(id, _)| *id == server).map(|(_, name)| name);
                 let is_replaced = async {
                     match name {
                         Some(name) => !matches!(client.server_named(name.as_str()).await, Ok(None)),
@@ -170,7 +170,7 @@ impl Cloud {
     /// Returns whether the token can see another server of the platform. To a token from another project, all of them
     /// would seem to be deleted.
     async fn sees_another(&self, client: &Client, missing: ServerId) -> bool {
-        for (other, _) in self.servers.iter().filter(|it| it.0 != missing) {
+        for (other, _) in self.servers.iter().filter(|(id, _)| *id != missing) {
             if client.server(other.0).await.is_ok_and(|seen| seen.id == other.0) {
                 return true;
             }

@@ -122,7 +122,7 @@ fn is_living_kernel(error: &reqwest::Error) -> bool {
         }
         // `source` of an I/O error skips the error that it wraps, and returns the source of that error.
         let wrapped = io.and_then(std::io::Error::get_ref);
-        cause = wrapped.map(|it| it as &(dyn Error + 'static)).or_else(|| error.source());
+        cause = wrapped.map(|inner| inner as &(dyn Error + 'static)).or_else(|| error.source());
     }
     false
 }

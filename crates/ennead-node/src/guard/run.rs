@@ -142,7 +142,8 @@ async fn listen(config: &Config) -> Result<UdpSocket, GuardError> {
 
 fn guard(config: &Config) -> Guard {
     let mut sites = config.vantages.clone();
-    sites.extend(config.databases.iter().map(|(node, it)| (node.clone(), it.site.clone())));
+    let databases = config.databases.iter();
+    sites.extend(databases.map(|(node, database)| (node.clone(), database.site.clone())));
     let domains = domains(&sites);
     let mut nodes = BTreeMap::new();
     for (node, database) in &config.databases {

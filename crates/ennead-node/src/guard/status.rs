@@ -88,7 +88,7 @@ struct Written {
 pub fn read(path: &Utf8Path, now: Timestamp) -> Result<(String, bool), HostError> {
     let text = files::read_text(path)?.unwrap_or_default();
     let status: Option<Written> = serde_json::from_str(&text).ok();
-    let is_new = |it: Written| (now.as_second() - it.at.as_second()).abs() <= AGE_MAX_S;
+    let is_new = |written: Written| (now.as_second() - written.at.as_second()).abs() <= AGE_MAX_S;
     Ok((text, status.is_some_and(is_new)))
 }
 

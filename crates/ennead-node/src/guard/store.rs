@@ -138,7 +138,8 @@ impl Store {
         let put = Part::Put { key: self.keys.intent(), value, lease: None };
         match writing {
             Writing::Act { acts } => {
-                let Some(compare) = latest.and_then(|it| self.may_begin(intent, acts, it)) else {
+                let Some(compare) = latest.and_then(|latest| self.may_begin(intent, acts, latest))
+                else {
                     return Written::No;
                 };
                 self.begin(compare, put, id).await
@@ -150,7 +151,7 @@ impl Store {
     /// Returns the comparisons for the record of a new attempt; `None` if one of them already fails.
     fn may_begin(&self, intent: &Intent, acts: u32, latest: &Reading) -> Option<Vec<Compare>> {
         let open = latest.seen.intent.as_ref();
-        let is_later = open.is_none_or(|it| it.node == intent.node && it.id < intent.id);
+        let is_later = open.is_none_or(|open| open.node == intent.node && open.id < intent.id);
         (latest.seen.acts == acts && is_later).then(|| {
             vec![
                 Compare::CreatedAt(self.keys.leader(), intent.id.term.0),

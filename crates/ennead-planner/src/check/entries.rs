@@ -124,8 +124,8 @@ mod tests {
         let findings = check_spec(&parsed.spec.unwrap(), &Places::default());
         let ours =
             ["entry-single-holder", "entry-no-name", "entry-gap", "name-too-long", "name-taken"];
-        let ours = findings.iter().filter(|it| ours.contains(&it.code.as_str()));
-        ours.map(|it| format!("{}: {}", it.severity, it.message)).collect()
+        let ours = findings.iter().filter(|finding| ours.contains(&finding.code.as_str()));
+        ours.map(|finding| format!("{}: {}", finding.severity, finding.message)).collect()
     }
 
     #[test]
@@ -151,7 +151,7 @@ mod tests {
         {
             let found = messages(&format!("{entry}{rest}\n"));
             assert!(
-                found.iter().any(|it| it.contains(&format!("public has {cause}"))),
+                found.iter().any(|finding| finding.contains(&format!("public has {cause}"))),
                 "{found:?}"
             );
         }
@@ -164,7 +164,7 @@ mod tests {
             let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
             let findings = check_spec(&spec, &Places::default()).into_iter();
             let ours = findings.filter(|it| it.place.starts_with("routes."));
-            ours.map(|it| format!("{} {}", it.code, it.place)).collect::<Vec<_>>()
+            ours.map(|finding| format!("{} {}", finding.code, finding.place)).collect::<Vec<_>>()
         };
         let all = "[routes.all]\nhost = \"*.example.com\"\nredirect = \"www.example.com\"\n";
         assert_eq!(places(all), ["redirect-loop routes.all.redirect"]);

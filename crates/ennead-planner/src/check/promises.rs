@@ -18,9 +18,9 @@ pub(super) fn check_promises(context: &Context<'_>, promises: &[Promise]) -> Vec
     };
     let broken = promises.iter().map(|promise| judge(&layout, promise)).filter(|it| !it.kept);
     broken
-        .map(|it| {
-            let message = format!("{} is not kept: {}", it.promise, it.counterexample);
-            let hint = match it.preset {
+        .map(|judged| {
+            let message = format!("{} is not kept: {}", judged.promise, judged.counterexample);
+            let hint = match judged.preset {
                 Some(preset) => {
                     format!("`ennead init --preset {preset}` writes a layout that keeps it")
                 }

@@ -68,6 +68,8 @@ fn at(cloud: &Cloud, fleet: &Fleet, catalogue: &Catalogue) -> Option<Elsewhere> 
 }
 
 fn cheapest<'a>(cloud: &'a Cloud, node: &Node) -> Option<&'a Server> {
-    let fits = |it: &&Server| it.cores >= node.cores && it.memory_gb << 30 >= node.memory_bytes;
+    let fits = |server: &&Server| {
+        server.cores >= node.cores && server.memory_gb << 30 >= node.memory_bytes
+    };
     cloud.servers.iter().filter(fits).min_by_key(|it| it.monthly)
 }

@@ -58,7 +58,8 @@ fn ports<'a>(context: &Context<'a>, node: &Node) -> Ports<'a> {
     for opening in openings(context, node).into_iter().filter(connectable) {
         let port = &opening.port;
         let (sources, purpose) = ports.entry((port.protocol, port.number)).or_default();
-        let admitted = context.fleet.nodes.values().filter(|it| admits(context, &port.peers, it));
+        let admitted =
+            context.fleet.nodes.values().filter(|peer| admits(context, &port.peers, peer));
         sources.extend(admitted.map(|it| &it.name));
         let separator = if purpose.is_empty() { "" } else { ", " };
         purpose.extend([separator, opening.component, ": ", port.purpose.as_str()]);

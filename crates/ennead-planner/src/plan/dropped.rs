@@ -59,8 +59,8 @@ pub(super) fn plan_dropped(
         let loss = loss(components, facts);
         let allowed = input.allow_destroy.contains(name.as_str());
         let mut waiting: Vec<StepId> = attachments(server, &wanted);
-        let volumes =
-            input.inventory.cloud.volumes.iter().filter(|(_, it)| it.server == Some(server.id));
+        let volumes = input.inventory.cloud.volumes.iter();
+        let volumes = volumes.filter(|(_, volume)| volume.server == Some(server.id));
         waiting.extend(
             volumes.map(|(name, _)| StepId(format!("{}/attach", object_id("volume", name)))),
         );
@@ -155,13 +155,9 @@ fn gates(
     let quorums = nodes.exclusive.intersection(&nodes.established).filter(may_run);
     let mut gates = Vec::new();
     for component in quorums.filter_map(|name| find(components, name)) {
-        let staying: BTreeSet<&NodeName> = context
-            .fleet
-            .nodes
-            .values()
-            .filter(|node| after_converging || nodes.may_be_member(component.name, &node.name))
-            .map(|node| &node.name)
-            .collect();
+        let stays =
+            |node: &&NodeName| after_converging || nodes.may_be_member(component.name, node);
+        let staying: BTreeSet<&NodeName> = context.fleet.nodes.keys().filter(stays).collect();
         for node in context.fleet.running(component.name) {
             if let Some(condition) = component.declare(context, node).health
                 && staying.contains(&node.name)

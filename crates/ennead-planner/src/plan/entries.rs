@@ -154,8 +154,8 @@ fn plan_volume(input: &PlanInput<'_>, volume: &Volume, part: &mut CloudPart) {
     if let Some(facts) = input.inventory.cloud.volumes.get(&name) {
         let server = input.inventory.cloud.servers.get(node.name.as_str());
         // A server that is about to be deleted lets go of the volume.
-        let is_deleted = |(name, it): (&String, &ServerFacts)| {
-            Some(it.id) == facts.server
+        let is_deleted = |(name, server): (&String, &ServerFacts)| {
+            Some(server.id) == facts.server
                 && *name != node.name.as_str()
                 && input.allow_destroy.contains(name.as_str())
         };

@@ -22,9 +22,10 @@ pub(super) fn leaving(
     let mut leaving = BTreeSet::new();
     for node in fleet.nodes.values() {
         let Some(Known::Known(facts)) = inventory.nodes.get(&node.name) else { continue };
-        let seen = components.iter().filter(|it| facts.components.contains_key(it.name));
+        let seen =
+            components.iter().filter(|component| facts.components.contains_key(component.name));
         let surplus = seen.filter(|it| !runs_on(it, &context, node));
-        leaving.extend(surplus.map(|it| (it.name, node.name.clone())));
+        leaving.extend(surplus.map(|component| (component.name, node.name.clone())));
     }
     leaving
 }
@@ -61,7 +62,8 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
     let mut steps = Steps::new(input, &fleet);
     "the spec no longer lists every component that runs there".clone_into(&mut steps.why);
     // Load balancers find the primary through its pooler, which goes before it.
-    for node in fleet.nodes.values().filter(|it| leaving.contains(&("postgres", it.name.clone()))) {
+    let loses_postgres = |node: &&Node| leaving.contains(&("postgres", node.name.clone()));
+    for node in fleet.nodes.values().filter(loses_postgres) {
         if steps.leads("postgres", node) {
             steps.hand_over_primary(node);
         }

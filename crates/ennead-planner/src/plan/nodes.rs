@@ -57,13 +57,11 @@ impl Need {
         if node.is_some_and(|node| runs_on(self.component, &context, node)) {
             return true;
         }
-        let is_lost = |it: &Ref| it.kind == RefKind::Cert && !spec.fingerprints.contains_key(it);
-        let label = spec
-            .inventory
-            .cloud
-            .servers
-            .get(self.order.node.as_str())
-            .and_then(ServerFacts::maintenance);
+        let is_lost = |reference: &Ref| {
+            reference.kind == RefKind::Cert && !spec.fingerprints.contains_key(reference)
+        };
+        let server = spec.inventory.cloud.servers.get(self.order.node.as_str());
+        let label = server.and_then(ServerFacts::maintenance);
         // Its remaining components would be set up as if the removed ones had never been there.
         let is_half_gone = label == Some(RETIREMENT) && has_a_role(self.component.name);
         (node.is_some() || !is_half_gone && (self.leads || self.standing == Standing::Working))

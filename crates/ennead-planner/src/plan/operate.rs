@@ -68,7 +68,7 @@ pub(super) fn as_it_is(input: &PlanInput<'_>, components: &[&'static Component])
     fleet.maintenance = fleet.nodes.keys().filter(out).cloned().collect();
     for node in fleet.nodes.values_mut() {
         let server = inventory.cloud.servers.get(node.name.as_str());
-        let now = server.and_then(|it| Catalogue::embedded().server_type(&it.server_type));
+        let now = server.and_then(|server| Catalogue::embedded().server_type(&server.server_type));
         node.memory_bytes =
             now.map_or(u64::MAX, CatalogueServerType::memory_bytes).min(node.memory_bytes);
     }
@@ -308,8 +308,9 @@ impl<'a> Steps<'a> {
     /// Returns whether another load balancer in the site can take over the site's floating IP.
     fn shares_address(&self, node: &Node) -> bool {
         let mut others = self.context.fleet.running("keepalived");
-        let is_other = |it: &Node| it.site == node.site && it.name != node.name;
-        self.has("keepalived", node) && others.any(|it| is_other(it) && self.answers(&it.name))
+        let is_other = |other: &Node| other.site == node.site && other.name != node.name;
+        self.has("keepalived", node)
+            && others.any(|other| is_other(other) && self.answers(&other.name))
     }
 
     pub(super) fn drain(&mut self, node: &Node) {
@@ -414,15 +415,19 @@ impl<'a> Steps<'a> {
     /// other worker is missing.
     fn refuse_without_partners(&mut self, node: &Node) {
         let (fleet, inventory) = (self.context.fleet, self.input.inventory);
-        let is_in_use = |it: &Node| {
-            self.answers(&it.name) && operation(inventory, &it.name) != Some(MAINTENANCE)
+        let is_in_use = |other: &Node| {
+            self.answers(&other.name) && operation(inventory, &other.name) != Some(MAINTENANCE)
         };
-        let has_worker = fleet.running("kubelet").any(|it| it.name != node.name && is_in_use(it));
+        let has_worker =
+            fleet.running("kubelet").any(|worker| worker.name != node.name && is_in_use(worker));
         let components = components_of(&self.context, node);
         let members = components.iter().filter(|it| it.name != "kubelet" || !has_worker);
-        let members = members.flat_map(|it| it.gates(&self.context, node)).map(|(name, _)| name);
-        let balancers = fleet.running("keepalived").filter(|it| {
-            node.components.contains("keepalived") && it.site == node.site && it.name != node.name
+        let gates = members.flat_map(|component| component.gates(&self.context, node));
+        let members = gates.map(|(name, _)| name);
+        let balancers = fleet.running("keepalived").filter(|other| {
+            node.components.contains("keepalived")
+                && other.site == node.site
+                && other.name != node.name
         });
         let partners: BTreeSet<NodeName> =
             members.chain(balancers.map(|it| it.name.clone())).collect();
@@ -469,18 +474,13 @@ impl<'a> Steps<'a> {
     }
 
     pub(super) fn answers(&self, node: &NodeName) -> bool {
-        matches!(self.input.inventory.nodes.get(node), Some(Known::Known(_)))
+        self.input.inventory.answers(node)
     }
 
     /// Returns a node that answers and runs a component; `node` itself only if there is no other.
     fn host_of(&self, component: &str, node: &Node) -> Option<NodeName> {
-        let hosts: BTreeSet<(bool, &NodeName)> = self
-            .context
-            .fleet
-            .running(component)
-            .filter(|host| self.has(component, host))
-            .map(|host| (host.name == node.name, &host.name))
-            .collect();
+        let hosts = self.context.fleet.running(component).filter(|host| self.has(component, host));
+        let hosts: BTreeSet<_> = hosts.map(|host| (host.name == node.name, &host.name)).collect();
         hosts.first().map(|(_, name)| (*name).clone())
     }
 
@@ -499,13 +499,14 @@ impl<'a> Steps<'a> {
     pub(super) fn partners_are_healthy(&self, node: &Node, components: &[&Component]) -> Vec<Gate> {
         let why = format!("the others work before {} goes", node.name);
         let gate = |other: &Node| {
-            let is_shared =
-                |it: &&&Component| [node, other].iter().all(|on| on.components.contains(it.name));
-            let shared = components
-                .iter()
-                .filter(is_shared)
-                .filter(|it| !it.everywhere(&self.context) && self.counts(it.name, &other.name));
-            let of = shared.filter_map(|it| it.declare(&self.context, other).health).collect();
+            let is_shared = |component: &&&Component| {
+                [node, other].iter().all(|on| on.components.contains(component.name))
+            };
+            let shared = components.iter().filter(is_shared).filter(|component| {
+                !component.everywhere(&self.context) && self.counts(component.name, &other.name)
+            });
+            let declared = shared.map(|component| component.declare(&self.context, other));
+            let of = declared.filter_map(|declaration| declaration.health).collect();
             Gate { node: other.name.clone(), condition: Condition::All { of }, why: why.clone() }
         };
         self.context.fleet.nodes.values().filter(|it| it.name != node.name).map(gate).collect()
@@ -523,6 +524,7 @@ impl<'a> Steps<'a> {
 
 fn health(context: &Context<'_>, node: &Node) -> Condition {
     let components = components_of(context, node);
-    let of = components.iter().filter_map(|it| it.declare(context, node).health).collect();
+    let of =
+        components.iter().filter_map(|component| component.declare(context, node).health).collect();
     Condition::All { of }
 }

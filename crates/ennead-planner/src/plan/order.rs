@@ -131,11 +131,8 @@ impl Arrangement<'_> {
         }
         let mut chain: Vec<&Need> = needs.iter().filter(|need| !is_broken(need)).copied().collect();
         chain.sort_by_key(|need| (need.standing != Standing::Absent, need.leads));
-        let mut not_yet: BTreeSet<&NodeName> = chain
-            .iter()
-            .filter(|need| need.standing == Standing::Absent)
-            .map(|need| &need.order.node)
-            .collect();
+        let absent = chain.iter().filter(|need| need.standing == Standing::Absent);
+        let mut not_yet: BTreeSet<&NodeName> = absent.map(|need| &need.order.node).collect();
         for need in chain {
             not_yet.remove(&need.order.node);
             let step = self.step(need, previous, self.gates(need, &not_yet));

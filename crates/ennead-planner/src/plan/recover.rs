@@ -94,8 +94,9 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
 pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let fleet = as_it_is(input, ALL);
     let mut steps = Steps::new(input, &fleet);
-    let primary =
-        fleet.running("postgres").find(|it| steps.answers(&it.name) && steps.leads("postgres", it));
+    let primary = fleet
+        .running("postgres")
+        .find(|node| steps.answers(&node.name) && steps.leads("postgres", node));
     if let Some(primary) = primary {
         if primary.name != *node {
             refuse(&mut steps, primary.name.as_str(), "it is the primary", "see `ennead status`");
@@ -173,7 +174,7 @@ fn survivor<'a>(
     node: &NodeName,
 ) -> Option<&'a Node> {
     let fleet = steps.context.fleet;
-    let found = fleet.running(component).find(|it| it.name == *node && steps.answers(node));
+    let found = fleet.running(component).find(|other| other.name == *node && steps.answers(node));
     if found.is_none() {
         let why = format!("no {component} answers there");
         refuse(steps, node.as_str(), &why, "see `ennead status`");

@@ -130,8 +130,8 @@ pub(super) fn heir<'a>(input: &PlanInput<'a>, server: &ServerFacts) -> Option<&'
     let (fleet, cloud) = (input.fleet, &input.inventory.cloud);
     let has_volume = |node: &Node| {
         let volumes = fleet.volumes.values().filter(|volume| volume.node == node.name);
-        let mut volumes =
-            volumes.filter_map(|it| cloud.volumes.get(&volume_name(&fleet.platform, &it.name)));
+        let mut volumes = volumes
+            .filter_map(|volume| cloud.volumes.get(&volume_name(&fleet.platform, &volume.name)));
         volumes.any(|volume| volume.server == Some(server.id))
     };
     let has_address = |node: &Node| server.private_ips.values().any(|it| *it == node.address);
@@ -194,12 +194,13 @@ pub(super) fn retire_plan(
 /// Says what pauses because a node goes before its successor comes, and refuses if the database would be lost.
 fn why_first(steps: &mut Steps<'_>, node: &Node, price: &str) -> String {
     let fleet = steps.context.fleet;
-    let is_only = |it: &&&Component| {
+    let is_only = |component: &&&Component| {
         let peers = |other: &&Node| {
             other.name != node.name
-                && (it.name != "backup" || !other.components.contains("postgres"))
+                && (component.name != "backup" || !other.components.contains("postgres"))
         };
-        node.components.contains(it.name) && fleet.running(it.name).find(peers).is_none()
+        node.components.contains(component.name)
+            && fleet.running(component.name).find(peers).is_none()
     };
     let mut why = format!("it goes before its successor comes, and {price}");
     for component in ALL.iter().filter(is_only) {

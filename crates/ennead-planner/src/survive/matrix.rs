@@ -54,14 +54,15 @@ pub fn matrix(layout: &Layout) -> Matrix {
     }
     let base = SERVICES.into_iter().enumerate().map(|(at, name)| {
         let promised = matches!(at, 1 | 3);
-        row(layout, name, promised, kinds.iter().filter_map(|it| it.verdicts().get(at).copied()))
+        let verdicts = kinds.iter().filter_map(|kind| kind.verdicts().get(at).copied());
+        row(layout, name, promised, verdicts)
     });
     let others = layout.services.iter().enumerate().map(|(at, service)| {
-        let verdicts = kinds.iter().filter_map(|it| it.services.get(at).copied());
+        let verdicts = kinds.iter().filter_map(|kind| kind.services.get(at).copied());
         row(layout, &service.name, service.promised, verdicts)
     });
     let entries = layout.entries.iter().enumerate().map(|(at, entry)| {
-        let verdicts = kinds.iter().filter_map(|it| it.entries.get(at).copied());
+        let verdicts = kinds.iter().filter_map(|kind| kind.entries.get(at).copied());
         row(layout, &entry.name, true, verdicts)
     });
     Matrix { columns, rows: base.chain(entries).chain(others).collect() }

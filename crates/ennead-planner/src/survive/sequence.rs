@@ -33,11 +33,8 @@ impl Event {
 /// settles after each event.
 #[must_use]
 pub fn follow(layout: &Layout, events: &[Event]) -> Vec<Outcomes> {
-    let mut databases: BTreeSet<Database> = layout
-        .members
-        .iter()
-        .map(|primary| Database { primary, set: layout.members, running: true })
-        .collect();
+    let led_by = |primary| Database { primary, set: layout.members, running: true };
+    let mut databases: BTreeSet<Database> = layout.members.iter().map(led_by).collect();
     let mut alive = layout.all;
     let mut after = Vec::new();
     for event in events {

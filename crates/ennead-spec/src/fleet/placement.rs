@@ -40,5 +40,6 @@ pub(crate) fn place_components(
 fn everywhere(fleet: &Fleet, options: &Options) -> Vec<ComponentName> {
     let context = Context::new(fleet, options);
     let is_everywhere = |component: &&&Component| component.everywhere(&context);
-    ALL.iter().filter(is_everywhere).filter_map(|it| ComponentName::new(it.name).ok()).collect()
+    let components = ALL.iter().filter(is_everywhere);
+    components.filter_map(|component| ComponentName::new(component.name).ok()).collect()
 }

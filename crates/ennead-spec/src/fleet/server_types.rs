@@ -19,12 +19,8 @@ pub(super) fn find_server_type<'c>(
 ) -> Option<&'c CatalogueServerType> {
     let place = entry.place("server_type");
     let Some(server_type) = catalogue.server_type(name) else {
-        let names: Vec<&str> = catalogue
-            .server_types
-            .iter()
-            .filter(|known| known.architecture == ARCHITECTURE)
-            .map(|known| known.name.as_str())
-            .collect();
+        let usable = catalogue.server_types.iter().filter(|it| it.architecture == ARCHITECTURE);
+        let names: Vec<&str> = usable.map(|known| known.name.as_str()).collect();
         let shown: String = name.chars().take(80).collect();
         let message = format!("the server type {shown:?} is not known");
         let near = did_you_mean(name, "server types", names.iter().copied());

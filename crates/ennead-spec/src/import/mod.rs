@@ -118,7 +118,7 @@ pub fn procfile(
             line.split_once(':').ok_or(format!("line {} is not NAME: COMMAND", at + 1))?;
         processes.push((slug(name), command.trim()));
     }
-    let release = processes.iter().position(|it| it.0 == "release");
+    let release = processes.iter().position(|(name, _)| *name == "release");
     let mut release = release.map(|at| processes.remove(at).1);
     let mut imported = Imported::default();
     for (name, command) in processes {

@@ -41,7 +41,7 @@ pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>) {
         (include_str!("functions.toml"), !settings.functions.is_empty()),
     ];
     let text: String =
-        parts.iter().filter(|(_, is_wanted)| *is_wanted).map(|part| part.0).collect();
+        parts.iter().filter(|(_, is_wanted)| *is_wanted).map(|(text, _)| *text).collect();
     let database = format!(
         "db.{platform}.internal:{DIRECT_PORT}/{DATABASE}?sslmode=verify-full&sslrootcert={CA_PATH}"
     );
@@ -115,11 +115,8 @@ fn take_over(added: &mut Table, spec: &Table, settings: &Settings, folder: &Utf8
 }
 
 fn name_the_rest(settings: &Settings, folder: &Utf8Path) -> Option<Finding> {
-    let names: Vec<String> = settings
-        .left
-        .iter()
-        .map(|name| format!("{:.100}", name.escape_debug().to_string()))
-        .collect();
+    let shown = |name: &String| format!("{:.100}", name.escape_debug().to_string());
+    let names: Vec<String> = settings.left.iter().map(shown).collect();
     let message =
         format!("not taken over from {}: {}", folder.join("config.toml"), names.join(", "));
     let hint = "see docs/guide/supabase.md#settings";

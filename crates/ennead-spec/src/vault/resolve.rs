@@ -21,9 +21,10 @@ impl Vault {
     pub(super) fn value(&self, kind: RefKind, name: &str) -> Option<Cow<'_, str>> {
         let value = match kind {
             RefKind::Secret => self.secrets.get(name).map(|secret| secret.value.expose()),
-            RefKind::OtherSecret => {
-                self.secrets.get(name).map(|it| it.other.as_ref().unwrap_or(&it.value).expose())
-            }
+            RefKind::OtherSecret => self
+                .secrets
+                .get(name)
+                .map(|password| password.other.as_ref().unwrap_or(&password.value).expose()),
             RefKind::Scram => return self.scram(name).map(Cow::Owned),
             RefKind::SupabaseKey => return self.supabase_key(name).map(Cow::Owned),
             RefKind::Ca if name == "etcd" => return self.bundle(|it| &it.for_etcd).map(Cow::Owned),

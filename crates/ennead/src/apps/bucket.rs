@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ennead_components::leaf::CA_PATH;
 use ennead_host::{Command, Host, clock, one_line};
-use ennead_model::{App, Bucket, Ref, RefKind, RefResolver as _, sha256_hex};
+use ennead_model::{App, Bucket, sha256_hex};
 
 use super::cluster::Cluster;
 use crate::error::{CommandError, OrExit as _};
@@ -25,8 +25,7 @@ pub(crate) async fn try_all(
 ) -> Result<(), CommandError> {
     let names: BTreeSet<_> = apps.iter().filter_map(|app| app.bucket.as_ref()).collect();
     for bucket in names.into_iter().filter_map(|name| session.spec().fleet.buckets.get(name)) {
-        let secret = session.vault().resolve(&Ref::new(RefKind::Secret, bucket.secret_name()));
-        let secret = secret.or_exit(Exit::Internal)?;
+        let secret = session.secret(&bucket.secret_name())?;
         say_with_time(&format!("bucket {}: writing, reading and deleting an object", bucket.name));
         try_one(cluster.host.as_ref(), bucket, &secret).await?;
     }

@@ -75,7 +75,7 @@ pub(crate) async fn one(
     if_unchanged: IfUnchanged,
 ) -> Result<(), CommandError> {
     if let Some(name) = &app.database {
-        let password = secret(session, &apps::database_secret(name))?;
+        let password = session.secret(&apps::database_secret(name))?;
         let primary = database::primary(session).await?;
         refuse_unfinished(session, &primary, name).await?;
         database::ensure(session, &primary, name, &password, OldPassword::Keep).await?;
@@ -86,16 +86,12 @@ pub(crate) async fn one(
     settings.store(cluster).await
 }
 
-fn secret(session: &Session, name: &str) -> Result<String, CommandError> {
-    session.vault().resolve(&Ref::new(RefKind::Secret, name)).or_exit(Exit::Internal)
-}
-
 fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     let context = session.spec().context();
     let own =
-        app.secrets.iter().map(|name| Ok((name.clone(), secret(session, &app.secret_name(name))?)));
+        app.secrets.iter().map(|name| Ok((name.clone(), session.secret(&app.secret_name(name))?)));
     let mut secrets: BTreeMap<_, _> = own.collect::<Result<_, CommandError>>()?;
-    let of_vault = |name: &str| secret(session, name).unwrap_or_default();
+    let of_vault = |name: &str| session.secret(name).unwrap_or_default();
     for (name, value) in apps::platform_variables(&context, app, of_vault) {
         secrets.entry(name).or_insert(value);
     }

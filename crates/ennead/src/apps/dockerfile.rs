@@ -30,8 +30,8 @@ pub(super) fn bases(text: &str, arguments: &BTreeMap<String, String>) -> BTreeSe
             _ => Vec::new(),
         };
         let named = named.into_iter().map(|name| expand(name, &values));
-        bases.extend(named.filter(|it| {
-            !stages.contains(it) && it.parse::<u32>().is_err() && !it.starts_with('-')
+        bases.extend(named.filter(|image| {
+            !stages.contains(image) && image.parse::<u32>().is_err() && !image.starts_with('-')
         }));
         if keyword == "FROM" {
             stages.extend(words.get(2).map(|&stage| stage.to_owned()));

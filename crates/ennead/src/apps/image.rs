@@ -234,7 +234,7 @@ fn follow_links(
 /// Returns whether this machine trusts additional certificate authorities, for example that of a company's proxy.
 fn has_own_authorities() -> bool {
     let folders = ["/usr/local/share/ca-certificates", "/etc/pki/ca-trust/source/anchors"];
-    folders.iter().any(|it| files::list(Utf8Path::new(it)).is_ok_and(|files| !files.is_empty()))
+    folders.into_iter().flat_map(|folder| files::list(folder.into())).any(|files| !files.is_empty())
 }
 
 /// Returns an instruction that makes a stage's build steps trust this machine's certificate authorities. The image
@@ -263,7 +263,7 @@ fn matching(folder: &Utf8Path, pattern: &str) -> Vec<String> {
         real.is_some_and(|(parent, folder)| parent.starts_with(folder))
     };
     let found = found.into_iter().flatten().flatten().filter(is_inside);
-    found.filter_map(|it| Some(it.strip_prefix(folder).ok()?.to_str()?.to_owned())).collect()
+    found.filter_map(|path| Some(path.strip_prefix(folder).ok()?.to_str()?.to_owned())).collect()
 }
 
 /// Configures buildah to resolve names such as `nginx` like Docker, unless this machine is configured differently.

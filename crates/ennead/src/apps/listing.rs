@@ -46,10 +46,8 @@ pub(crate) fn listed(app: &App, seen: &Objects, traffic: Option<&Traffic>) -> Li
     let cron_job = seen.cron_jobs.iter().find(|it| it.metadata.app() == name);
     let last_success = cron_job.and_then(|it| it.status.last_successful_time.as_ref());
     // Evicted and finished pods are still listed.
-    let pods = seen
-        .pods
-        .iter()
-        .filter(|pod| pod.metadata.app() == name && pod.status.phase == Phase::Running);
+    let running = seen.pods.iter().filter(|pod| pod.status.phase == Phase::Running);
+    let pods = running.filter(|pod| pod.metadata.app() == name);
     Listed {
         app: name.to_owned(),
         version: deployment.or(cron_job).and_then(Workload::version).cloned(),
@@ -68,30 +66,28 @@ pub(crate) fn unknown(spec: &Spec, seen: &Objects) -> Vec<String> {
     // Objects that do not belong to ennead may have the same label.
     let ours = seen.deployments.iter().chain(&seen.cron_jobs).filter(|it| it.version().is_some());
     let names: BTreeSet<&str> = ours.map(|it| it.metadata.app()).collect();
-    names
-        .into_iter()
-        .filter(|name| !spec.fleet.apps.contains_key(*name))
-        .map(str::to_owned)
-        .collect()
+    let unknown = names.into_iter().filter(|name| !spec.fleet.apps.contains_key(*name));
+    unknown.map(str::to_owned).collect()
 }
 
 pub(crate) fn print(listed: &[Listed], json: bool) {
     if json {
         return ui::json(&listed);
     }
-    let row = |it: &Listed| {
-        let tone = if it.ready < it.replicas { Tone::Warn } else { Tone::Plain };
-        let ready = match (&it.schedule, &it.last_success) {
-            (None, _) => format!("{} of {}", it.ready, it.replicas),
+    let row = |app: &Listed| {
+        let tone = if app.ready < app.replicas { Tone::Warn } else { Tone::Plain };
+        let ready = match (&app.schedule, &app.last_success) {
+            (None, _) => format!("{} of {}", app.ready, app.replicas),
             (Some(_), Some(time)) => format!("ran {time}"),
             (Some(schedule), None) => format!("runs at {schedule}"),
         };
-        let [requests, errors, time, p99] = it.traffic.map(|it| it.cells()).unwrap_or_default();
-        let nodes: Vec<&str> = it.nodes.iter().map(String::as_str).collect();
+        let [requests, errors, time, p99] =
+            app.traffic.map(|traffic| traffic.cells()).unwrap_or_default();
+        let nodes: Vec<&str> = app.nodes.iter().map(String::as_str).collect();
         vec![
-            it.app.as_str().into(),
-            it.version.as_deref().unwrap_or("not deployed").into(),
-            it.origin.revision().into(),
+            app.app.as_str().into(),
+            app.version.as_deref().unwrap_or("not deployed").into(),
+            app.origin.revision().into(),
             Cell(ready, tone),
             requests.into(),
             errors.into(),
@@ -118,15 +114,10 @@ pub(crate) fn print_versions(versions: &[KeptVersion], json: bool) {
     if json {
         return ui::json(&versions);
     }
-    let row = |it: &KeptVersion| {
-        let Origin { subject, by, .. } = &it.origin;
-        let cells = [
-            it.version.clone(),
-            it.origin.revision(),
-            format!("{subject:.40}"),
-            by.clone(),
-            it.state(),
-        ];
+    let row = |kept: &KeptVersion| {
+        let (origin, subject) = (&kept.origin, format!("{:.40}", kept.origin.subject));
+        let cells =
+            [kept.version.clone(), origin.revision(), subject, origin.by.clone(), kept.state()];
         cells.map(Cell::from).to_vec()
     };
     ui::table(&["VERSION", "COMMIT", "SUBJECT", "BY", "STATE"], versions.iter().map(row).collect());

@@ -143,7 +143,8 @@ impl Objects {
     /// Returns whether a replica set has its deployment's current version.
     pub(super) fn is_current(&self, set: &Workload) -> bool {
         let deployment = self.deployment(set.metadata.app());
-        deployment.is_some_and(|it| it.metadata.revision() == set.metadata.revision())
+        deployment
+            .is_some_and(|deployment| deployment.metadata.revision() == set.metadata.revision())
     }
 
     pub(crate) fn nodes_of_ready_pods(&self) -> impl Iterator<Item = &str> {
@@ -168,12 +169,8 @@ impl Metadata {
 impl Workload {
     /// Returns when it was deployed; `None` if ennead did not deploy it.
     pub(super) fn version(&self) -> Option<&String> {
-        self.spec
-            .template
-            .metadata
-            .annotations
-            .get(VERSION)
-            .or(self.metadata.annotations.get(VERSION))
+        let of_pods = self.spec.template.metadata.annotations.get(VERSION);
+        of_pods.or(self.metadata.annotations.get(VERSION))
     }
 
     /// Returns where its version comes from; nothing is known of those of older programs.
@@ -186,6 +183,7 @@ impl Workload {
 
 impl Pod {
     pub(super) fn condition(&self, kind: &str, status: &str) -> Option<&Condition> {
-        self.status.conditions.iter().find(|it| it.r#type == kind && it.status == status)
+        let mut conditions = self.status.conditions.iter();
+        conditions.find(|condition| condition.r#type == kind && condition.status == status)
     }
 }

@@ -37,7 +37,8 @@ pub(crate) async fn start(
     let seen =
         cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Job], &format!("app={app}")).await?;
     let name = format!("{:.40}-run-{:.6}", app.as_str(), sha256_hex(clock::now().to_string()));
-    let scheduled = seen.cron_jobs.first().map(|it| &it.spec.job_template.spec.template);
+    let scheduled =
+        seen.cron_jobs.first().map(|cron_job| &cron_job.spec.job_template.spec.template);
     if scheduled.is_some() && args.command.is_empty() && args.memory_mib.is_none() {
         return start_scheduled(cluster, args, &seen, &name).await.map(|()| None);
     }
@@ -65,24 +66,16 @@ pub(crate) async fn start(
     }
     let shell = || shell::run("exec sh").map(str::to_owned).to_vec();
     let command = if args.command.is_empty() { shell() } else { args.command.clone() };
-    let exec = kubectl().args([
-        "exec",
-        "--quiet",
-        "--stdin",
-        &format!("--tty={has_terminal}"),
-        &format!("job/{name}"),
-        "--",
-    ]);
+    let (tty, job) = (format!("--tty={has_terminal}"), format!("job/{name}"));
+    let exec = kubectl().args(["exec", "--quiet", "--stdin", &tty, &job, "--"]);
     let attach = Command::new("bash").args(["-c", ATTACH, &name]);
     Ok(Some(attach.args(exec.args(command).into_argv()).into_argv()))
 }
 
 /// Ends the runs with a label.
 pub(crate) async fn end(cluster: &Cluster, label: &str, value: &str) -> Result<(), CommandError> {
-    cluster
-        .kubectl(&["delete", "job", "--wait=false", &format!("--selector={label}={value}")])
-        .await
-        .map(drop)
+    let selector = format!("--selector={label}={value}");
+    cluster.kubectl(&["delete", "job", "--wait=false", &selector]).await.map(drop)
 }
 
 async fn start_scheduled(

@@ -60,11 +60,8 @@ pub(super) fn of_deployment(seen: &Objects) -> Rollout {
         return Rollout::Waits(Wait::of("Kubernetes has not processed it yet"));
     }
     let hash = |object: &Metadata| object.labels.get(TEMPLATE_HASH).cloned();
-    let newest = seen
-        .replica_sets
-        .iter()
-        .find(|set| seen.is_current(set))
-        .and_then(|set| hash(&set.metadata));
+    let current = seen.replica_sets.iter().find(|set| seen.is_current(set));
+    let newest = current.and_then(|set| hash(&set.metadata));
     let pods = || seen.pods.iter().filter(|pod| hash(&pod.metadata) == newest);
     if let Some(failed) = pods().find_map(permanent_failure) {
         return failed;
@@ -125,7 +122,8 @@ fn unready(pod: &Pod) -> Option<Wait> {
 /// returns `None`.
 fn permanent_failure(pod: &Pod) -> Option<Rollout> {
     let container = pod.status.container_statuses.first().cloned().unwrap_or_default();
-    let waiting = container.state.waiting.filter(|it| PERMANENT.contains(&it.reason.as_str()));
+    let waiting =
+        container.state.waiting.filter(|waiting| PERMANENT.contains(&waiting.reason.as_str()));
     let ended = container.state.terminated.or(container.last_state.terminated).as_ref().map(end);
     let why = match waiting {
         Some(Cause { reason, message, .. }) if reason != "CrashLoopBackOff" => {

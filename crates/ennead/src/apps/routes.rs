@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
 use super::listing::unknown;
-use super::objects::Kind;
+use super::objects::{Kind, Metadata};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::operation::failed;
@@ -117,7 +117,7 @@ impl Stages<'_> {
 /// Fails if a worker has no pooler yet, because its new replicas could not reach their databases.
 fn require_poolers(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandError> {
     let lacks = |node: &&Node| {
-        inventory.nodes.get(&node.name).is_some_and(|it| it.known().is_some())
+        inventory.answers(&node.name)
             && inventory.observation(node.name.as_str(), pooler::NAME).is_none()
     };
     fleet.running(pooler::NAME).find(lacks).map_or(Ok(()), |node| {
@@ -153,17 +153,10 @@ async fn known_to_nodes(cluster: &Cluster, apps: &[String]) -> Result<Vec<String
         return Ok(Vec::new());
     }
     let seen = cluster.get(&[Kind::Service, Kind::Secret], "app").await?;
-    let routed = seen
-        .services
-        .iter()
-        .filter(|it| it.spec.r#type == "LoadBalancer")
-        .map(|it| it.metadata.app());
-    let cached = seen
-        .secrets
-        .iter()
-        .filter(|it| it.data.contains_key("REDIS_URL"))
-        .map(|it| it.metadata.app());
-    let names: BTreeSet<&str> = routed.chain(cached).collect();
+    let routed = seen.services.iter().filter(|service| service.spec.r#type == "LoadBalancer");
+    let cached = seen.secrets.iter().filter(|secret| secret.data.contains_key("REDIS_URL"));
+    let known = routed.map(|it| &it.metadata).chain(cached.map(|it| &it.metadata));
+    let names: BTreeSet<&str> = known.map(Metadata::app).collect();
     Ok(apps.iter().filter(|app| names.contains(app.as_str())).cloned().collect())
 }
 
@@ -229,12 +222,10 @@ async fn statistics(session: &Session, node: &NodeName) -> Option<String> {
 }
 
 fn lacks_any(inventory: &Inventory, plan: &Plan, pick: fn(&str) -> bool) -> bool {
-    let answers =
-        |node: &NodeName| inventory.nodes.get(node).is_some_and(|it| it.known().is_some());
     plan.steps.iter().any(|step| match &step.action {
         StepAction::Converge { order } => {
             let component = order.component.as_str();
-            KNOW_APPS.contains(&component) && pick(component) && answers(&order.node)
+            KNOW_APPS.contains(&component) && pick(component) && inventory.answers(&order.node)
         }
         _ => is_alias(step) && pick(BALANCER),
     })
@@ -268,12 +259,8 @@ fn only_for_apps(
             && pick(order.component.as_str())
             && (knows_apps || order_in(&spec.fleet) != order_in(&without))
     };
-    let nodes: BTreeSet<NodeName> = plan
-        .steps
-        .iter()
-        .filter(|it| is_for_apps(it))
-        .filter_map(|it| it.node().cloned())
-        .collect();
+    let orders = plan.steps.iter().filter(|step| is_for_apps(step));
+    let nodes: BTreeSet<NodeName> = orders.filter_map(Step::node).cloned().collect();
     plan.steps.retain(|step| match &step.action {
         StepAction::Reach { node } => nodes.contains(node),
         _ => is_for_apps(step) || is_alias(step) && pick(BALANCER),

@@ -40,17 +40,8 @@ impl Settings {
     ) -> Result<(), CommandError> {
         let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
         let (host, secrets) = (self.host.clone(), self.secrets.clone());
-        let Self { app, authorities, .. } = self;
-        let release = Release {
-            app,
-            image,
-            version,
-            origin,
-            host,
-            home: self.home.as_ref(),
-            authorities,
-            secrets,
-        };
+        let (app, home, authorities) = (&self.app, self.home.as_ref(), &self.authorities);
+        let release = Release { app, image, version, origin, host, home, authorities, secrets };
         roll_out(cluster, &release, if_unchanged).await
     }
 
@@ -66,8 +57,8 @@ impl Settings {
 
     pub(crate) async fn load(cluster: &Cluster, app: &AppName) -> Result<Self, CommandError> {
         let secrets = cluster.get(&[Kind::Secret], &format!("app={app}")).await?.secrets;
-        let stored = secrets.iter().find(|it| it.metadata.name == format!("{app}.{KEY}"));
-        let stored = stored.and_then(|it| STANDARD.decode(it.data.get(KEY)?).ok());
+        let stored = secrets.iter().find(|secret| secret.metadata.name == format!("{app}.{KEY}"));
+        let stored = stored.and_then(|secret| STANDARD.decode(secret.data.get(KEY)?).ok());
         stored.and_then(|it| serde_json::from_slice(&it).ok()).ok_or_else(|| {
             CommandError::new(
                 Exit::Blocked,

@@ -84,16 +84,12 @@ impl<'a> Versions<'a> {
         let seen = self.look().await?;
         let (bad, others): (Vec<_>, Vec<_>) =
             seen.replica_sets.iter().partition(|set| seen.is_current(set));
-        let Some(good) =
-            others.into_iter().filter(|set| served(set).is_some()).max_by_key(|set| served(set))
-        else {
-            return Ok(false);
-        };
+        let proven = others.into_iter().filter(|set| served(set).is_some());
+        let Some(good) = proven.max_by_key(|set| served(set)) else { return Ok(false) };
         self.permit(&seen, good)?;
+        let unset = format!("{SERVED}-");
         for set in bad {
-            self.cluster
-                .kubectl(&["annotate", "replicaset", &set.metadata.name, &format!("{SERVED}-")])
-                .await?;
+            self.cluster.kubectl(&["annotate", "replicaset", &set.metadata.name, &unset]).await?;
         }
         self.switch_to(good).await.map(|()| true)
     }
@@ -118,8 +114,8 @@ impl<'a> Versions<'a> {
     }
 
     fn permit(&self, seen: &Objects, set: &Workload) -> Result<(), CommandError> {
-        let settings = |it: &Workload| {
-            let mut template = it.spec.template.clone();
+        let settings = |workload: &Workload| {
+            let mut template = workload.spec.template.clone();
             template.metadata.labels.remove(TEMPLATE_HASH);
             template.spec.pointer_mut("/containers/0/image").map(serde_json::Value::take);
             (template.metadata.labels, template.spec)
@@ -166,8 +162,8 @@ pub(crate) async fn scale(
     replicas: u32,
 ) -> Result<(), CommandError> {
     let (replicas, deployment) = (format!("--replicas={replicas}"), format!("deployment/{app}"));
-    change(session, app, "scale", async |it| {
-        it.cluster.kubectl(&["scale", &replicas, &deployment]).await.map(drop)
+    change(session, app, "scale", async |versions| {
+        versions.cluster.kubectl(&["scale", &replicas, &deployment]).await.map(drop)
     })
     .await
 }
@@ -220,12 +216,8 @@ impl KeptVersion {
 pub(crate) fn kept(seen: &Objects, app: &str) -> Vec<KeptVersion> {
     let version = |set: &Workload| {
         let (version, served) = (set.version()?.clone(), served(set).cloned());
-        Some(KeptVersion {
-            version,
-            origin: set.origin(),
-            is_current: seen.is_current(set),
-            served,
-        })
+        let (origin, is_current) = (set.origin(), seen.is_current(set));
+        Some(KeptVersion { version, origin, is_current, served })
     };
     let mut kept: Vec<KeptVersion> = seen.replica_sets(app).filter_map(version).collect();
     kept.sort_by(|one, other| other.version.cmp(&one.version));

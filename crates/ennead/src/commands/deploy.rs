@@ -137,7 +137,9 @@ fn no_applications() -> CommandError {
 
 /// Lists secrets that were just created with random values, because the operator must set keys for external services.
 fn tell_new_secrets(vault: &Vault, apps: &[&App], begun: Timestamp) {
-    let is_new = |name: &str| vault.secrets().any(|it| it.name == name && it.since >= Some(begun));
+    let is_new = |name: &str| {
+        vault.secrets().any(|secret| secret.name == name && secret.since >= Some(begun))
+    };
     for (app, variable) in apps.iter().flat_map(|app| app.all_secrets().map(move |it| (app, it))) {
         let name = app.secret_name(variable);
         if is_new(&name) {
@@ -157,7 +159,8 @@ fn address(session: &Session, app: &App) -> String {
     };
     if app.internal && route.hosts.is_empty() {
         let fleet = &session.spec().fleet;
-        let mut balancers = fleet.nodes.values().filter(|it| entries(fleet, it).next().is_some());
+        let mut balancers =
+            fleet.nodes.values().filter(|node| entries(fleet, node).next().is_some());
         let address = |node: &Node| format!(": https://{}{} in the VPN", node.address, route.path);
         return balancers.next().map(address).unwrap_or_default();
     }

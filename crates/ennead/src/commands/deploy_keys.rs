@@ -5,6 +5,7 @@ use ennead_host::{clock, environment};
 use ennead_model::{AppName, PersonName};
 use ennead_spec::people::parse_expires;
 use ennead_spec::vault::new_ssh_key;
+use ennead_terminal::units::minute;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::{find, one_off};
@@ -39,9 +40,8 @@ pub(crate) async fn run(
         }
         DeployKeysCommand::Remove { name } if exists(name) => {
             let remove = ["delete", "configmap", &Grant::object(name)];
-            session
-                .audited(&format!("deploy-keys remove {name}"), 1, cluster.kubectl(&remove))
-                .await?;
+            let command = format!("deploy-keys remove {name}");
+            session.audited(&command, 1, cluster.kubectl(&remove)).await?;
             one_off::end(&cluster, one_off::KEY, name.as_str()).await?;
             ui::say(format!(
                 "{name} is removed. Its holder could read the secrets of its applications: rotate those if it leaked."
@@ -64,7 +64,7 @@ async fn add(
 ) -> Result<(), CommandError> {
     let added = clock::now();
     let expires = parse_expires(expires, added)
-        .map_err(|it| CommandError::from_error(Exit::Usage, &it).hint(it.hint()))?;
+        .map_err(|error| CommandError::from_error(Exit::Usage, &error).hint(error.hint()))?;
     for app in apps {
         find(session.spec(), app)?;
     }
@@ -72,13 +72,8 @@ async fn add(
     let nodes = session.spec().fleet.running(kubernetes::NAME).map(|it| session.target(&it.name));
     let (platform, nodes) = (session.spec().platform.clone(), nodes.collect::<Result<_, _>>()?);
     let token = Token { platform, apps: apps.to_vec(), private_key, nodes };
-    let grant = Grant {
-        name: name.clone(),
-        apps: apps.to_vec(),
-        expires,
-        added,
-        added_by: environment::person(),
-    };
+    let (apps, added_by) = (apps.to_vec(), environment::person());
+    let grant = Grant { name: name.clone(), apps, expires, added, added_by };
     let id = id(public_key.split(' ').nth(1).unwrap_or_default());
     session.audited(&format!("deploy-keys add {name}"), 1, grant.store(cluster, &id)).await?;
     ui::say(format!("Put this into {VARIABLE}. It is shown only once."));
@@ -87,17 +82,16 @@ async fn add(
 }
 
 fn list(grants: &[Grant]) {
-    let row = |it: &Grant| {
-        let apps: Vec<&str> = it.apps.iter().map(AppName::as_str).collect();
-        let expires = it
-            .expires
-            .map_or_else(|| "never".to_owned(), |at| at.strftime("%Y-%m-%d %H:%M UTC").to_string());
-        let expires = if it.is_current(clock::now()) {
+    let row = |grant: &Grant| {
+        let apps: Vec<&str> = grant.apps.iter().map(AppName::as_str).collect();
+        let expires = grant.expires.map_or_else(|| "never".to_owned(), minute);
+        let expires = if grant.is_current(clock::now()) {
             expires.into()
         } else {
             Cell(format!("expired {expires}"), Tone::Warn)
         };
-        vec![it.name.as_str().into(), apps.join(", ").into(), expires, it.added_by.as_str().into()]
+        let Grant { name, added_by, .. } = grant;
+        vec![name.as_str().into(), apps.join(", ").into(), expires, added_by.as_str().into()]
     };
     ui::table(&["KEY", "APPLICATIONS", "EXPIRES", "ADDED BY"], grants.iter().map(row).collect());
 }

@@ -15,7 +15,7 @@ pub(crate) async fn run(global: &Global, mut command: LabCommand) -> Result<Exit
     if let LabCommand::Up(args) = &mut command
         && !args.remember_only
         && check_spec(&global.spec)
-            .is_ok_and(|it| it.spec().is_some_and(|it| it.options.disks.encrypted))
+            .is_ok_and(|checked| checked.spec().is_some_and(|spec| spec.options.disks.encrypted))
     {
         // Only those can encrypt.
         args.own_disks.get_or_insert(true);

@@ -82,11 +82,10 @@ fn print_table(nodes: &[NodeStatus]) {
             .map(str::to_owned)
     };
     let titles = ["NODE", "SITE", "ADDRESS", "PUBLIC", "ROLES"];
-    let widest = |(at, title): (usize, &&str)| {
-        nodes.iter().filter_map(|it| Some(cells(it).get(at)?.len())).fold(title.len(), usize::max)
+    let widest = |at: usize| {
+        nodes.iter().map(|node| cells(node)[at].len()).fold(titles[at].len(), usize::max)
     };
-    let room =
-        WIDTH.saturating_sub(titles.iter().take(4).enumerate().map(|it| widest(it) + 3).sum());
+    let room = WIDTH.saturating_sub((0..titles.len() - 1).map(|at| widest(at) + 3).sum());
     let mut rows = Vec::new();
     for node in nodes {
         let words: Vec<Cell> = match (node.server.as_str(), &node.unknown) {
@@ -96,9 +95,13 @@ fn print_table(nodes: &[NodeStatus]) {
         };
         let (mut roles, mut used) = (String::new(), 0);
         for Cell(word, tone) in words {
-            let is_full = used > 0 && used + 1 + word.len() > room;
-            roles += if is_full { "\n" } else { &" "[..used.min(1)] };
-            used = if is_full { word.len() } else { used + 1 + word.len() };
+            let (separator, start) = match used {
+                0 => ("", 0),
+                _ if used + 1 + word.len() > room => ("\n", 0),
+                _ => (" ", used + 1),
+            };
+            used = start + word.len();
+            roles += separator;
             roles += &ui::paint(&word, tone);
         }
         rows.push(cells(node).into_iter().chain([roles]).map(Cell::from).collect());
@@ -206,10 +209,8 @@ fn print_warnings(status: &Status) {
     let mut warnings: BTreeSet<String> = status.away_from_home.iter().cloned().collect();
     for node in &status.nodes {
         for seen in &node.components {
-            let component = ennead_components::find(&seen.name);
-            warnings.extend(
-                component.into_iter().flat_map(|it| (it.warnings)(&node.name, &seen.facts)),
-            );
+            let Some(component) = ennead_components::find(&seen.name) else { continue };
+            warnings.extend((component.warnings)(&node.name, &seen.facts));
         }
     }
     for warning in warnings {

@@ -28,11 +28,8 @@ pub(super) async fn look(session: &Session) -> Apps {
 
 async fn list(session: &Session) -> Result<Vec<App>, CommandError> {
     let seen = Cluster::open(session).await?.get(OBJECTS, "app").await?;
-    Ok(all(session, &seen)
-        .await
-        .into_iter()
-        .map(|it| describe(&kept(&seen, &it.app), it))
-        .collect())
+    let apps = all(session, &seen).await.into_iter();
+    Ok(apps.map(|app| describe(&kept(&seen, &app.app), app)).collect())
 }
 
 pub(super) fn describe(kept: &[KeptVersion], app: Listed) -> App {
@@ -74,7 +71,7 @@ pub(super) fn describe(kept: &[KeptVersion], app: Listed) -> App {
         state,
         nodes: app.nodes.into_iter().collect(),
         figures,
-        can_return: kept.iter().any(|it| !it.is_current && it.served.is_some()),
+        can_return: kept.iter().any(|kept| !kept.is_current && kept.served.is_some()),
         versions: kept.iter().map(version).collect(),
     }
 }

@@ -54,8 +54,8 @@ async fn look(
     match subject {
         Subject::Dashboard(uid) => {
             let all = dashboards(session);
-            let text = |it: &Value, key: &str| it[key].as_str().unwrap_or("Dashboard").to_owned();
-            board.tabs = all.iter().map(|it| (text(it, "uid"), text(it, "title"))).collect();
+            let text = |of: &Value, key: &str| of[key].as_str().unwrap_or("Dashboard").to_owned();
+            board.tabs = all.iter().map(|tab| (text(tab, "uid"), text(tab, "title"))).collect();
             let dashboard =
                 all.iter().find(|it| it["uid"] == *uid).or(all.first()).unwrap_or(&Value::Null);
             board.title = text(dashboard, "title");
@@ -107,9 +107,9 @@ fn dashboard_of(app: &App) -> Value {
     let text = text.replace(r#""$slowest""#, &json!(slowest(app)).to_string());
     let mut dashboard: Value = serde_json::from_str(&text).unwrap_or_default();
     if let Some(panels) = dashboard["panels"].as_array_mut() {
-        panels.retain(|it| {
-            (it["needs"] != "route" || app.route.is_some())
-                && (it["needs"] != "metrics" || app.metrics.is_some())
+        panels.retain(|panel| {
+            (panel["needs"] != "route" || app.route.is_some())
+                && (panel["needs"] != "metrics" || app.metrics.is_some())
         });
     }
     dashboard
@@ -135,10 +135,9 @@ async fn lines(
     if stores.is_empty() {
         return Ok(None);
     }
-    let line = |it: logs::Line| {
-        let origin =
-            if search.app.is_some() { it.node } else { format!("{} {}", it.node, it.program) };
-        [it.time.strftime("%b %-d %H:%M:%S").to_string(), origin, format!("{:.1000}", it.text)]
+    let line = |logs::Line { time, node, program, text, .. }| {
+        let origin = if search.app.is_some() { node } else { format!("{node} {program}") };
+        [time.strftime("%b %-d %H:%M:%S").to_string(), origin, format!("{text:.1000}")]
     };
     Ok(Some(newest(session, &stores, search, count).await?.into_iter().map(line).collect()))
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use ennead_components::backup::prove::Outcome;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
-use ennead_terminal::units::ago;
-use ennead_terminal::units::size;
+use ennead_terminal::units::{ago, minute, size};
+
 use jiff::Timestamp;
 
 use super::{Shown, change, in_words, wait_for_visitors};
@@ -46,15 +46,14 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
 }
 
 fn repository(listed: &Listed<'_>) -> Repository {
-    let short = |time: Timestamp| time.strftime("%Y-%m-%d %H:%M UTC").to_string();
     let (tone, text) = match (&listed.error, listed.restorable_until) {
         (Some(error), _) => (Tone::Bad, format!("does not answer: {error}")),
         (None, None) => (Tone::Warn, "has no backup yet".to_owned()),
         (None, Some(until)) if listed.gaps.is_empty() => {
-            (Tone::Good, format!("restores to any time until {}", short(until)))
+            (Tone::Good, format!("restores to any time until {}", minute(until)))
         }
         (None, Some(until)) => {
-            (Tone::Warn, format!("restores to times until {}, with gaps", short(until)))
+            (Tone::Warn, format!("restores to times until {}, with gaps", minute(until)))
         }
     };
     let now = clock::now();

@@ -26,7 +26,7 @@ pub(super) fn duties(components: &[ComponentStatus], address: Option<String>) ->
         Some(Duty { text: (*text).to_owned(), leads })
     };
     let mut duties: Vec<Duty> = DUTIES.iter().filter_map(duty).collect();
-    duties.extend(address.map(|it| Duty { text: "Public address".to_owned(), leads: Some(it) }));
+    duties.extend(address.map(|ip| Duty { text: "Public address".to_owned(), leads: Some(ip) }));
     duties.sort_by_key(|duty| duty.leads.is_none());
     duties
 }

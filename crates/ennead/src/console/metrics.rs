@@ -78,7 +78,7 @@ fn links(spec: &Spec, alert: &Firing) -> [String; 2] {
     let rule = format!("alert: {}\n", alert.name);
     let dashboard = offers
         .filter(|it| it.alerts.contains(&rule))
-        .find_map(|it| serde_json::from_str::<Value>(&it.dashboard).ok());
+        .find_map(|offer| serde_json::from_str::<Value>(&offer.dashboard).ok());
     let uid = dashboard.as_ref().and_then(|it| it["uid"].as_str()).unwrap_or("overview");
     [
         format!("/dashboards/{uid}"),

@@ -47,7 +47,7 @@ pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value
     let (period, moment) = ([now - seconds, now, step], [now, now, step]);
     let all = items(&dashboard["panels"]);
     let panels: Vec<&Value> =
-        all.filter(|it| it["type"] == "stat" || it["type"] == "timeseries").collect();
+        all.filter(|panel| panel["type"] == "stat" || panel["type"] == "timeseries").collect();
     let mut questions = vec![(CHANGES, period), (FAILOVERS, period)];
     for panel in &panels {
         let times = if panel["type"] == "stat" { moment } else { period };
@@ -99,7 +99,7 @@ fn describe(panel: &Value) -> Panel {
         is_figure: panel["type"] == "stat",
         shows_names: panel["options"]["textMode"] == "name",
         unit: text(&field["unit"]).to_owned(),
-        decimals: field["decimals"].as_u64().and_then(|it| usize::try_from(it.min(9)).ok()),
+        decimals: field["decimals"].as_u64().and_then(|digits| usize::try_from(digits.min(9)).ok()),
         max: field["max"].as_f64(),
         thresholds: items(&field["thresholds"]["steps"]).map(threshold).collect(),
         series: Vec::new(),

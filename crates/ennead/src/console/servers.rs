@@ -84,13 +84,8 @@ async fn look(
 fn show(session: &Session, shown: &Shown, known: &Inventory) {
     let (spec, cloud) = (session.spec(), &known.cloud);
     let status = &status_of(spec, session.endpoint(), known);
-    let pending: BTreeSet<&str> = spec
-        .fleet
-        .nodes
-        .keys()
-        .filter(|it| !known.nodes.contains_key(*it))
-        .map(NodeName::as_str)
-        .collect();
+    let pending = spec.fleet.nodes.keys().filter(|node| !known.nodes.contains_key(*node));
+    let pending: BTreeSet<&str> = pending.map(NodeName::as_str).collect();
     let is_lost = |node: &&NodeStatus| node.server != "running" || node.unknown.is_some();
     let lost = status.nodes.iter().filter(is_lost);
     let lost: Vec<&str> = lost.map(|node| node.name.as_str()).collect();
@@ -125,7 +120,9 @@ fn show(session: &Session, shown: &Shown, known: &Inventory) {
 fn elected<'s>(status: &'s Status, site: &str) -> Option<&'s str> {
     let is_master = |node: &&NodeStatus| {
         let mut components = node.components.iter();
-        components.any(|it| it.name == "keepalived" && it.role.as_deref() == Some("master"))
+        components.any(|component| {
+            component.name == "keepalived" && component.role.as_deref() == Some("master")
+        })
     };
     let mut here = status.nodes.iter().filter(|node| node.site == site);
     here.find(is_master).map(|node| node.name.as_str())
@@ -171,7 +168,9 @@ fn sites(
 
 fn server(node: &NodeStatus, addresses: &[(String, String)]) -> Server {
     let is_unhealthy = |component: &&ComponentStatus| component.healthy != Some(true);
-    let problem = |it: &ComponentStatus| (it.name.clone(), it.why.clone().unwrap_or_default());
+    let problem = |component: &ComponentStatus| {
+        (component.name.clone(), component.why.clone().unwrap_or_default())
+    };
     let problems: Vec<_> = node.components.iter().filter(is_unhealthy).map(problem).collect();
     let (tone, state) = match (node.server.as_str(), &node.unknown, &node.maintenance) {
         ("running", _, Some(operation)) => (Tone::Warn, format!("is out of use: {operation}")),

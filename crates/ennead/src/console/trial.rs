@@ -82,7 +82,7 @@ async fn cut(
 async fn browse<T>(session: &Session, client: &Client) -> T {
     let mut apps = session.spec().fleet.apps.values().filter(|app| app.is_public());
     let route = apps.find_map(|app| app.route.as_ref());
-    let (host, path) = route.map_or((None, "/"), |it| (it.main_host(), it.path.as_str()));
+    let (host, path) = route.map_or((None, "/"), |route| (route.main_host(), route.path.as_str()));
     if let Ok(address) = session.public_address().await {
         let users = Users { addresses: &Addresses::new(&[address]), host, path, pace: OUTAGE };
         let error = users.browse(client).await;

@@ -153,11 +153,8 @@ impl Client {
         let digests =
             blobs.iter().map(|it| format!("sha256:{it}")).filter(|it| *it != manifest).collect();
         let request = Request::MissingBlobs { app: app.clone(), digests };
-        let answer = self
-            .host
-            .run(&Command::new(encode(REQUEST, &request)))
-            .await
-            .or_exit(Exit::ApplyFailed)?;
+        let request = Command::new(encode(REQUEST, &request));
+        let answer = self.host.run(&request).await.or_exit(Exit::ApplyFailed)?;
         let mut problem = format!("no registry answers. {}", answer.stderr_tail());
         let missing: Vec<Option<Vec<String>>> =
             serde_json::from_slice(&answer.stdout).unwrap_or_default();

@@ -44,7 +44,7 @@ pub(super) async fn missing_blobs<'a>(
     let digests: Vec<&str> = digests.iter().map(|it| digest(it)).collect::<Result<_, _>>()?;
     let ask = async |registry| {
         let urls =
-            digests.iter().map(|it| format!("https://{registry}:{PORT}/v2/{app}/blobs/{it}"));
+            digests.iter().map(|blob| format!("https://{registry}:{PORT}/v2/{app}/blobs/{blob}"));
         let head = curl().args(["--head", "--fail-early"]).args(urls);
         let text = LocalHost::new("this node").run_ok(&head).await.ok()?.stdout_text();
         let statuses = text.lines().filter(|line| line.starts_with("HTTP/"));

@@ -180,6 +180,7 @@ impl Grant {
     ) -> Result<Vec<Self>, CommandError> {
         let selector = id.map_or_else(|| LABEL.to_owned(), |id| format!("{LABEL}={id}"));
         let found = cluster.get(&[Kind::ConfigMap], &selector).await?.config_maps;
-        Ok(found.iter().filter_map(|it| serde_json::from_str(it.data.get("grant")?).ok()).collect())
+        let texts = found.iter().filter_map(|object| object.data.get("grant"));
+        Ok(texts.filter_map(|text| serde_json::from_str(text).ok()).collect())
     }
 }

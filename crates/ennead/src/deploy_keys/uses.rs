@@ -64,7 +64,7 @@ pub(crate) async fn collect(session: &Session, cluster: &Cluster) -> Result<(), 
     let mut done = Vec::new();
     let grants = Grant::find(cluster, None).await?;
     for object in &found {
-        let used = object.data.get("use").and_then(|it| serde_json::from_str::<Use>(it).ok());
+        let used = object.data.get("use").and_then(|text| serde_json::from_str::<Use>(text).ok());
         if let Some(used) = used.filter(|used| used.is_over(&grants, clock::now())) {
             tell_while("copying what deploy keys did", Box::pin(record(session, &used))).await?;
             done.push(object.metadata.name.as_str());

@@ -147,8 +147,9 @@ impl Client {
     pub(crate) fn gaps(&self, length: Duration) -> Option<usize> {
         let requests = self.requests();
         let failed = requests.iter().filter(|it| it.error.is_some());
-        let mut starts: Vec<Duration> =
-            failed.map(|it| it.is_unanswered.then_some(it.begun)).collect::<Option<_>>()?;
+        let mut starts: Vec<Duration> = failed
+            .map(|request| request.is_unanswered.then_some(request.begun))
+            .collect::<Option<_>>()?;
         starts.sort();
         starts.dedup_by(|later, first| later.saturating_sub(*first) <= length);
         Some(starts.len())

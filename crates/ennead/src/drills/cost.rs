@@ -41,7 +41,8 @@ impl Reading {
             for (path, used) in text.lines().filter_map(|line| line.split_once(' ')) {
                 let unit = path.trim_start_matches("system.slice/");
                 let is_its = |units: &[&str]| units.iter().any(|it| unit.starts_with(it));
-                let part = PARTS.iter().find(|it| is_its(it.1)).map_or("others", |it| it.0);
+                let part = PARTS.iter().find(|(_, units)| is_its(units));
+                let part = part.map_or("others", |(name, _)| *name);
                 *seconds.entry((node.clone(), part)).or_default() +=
                     used.parse::<f64>().unwrap_or_default() / 1e6;
             }
@@ -72,19 +73,24 @@ pub(crate) fn cost(fleet: &Fleet, [quiet, before, after]: &[Reading; 3], request
     }
     let mut limits = Vec::new();
     for node in fleet.nodes.values() {
-        let own: Vec<_> = each.iter().filter(|(key, _)| key.0 == node.name).collect();
-        if let Some(((_, part), _)) = own.iter().max_by(|a, b| a.1.total_cmp(b.1)) {
+        let own = || each.iter().filter(|((name, _), _)| *name == node.name);
+        if let Some(((_, part), _)) = own().max_by(|(_, one), (_, other)| one.total_cmp(other)) {
             let what = format!("{} ({}), mostly with {part}", node.name, node.server_type);
-            limits.push((what, f64::from(node.cores) / own.iter().map(|it| it.1).sum::<f64>()));
+            let whole: f64 = own().map(|(_, cost)| cost).sum();
+            limits.push((what, f64::from(node.cores) / whole));
         }
         if let Some(pooler) = each.get(&(node.name.clone(), POOLER)) {
-            limits
-                .push((format!("the pooler on {}, which uses one core", node.name), 1.0 / pooler));
+            let what = format!("the pooler on {}, which uses one core", node.name);
+            limits.push((what, 1.0 / pooler));
         }
     }
-    let first = limits.into_iter().filter(|it| it.1.is_finite()).min_by(|a, b| a.1.total_cmp(&b.1));
-    let of = |part| each.iter().filter(|(key, _)| key.1 == part).fold(0.0, |sum, it| sum + it.1);
-    let parts = PARTS.iter().map(|it| it.0).chain(["others"]);
+    limits.retain(|(_, limit)| limit.is_finite());
+    let first = limits.into_iter().min_by(|(_, one), (_, other)| one.total_cmp(other));
+    let of = |part| {
+        let costs = each.iter().filter(|((_, other), _)| *other == part);
+        costs.fold(0.0, |sum, (_, cost)| sum + cost)
+    };
+    let parts = PARTS.iter().map(|(name, _)| *name).chain(["others"]);
     Cost {
         parts_us: parts.map(|part| (part, of(part) * 1e6)).collect(),
         full_first: first.map(|(what, each_second)| (what, each_second * 60.0)),

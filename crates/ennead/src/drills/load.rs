@@ -87,16 +87,17 @@ fn read(log: &str, sent: u32, ramp_s: f64, seconds: f64) -> Answers {
     };
     let rows: Vec<_> = log.lines().filter_map(row).collect();
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-    let full_s = rows.iter().map(|row| row.0).fold(f64::MAX, f64::min) + ramp_s;
-    let steady = rows.iter().filter(|row| (full_s..full_s + seconds).contains(&row.0));
-    let mut times: Vec<f64> = steady.map(|row| row.2 / 1000.0).collect();
+    let full_s = rows.iter().map(|(start_s, ..)| *start_s).fold(f64::MAX, f64::min) + ramp_s;
+    let steady = rows.iter().filter(|(start_s, ..)| (full_s..full_s + seconds).contains(start_s));
+    let mut times: Vec<f64> = steady.map(|(.., took_us)| took_us / 1000.0).collect();
     times.sort_by(f64::total_cmp);
     let percentile = |percent| times.get(times.len() * percent / 100).copied().unwrap_or_default();
     let is_good = |status: &u32| (200..400).contains(status);
+    let statuses = || rows.iter().map(|(_, status, _)| *status);
     Answers {
         sent,
-        failed: sent.saturating_sub(count(rows.iter().filter(|row| is_good(&row.1)).count())),
-        status: rows.iter().map(|row| row.1).find(|it| !is_good(it)),
+        failed: sent.saturating_sub(count(statuses().filter(is_good).count())),
+        status: statuses().find(|it| !is_good(it)),
         rate: f64::from(count(times.len())) * 60.0 / seconds,
         p50_ms: percentile(50),
         p99_ms: percentile(99),

@@ -124,28 +124,18 @@ fn listed<'a>(
     &Repository { name: repository, store, .. }: &Repository<'a>,
     asked: Result<(Contents, Option<Timestamp>, Option<Proof>), String>,
 ) -> Listed<'a> {
-    match asked {
-        Ok((Contents { backups, changes_until, gaps }, kept_since, last_proof)) => Listed {
-            repository,
-            store,
-            error: None,
-            restorable_from: backups.first().map(|backup| backup.finished),
-            restorable_until: changes_until.filter(|_| !backups.is_empty()),
-            gaps,
-            backups,
-            kept_since,
-            last_proof,
-        },
-        Err(error) => Listed {
-            repository,
-            store,
-            error: Some(error),
-            restorable_from: None,
-            restorable_until: None,
-            gaps: Vec::new(),
-            backups: Vec::new(),
-            kept_since: None,
-            last_proof: None,
-        },
+    let error = asked.as_ref().err().cloned();
+    let (Contents { backups, changes_until, gaps }, kept_since, last_proof) =
+        asked.unwrap_or_default();
+    Listed {
+        repository,
+        store,
+        error,
+        restorable_from: backups.first().map(|backup| backup.finished),
+        restorable_until: changes_until.filter(|_| !backups.is_empty()),
+        gaps,
+        backups,
+        kept_since,
+        last_proof,
     }
 }

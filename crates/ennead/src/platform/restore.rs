@@ -7,7 +7,6 @@ use ennead_components::backup::restore::{Restore, goal, in_use, report};
 use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
 use ennead_components::postgres;
 use ennead_model::{Plan, Step};
-use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use tokio_util::sync::CancellationToken;
 
@@ -106,8 +105,7 @@ async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     let apps = session.spec().fleet.apps.values();
     let (primary, mut known) = (database::primary(session).await?, Vec::new());
     for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
-        let password = Ref::new(RefKind::Secret, database_secret(name));
-        let password = session.vault().resolve(&password).or_exit(Exit::Internal)?;
+        let password = session.secret(&database_secret(name))?;
         database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;
         known.extend([login_role(name, &password), migration_role(name)]);
     }

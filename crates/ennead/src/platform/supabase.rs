@@ -2,7 +2,7 @@
 
 use ennead_components::postgres::{SORT_ORDER, interactive_psql, stand_in};
 use ennead_components::supabase::{DATABASE, REST, login_secret};
-use ennead_model::{DatabaseName, NodeName, Ref, RefKind, RefResolver as _};
+use ennead_model::{DatabaseName, NodeName};
 use serde::{Deserialize, Serialize};
 
 use super::database::{create_extensions, exists, primary, query, role_of, run_script};
@@ -43,8 +43,7 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
     }
     let login = |role: &str| {
         // The vault has no password for a service that is not in the spec.
-        let password = Ref::new(RefKind::Secret, login_secret(role));
-        let password = session.vault().resolve(&password).ok()?;
+        let password = session.secret(&login_secret(role)).ok()?;
         Some(format!("ALTER ROLE {role} LOGIN PASSWORD '{password}';\n"))
     };
     let logins = LOGINS.into_iter().filter_map(login).collect::<Vec<_>>().concat();

@@ -10,6 +10,7 @@ use ennead_executor::walk::WalkReport;
 use ennead_host::{Command, clock, environment};
 use ennead_model::{Digest, NodeName, Plan, sha256_hex};
 use ennead_spec::vault::VaultFiles;
+use ennead_terminal::units::minute;
 use serde_json::{Value, json};
 
 use super::{Purpose, Session};
@@ -159,7 +160,7 @@ impl Session {
                 (what, newer, format!("copy the newer spec from {}", newer.who.name))
             }
         };
-        let time = newer.at.strftime("%Y-%m-%d %H:%M UTC");
+        let time = minute(newer.at);
         let message = format!("{what}: {} rolled out a newer one on {time}", newer.who.name);
         let platform = &self.spec.platform;
         if ui::can_ask() {

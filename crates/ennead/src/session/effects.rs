@@ -61,7 +61,7 @@ impl Session {
         let spec = self.spec.clone();
         let making = tokio::spawn(async move {
             let made = artifacts::ensure_for(&spec).await;
-            made.map_err(|it| EffectError::new(it.message).hint(it.hints.join("; or ")))
+            made.map_err(|error| EffectError::new(error.message).hint(error.hints.join("; or ")))
         });
         let making =
             async { making.await.unwrap_or_else(|error| Err(EffectError::new(error.to_string()))) };

@@ -30,13 +30,14 @@ use ennead_lab::ask::LabClient;
 use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
 use ennead_model::{
     CloudInventory, Entry, FloatingIpFacts, Inventory, Known, Node, NodeName, Plan, Ref, RefKind,
-    ServerFacts,
+    RefResolver as _, ServerFacts,
 };
 use ennead_planner::plan::objects::{floating_ip_name, ssh_key_name};
 use ennead_planner::plan::{PlanInput, is_only_doubt, plan};
 use ennead_spec::Spec;
 use ennead_spec::people::People;
 use ennead_spec::vault::{Resolver, Vault};
+use ennead_terminal::units::minute;
 use futures::StreamExt as _;
 pub(crate) use lock::ChangeLock;
 pub(crate) use preflight::check_cloud;
@@ -214,6 +215,11 @@ impl Session {
         &self.vault
     }
 
+    /// Returns the value of a secret that the spec asks for.
+    pub(crate) fn secret(&self, name: &str) -> Result<String, CommandError> {
+        self.vault.resolve(&Ref::new(RefKind::Secret, name)).or_exit(Exit::Internal)
+    }
+
     /// Observes the cloud, but no nodes.
     pub(crate) async fn observe_cloud(&self) -> Result<Inventory, CommandError> {
         let cloud = self.ask_cloud().await.map_err(|error| cloud_error(&self.spec, &error))?;
@@ -251,12 +257,8 @@ impl Session {
         let Some(last) = last.filter(|_| error.is_outage()) else {
             return Err(cloud_error(&self.spec, &error));
         };
-        let (warning, at) = (ui::paint("warning", ui::Tone::Warn), last.at);
-        ui::say(format!(
-            "{warning}: {}; using the addresses from {}",
-            crate::error::chain(&error),
-            at.strftime("%Y-%m-%d %H:%M UTC")
-        ));
+        let (warning, why) = (ui::paint("warning", ui::Tone::Warn), crate::error::chain(&error));
+        ui::say(format!("{warning}: {why}; using the addresses from {}", minute(last.at)));
         Ok(self.learn(last.cloud))
     }
 
@@ -400,15 +402,14 @@ impl Session {
         cloud: &'c CloudInventory,
     ) -> impl Iterator<Item = (String, &'c FloatingIpFacts)> {
         let fleet = &self.spec.fleet;
-        let places = fleet.entries.values().flat_map(|entry| {
-            let named = |site| (site, floating_ip_name(&fleet.platform, &entry.name, site));
-            entry
-                .sites
-                .iter()
-                .map(named)
-                .map(|(site, name)| (format!("{}/{site}", entry.name), name))
-        });
-        places.filter_map(|(place, name)| Some((place, cloud.floating_ips.get(&name)?)))
+        let places = fleet
+            .entries
+            .values()
+            .flat_map(|entry| entry.sites.iter().map(|site| (&entry.name, site)));
+        places.filter_map(|(entry, site)| {
+            let facts = cloud.floating_ips.get(&floating_ip_name(&fleet.platform, entry, site))?;
+            Some((format!("{entry}/{site}"), facts))
+        })
     }
 
     /// Executes a plan and shows its progress. Cancelling the token stops it after the steps in progress.

@@ -96,15 +96,14 @@ impl Session {
     pub(crate) fn confirm_rolled_out(&self, seen: &Inventory) -> Result<(), CommandError> {
         let has_former_keys = self.vault.former_operator_key().is_some();
         let has_dropped =
-            self.vault.certificates().any(|it| self.spec.fleet.node(it.node).is_none());
+            self.vault.certificates().any(|leaf| self.spec.fleet.node(leaf.node).is_none());
         if !self.vault.has_unconfirmed_certificates() && !has_former_keys && !has_dropped {
             return Ok(());
         }
         // A node that did not receive the new keys can be reached only with the former ones.
         let is_done = |node: &NodeName| {
             let server = seen.cloud.servers.get(node.as_str());
-            let answers = seen.nodes.get(node).is_some_and(|facts| facts.known().is_some());
-            answers && server.is_some_and(|server| server.maintenance().is_none())
+            seen.answers(node) && server.is_some_and(|server| server.maintenance().is_none())
         };
         let everywhere = self.spec.fleet.nodes.keys().all(is_done);
         self.operator_vault.clone().change(|vault, wanted| {

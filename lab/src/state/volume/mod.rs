@@ -78,7 +78,8 @@ impl State {
             created: record.created.clone(),
             name: record.name.clone(),
             server: attached.map(|place| place.server),
-            assignee: attached.map(|it| VolumeAssignee { kind: "server".into(), id: it.server }),
+            assignee: attached
+                .map(|place| VolumeAssignee { kind: "server".into(), id: place.server }),
             location: catalogue::location(&record.location).ok_or_else(missing)?,
             size: record.size_gb,
             linux_device: format!("/dev/disk/by-id/scsi-0HC_Volume_{id}"),

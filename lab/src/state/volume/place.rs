@@ -83,7 +83,8 @@ impl State {
     pub(crate) fn volumes_at(&self, server: u64) -> impl Iterator<Item = u64> {
         let is_on_server = move |place: &VolumePlace| place.server == server;
         let volumes = self.volumes.values();
-        volumes.filter(move |it| it.place.as_ref().is_some_and(is_on_server)).map(|it| it.id)
+        let here = volumes.filter(move |volume| volume.place.as_ref().is_some_and(is_on_server));
+        here.map(|volume| volume.id)
     }
 
     pub(crate) fn volumes_attached_to(&self, server: u64) -> Vec<u64> {

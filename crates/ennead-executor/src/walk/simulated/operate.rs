@@ -64,8 +64,10 @@ impl State {
     /// Makes an instance continue alone. It is a violation if another one is still running unobserved.
     fn continue_with(&mut self, component: &ComponentName, node: &NodeName) {
         let others = self.members.get(component).into_iter().flatten().filter(|it| *it != node);
-        let unseen = others.filter(|it| self.works(component, it) && self.silent.contains(*it));
-        let unseen = unseen.map(|it| format!("{component} may continue with other data on {it}"));
+        let unseen =
+            others.filter(|other| self.works(component, other) && self.silent.contains(*other));
+        let unseen =
+            unseen.map(|other| format!("{component} may continue with other data on {other}"));
         self.violations.extend(unseen.collect::<Vec<_>>());
         self.members.insert(component.clone(), [node.clone()].into());
         let machine = self.nodes.get_mut(node);

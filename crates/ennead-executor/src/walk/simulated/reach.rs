@@ -21,8 +21,9 @@ impl State {
             let leads = |node: &&NodeName| self.role(&cluster, node).as_deref() == Some("leader");
             let Some(leader) = self.nodes.keys().find(leads) else { continue };
             for (node, machine) in self.nodes.iter().filter(|(node, _)| *node != leader) {
-                let is_client =
-                    |it: &&ComponentName| clients.contains(&it.as_str()) && self.works(it, node);
+                let is_client = |client: &&ComponentName| {
+                    clients.contains(&client.as_str()) && self.works(client, node)
+                };
                 for client in machine.instances.keys().filter(is_client) {
                     let location = |node: &NodeName| {
                         self.cloud.servers.get(node.as_str()).map(|it| &it.location)
@@ -49,8 +50,8 @@ impl State {
         let instance = self.nodes.get(node).and_then(|machine| machine.instances.get(component));
         let server = self.cloud.servers.get(other.as_str());
         let mut addresses = server.into_iter().flat_map(|server| server.private_ips.values());
-        instance.is_some_and(|it| {
-            it.addresses.is_empty() || addresses.any(|one| it.addresses.contains(one))
+        instance.is_some_and(|instance| {
+            instance.addresses.is_empty() || addresses.any(|one| instance.addresses.contains(one))
         })
     }
 }

@@ -26,7 +26,8 @@ impl State {
     /// Carries out a step of a restore, and records a violation if the step could lose data.
     pub(super) fn restore(&mut self, node: &NodeName, verb: &str, arguments: &Value) -> bool {
         let Ok(postgres) = ComponentName::new("postgres") else { return false };
-        let another_runs = self.nodes.keys().any(|it| it != node && self.works(&postgres, it));
+        let another_runs =
+            self.nodes.keys().any(|other| other != node && self.works(&postgres, other));
         let mut restores = self.nodes.values().filter_map(|machine| machine.restored.as_ref());
         let is_in_place = restores.any(|restored| restored.is_in_place);
         let wrong = match verb {

@@ -30,15 +30,10 @@ impl<'a> Compose<'a> {
         let of_command = of_command.into_iter().map(|address| address.service);
         let awaited = self.services.iter().filter(|other| app.depends_on(other));
         let has_its_variables = app.environment().any(|(name, _)| name.starts_with("POSTGRES_"));
-        let implied = self
-            .services
-            .iter()
-            .filter(|other| has_its_variables && other.kind() == Kind::Database);
-        let server = named
-            .chain(of_command)
-            .chain(awaited)
-            .chain(implied)
-            .find(|other| other.kind() == kind)?;
+        let databases = self.services.iter().filter(|other| other.kind() == Kind::Database);
+        let implied = databases.filter(|_| has_its_variables);
+        let mut candidates = named.chain(of_command).chain(awaited).chain(implied);
+        let server = candidates.find(|other| other.kind() == kind)?;
         Some(Backing { compose: self, app, server: self.called(&server.name)? })
     }
 }

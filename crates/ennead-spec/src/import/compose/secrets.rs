@@ -47,7 +47,8 @@ pub(super) fn has_password(text: &str) -> bool {
     let is_value = |value: &str| !value.is_empty() && !value.starts_with(['$', '\u{1}', '-', '{']);
     let in_url = |rest: &str| {
         let login = rest.split(['/', ' ', '\n']).next().and_then(|host| host.rsplit_once('@'));
-        login.and_then(|(login, _)| login.split_once(':')).is_some_and(|pair| is_value(pair.1))
+        let parts = login.and_then(|(login, _)| login.split_once(':'));
+        parts.is_some_and(|(_, password)| is_value(password))
     };
     let in_line = |line: &str| {
         let line = line.replace(['"', '\''], "").replace(" =", "=").replace("= ", "=");

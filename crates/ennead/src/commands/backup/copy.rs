@@ -135,7 +135,8 @@ async fn restore_table(
     let from = host(session, node).await?;
     let found = copy.databases_with(&from, table).await.or_exit(Exit::ApplyFailed)?;
     let name = format!("{}.{}", table.schema, table.name);
-    let is_wanted = |it: &&String| wanted.database.as_ref().is_none_or(|database| database == *it);
+    let is_wanted =
+        |found: &&String| wanted.database.as_ref().is_none_or(|database| database == *found);
     let database = match found.iter().filter(is_wanted).collect::<Vec<_>>().as_slice() {
         [database] => (*database).clone(),
         [] => {

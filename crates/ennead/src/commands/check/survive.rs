@@ -30,7 +30,7 @@ fn table(matrix: &Matrix) {
     let columns = matrix.columns.iter().map(|column| column.to_uppercase());
     let header: Vec<String> = std::iter::once("SERVICE".to_owned()).chain(columns).collect();
     let rows = matrix.rows.iter().map(|row| {
-        let cells = row.cells.iter().map(|it| Cell(it.outcome.to_string(), tone(it.outcome)));
+        let cells = row.cells.iter().map(|cell| Cell(cell.outcome.to_string(), tone(cell.outcome)));
         std::iter::once(row.service.as_str().into()).chain(cells).collect()
     });
     ui::table(&header.iter().map(String::as_str).collect::<Vec<_>>(), rows.collect());

@@ -211,7 +211,8 @@ async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {
     }
     // A job on a former primary would fail later, and then open the source for writes again.
     let others = session.spec().fleet.running("postgres").filter(|it| it.name != *node);
-    let others: Vec<Job<'_>> = others.map(|it| Job { session, node: &it.name, name }).collect();
+    let others: Vec<Job<'_>> =
+        others.map(|other| Job { session, node: &other.name, name }).collect();
     drop(timeout(STOP_MAX, join_all(others.iter().map(Job::clear))).await);
     let sql = format!(
         "SELECT subconninfo FROM pg_subscription JOIN pg_database d ON d.oid = subdbid \

@@ -78,11 +78,11 @@ async fn keep_telling<T>(mut doing: watch::Receiver<String>) -> T {
 }
 
 fn show(report: &DrillReport, folder: &str, json: bool) {
-    let spread = |it: &ennead_drill::statistics::Spread| SpreadSeconds {
-        min: seconds(it.min),
-        p50: seconds(it.p50),
-        p95: seconds(it.p95),
-        max: seconds(it.max),
+    let spread = |spread: &ennead_drill::statistics::Spread| SpreadSeconds {
+        min: seconds(spread.min),
+        p50: seconds(spread.p50),
+        p95: seconds(spread.p95),
+        max: seconds(spread.max),
     };
     let summary = Summary {
         drill: report.drill.clone(),

@@ -91,7 +91,8 @@ fn show(passed: bool, asked: u32, answers: &Answers, cost: &Cost) {
     ui::line(format!(
         "  {rate:.0} of {asked} requests a minute; p50 {p50_ms:.1} ms, p99 {p99_ms:.1} ms"
     ));
-    let status = status.map(|it| format!(", the first with status {it}")).unwrap_or_default();
+    let status =
+        status.map(|status| format!(", the first with status {status}")).unwrap_or_default();
     ui::line(format!("  {failed} of {sent} requests failed{status}"));
     ui::line("  processor time for one request:");
     for (part, micros) in &cost.parts_us {

@@ -38,8 +38,8 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
     let stores: Vec<&NodeName> =
         session.spec().fleet.running(logs::NAME).map(|node| &node.name).collect();
     let search = search(&session, args);
-    if let Some(node) =
-        args.node.as_ref().filter(|it| !session.spec().fleet.nodes.contains_key(*it))
+    if let Some(node) = &args.node
+        && !session.spec().fleet.nodes.contains_key(node)
     {
         return Err(CommandError::new(Exit::Usage, format!("the spec has no node {node}"))
             .hint("see `ennead status`"));
@@ -79,11 +79,12 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
 fn search(session: &Session, args: &LogsArgs) -> Search {
     let name = args.words.first().and_then(|word| word.parse::<AppName>().ok());
     let app = name.filter(|name| session.spec().fleet.apps.contains_key(name));
+    let words = if app.is_some() { &args.words[1..] } else { &args.words[..] };
     Search {
         node: args.node.clone(),
         levels: args.level.map(crate::cli::logs::Level::names),
         since: args.since.clone(),
-        words: args.words.iter().skip(usize::from(app.is_some())).cloned().collect(),
+        words: words.to_vec(),
         app,
     }
 }

@@ -56,8 +56,7 @@ impl Record {
 /// Covers the last `seconds`, from the Prometheus with the longest record.
 pub(super) async fn section(session: &Session, seconds: i64) -> Section {
     let header = &["What", "Availability", "Goal", "Without an answer", "Recorded for"];
-    let mut section =
-        Section { title: "Availability", about: ABOUT.to_owned(), header, ..Section::default() };
+    let mut section = Section::new("Availability", ABOUT, header);
     let nodes = session.spec().fleet.running(prometheus::NAME);
     let records = join_all(nodes.map(|node| Record::of(session, node, seconds))).await;
     let longest =

@@ -10,6 +10,7 @@ use ennead_components::kubernetes;
 use ennead_console::report::{Report, Section};
 use ennead_host::{clock, files};
 use ennead_model::{AppName, Inventory};
+use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
 use crate::apps::cluster::Cluster;
@@ -35,43 +36,29 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
         if applied.is_none_or(|run| run.spec_sha256.0 != session.spec_sha256()) {
             access.gaps.push("The last successful `ennead up` had another spec, so the servers may let others in.".to_owned());
         }
-        let listed = |title, about: &str, commands: &[&str]| {
-            changes(title, about, runs.iter().filter(|it| it.at >= since), commands)
-        };
+        let recent = || runs.iter().filter(|run| run.at >= since);
+        let drills =
+            "Failures that were caused on purpose. The folder `evidence` has their measurements.";
+        let updates = "Updates of the operating system, and replaced servers.";
+        let deploys = "New versions of applications, and rollbacks.";
         Ok::<_, CommandError>(vec![
             availability::section(&session, seconds).await,
-            listed(
-                "Drills",
-                "Failures that were caused on purpose. The folder `evidence` has their measurements.",
-                &["drill"],
-            ),
+            changes("Drills", drills, recent(), &["drill"]),
             restore_tests(&session).await,
-            listed("Restores", "Restores that operators started.", &["restore"]),
-            listed(
-                "Updates",
-                "Updates of the operating system, and replaced servers.",
-                &["update", "replace"],
-            ),
-            listed(
-                "Deploys",
-                "New versions of applications, and rollbacks.",
-                &["deploy", "rollback"],
-            ),
+            changes("Restores", "Restores that operators started.", recent(), &["restore"]),
+            changes("Updates", updates, recent(), &["update", "replace"]),
+            changes("Deploys", deploys, recent(), &["deploy", "rollback"]),
             access,
-            opened(runs.iter().filter(|it| it.at >= since && it.ending == Ending::Access)),
+            opened(recent().filter(|run| run.ending == Ending::Access)),
             encryption(&session, &seen),
         ])
     };
     let sections = tell_while("collecting the records", Box::pin(sections)).await?;
-    let period = format!("From {} to {}", time(since), time(now));
+    let period = format!("From {} to {}", minute(since), minute(now));
     let page = Report { platform: session.spec().platform.clone(), period, sections }.html();
     files::write(&args.out, page.or_exit(Exit::Internal)?).or_exit(Exit::Usage)?;
     ui::say(format!("The report is in {}.", args.out));
     Ok(Exit::Done)
-}
-
-fn time(at: Timestamp) -> String {
-    at.strftime("%Y-%m-%d %H:%M UTC").to_string()
 }
 
 /// Returns the first word of a run's command.
@@ -85,22 +72,19 @@ fn verdict(run: &Run) -> Option<Verdict> {
 
 fn changes<'a>(
     title: &'static str,
-    about: &str,
+    about: &'static str,
     runs: impl Iterator<Item = &'a Run>,
     commands: &[&str],
 ) -> Section {
     let row = |run: &Run| {
         let result =
             verdict(run).map_or_else(|| "no end is recorded".to_owned(), |it| it.to_string());
-        vec![time(run.at), run.command.clone(), run.who.name.clone(), result]
+        vec![minute(run.at), run.command.clone(), run.who.name.clone(), result]
     };
     let rows = runs.filter(|run| commands.contains(&verb(run))).map(row);
     Section {
-        title,
-        about: about.to_owned(),
-        header: &["When", "What", "Who", "Result"],
         rows: rows.collect(),
-        gaps: Vec::new(),
+        ..Section::new(title, about, &["When", "What", "Who", "Result"])
     }
 }
 
@@ -110,27 +94,18 @@ fn opened<'a>(runs: impl Iterator<Item = &'a Run>) -> Section {
         times.entry((&run.who.name, &run.command)).or_default().push(run.at);
     }
     let rows = times.into_iter().filter_map(|((who, what), times)| {
-        Some(vec![who.to_owned(), what.to_owned(), times.len().to_string(), time(*times.last()?)])
+        Some(vec![who.to_owned(), what.to_owned(), times.len().to_string(), minute(*times.last()?)])
     });
-    let about =
-        "Shells and consoles that were opened. What was done in them is not recorded.".to_owned();
+    let about = "Shells and consoles that were opened. What was done in them is not recorded.";
     Section {
-        title: "Direct access",
-        about,
-        header: &["Who", "What", "Times", "Last"],
         rows: rows.collect(),
-        gaps: Vec::new(),
+        ..Section::new("Direct access", about, &["Who", "What", "Times", "Last"])
     }
 }
 
 async fn restore_tests(session: &Session) -> Section {
-    let about = "Each week, the newest backup is restored and every table is checked. Only the last result is kept.".to_owned();
-    let mut section = Section {
-        title: "Restore tests",
-        about,
-        header: &["Backups on", "When", "Result"],
-        ..Section::default()
-    };
+    let about = "Each week, the newest backup is restored and every table is checked. Only the last result is kept.";
+    let mut section = Section::new("Restore tests", about, &["Backups on", "When", "Result"]);
     let repositories = backups::repositories(session.spec()).unwrap_or_default();
     for listed in backups::look(session, &repositories).await {
         let Some(proof) = listed.last_proof else {
@@ -142,20 +117,15 @@ async fn restore_tests(session: &Session) -> Section {
             Outcome::Whole { tables, rows, .. } => format!("passed: {tables} tables, {rows} rows"),
             Outcome::Failed { why } => format!("failed: {why}"),
         };
-        section.rows.push(vec![listed.repository.to_owned(), time(proof.at), result]);
+        section.rows.push(vec![listed.repository.to_owned(), minute(proof.at), result]);
     }
     section
 }
 
 async fn access(session: &Session) -> Section {
-    let about = "According to the files of whoever wrote this report; deploy keys as the platform has them now. Whoever can open the cloud's project has all rights too; ennead has no record of that.".to_owned();
-    let mut section = Section {
-        title: "Who has access",
-        about,
-        header: &["Who", "To what", "Until"],
-        ..Section::default()
-    };
-    let until = |at: Option<Timestamp>| at.map_or_else(|| "no end date".to_owned(), time);
+    let about = "According to the files of whoever wrote this report; deploy keys as the platform has them now. Whoever can open the cloud's project has all rights too; ennead has no record of that.";
+    let mut section = Section::new("Who has access", about, &["Who", "To what", "Until"]);
+    let until = |at: Option<Timestamp>| at.map_or_else(|| "no end date".to_owned(), minute);
     let mut add = |who: &str, what: &str, at| {
         section.rows.push(vec![who.to_owned(), what.to_owned(), until(at)]);
     };
@@ -176,39 +146,30 @@ async fn access(session: &Session) -> Section {
             uses::collect(session, &cluster).await?;
             Grant::find(&cluster, None).await
         };
-        match grants.await {
-            Ok(grants) => grants.iter().filter(|it| it.is_current(clock::now())).for_each(|it| {
-                let apps: Vec<&str> = it.apps.iter().map(AppName::as_str).collect();
-                add(&it.who(), &format!("the applications {}", apps.join(", ")), it.expires);
-            }),
-            Err(error) => section
-                .gaps
-                .push(format!("Deploy keys and their deploys are missing: {}.", error.message)),
+        let grants = grants.await;
+        for grant in grants.iter().flatten().filter(|grant| grant.is_current(clock::now())) {
+            let apps: Vec<&str> = grant.apps.iter().map(AppName::as_str).collect();
+            add(&grant.who(), &format!("the applications {}", apps.join(", ")), grant.expires);
+        }
+        if let Err(CommandError { message, .. }) = grants {
+            section.gaps.push(format!("Deploy keys and their deploys are missing: {message}."));
         }
     }
     section
 }
 
 fn encryption(session: &Session, seen: &Inventory) -> Section {
-    let about = "As each server reports it now. Backups and the secrets file are always encrypted. Images and metrics are not.".to_owned();
+    let about = "As each server reports it now. Backups and the secrets file are always encrypted. Images and metrics are not.";
     let row = |node: &ennead_model::NodeName| {
         let folders =
             seen.observation(node.as_str(), "disks").and_then(|it| it.facts.get("encrypted"));
         let text = match folders.filter(|it| !it.is_empty()) {
             Some(folders) => folders.replace(' ', ", "),
-            None if seen.nodes.get(node).is_some_and(|it| it.known().is_some()) => {
-                "none".to_owned()
-            }
+            None if seen.answers(node) => "none".to_owned(),
             None => "unknown: it does not answer".to_owned(),
         };
         vec![node.to_string(), text]
     };
     let rows = session.spec().fleet.nodes.keys().map(row).collect();
-    Section {
-        title: "What is encrypted",
-        about,
-        header: &["Server", "Encrypted folders"],
-        rows,
-        gaps: Vec::new(),
-    }
+    Section { rows, ..Section::new("What is encrypted", about, &["Server", "Encrypted folders"]) }
 }

@@ -100,9 +100,8 @@ impl Migrations {
                 "supabase: migrations in the database, but not in the project: {unknown}"
             ));
         }
-        for (_, migration) in
-            self.0.iter().filter(|(version, _)| !applied.contains(version.as_str()))
-        {
+        let missing = self.0.iter().filter(|(version, _)| !applied.contains(version.as_str()));
+        for (_, migration) in missing {
             if cancel.is_cancelled() {
                 return Err(CommandError::new(
                     Exit::ApplyFailed,

@@ -52,7 +52,8 @@ impl Soak<'_> {
         away: Servers,
         is_healing: bool,
     ) -> Result<(), CommandError> {
-        let names = |set: Servers| set.iter().map(|it| self.layout.name(it).to_owned()).collect();
+        let names =
+            |set: Servers| set.iter().map(|server| self.layout.name(server).to_owned()).collect();
         let operate = async |words: &[&str]| match self.ennead(words).await {
             Err(why) if is_healing => {
                 say_with_time(&why);

@@ -41,8 +41,9 @@ pub(super) fn steps(
     let survives = |lost: &Servers| lose(layout, *lost).keeps(layout);
     let servers: Vec<Servers> =
         layout.all.minus(spared).iter().map(Servers::one).filter(survives).collect();
-    let survives_primary = layout.members.iter().all(|it| servers.contains(&Servers::one(it)));
-    let partitions = layout.partitions().into_iter().map(|it| it.1);
+    let survives_primary =
+        layout.members.iter().all(|member| servers.contains(&Servers::one(member)));
+    let partitions = layout.partitions().into_iter().map(|(_, servers)| servers);
     let smaller_sides: Vec<Servers> = partitions
         .filter(|sides| sides.len() == 2 && part(layout, sides).keeps(layout))
         .filter_map(|sides| sides.into_iter().min_by_key(|side| side.len()))

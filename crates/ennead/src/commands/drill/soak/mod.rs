@@ -134,7 +134,9 @@ impl Soak<'_> {
             }
             let mut away = self.find(step.away).await?;
             let is_survived = |before: Servers| {
-                away.is_some_and(|it| it.is_empty() || lose(layout, it.or(before)).keeps(layout))
+                away.is_some_and(|away| {
+                    away.is_empty() || lose(layout, away.or(before)).keeps(layout)
+                })
             };
             if !step.hurries || !healing.is_none_or(is_survived) || away.is_none() {
                 self.heal(watch).await?;

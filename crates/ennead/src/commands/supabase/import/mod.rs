@@ -1,7 +1,7 @@
 //! `ennead supabase import`: copies the rows, users and files of a project elsewhere. `main.mjs` has the steps.
 
 use ennead_components::supabase::DATABASE;
-use ennead_host::{environment, terminal};
+use ennead_host::{Command, environment, terminal};
 
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
@@ -35,8 +35,7 @@ pub(super) async fn run(
     }
     let node = super::node(global, session, "supabase-import", &PROGRAM, "main.mjs").await?;
     let variables = node.env.iter().map(|(name, value)| format!("{name}={value}"));
-    let argv =
-        [vec!["env".to_owned()], variables.collect(), vec![node.program], node.args].concat();
+    let argv = Command::new("env").args(variables).args(node.into_argv()).into_argv();
     let import = async {
         match terminal::hand_over(&argv).await.or_exit(Exit::Internal)? {
             0 => Ok(()),
