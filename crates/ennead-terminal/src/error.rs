@@ -24,6 +24,18 @@ impl CommandError {
         Self { exit, message: one_line(&message.to_string()), hints: Vec::new() }
     }
 
+    pub fn usage(message: impl fmt::Display) -> Self {
+        Self::new(Exit::Usage, message)
+    }
+
+    pub fn blocked(message: impl fmt::Display) -> Self {
+        Self::new(Exit::Blocked, message)
+    }
+
+    pub fn failed(message: impl fmt::Display) -> Self {
+        Self::new(Exit::ApplyFailed, message)
+    }
+
     /// Creates an error with an exit code from another error and its causes.
     pub fn from_error(exit: Exit, error: &(dyn std::error::Error + 'static)) -> Self {
         Self::new(exit, chain(error))

@@ -51,7 +51,7 @@ struct ServerStatus {
 /// Shows a lab.
 pub(crate) async fn run(lab: &Lab, json: bool) -> Result<Exit, CommandError> {
     let config = lab.config().or_exit(Exit::Internal)?.ok_or_else(|| {
-        CommandError::new(Exit::Usage, format!("there is no lab {} at {}", lab.name, lab.folder))
+        CommandError::usage(format!("there is no lab {} at {}", lab.name, lab.folder))
             .hint(format!("start it with `{} up`", program()))
     })?;
     let status = gather(lab, config).await?;

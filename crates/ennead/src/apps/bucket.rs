@@ -55,7 +55,7 @@ async fn try_one(host: &dyn Host, bucket: &Bucket, secret: &str) -> Result<(), C
     ] {
         let failed = |why: &str| {
             let message = format!("bucket {name}: cannot {verb} an object at {endpoint}: {why}");
-            CommandError::new(Exit::Blocked, message)
+            CommandError::blocked(message)
         };
         let output = host.run(&curl.clone().args(arguments.iter().copied())).await;
         let output = output.or_exit(Exit::ApplyFailed)?;

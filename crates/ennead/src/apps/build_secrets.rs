@@ -40,7 +40,7 @@ impl BuildSecrets {
                         "{}: its build needs {id}, and a deploy key cannot open the vault",
                         app.name
                     );
-                    return Err(CommandError::new(Exit::Usage, message)
+                    return Err(CommandError::usage(message)
                         .hint(format!("set the variable {}", variable(id))));
                 }
             };

@@ -87,7 +87,7 @@ impl Cluster {
         }
         let message =
             format!("Kubernetes on {}: {}", self.server.name, one_line(&output.stderr_tail()));
-        Err(CommandError::new(Exit::ApplyFailed, message))
+        Err(CommandError::failed(message))
     }
 
     /// Runs `kubectl` and returns its output.
@@ -302,7 +302,7 @@ pub(crate) async fn server<'a>(session: &'a Session) -> Result<&'a Node, Command
     let nodes = session.running(kubernetes::NAME).await?;
     if nodes.is_empty() {
         let message = "no running server has a Kubernetes control plane";
-        return Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"));
+        return Err(CommandError::usage(message).hint("see `ennead status`"));
     }
     let ready = |node| kubernetes::read(node, ["/readyz".to_owned()]).deadline(READY_MAX);
     let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready(node)).await);
@@ -315,5 +315,5 @@ pub(crate) async fn server<'a>(session: &'a Session) -> Result<&'a Node, Command
         }
     }
     let message = format!("the Kubernetes API does not answer: {}", problems.join("; "));
-    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
+    Err(CommandError::failed(message).hint("see `ennead status`"))
 }

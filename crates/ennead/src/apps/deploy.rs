@@ -47,11 +47,8 @@ pub(crate) async fn all(
             }
             if cancel.is_cancelled() {
                 has_failed.set(true);
-                return Err(CommandError::new(
-                    Exit::ApplyFailed,
-                    format!("stopped before {}", app.name),
-                )
-                .hint("run the same command again to continue"));
+                return Err(CommandError::failed(format!("stopped before {}", app.name))
+                    .hint("run the same command again to continue"));
             }
             one(session, cluster, app, &image, IfUnchanged::Keep)
                 .await

@@ -26,8 +26,7 @@ pub(super) fn read(
     let mut texts = BTreeMap::new();
     for (index, source) in app.files.values().enumerate() {
         let path = project.join(source);
-        let refuse =
-            |why: String| CommandError::new(Exit::Usage, format!("{}: {path} {why}", app.name));
+        let refuse = |why: String| CommandError::usage(format!("{}: {path} {why}", app.name));
         if !path.is_file() {
             return Err(refuse("is not a file".to_owned())
                 .hint("`files` names single files, relative to the folder of the spec"));
@@ -52,7 +51,7 @@ pub(super) fn read(
     }
     if texts.values().map(String::len).sum::<usize>() > KIB_MAX * 1024 {
         let message = format!("{}: its `files` are larger than {KIB_MAX} KiB", app.name);
-        return Err(CommandError::new(Exit::Usage, message).hint("put large files into the image"));
+        return Err(CommandError::usage(message).hint("put large files into the image"));
     }
     Ok(texts)
 }

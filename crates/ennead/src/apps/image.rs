@@ -92,8 +92,9 @@ pub(crate) async fn make(
         && facts["OCIv1"]["config"]["Labels"]["ennead"].is_string()
     {
         let message = format!("{}: {image} was built for another application", app.name);
-        return Err(CommandError::new(Exit::Usage, message)
-            .hint("to run the same code, give it the same `source`"));
+        return Err(
+            CommandError::usage(message).hint("to run the same code, give it the same `source`")
+        );
     }
     refuse_volumes(app, &facts)?;
     let id = facts["FromImageID"].as_str().map(str::to_owned);
@@ -115,7 +116,7 @@ async fn build(
     let has_authorities = has_own_authorities();
     let preamble = if has_authorities { trust_authorities() } else { String::new() };
     let read = rewrite(&text, &preamble, |pattern| matching(folder, pattern));
-    let read = read.map_err(|why| CommandError::new(Exit::Usage, format!("{path}: {why}")))?;
+    let read = read.map_err(|why| CommandError::usage(format!("{path}: {why}")))?;
     let bases = bases(&read.text, &source.args);
     files::write(&dockerfile, read.text).or_exit(Exit::Internal)?;
     files::make_directory(&files).or_exit(Exit::Internal)?;
@@ -166,7 +167,7 @@ fn read_dockerfile(
     let own = || names.iter().map(|name| folder.join(name)).find(|path| path.is_file());
     let Some(path) = built_in.as_ref().map(|_| folder.clone()).or_else(own) else {
         let message = format!("{}: {folder} has no {}", app.name, names.join(" or "));
-        return Err(CommandError::new(Exit::Usage, message)
+        return Err(CommandError::usage(message)
             .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
     };
     let (context, path) = follow_links(project, folder, &path)?;
@@ -188,10 +189,7 @@ fn failed(app: &App, log: &str, status: i32) -> CommandError {
         .iter()
         .skip(lines.len().saturating_sub(BUILD_LINES))
         .for_each(|it| ui::say(format!("  {it}")));
-    let error = CommandError::new(
-        Exit::ApplyFailed,
-        format!("{}: the image was not built: {last}", app.name),
-    );
+    let error = CommandError::failed(format!("{}: the image was not built: {last}", app.name));
     // A failed step can end with the same status.
     let is_missing = status == MISSING && !log.contains("STEP ");
     if is_missing { error.hint(PACKAGES) } else { error }
@@ -220,11 +218,8 @@ fn follow_links(
         if found == named || found.starts_with(&real_project) || found.starts_with(context) {
             return Ok(found);
         }
-        Err(CommandError::new(
-            Exit::Usage,
-            format!("a link leads {path} out of the project, to {found}"),
-        )
-        .hint("if you mean that place, name it in the spec"))
+        Err(CommandError::usage(format!("a link leads {path} out of the project, to {found}"))
+            .hint("if you mean that place, name it in the spec"))
     };
     let context = follow(context, &real_project)?;
     let dockerfile = follow(dockerfile, &context)?;
@@ -328,7 +323,7 @@ fn refuse_volumes(app: &App, facts: &Value) -> Result<(), CommandError> {
         kept.join(", ")
     );
     let all: Vec<&str> = accepted().chain(kept).collect();
-    Err(CommandError::new(Exit::Usage, message)
+    Err(CommandError::usage(message)
         .hint("keep files that must last in the database or in a bucket")
         .hint(format!("then add this line to [apps.{}]: ephemeral = {all:?}", app.name)))
 }

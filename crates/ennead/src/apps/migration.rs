@@ -104,7 +104,7 @@ impl Migration<'_> {
             "{name}: after the migration, these indexes are invalid: {}",
             invalid.join(", ")
         );
-        Err(CommandError::new(Exit::ApplyFailed, message)
+        Err(CommandError::failed(message)
             .hint(format!(
                 "an earlier build has failed, perhaps for duplicates; run `REINDEX INDEX CONCURRENTLY {first}` in `ennead psql -d {database}`"
             ))
@@ -120,8 +120,8 @@ impl Migration<'_> {
             return error;
         }
         let message = format!("{}: the migration failed: {}", app.name, failure.why);
-        let error = CommandError::new(Exit::ApplyFailed, message)
-            .hint("the previous version still runs, if there is one");
+        let error =
+            CommandError::failed(message).hint("the previous version still runs, if there is one");
         if !was_cancelled {
             return error;
         }
@@ -143,7 +143,7 @@ impl Migration<'_> {
                 "{app}: {node} cannot watch the migration: {}",
                 one_line(&output.stderr_tail())
             );
-            CommandError::new(Exit::ApplyFailed, message)
+            CommandError::failed(message)
                 .hint("see `ennead status`; after an upgrade of ennead, run `ennead up` first")
         })
     }

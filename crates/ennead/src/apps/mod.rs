@@ -30,14 +30,13 @@ use ennead_model::{App, AppName};
 use ennead_spec::Spec;
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// Returns an application in the spec.
 pub(crate) fn find<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError> {
     let all = &spec.fleet.apps;
     all.get(name).ok_or_else(|| {
         let names: Vec<&str> = all.keys().map(AppName::as_str).collect();
-        CommandError::new(Exit::Usage, format!("the spec has no application {name}"))
+        CommandError::usage(format!("the spec has no application {name}"))
             .hint(format!("it has: {}", names.join(", ")))
     })
 }

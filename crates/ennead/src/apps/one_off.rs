@@ -13,7 +13,6 @@ use super::objects::{Kind, Objects, Phase, Template};
 use super::rollout::{Rollout, of_job};
 use crate::cli::apps::RunArgs;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::ui;
 
 /// The labels of a run: its application, and the deploy key that started it.
@@ -43,11 +42,11 @@ pub(crate) async fn start(
         return start_scheduled(cluster, args, &seen, &name).await.map(|()| None);
     }
     let Some(template) = seen.deployments.first().map(|it| &it.spec.template).or(scheduled) else {
-        return Err(CommandError::new(Exit::Usage, format!("{app} is not deployed"))
+        return Err(CommandError::usage(format!("{app} is not deployed"))
             .hint(format!("run `ennead deploy {app}`")));
     };
     if args.detach && args.command.is_empty() {
-        return Err(CommandError::new(Exit::Usage, "--detach needs a command")
+        return Err(CommandError::usage("--detach needs a command")
             .hint(format!("ennead run {app} --detach -- COMMAND")));
     }
     cluster.send("create", &job(&name, template, args, key)).await?;
@@ -86,7 +85,7 @@ async fn start_scheduled(
 ) -> Result<(), CommandError> {
     let app = &args.app;
     if seen.jobs.iter().any(|job| job.status.active.as_u64() > Some(0)) {
-        return Err(CommandError::new(Exit::Blocked, format!("{app} is running already"))
+        return Err(CommandError::blocked(format!("{app} is running already"))
             .hint(format!("see `ennead logs {app}`")));
     }
     cluster.kubectl(&["create", "job", name, &format!("--from=cronjob/{app}")]).await?;
@@ -102,7 +101,7 @@ async fn start_scheduled(
 }
 
 fn failed(args: &RunArgs, failure: &Failure) -> CommandError {
-    CommandError::new(Exit::ApplyFailed, format!("the run of {} failed: {}", args.app, failure.why))
+    CommandError::failed(format!("the run of {} failed: {}", args.app, failure.why))
 }
 
 fn job(name: &str, template: &Template, args: &RunArgs, key: Option<&PersonName>) -> Value {

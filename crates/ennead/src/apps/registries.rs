@@ -71,7 +71,7 @@ pub(super) async fn push_to_all<'a, F: Future<Output = Result<String, CommandErr
         }
     }
     let Some(digest) = digest else {
-        let nowhere = || CommandError::new(Exit::Usage, "no node runs a registry that answers");
+        let nowhere = || CommandError::usage("no node runs a registry that answers");
         return Err(failed.unwrap_or_else(nowhere));
     };
     for node in silent {
@@ -170,8 +170,7 @@ pub(crate) async fn delete_old(session: &Session, cluster: &Cluster) -> Result<(
 /// Writes the certificate that pushes images to a folder in memory, for buildah.
 fn login(session: &Session) -> Result<MemoryFolder, CommandError> {
     let of_platform = session.spec().fleet.running(kubernetes::NAME).next();
-    let node = of_platform
-        .ok_or_else(|| CommandError::new(Exit::Usage, "no node runs the control plane"))?;
+    let node = of_platform.ok_or_else(|| CommandError::usage("no node runs the control plane"))?;
     let name = format!("{}/{}", PUSHER.name, node.name);
     let folder = MemoryFolder::make().or_exit(Exit::Internal)?;
     let parts = [

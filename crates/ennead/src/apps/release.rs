@@ -9,7 +9,6 @@ use super::objects::{Objects, Workload};
 use super::rollout::{Rollout, of_deployment};
 use super::versions::Versions;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::progress::say_with_time;
 
 /// Annotation of a deployment with its [`fingerprint`].
@@ -109,5 +108,5 @@ async fn serve_or_roll_back(
         "it was removed, because no earlier version has served requests"
     };
     let message = format!("{}: the new version does not run: {}", app.name, failure.why);
-    Err(CommandError::new(Exit::ApplyFailed, message).hint(hint))
+    Err(CommandError::failed(message).hint(hint))
 }

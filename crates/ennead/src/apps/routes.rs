@@ -23,7 +23,6 @@ use super::cluster::Cluster;
 use super::listing::unknown;
 use super::objects::{Kind, Metadata};
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::platform::operation::failed;
 use crate::progress::say_with_time;
 use crate::session::{AuditRun, Session};
@@ -121,7 +120,7 @@ fn require_poolers(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandEr
             && inventory.observation(node.name.as_str(), pooler::NAME).is_none()
     };
     fleet.running(pooler::NAME).find(lacks).map_or(Ok(()), |node| {
-        Err(CommandError::new(Exit::Blocked, format!("{} has no pooler yet", node.name))
+        Err(CommandError::blocked(format!("{} has no pooler yet", node.name))
             .hint("run `ennead up` first"))
     })
 }
@@ -168,7 +167,7 @@ fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
     let message = format!(
         "running applications that are not in this spec would lose their routes or cache access: {names}"
     );
-    Err(CommandError::new(Exit::Blocked, message)
+    Err(CommandError::blocked(message)
         .hint("use the newest spec, or remove applications that nobody needs with `ennead deploy --prune`")
         .hint("`ennead up --allow-older` removes their routes and cache access"))
 }
@@ -203,7 +202,7 @@ pub(crate) async fn wait_for_requests(session: &Session, app: &App) -> Result<()
         return Ok(());
     }
     let message = format!("{} runs, but no load balancer sends requests to it", app.name);
-    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
+    Err(CommandError::failed(message).hint("see `ennead status`"))
 }
 
 /// Returns the statistics of a node's load balancer as CSV.

@@ -14,7 +14,6 @@ use super::cluster::Cluster;
 use super::objects::Kind;
 use super::release::{IfUnchanged, roll_out};
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 const KEY: &str = "settings";
 
@@ -60,10 +59,9 @@ impl Settings {
         let stored = secrets.iter().find(|secret| secret.metadata.name == format!("{app}.{KEY}"));
         let stored = stored.and_then(|secret| STANDARD.decode(secret.data.get(KEY)?).ok());
         stored.and_then(|it| serde_json::from_slice(&it).ok()).ok_or_else(|| {
-            CommandError::new(
-                Exit::Blocked,
-                format!("no operator has deployed {app} with this version of ennead"),
-            )
+            CommandError::blocked(format!(
+                "no operator has deployed {app} with this version of ennead"
+            ))
             .hint(format!("an operator has to run `ennead deploy {app}` once"))
         })
     }
@@ -82,7 +80,7 @@ impl Settings {
             "a deploy key cannot change settings, but [apps.{name}] differs in: {}",
             others.join(", ")
         );
-        Err(CommandError::new(Exit::Blocked, message).hint(format!(
+        Err(CommandError::blocked(message).hint(format!(
             "an operator has to run `ennead deploy {name}` with this spec; nothing was changed"
         )))
     }

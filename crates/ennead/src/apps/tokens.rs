@@ -5,7 +5,6 @@ use ennead_model::App;
 use ennead_spec::{CloudSpec, TokenSource};
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// The real paths of the files that hold the cloud's tokens.
 #[derive(Default)]
@@ -34,7 +33,7 @@ impl TokenFiles {
             return Ok(());
         };
         let message = format!("{} could read the cloud's token in {token}", app.name);
-        Err(CommandError::new(Exit::Usage, message)
+        Err(CommandError::usage(message)
             .hint("keep the token outside of every `source` and `files`, or use `token_env`"))
     }
 }

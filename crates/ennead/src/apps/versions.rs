@@ -11,7 +11,6 @@ use super::find;
 use super::objects::{Kind, Objects, Workload};
 use super::rollout::TEMPLATE_HASH;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 
 /// Annotation with the time when a version was last known to serve requests.
@@ -74,7 +73,7 @@ impl<'a> Versions<'a> {
             [] => format!("{} has no version {wanted:?}", self.app),
             _ => format!("{} has several versions that begin with {wanted:?}", self.app),
         };
-        Err(CommandError::new(Exit::Usage, problem)
+        Err(CommandError::usage(problem)
             .hint(format!("`ennead apps {}` lists its versions", self.app)))
     }
 
@@ -101,14 +100,14 @@ impl<'a> Versions<'a> {
             return self.choose(version).await;
         }
         let none = || format!("{} has no earlier version that served requests", self.app);
-        self.roll_back().await?.then_some(()).ok_or_else(|| CommandError::new(Exit::Usage, none()))
+        self.roll_back().await?.then_some(()).ok_or_else(|| CommandError::usage(none()))
     }
 
     /// Waits until Kubernetes has applied a change.
     pub(crate) async fn settle(&self) -> Result<(), CommandError> {
         let app = self.app;
         self.wait_until_serving().await.map_err(|failure| {
-            CommandError::new(Exit::ApplyFailed, format!("{app} does not run: {}", failure.why))
+            CommandError::failed(format!("{app} does not run: {}", failure.why))
                 .hint(format!("see `ennead logs {app}`"))
         })
     }
@@ -127,7 +126,7 @@ impl<'a> Versions<'a> {
             "that version of {} has other settings or secrets, which a deploy key cannot bring back",
             self.app
         );
-        Err(CommandError::new(Exit::Blocked, message)
+        Err(CommandError::blocked(message)
             .hint("deploy its commit again, or ask an operator to roll back"))
     }
 
@@ -177,8 +176,9 @@ async fn change(
 ) -> Result<(), CommandError> {
     if find(session.spec(), app)?.schedule.is_some() {
         let message = format!("{app} runs on a schedule and has no replicas to change");
-        return Err(CommandError::new(Exit::Usage, message)
-            .hint("change it in the spec, then run `ennead deploy`"));
+        return Err(
+            CommandError::usage(message).hint("change it in the spec, then run `ennead deploy`")
+        );
     }
     let _lock = session.lock(what, false).await?;
     let change = async {

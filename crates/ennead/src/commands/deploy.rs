@@ -131,7 +131,7 @@ fn choose<'s>(spec: &'s Spec, names: &[AppName]) -> Result<Vec<&'s App>, Command
 }
 
 fn no_applications() -> CommandError {
-    CommandError::new(Exit::Usage, "the spec has no applications")
+    CommandError::usage("the spec has no applications")
         .hint("add [apps.NAME] with `source`, the folder of a Dockerfile; see docs/guide/deploy.md")
 }
 

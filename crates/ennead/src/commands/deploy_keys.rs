@@ -29,11 +29,9 @@ pub(crate) async fn run(
         DeployKeysCommand::List { json: true } => ui::json(&grants),
         DeployKeysCommand::List { .. } => list(&grants),
         DeployKeysCommand::Add { name, .. } if exists(name) => {
-            return Err(CommandError::new(
-                Exit::Usage,
-                format!("the deploy key {name} exists already"),
-            )
-            .hint("choose another name, and remove the old key when nothing uses it any more"));
+            return Err(CommandError::usage(format!("the deploy key {name} exists already")).hint(
+                "choose another name, and remove the old key when nothing uses it any more",
+            ));
         }
         DeployKeysCommand::Add { name, apps, expires } => {
             add(&session, &cluster, name, apps, expires).await?;
@@ -48,7 +46,7 @@ pub(crate) async fn run(
             ));
         }
         DeployKeysCommand::Remove { name } => {
-            return Err(CommandError::new(Exit::Usage, format!("there is no deploy key {name}"))
+            return Err(CommandError::usage(format!("there is no deploy key {name}"))
                 .hint("see `ennead deploy-keys list`"));
         }
     }

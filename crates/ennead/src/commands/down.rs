@@ -29,7 +29,7 @@ pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, Comman
         ui::prompt(&format!("This deletes all data of {platform}. Type its name to continue:"))
     });
     if answer.as_ref() != Some(&platform) {
-        return Err(CommandError::new(Exit::Usage, "not confirmed; nothing was deleted")
+        return Err(CommandError::usage("not confirmed; nothing was deleted")
             .hint(format!("type the platform's name, or pass --yes {platform}")));
     }
     let _lock = session.lock("down", args.wait).await?;

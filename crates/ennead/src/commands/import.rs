@@ -21,7 +21,7 @@ const GENERIC: [&str; 6] =
     ["docker", "docker-compose", "compose", "contrib", "deploy", "deployment"];
 
 pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandError> {
-    let usage = |why: String| CommandError::new(Exit::Usage, why);
+    let usage = |why: String| CommandError::usage(why);
     let paths = find_files(args)?;
     let (base, of_spec) = (folder_of(&paths[0])?, folder_of(&global.spec)?);
     let root = args.folder.as_deref().map_or(Ok(base.clone()), real)?;
@@ -71,8 +71,7 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
 }
 
 fn real(path: &Utf8Path) -> Result<Utf8PathBuf, CommandError> {
-    path.canonicalize_utf8()
-        .map_err(|error| CommandError::new(Exit::Usage, format!("{path}: {error}")))
+    path.canonicalize_utf8().map_err(|error| CommandError::usage(format!("{path}: {error}")))
 }
 
 fn folder_of(file: &Utf8Path) -> Result<Utf8PathBuf, CommandError> {
@@ -86,9 +85,8 @@ fn find_files(args: &ImportArgs) -> Result<Vec<Utf8PathBuf>, CommandError> {
         let mut file = path.clone();
         if real(path)?.is_dir() {
             let usual = USUAL.iter().map(|name| path.join(name)).find(|file| file.exists());
-            file = usual.ok_or_else(|| {
-                CommandError::new(Exit::Usage, format!("{path} has no compose.yaml"))
-            })?;
+            file =
+                usual.ok_or_else(|| CommandError::usage(format!("{path} has no compose.yaml")))?;
         }
         paths.push(folder_of(&file)?.join(file.file_name().unwrap_or_default()));
     }
@@ -116,9 +114,6 @@ fn project_name(args: &ImportArgs, root: &Utf8Path) -> Result<String, CommandErr
     {
         return Ok(name);
     }
-    Err(CommandError::new(
-        Exit::Usage,
-        format!("{name:?} cannot be the prefix of the project's names"),
-    )
-    .hint("choose one with --name"))
+    Err(CommandError::usage(format!("{name:?} cannot be the prefix of the project's names"))
+        .hint("choose one with --name"))
 }

@@ -25,7 +25,7 @@ pub(crate) fn run(global: &Global, args: &InitArgs) -> Result<Exit, CommandError
         return Ok(Exit::Done);
     }
     if !args.force && files::exists(path).or_exit(Exit::Usage)? {
-        return Err(CommandError::new(Exit::Usage, format!("{path} exists already"))
+        return Err(CommandError::usage(format!("{path} exists already"))
             .hint("choose another path with --spec, or replace the file with --force"));
     }
     let chosen = args.preset.as_deref().and_then(preset).unwrap_or(&PRESETS[0]);

@@ -72,7 +72,7 @@ fn read_files(arguments: &[String]) -> Result<(Vec<String>, Option<String>), Com
             }
             Some(path) => {
                 let text = files::read_text(Utf8Path::new(path)).or_exit(Exit::Usage)?;
-                let missing = || CommandError::new(Exit::Usage, format!("{path} does not exist"));
+                let missing = || CommandError::usage(format!("{path} does not exist"));
                 content.push(text.ok_or_else(missing)?);
             }
         }

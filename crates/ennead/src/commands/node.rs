@@ -32,7 +32,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
         NodeCommand::Act { component, verb, arguments } => {
             let Some(component) = ennead_components::find(component) else {
                 let message = format!("this version has no component {component:?}");
-                return Err(CommandError::new(Exit::Usage, message));
+                return Err(CommandError::usage(message));
             };
             let host = LocalHost::new("this node");
             component.apply(&host, verb, arguments).await.or_exit(Exit::Internal)?;

@@ -58,7 +58,7 @@ fn require_node(session: &Session, node: &NodeName) -> Result<(), CommandError> 
         return Ok(());
     }
     let message = format!("the spec has no node {node}");
-    Err(CommandError::new(Exit::Usage, message).hint("see `ennead status`"))
+    Err(CommandError::usage(message).hint("see `ennead status`"))
 }
 
 /// Lets a node hand over, and deletes its server. Returns whether `up` is to create the new one.
@@ -143,7 +143,7 @@ async fn refresh(session: &Session) -> Result<(), CommandError> {
     let asked = tell_while("checking for updates", asked.collect::<Vec<_>>()).await;
     let failed = |why| {
         let message = format!("cannot check for updates: {why}");
-        CommandError::new(Exit::ApplyFailed, message)
+        CommandError::failed(message)
             .hint("nothing was changed; run `ennead up` with this version, and make sure that `apt-get update` works on the node")
     };
     asked.into_iter().collect::<Result<(), String>>().map_err(failed)

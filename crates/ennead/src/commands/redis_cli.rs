@@ -6,7 +6,6 @@ use ennead_components::valkey;
 
 use crate::cli::{Global, RedisCliArgs};
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 
 /// Runs `valkey-cli` as the administrator, and returns its exit status.
@@ -16,8 +15,7 @@ pub(crate) async fn run(global: &Global, args: &RedisCliArgs) -> Result<ExitCode
     session.observe_cloud_or_remember().await?;
     let nodes = session.running(valkey::NAME).await?;
     let Some(node) = nodes.first() else {
-        return Err(CommandError::new(Exit::Usage, "no running server has valkey")
-            .hint("see `ennead status`"));
+        return Err(CommandError::usage("no running server has valkey").hint("see `ennead status`"));
     };
     session.shell(&node.name, &command).await.map(ExitCode::from)
 }

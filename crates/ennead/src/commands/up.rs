@@ -327,6 +327,5 @@ fn unsettled(plan: &Plan) -> CommandError {
         plan.steps.len(),
         first.unwrap_or_default()
     );
-    CommandError::new(Exit::ApplyFailed, message)
-        .hint("see `ennead status`, then run the same command again")
+    CommandError::failed(message).hint("see `ennead status`, then run the same command again")
 }

@@ -37,7 +37,7 @@ async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, CommandError> {
     if let Some(out) = &args.out
         && files::exists(out).or_exit(Exit::Usage)?
     {
-        return Err(CommandError::new(Exit::Usage, format!("{out} exists already"))
+        return Err(CommandError::usage(format!("{out} exists already"))
             .hint("choose a new file: profiles are never overwritten"));
     }
     let store = Store::lock(&global.spec)?;
@@ -114,8 +114,9 @@ fn choose<'a>(
         && !spec.fleet.sites.contains_key(site)
     {
         let sites = names(spec.fleet.sites.keys().map(SiteName::as_str).collect());
-        return Err(CommandError::new(Exit::Usage, format!("there is no site {site}"))
-            .hint(format!("sites: {sites}")));
+        return Err(
+            CommandError::usage(format!("there is no site {site}")).hint(format!("sites: {sites}"))
+        );
     }
     if all.is_empty() {
         let first = |site: &SiteName| spec.fleet.nodes.values().find(|node| node.site == *site);
@@ -123,7 +124,7 @@ fn choose<'a>(
         let proposed: Vec<String> = proposed.map(|node| format!("\"{}\"", node.name)).collect();
         let hint =
             format!("choose gateways: [components.vpn] gateways = [{}]", proposed.join(", "));
-        return Err(CommandError::new(Exit::Usage, "no node is a gateway").hint(hint));
+        return Err(CommandError::usage("no node is a gateway").hint(hint));
     }
     let at = match site {
         None => Some(0),
@@ -132,7 +133,7 @@ fn choose<'a>(
     let Some(at) = at else {
         let sites = names(all.iter().map(|node| node.site.as_str()).collect());
         let site = site.map_or("", SiteName::as_str);
-        return Err(CommandError::new(Exit::Usage, format!("{site} has no gateway"))
+        return Err(CommandError::usage(format!("{site} has no gateway"))
             .hint(format!("sites with one: {sites}")));
     };
     let chosen = all.remove(at);
@@ -141,7 +142,7 @@ fn choose<'a>(
 
 fn describe(session: &Session, node: &Node) -> Result<Gateway, CommandError> {
     let address = session.public_ip(&node.name).ok_or_else(|| {
-        CommandError::new(Exit::Usage, format!("the gateway {} has no server yet", node.name))
+        CommandError::usage(format!("the gateway {} has no server yet", node.name))
             .hint("run `ennead up` first")
     })?;
     Ok(Gateway {

@@ -59,8 +59,7 @@ fn logs(args: &LogsArgs) -> Result<Request, CommandError> {
             let app = app.parse().or_exit(Exit::Usage)?;
             Ok(Request::Logs { app, lines: args.lines.unwrap_or(LINES), follow: args.follow })
         }
-        _ => Err(CommandError::new(
-            Exit::Usage,
+        _ => Err(CommandError::usage(
             "a deploy key reads only the lines of an application's running replicas",
         )
         .hint("ennead logs APP [--lines COUNT] [--follow]")),
@@ -72,7 +71,7 @@ async fn deploy(global: &Global, args: &DeployArgs, client: &Client) -> Result<u
     if args.prune || spec.platform != client.token.platform {
         let message =
             format!("this key only deploys applications of the platform {}", client.token.platform);
-        return Err(CommandError::new(Exit::Usage, message));
+        return Err(CommandError::usage(message));
     }
     let names = if args.apps.is_empty() { &client.token.apps } else { &args.apps };
     let mut apps: Vec<&App> =
@@ -111,7 +110,7 @@ impl Client {
     /// Connects to the first node that accepts the key. All clients try them in the same order, so they meet at its lock.
     async fn connect(text: &str) -> Result<Self, CommandError> {
         let token: Token = decode(TOKEN, text.trim()).ok_or_else(|| {
-            CommandError::new(Exit::Usage, format!("{VARIABLE} is not a deploy key"))
+            CommandError::usage(format!("{VARIABLE} is not a deploy key"))
                 .hint("set it to the whole line that `ennead deploy-keys add` printed")
         })?;
         let identity = Identity::new(&token.private_key.clone().into()).or_exit(Exit::Internal)?;
@@ -122,7 +121,7 @@ impl Client {
                 Err(error) => problems.push(error.to_string()),
             }
         }
-        Err(CommandError::new(Exit::Usage, format!("no node accepts the deploy key: {}", problems.join("; ")))
+        Err(CommandError::usage(format!("no node accepts the deploy key: {}", problems.join("; ")))
             .hint("it may have expired or been removed, or the nodes have new servers or keys: an operator makes a new one with `ennead deploy-keys add`")
             .hint("if the spec has `ssh_from`, it must include this machine"))
     }
@@ -175,7 +174,7 @@ impl Client {
             }
         }
         let message = format!("{app}: the image was not pushed: {problem}");
-        if is_pushed { Ok(manifest) } else { Err(CommandError::new(Exit::ApplyFailed, message)) }
+        if is_pushed { Ok(manifest) } else { Err(CommandError::failed(message)) }
     }
 
     /// Sends a request with a file as its input.
@@ -191,6 +190,6 @@ impl Client {
         if let Some(stderr) = &mut talk.stderr {
             drop(stderr.read_to_string(&mut why).await);
         }
-        if talk.wait().await == 0 { Ok(()) } else { Err(CommandError::new(Exit::ApplyFailed, why)) }
+        if talk.wait().await == 0 { Ok(()) } else { Err(CommandError::failed(why)) }
     }
 }

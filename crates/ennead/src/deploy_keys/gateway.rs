@@ -42,7 +42,7 @@ async fn current(cluster: &Cluster, id: &str) -> Result<Option<Grant>, CommandEr
 }
 
 fn ended() -> CommandError {
-    CommandError::new(Exit::Usage, "this deploy key has expired or was removed")
+    CommandError::usage("this deploy key has expired or was removed")
         .hint("an operator makes a new one with `ennead deploy-keys add`")
 }
 
@@ -65,8 +65,7 @@ pub(crate) async fn serve(id: &str) -> Result<ExitCode, CommandError> {
         return Ok(Exit::Done.into());
     }
     let Some(request) = Request::find_in(&line) else {
-        return Err(CommandError::new(
-            Exit::Usage,
+        return Err(CommandError::usage(
             "a deploy key opens no shell, and this is no request that the node knows",
         )
         .hint("use the version of ennead that the platform runs"));

@@ -10,7 +10,6 @@ use ennead_model::AppName;
 use futures::future::join_all;
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// Sends its input to a registry: as the blob with a digest, or else as the manifest with a tag.
 const PUT: &str = r#"set -eu; registry=$0 app=$1 digest=$2 tag=$3; shift 3
@@ -31,7 +30,7 @@ fn curl() -> Command {
 /// Fails unless the text is a digest, and so cannot lead to another address.
 pub(super) fn digest(text: &str) -> Result<&str, CommandError> {
     let is_hash = |hash: &str| hash.len() == 64 && hash.chars().all(|it| it.is_ascii_hexdigit());
-    let wrong = || CommandError::new(Exit::Usage, format!("{text:.80?} is not a digest"));
+    let wrong = || CommandError::usage(format!("{text:.80?} is not a digest"));
     text.strip_prefix("sha256:").is_some_and(is_hash).then_some(text).ok_or_else(wrong)
 }
 
@@ -62,8 +61,7 @@ pub(super) fn put(
     blob: Option<&str>,
 ) -> Result<Vec<String>, CommandError> {
     let address = gateway.registries.get(registry);
-    let address =
-        address.ok_or_else(|| CommandError::new(Exit::Usage, "there is no such registry"))?;
+    let address = address.ok_or_else(|| CommandError::usage("there is no such registry"))?;
     let url = format!("https://{address}:{PORT}");
     let blob = blob.map(digest).transpose()?.unwrap_or_default();
     let tag = clock::now().strftime("%Y%m%d-%H%M%S").to_string();

@@ -24,7 +24,6 @@ use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::cli::apps::RunArgs;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// The environment variable with a [`Token`].
 pub(crate) const VARIABLE: &str = "ENNEAD_DEPLOY_KEY";
@@ -158,7 +157,7 @@ impl Grant {
         };
         let own: Vec<&str> = self.apps.iter().map(AppName::as_str).collect();
         let message = format!("the deploy key {} is not for {other}", self.name);
-        Err(CommandError::new(Exit::Usage, message).hint(format!("it is for: {}", own.join(", "))))
+        Err(CommandError::usage(message).hint(format!("it is for: {}", own.join(", "))))
     }
 
     pub(crate) fn is_current(&self, now: Timestamp) -> bool {

@@ -70,7 +70,7 @@ impl Load<'_> {
                 return Ok(output.stdout_text());
             }
             let message = format!("h2load did not run: {}", output.stderr_tail());
-            Err(CommandError::new(Exit::Usage, message).hint("Debian has it in `nghttp2-client`"))
+            Err(CommandError::usage(message).hint("Debian has it in `nghttp2-client`"))
         };
         let logs = try_join_all(self.addresses.iter().take(sites as usize).map(run)).await?;
         let sent = (each * sites).saturating_mul(requests);

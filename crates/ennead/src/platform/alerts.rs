@@ -7,7 +7,6 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 
 /// An alert in Alertmanager's format.
@@ -62,11 +61,11 @@ pub(crate) async fn firing(session: &Session) -> Result<BTreeSet<Alert>, Command
         failures.push(format!("{}: {why}", node.name));
     }
     if failures.is_empty() {
-        return Err(CommandError::new(Exit::Usage, "no node runs prometheus")
+        return Err(CommandError::usage("no node runs prometheus")
             .hint("list `prometheus` in the `components` of a tier"));
     }
     let message = format!("cannot find out which alerts are firing: {}", failures.join("; "));
-    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
+    Err(CommandError::failed(message).hint("see `ennead status`"))
 }
 
 /// Parses Alertmanager's response. Returns `None` if there is no alert at all: one always fires, to show that

@@ -24,7 +24,7 @@ pub(crate) fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandErro
     let names: Vec<NodeName> = on_disk.map(|repository| repository.node.name.clone()).collect();
     if names.is_empty() {
         let message = "this needs a node that keeps backups, but they are only in a bucket";
-        return Err(CommandError::new(Exit::Usage, message)
+        return Err(CommandError::usage(message)
             .hint("`ennead backup verify` and `ennead restore` work with the bucket alone"));
     }
     Ok(names)
@@ -34,7 +34,7 @@ pub(crate) fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandErro
 pub(crate) fn repositories(spec: &Spec) -> Result<Vec<Repository<'_>>, CommandError> {
     let all = backup::repositories(&spec.fleet, &spec.options.backup);
     if all.is_empty() {
-        return Err(CommandError::new(Exit::Usage, "the platform has no backups")
+        return Err(CommandError::usage("the platform has no backups")
             .hint("set `add = [\"backup\"]` for a node without postgres, or `bucket` in [components.backup]; then `ennead up`"));
     }
     Ok(all)
@@ -64,7 +64,7 @@ pub(crate) async fn back_up(
         say_with_time("done; `ennead backup list` shows it");
         return Ok(Exit::Done);
     }
-    Err(CommandError::new(Exit::ApplyFailed, failed.join("; ")).hint(format!(
+    Err(CommandError::failed(failed.join("; ")).hint(format!(
         "{} of {} repositories have a new backup",
         repositories.len() - failed.len(),
         repositories.len()

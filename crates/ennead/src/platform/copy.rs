@@ -5,7 +5,6 @@ use ennead_model::NodeName;
 
 use super::backups::repository_names;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 
 pub(crate) fn copy_of(session: &Session) -> Copy {
@@ -20,6 +19,6 @@ pub(crate) async fn find(session: &Session) -> Result<NodeName, CommandError> {
             return Ok(name);
         }
     }
-    Err(CommandError::new(Exit::Usage, "there is no copy of the database")
+    Err(CommandError::usage("there is no copy of the database")
         .hint("`ennead restore --into-copy` makes one"))
 }

@@ -11,7 +11,6 @@ use futures::stream::FuturesUnordered;
 use tokio::time::timeout;
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::progress::say_with_time;
 use crate::session::Session;
 
@@ -27,7 +26,7 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
     let (fleet, servers) = (&session.spec().fleet, session.pool().names());
     let mut nodes: Vec<&NodeName> = fleet.running("postgres").map(|node| &node.name).collect();
     if nodes.is_empty() {
-        return Err(CommandError::new(Exit::Usage, "the spec has no postgres")
+        return Err(CommandError::usage("the spec has no postgres")
             .hint("add it to the components of a tier"));
     }
     // A node that has left the spec may not have handed over yet.
@@ -49,7 +48,7 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
             }
         }
     }
-    Err(CommandError::new(Exit::ApplyFailed, "the database has no primary that answers")
+    Err(CommandError::failed("the database has no primary that answers")
         .hint("see `ennead status`"))
 }
 

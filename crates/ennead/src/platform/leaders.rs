@@ -7,7 +7,6 @@ use ennead_host::clock::wait_sparingly;
 use ennead_model::{Inventory, Node, NodeName};
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 
 /// Timeout for Patroni to elect another primary: its lease and a few loops.
@@ -48,7 +47,7 @@ pub(crate) async fn require_a_primary(
     let Some(first) = stays_without_leader(session, seen, orphaned).await else { return Ok(()) };
     let message = "the database has no primary and cannot choose one: too many of its servers are \
                    deleted, and those that are left may lack the last writes";
-    Err(CommandError::new(Exit::Blocked, message)
+    Err(CommandError::blocked(message)
         .hint(format!("`ennead database promote {first}` continues with the data on {first}"))
         .hint("or see `ennead backup list` and docs/guide/recover.md"))
 }
@@ -74,7 +73,7 @@ pub(crate) async fn require_a_majority(
         return Ok(());
     };
     let message = "etcd has no leader, and most of its members' servers are deleted";
-    Err(CommandError::new(Exit::Blocked, message)
+    Err(CommandError::blocked(message)
         .hint(format!("`ennead etcd recover {survivor}` continues with the data on {survivor}")))
 }
 

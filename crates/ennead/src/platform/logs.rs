@@ -9,7 +9,6 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
 use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
 use crate::session::Session;
 use crate::ui::{self, Tone};
 
@@ -65,15 +64,15 @@ pub(crate) async fn newest(
 fn none_answered(failed: &[(&NodeName, String)]) -> CommandError {
     let whys: Vec<String> = failed.iter().map(|(store, why)| format!("{store}: {why}")).collect();
     if let Some((_, why)) = failed.iter().find(|(_, why)| why.starts_with(WRONG_QUERY)) {
-        return CommandError::new(Exit::Usage, why.as_str())
+        return CommandError::usage(why.as_str())
             .hint("FIELD:VALUE is a LogsQL filter; put a space in front to search for it as text");
     }
     if failed.iter().any(|(_, why)| why.contains(TOO_MANY)) {
-        return CommandError::new(Exit::Usage, "the log stores lack the memory for so many lines")
+        return CommandError::usage("the log stores lack the memory for so many lines")
             .hint("print fewer with `-n`, or those of one node with `--node`");
     }
     let message = format!("no log store answered: {}", whys.join("; "));
-    CommandError::new(Exit::ApplyFailed, message)
+    CommandError::failed(message)
         .hint("see `ennead status`")
         .hint("`ennead kubectl logs -l app=NAME` prints an application's newest lines without them")
 }

@@ -36,7 +36,7 @@ fn refuse_blocked(plan: &Plan) -> Result<(), CommandError> {
     let others = plan.blocked.len() - 1;
     let more = if others == 0 { String::new() } else { format!(" (and {others} more)") };
     let message = format!("nothing was changed; {}: {}{more}", first.what, first.why);
-    Err(CommandError::new(Exit::Blocked, message).hint(first.hint.clone()))
+    Err(CommandError::blocked(message).hint(first.hint.clone()))
 }
 
 pub(crate) fn announce(plan: &Plan) {
@@ -129,7 +129,7 @@ pub(crate) fn confirm(name: &str) -> Result<(), CommandError> {
     if ui::prompt(&format!("Type {name} to continue:")).as_deref() == Some(name) {
         return Ok(());
     }
-    Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
+    Err(CommandError::usage("not confirmed; nothing was changed")
         .hint(format!("type {name}, or pass --yes")))
 }
 
@@ -176,11 +176,8 @@ pub(crate) fn failed(report: &WalkReport) -> CommandError {
     let mut failures = report.failed();
     let again = "run the same command again: it continues from here";
     let Some(first) = failures.next() else {
-        return CommandError::new(
-            Exit::ApplyFailed,
-            format!("stopped: {not_started} steps were not started"),
-        )
-        .hint(again);
+        return CommandError::failed(format!("stopped: {not_started} steps were not started"))
+            .hint(again);
     };
     let (error, hint) = match &first.result {
         StepResult::Failed { error, hint } => (error.clone(), hint.clone()),
@@ -188,7 +185,5 @@ pub(crate) fn failed(report: &WalkReport) -> CommandError {
     };
     let others = failures.count();
     let more = if others == 0 { String::new() } else { format!(" (and {others} more failed)") };
-    CommandError::new(Exit::ApplyFailed, format!("{}: {error}{more}", first.id))
-        .hint(hint)
-        .hint(again)
+    CommandError::failed(format!("{}: {error}{more}", first.id)).hint(hint).hint(again)
 }

@@ -54,14 +54,14 @@ async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandErro
     let host = session.pool().host(leader).await.or_exit(Exit::ApplyFailed)?;
     if let Some(used) = in_use(&host).await.or_exit(Exit::ApplyFailed)? {
         let message = format!("database {used} has tables, so no backup was restored");
-        return Err(CommandError::new(Exit::Blocked, message)
+        return Err(CommandError::blocked(message)
             .hint("`ennead restore` restores the database to an earlier time"));
     }
     let context = session.spec().context();
     let survivors = Restore::of(&context, None).survivors(&host).await;
     if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
         let message = "no backup survived; the platform runs with an empty database";
-        return Err(CommandError::new(Exit::ApplyFailed, message).hint(
+        return Err(CommandError::failed(message).hint(
             "backups survive their servers only on volumes and at S3: see [volumes] and [buckets]",
         ));
     }

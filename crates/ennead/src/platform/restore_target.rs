@@ -11,7 +11,6 @@ use jiff::tz::TimeZone;
 use super::backups::{host, repositories, repository_names};
 use super::database;
 use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
@@ -57,7 +56,7 @@ pub(crate) async fn target(
         return Ok(Some(all.target(time)));
     }
     let message = format!("no node with backups answers: {}", silent.join("; "));
-    Err(CommandError::new(Exit::ApplyFailed, message).hint("see `ennead status`"))
+    Err(CommandError::failed(message).hint("see `ennead status`"))
 }
 
 /// Parses a time. It is in UTC unless it has an offset.
@@ -68,9 +67,7 @@ pub(crate) fn parse_time(text: &str, now: Timestamp) -> Result<Timestamp, Comman
         "write it as \"2026-12-17 14:05\" in UTC, or with an offset: 2026-12-17T14:05:00+01:00";
     match time {
         Ok(time) if time < now => Ok(time),
-        Ok(time) => {
-            Err(CommandError::new(Exit::Usage, format!("{time} is not in the past")).hint(hint))
-        }
-        Err(_) => Err(CommandError::new(Exit::Usage, format!("{text:?} is not a time")).hint(hint)),
+        Ok(time) => Err(CommandError::usage(format!("{time} is not in the past")).hint(hint)),
+        Err(_) => Err(CommandError::usage(format!("{text:?} is not a time")).hint(hint)),
     }
 }

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::database::{create_extensions, exists, primary, query, role_of, run_script};
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 use crate::ui::{self, Tone};
 
@@ -64,7 +63,7 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
 /// Returns the role that acts as the owner of Supabase's database.
 pub(super) async fn owner(session: &Session, primary: &NodeName) -> Result<String, CommandError> {
     let role = role_of(session, primary, stand_in(DATABASE, "")).await?;
-    role.ok_or_else(|| CommandError::new(Exit::Usage, format!("{DATABASE} belongs to a superuser")))
+    role.ok_or_else(|| CommandError::usage(format!("{DATABASE} belongs to a superuser")))
 }
 
 /// Runs a script as the role from [`owner`], and returns its rows.

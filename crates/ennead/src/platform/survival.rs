@@ -4,14 +4,13 @@ use ennead_planner::survive::{Event, Layout, SERVERS_MAX, Servers, follow};
 use ennead_spec::Spec;
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// Returns the properties of a spec that determine which failures it survives.
 pub(crate) fn layout(spec: &Spec) -> Result<Layout, CommandError> {
     Layout::of(&spec.fleet, &spec.options).ok_or_else(|| {
         let message =
             format!("cannot compute what a platform with more than {SERVERS_MAX} servers survives");
-        CommandError::new(Exit::Usage, message)
+        CommandError::usage(message)
     })
 }
 

@@ -170,7 +170,7 @@ impl Session {
                 return Ok(());
             }
         }
-        Err(CommandError::new(Exit::Blocked, message)
+        Err(CommandError::blocked(message)
             .hint(hint)
             .hint("or go back to the older one with `ennead up --allow-older`"))
     }

@@ -17,7 +17,6 @@ use tokio::io::BufReader;
 
 use super::Session;
 use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
 
 /// Timeout for a command on a node.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
@@ -60,7 +59,7 @@ impl Session {
         command: Command,
     ) -> Result<String, CommandError> {
         let ran = self.run_command("run a command", node, command).await;
-        ran.map_err(|error| CommandError::new(Exit::ApplyFailed, error.why))
+        ran.map_err(|error| CommandError::failed(error.why))
     }
 
     /// Returns a public address of the platform.
@@ -73,7 +72,7 @@ impl Session {
         let cloud = self.observe_cloud().await?.cloud;
         let all: Vec<_> = self.floating_ips(&cloud).map(|(_, facts)| facts.ip).collect();
         Some(all).filter(|all| !all.is_empty()).ok_or_else(|| {
-            CommandError::new(Exit::Usage, "the platform has no public address")
+            CommandError::usage("the platform has no public address")
                 .hint("see [entries] in the spec")
         })
     }

@@ -25,7 +25,6 @@ use tokio::time::timeout;
 use super::Session;
 use crate::artifacts;
 use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
 
 /// The node limits each action of an order. This only ends an order whose node hangs, but keeps its connection.
 const ORDER_MAX: Duration = Duration::from_secs(2 * COPY_DEADLINE_S as u64);
@@ -67,7 +66,7 @@ impl Session {
             async { making.await.unwrap_or_else(|error| Err(EffectError::new(error.to_string()))) };
         let making = self.artifacts.get_or_init(|| making.boxed().shared());
         match timeout(MISSING_AFTER, making.clone()).await {
-            Ok(Err(error)) => Err(CommandError::new(Exit::Usage, error.error).hint(error.hint)),
+            Ok(Err(error)) => Err(CommandError::usage(error.error).hint(error.hint)),
             Ok(Ok(())) | Err(_) => Ok(()),
         }
     }

@@ -69,7 +69,7 @@ impl Session {
         let platform = &self.spec.platform;
         let busy = |holder: &str| {
             let message = format!("{platform} is being changed already: {holder}");
-            CommandError::new(Exit::Blocked, message)
+            CommandError::blocked(message)
                 .hint("run the same command again when that change is finished; `up` and `down` can wait with --wait")
         };
         let holder = match self.try_lock(&who).await {

@@ -452,8 +452,7 @@ impl Session {
     /// Returns how to reach a node whose address is known.
     pub(crate) fn target(&self, node: &NodeName) -> Result<SshTarget, CommandError> {
         let address = self.resolver.public_ip(node.as_str()).ok_or_else(|| {
-            CommandError::new(Exit::Usage, format!("{node} has no server"))
-                .hint("see `ennead status`")
+            CommandError::usage(format!("{node} has no server")).hint("see `ennead status`")
         })?;
         Ok(SshTarget {
             name: node.to_string(),

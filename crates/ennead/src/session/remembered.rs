@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::cli::Global;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::paths;
 
 /// How long cached addresses are used. If a server's address changes earlier, the connection fails, and the next
@@ -100,7 +99,7 @@ pub(super) fn secrets_elsewhere(
             vault.file_name().unwrap_or_default()
         ),
     };
-    CommandError::new(Exit::Usage, message).hint(hint)
+    CommandError::usage(message).hint(hint)
 }
 
 /// Returns whether a platform with this name already exists in the cloud. Checks only its SSH key, which `up` creates

@@ -93,7 +93,7 @@ fn load(spec: &Utf8Path) -> Result<BTreeMap<String, ServerType>, CommandError> {
     let path = path(spec);
     let text = files::read_text(&path).or_exit(Exit::Usage)?;
     serde_json::from_str(text.as_deref().unwrap_or("{}")).map_err(|error| {
-        CommandError::new(Exit::Usage, format!("{path}: {error}"))
+        CommandError::usage(format!("{path}: {error}"))
             .hint("delete it: `ennead check --live` writes it again")
     })
 }

@@ -27,7 +27,7 @@ pub(crate) struct Checked {
 /// Reads and checks a spec.
 pub(crate) fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
     let text = files::read_text(path).or_exit(Exit::Usage)?.ok_or_else(|| {
-        CommandError::new(Exit::Usage, format!("there is no spec at {path}")).hint(format!(
+        CommandError::usage(format!("there is no spec at {path}")).hint(format!(
             "write one with `ennead --spec {path} init`, or name another with --spec"
         ))
     })?;
@@ -98,7 +98,7 @@ pub(crate) fn cloud_access(
     let endpoint = match (&global.endpoint, &cloud.endpoint) {
         (Some(endpoint), _) | (None, Some(endpoint)) => endpoint.clone(),
         (None, None) => read_word(&lab.join("endpoint"))?.ok_or_else(|| {
-            CommandError::new(Exit::Usage, format!("there is no lab {} at {lab}", global.lab))
+            CommandError::usage(format!("there is no lab {} at {lab}", global.lab))
                 .hint("start it with `ennead lab up`")
         })?,
     };
@@ -124,18 +124,18 @@ fn token_at(
 ) -> Result<SecretString, CommandError> {
     let token = match source {
         TokenSource::Env(name) => environment::read(name).ok_or_else(|| {
-            CommandError::new(Exit::Usage, format!("the environment variable {name} is not set"))
+            CommandError::usage(format!("the environment variable {name} is not set"))
                 .hint("it must contain the project's API token")
         })?,
         TokenSource::File(path) => {
             let beside = global.spec.parent().unwrap_or(Utf8Path::new("")).join(path);
             read_word(&beside)?.ok_or_else(|| {
-                CommandError::new(Exit::Usage, format!("there is no token at {beside}"))
+                CommandError::usage(format!("there is no token at {beside}"))
                     .hint("it must contain the project's API token")
             })?
         }
         TokenSource::Lab => read_word(&lab.join("token"))?.ok_or_else(|| {
-            CommandError::new(Exit::Usage, format!("lab {} has no token at {lab}", global.lab))
+            CommandError::usage(format!("lab {} has no token at {lab}", global.lab))
                 .hint("start it with `ennead lab up`")
         })?,
     };

@@ -38,7 +38,7 @@ impl Wanted {
         if parts.iter().any(|part| part.is_empty()) || name.is_empty() || text.contains(['"', '\''])
         {
             let message = format!("{text:?} is not a SCHEMA.TABLE");
-            return Err(CommandError::new(Exit::Usage, message)
+            return Err(CommandError::usage(message)
                 .hint("write it as public.orders, or with its database: crm.public.orders"));
         }
         let table = Table { schema: (*schema).to_owned(), name: (*name).to_owned() };
@@ -120,7 +120,7 @@ async fn make(
             Err(error) => ui::say(format!("{name}: {}", error.message)),
         }
     }
-    Err(CommandError::new(Exit::ApplyFailed, "no copy could be made")
+    Err(CommandError::failed("no copy could be made")
         .hint("`ennead backup list` shows what can be restored"))
 }
 
@@ -141,12 +141,12 @@ async fn restore_table(
         [database] => (*database).clone(),
         [] => {
             let message = format!("the copy has no table {name}");
-            return Err(CommandError::new(Exit::Usage, message)
+            return Err(CommandError::usage(message)
                 .hint("choose a time when the table existed, with --to"));
         }
         [first, ..] => {
             let message = format!("several databases have a table {name}: {}", found.join(", "));
-            return Err(CommandError::new(Exit::Usage, message)
+            return Err(CommandError::usage(message)
                 .hint(format!("choose one, for example --table {first}.{name}")));
         }
     };
@@ -154,7 +154,7 @@ async fn restore_table(
     if query(session, &primary, &database, &table.exists()).await?.trim() == "t" {
         let message = format!("{database} still has a table {name}; nothing was changed");
         // Suggest another schema, because renaming the table would not release the names of its indexes.
-        return Err(CommandError::new(Exit::Usage, message).hint(format!(
+        return Err(CommandError::usage(message).hint(format!(
             "drop it first, or move it away: ennead psql --database {database} -- -c 'CREATE SCHEMA \
              before' -c 'ALTER TABLE {name} SET SCHEMA before'"
         )));
@@ -207,7 +207,7 @@ async fn pipe(
         if status != 0 {
             let message =
                 format!("{program} on {} ended with status {status}: {stderr}", host.name());
-            return Err(CommandError::new(Exit::ApplyFailed, message)
+            return Err(CommandError::failed(message)
                 .hint("the running database was not changed")
                 .hint("if the table's owner lacks a privilege and you trust its functions, add --superuser"));
         }

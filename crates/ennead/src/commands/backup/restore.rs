@@ -74,6 +74,6 @@ fn confirm(
     if answer.as_deref() == Some(platform) {
         return Ok(());
     }
-    Err(CommandError::new(Exit::Usage, "not confirmed; nothing was changed")
+    Err(CommandError::usage("not confirmed; nothing was changed")
         .hint(format!("type the platform's name, or pass --yes {platform}")))
 }

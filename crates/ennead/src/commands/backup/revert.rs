@@ -48,6 +48,6 @@ pub(super) async fn run(
         ui::say("If a restore finds damage, go back further: ennead backup revert --to TIME");
         return Ok(Exit::Done);
     }
-    Err(CommandError::new(Exit::ApplyFailed, failed.join("; "))
+    Err(CommandError::failed(failed.join("; "))
         .hint(format!("{done} repositories are reverted; `ennead status` shows every node")))
 }

@@ -50,7 +50,7 @@ pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, Co
 fn check(args: &ImportArgs, state: State, is_running: bool) -> Result<(), CommandError> {
     let name = &args.name;
     let refuse = |message: String, hint: &str| -> Result<(), CommandError> {
-        Err(CommandError::new(Exit::Blocked, message).hint(hint))
+        Err(CommandError::blocked(message).hint(hint))
     };
     let has_begun = is_running || state == State::Loaded;
     match state {
@@ -113,7 +113,7 @@ async fn carry_out(
         _ => {
             let message =
                 format!("the import of {name} on {node} has ended before it was complete");
-            let error = CommandError::new(Exit::ApplyFailed, message);
+            let error = CommandError::failed(message);
             return Err(explain(error.hint("run the same command again")));
         }
     }
@@ -129,7 +129,7 @@ fn require_same(name: &DatabaseName, differences: Option<u32>) -> Result<(), Com
         ),
         None => format!("{name} is imported, but could not be compared with its source"),
     };
-    Err(CommandError::new(Exit::ApplyFailed, message)
+    Err(CommandError::failed(message)
         .hint(format!("`ennead psql -d {name}` lets you look and repair; then run `ennead backup` and `ennead deploy`"))
         .hint(format!("`ennead database drop {name}` gives it up")))
 }
@@ -200,7 +200,7 @@ async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<
         return Ok(());
     }
     let message = format!("the source does not fit into {name}; nothing was changed");
-    Err(obstacles.into_iter().fold(CommandError::new(Exit::Blocked, message), CommandError::hint))
+    Err(obstacles.into_iter().fold(CommandError::blocked(message), CommandError::hint))
 }
 
 async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {

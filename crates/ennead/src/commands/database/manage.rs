@@ -43,7 +43,7 @@ pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
 async fn find(session: &Session, name: &DatabaseName) -> Result<NodeName, CommandError> {
     let primary = primary(session).await?;
     if !exists(session, &primary, name).await? {
-        return Err(CommandError::new(Exit::Usage, format!("there is no database {name}"))
+        return Err(CommandError::usage(format!("there is no database {name}"))
             .hint("see `ennead database list`"));
     }
     Ok(primary)
@@ -52,13 +52,12 @@ async fn find(session: &Session, name: &DatabaseName) -> Result<NodeName, Comman
 /// Writes a dump to standard output.
 pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(), CommandError> {
     if terminal::is_shown() {
-        return Err(CommandError::new(Exit::Usage, "a dump does not belong on a terminal")
+        return Err(CommandError::usage("a dump does not belong on a terminal")
             .hint(format!("ennead database export {name} > {name}.dump")));
     }
     let node = find(session, name).await?;
     let role = role_of(session, &node, postgres::stand_in(name.as_str(), "")).await?;
-    let role = role
-        .ok_or_else(|| CommandError::new(Exit::Usage, format!("{name} belongs to a superuser")))?;
+    let role = role.ok_or_else(|| CommandError::usage(format!("{name} belongs to a superuser")))?;
     let dump = Command::new("pg_dump").args([
         "--format=custom",
         "--no-owner",
@@ -73,10 +72,9 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
     let run = async {
         match crate::progress::tell_while("exporting", session.shell(&node, &command)).await? {
             0 => Ok(()),
-            _ => Err(CommandError::new(
-                Exit::ApplyFailed,
-                format!("the dump of {name} is incomplete; do not use it"),
-            )),
+            _ => Err(CommandError::failed(format!(
+                "the dump of {name} is incomplete; do not use it"
+            ))),
         }
     };
     session.audited(&format!("database export {name}"), 1, run).await
@@ -166,7 +164,7 @@ pub(super) async fn tunnel(
         }
         let message =
             format!("the tunnel has ended, because {node} no longer answers as the primary");
-        return Err(CommandError::new(Exit::ApplyFailed, message).hint("open a new one"));
+        return Err(CommandError::failed(message).hint("open a new one"));
     }
     close().await
 }

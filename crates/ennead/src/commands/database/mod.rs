@@ -51,7 +51,7 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
             matches!(command, DatabaseCommand::Export { .. } | DatabaseCommand::Tunnel { .. });
         if postgres::is_reserved(name.as_str()) && !(only_looks && name.as_str() == postgres::APP) {
             let message = format!("{name} is reserved for PostgreSQL or for roles of the platform");
-            return Err(CommandError::new(Exit::Usage, message).hint("choose another name"));
+            return Err(CommandError::usage(message).hint("choose another name"));
         }
         Session::open(global).await
     };
@@ -106,7 +106,7 @@ async fn may_create(session: &Session, name: &DatabaseName) -> Result<NodeName, 
     let primary = primary(session).await?;
     if exists(session, &primary, name).await? {
         let message = format!("the database {name} already exists");
-        return Err(CommandError::new(Exit::Usage, message).hint(format!(
+        return Err(CommandError::usage(message).hint(format!(
             "`ennead psql --database {name}` opens it; `\\password {name}` there sets a new password"
         )));
     }

@@ -79,7 +79,7 @@ pub(super) fn app_with_users<'s>(
     }
     let mut apps = session.spec().fleet.apps.values();
     apps.find(|app| app.is_public()).ok_or_else(|| {
-        CommandError::new(Exit::Usage, "the spec has no application that users can reach")
+        CommandError::usage("the spec has no application that users can reach")
             .hint("add `host` or `path` to one of [apps]")
     })
 }

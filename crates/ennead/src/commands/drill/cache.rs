@@ -39,8 +39,7 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
     let lost = fleet.running(valkey::NAME).find(is_lost).map(|it| &it.name);
     let client = fleet.running(kubelet::NAME).map(|it| &it.name).find(|node| Some(*node) != lost);
     let (Some(lost), Some(client)) = (lost, client) else {
-        return Err(CommandError::new(
-            Exit::Usage,
+        return Err(CommandError::usage(
             "the drill needs a node with valkey, and another one with kubelet",
         )
         .hint("`ennead status` shows what each node runs"));

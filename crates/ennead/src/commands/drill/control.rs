@@ -18,8 +18,7 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
     let session = Session::open(global).await?;
     require_permission(&session)?;
     if session.spec().fleet.running(kubernetes::NAME).count() < 2 {
-        return Err(CommandError::new(
-            Exit::Usage,
+        return Err(CommandError::usage(
             "Kubernetes has no second control plane node that could take over",
         )
         .hint("add `kubernetes` to two more nodes"));
@@ -39,11 +38,8 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
     };
     let worker = |lost: &Node| fleet.running(kubelet::NAME).find(|node| node.name != lost.name);
     let Some((lost, worker)) = lost.and_then(|lost| Some((lost, worker(lost)?))) else {
-        return Err(CommandError::new(
-            Exit::Usage,
-            "the drill needs a control plane node and a worker",
-        )
-        .hint("see `ennead status` for nodes that run `kubernetes` and `kubelet`"));
+        return Err(CommandError::usage("the drill needs a control plane node and a worker")
+            .hint("see `ennead status` for nodes that run `kubernetes` and `kubelet`"));
     };
     let rehearsal = Box::pin(rehearse(&session, &lost.name, &worker.name));
     audited(&session, &CONTROL_NODE_LOSS, rehearsal).await

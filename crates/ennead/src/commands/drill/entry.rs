@@ -57,7 +57,7 @@ fn plan<'a>(
     is_whole_site: bool,
 ) -> Result<Loss<'a>, CommandError> {
     let fleet = &session.spec().fleet;
-    let refuse = |what: &str, hint: &str| CommandError::new(Exit::Usage, what).hint(hint);
+    let refuse = |what: &str, hint: &str| CommandError::usage(what).hint(hint);
     let holders = |entry: &Entry, site: &SiteName| -> Vec<NodeName> {
         fleet.holders(entry, site).map(|node| node.name.clone()).collect()
     };

@@ -30,10 +30,10 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
     let spec = session.spec();
     let app = app_with_users(&session, args.app.as_ref())?;
     let Some(route) = app.route.as_ref().filter(|_| app.is_public()) else {
-        return Err(CommandError::new(Exit::Usage, format!("users cannot reach {}", app.name)));
+        return Err(CommandError::usage(format!("users cannot reach {}", app.name)));
     };
     if let Some(path) = args.paths.iter().find(|path| !path.starts_with('/')) {
-        return Err(CommandError::new(Exit::Usage, format!("the path {path} must begin with /")));
+        return Err(CommandError::usage(format!("the path {path} must begin with /")));
     }
     let addresses = session.public_addresses().await?;
     require_room(&session, args, addresses.len())?;
@@ -81,7 +81,7 @@ fn require_room(session: &Session, args: &LoadArgs, sites: usize) -> Result<(), 
     } else {
         return Ok(());
     };
-    Err(CommandError::new(Exit::Usage, format!("a load balancer allows only {what}"))
+    Err(CommandError::usage(format!("a load balancer allows only {what}"))
         .hint(format!("set {setting} under [components.haproxy], and run `ennead up`")))
 }
 

@@ -33,7 +33,7 @@ pub(crate) async fn run(global: &Global, app: Option<&AppName>) -> Result<Exit, 
     healthy(&session).await?;
     let address = session.public_address().await?;
     let entry = session.spec().fleet.entries.values().next();
-    let entry = entry.ok_or_else(|| CommandError::new(Exit::Usage, "the spec has no entry"))?;
+    let entry = entry.ok_or_else(|| CommandError::usage("the spec has no entry"))?;
     let gaps_max = unavoidable_gaps(&session, entry)?;
     let rehearsal = Box::pin(rehearse(&session, app, entry, address, gaps_max));
     audited(&session, &UPDATE_UNDER_LOAD, rehearsal).await
@@ -50,7 +50,7 @@ fn unavoidable_gaps(session: &Session, entry: &Entry) -> Result<usize, CommandEr
         "only {} can hold the address of {site}: nobody is served while it reboots",
         only.name
     );
-    Err(CommandError::new(Exit::Usage, message)
+    Err(CommandError::usage(message)
         .hint(format!("let another node of site {site} run {} too", entry.component)))
 }
 

@@ -41,8 +41,9 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
     if let Some(node) = &args.node
         && !session.spec().fleet.nodes.contains_key(node)
     {
-        return Err(CommandError::new(Exit::Usage, format!("the spec has no node {node}"))
-            .hint("see `ennead status`"));
+        return Err(
+            CommandError::usage(format!("the spec has no node {node}")).hint("see `ennead status`")
+        );
     }
     if stores.is_empty() {
         return from_kubernetes(&session, args, &search).await;
@@ -97,7 +98,7 @@ async fn from_kubernetes(
 ) -> Result<ExitCode, CommandError> {
     let plain = Search { app: search.app.clone(), ..Search::default() };
     let Some(app) = search.app.as_ref().filter(|_| *search == plain && !args.web) else {
-        return Err(CommandError::new(Exit::Usage, "no node stores the platform's logs")
+        return Err(CommandError::usage("no node stores the platform's logs")
             .hint("add `logs` to the components of two nodes, then run `ennead up`")
             .hint("`ennead logs APP` prints an application's lines without it"));
     };

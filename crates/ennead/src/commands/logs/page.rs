@@ -56,7 +56,7 @@ pub(super) async fn open(
         served = axum::serve(listener, pages) => served.or_exit(Exit::Internal).map(|()| Exit::Done),
         () = broken => {
             let message = format!("the connection to {store} broke");
-            Err(CommandError::new(Exit::ApplyFailed, message).hint("run the same command again"))
+            Err(CommandError::failed(message).hint("run the same command again"))
         }
     };
     forward.close().await;
@@ -104,7 +104,7 @@ async fn first<'s>(
             Err(error) => failed = Some(error),
         }
     }
-    let none = || CommandError::new(Exit::Usage, "no node stores the platform's logs");
+    let none = || CommandError::usage("no node stores the platform's logs");
     Err(failed.unwrap_or_else(none).hint("see `ennead status`"))
 }
 

@@ -135,7 +135,7 @@ fn rotate(global: &Global, args: &CertsRotateArgs) -> Result<(), CommandError> {
         })
     })?;
     if count == 0 {
-        return Err(CommandError::new(Exit::Usage, "no certificate has this name and node")
+        return Err(CommandError::usage("no certificate has this name and node")
             .hint("`ennead certs list` shows all"));
     }
     ui::say(format!("{count} certificates are renewed; `ennead up` rolls them out."));

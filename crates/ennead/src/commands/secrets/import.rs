@@ -21,13 +21,11 @@ pub(super) fn run(
     let app = find(&spec, name)?;
     let usage = format!("ennead secrets import {name} < .env");
     if terminal::is_typed() {
-        return Err(
-            CommandError::new(Exit::Usage, "the file must come on standard input").hint(usage)
-        );
+        return Err(CommandError::usage("the file must come on standard input").hint(usage));
     }
     let text = terminal::read_piped().or_exit(Exit::Usage)?;
     let variables = read_env(text.expose_secret())
-        .map_err(|why| CommandError::new(Exit::Usage, why).hint("nothing was changed"))?;
+        .map_err(|why| CommandError::usage(why).hint("nothing was changed"))?;
     let secret_of = |variable: &str| {
         let is_own = app.all_secrets().any(|it| it == variable);
         is_own.then(|| app.secret_name(variable)).or_else(|| shared_secret(app, variable))

@@ -85,9 +85,7 @@ async fn set(vault: &mut OperatorVault, name: &str) -> Result<(), CommandError> 
         let first = prompt(&format!("Value for {name} (not shown):")).await?;
         let second = prompt("Repeat the value:").await?;
         if first.expose_secret() != second.expose_secret() {
-            return Err(
-                CommandError::new(Exit::Usage, "the two values differ").hint("nothing was changed")
-            );
+            return Err(CommandError::usage("the two values differ").hint("nothing was changed"));
         }
         first
     } else {
@@ -105,7 +103,7 @@ async fn set(vault: &mut OperatorVault, name: &str) -> Result<(), CommandError> 
 async fn prompt(question: &str) -> Result<SecretString, CommandError> {
     ui::say(question);
     let typed = terminal::read_hidden().await.or_exit(Exit::Usage)?;
-    typed.ok_or_else(|| CommandError::new(Exit::Usage, "interrupted").hint("nothing was changed"))
+    typed.ok_or_else(|| CommandError::usage("interrupted").hint("nothing was changed"))
 }
 
 async fn edit(vault: &mut OperatorVault) -> Result<(), CommandError> {
@@ -135,11 +133,11 @@ async fn edit_text(text: &SecretString) -> Result<SecretString, CommandError> {
     let editor = ["VISUAL", "EDITOR"].into_iter().find_map(environment::read);
     let editor = editor.unwrap_or_else(|| EDITOR.to_owned());
     if !terminal::edit(&editor, &path).await.or_exit(Exit::Usage)? {
-        return Err(CommandError::new(Exit::Usage, format!("the editor {editor:?} failed"))
+        return Err(CommandError::usage(format!("the editor {editor:?} failed"))
             .hint("nothing was changed; set $EDITOR to use another one"));
     }
     let edited = files::read_text(&path).or_exit(Exit::Usage)?.ok_or_else(|| {
-        CommandError::new(Exit::Usage, "the editor left no file").hint("nothing was changed")
+        CommandError::usage("the editor left no file").hint("nothing was changed")
     })?;
     Ok(edited.into())
 }
@@ -147,5 +145,5 @@ async fn edit_text(text: &SecretString) -> Result<SecretString, CommandError> {
 fn refuse_kept(secret: &str) -> Result<(), CommandError> {
     let Some(why) = why_kept(secret) else { return Ok(()) };
     let message = format!("{secret} cannot be changed on a running platform: {why}");
-    Err(CommandError::new(Exit::Usage, message).hint("nothing was changed"))
+    Err(CommandError::usage(message).hint("nothing was changed"))
 }

@@ -33,7 +33,7 @@ const KEY_VARIABLES: [&str; 2] = ["SUPABASE_ANON_KEY", "SUPABASE_SERVICE_ROLE_KE
 pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Exit, CommandError> {
     let session = Session::open_to_change(global).await?;
     let rest = session.spec().fleet.apps.get(REST).ok_or_else(|| {
-        CommandError::new(Exit::Usage, "the spec has no Supabase")
+        CommandError::usage("the spec has no Supabase")
             .hint("add [supabase] with `host`; see docs/guide/supabase.md")
     })?;
 

@@ -92,16 +92,14 @@ impl Job<'_> {
         };
         match answer {
             Some(b'y') => Ok(talk),
-            Some(_) => Err(CommandError::new(
-                Exit::Blocked,
-                format!("another command is importing {name}"),
-            )
-            .hint("wait until it ends; if it has lost its connection, try again in a few minutes")),
-            None => Err(CommandError::new(
-                Exit::ApplyFailed,
-                format!("cannot lock the import of {name} on {node}"),
-            )
-            .hint("see `ennead status`, and run the same command again")),
+            Some(_) => Err(CommandError::blocked(format!("another command is importing {name}"))
+                .hint(
+                    "wait until it ends; if it has lost its connection, try again in a few minutes",
+                )),
+            None => {
+                Err(CommandError::failed(format!("cannot lock the import of {name} on {node}"))
+                    .hint("see `ennead status`, and run the same command again"))
+            }
         }
     }
 
@@ -145,8 +143,7 @@ impl Job<'_> {
     }
 
     async fn upload(&self, path: &Utf8Path) -> Result<(), CommandError> {
-        let unreadable =
-            |error| CommandError::new(Exit::Usage, format!("cannot read {path}: {error}"));
+        let unreadable = |error| CommandError::usage(format!("cannot read {path}: {error}"));
         let mut file = files::open_to_stream(path).await.map_err(unreadable)?;
         let host = self.session.pool().host(self.node).await.or_exit(Exit::ApplyFailed)?;
         let write = Command::new("runuser").args(["-u", &self.account(), "--", "dd", "bs=1M"]);
@@ -161,7 +158,7 @@ impl Job<'_> {
         if talk.wait().await == 0 && sent {
             return Ok(());
         }
-        Err(CommandError::new(Exit::ApplyFailed, format!("{path} did not arrive on {}", self.node))
+        Err(CommandError::failed(format!("{path} did not arrive on {}", self.node))
             .hint("`ennead status` shows whether its disk is full"))
     }
 }

@@ -17,7 +17,6 @@ pub(crate) use self::source::{Facts, OPEN_SOURCE, Source};
 pub(crate) use self::unit::Mode;
 use super::database::{NO_ADOPTION, create_extensions, exists, limits, query, run_script};
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 use crate::session::Session;
 
 /// A script that removes the subscriptions of the database in the variable `name`, so that it can be dropped.
@@ -130,7 +129,7 @@ pub(crate) async fn prepare(
     if state(session, primary, name).await? != seen {
         let message =
             format!("the database {name} has changed since the import began, and is kept");
-        return Err(CommandError::new(Exit::Blocked, message)
+        return Err(CommandError::blocked(message)
             .hint("find out who uses it, then run the same command again"));
     }
     let role = loader(name);
@@ -200,9 +199,6 @@ pub(crate) async fn refuse_unfinished(
             "run `ennead database import {name}` again, or give it up with `ennead database drop {name}`"
         ),
     };
-    Err(CommandError::new(
-        Exit::Blocked,
-        format!("the import of the database {name} is not finished"),
-    )
-    .hint(hint))
+    Err(CommandError::blocked(format!("the import of the database {name} is not finished"))
+        .hint(hint))
 }

@@ -7,7 +7,6 @@ use percent_encoding::percent_decode_str;
 use reqwest::Url;
 
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// The parameters of a connection, by libpq's names. They include the password.
 pub(crate) struct Source(BTreeMap<String, String>);
@@ -38,8 +37,7 @@ impl Source {
             parameters.values().all(|value| !value.contains(char::is_control)).then_some(parameters)
         });
         parameters.map(Self).ok_or_else(|| {
-            CommandError::new(
-                Exit::Usage,
+            CommandError::usage(
                 "standard input has no URL such as postgresql://USER:PASSWORD@HOST/DATABASE",
             )
             .hint("to import a dump, name its file after the database")

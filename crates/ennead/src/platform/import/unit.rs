@@ -89,10 +89,10 @@ impl Job<'_> {
         let seen = self.session.pool().run(self.node, &inspect).await.or_exit(Exit::ApplyFailed)?;
         if !seen.success() {
             let why = seen.stderr_tail().replace('\n', "; ");
-            return Err(CommandError::new(
-                Exit::Usage,
-                format!("cannot read the source on {}: {why}", self.node),
-            ));
+            return Err(CommandError::usage(format!(
+                "cannot read the source on {}: {why}",
+                self.node
+            )));
         }
         facts.read(&seen.stdout_text());
         Ok(())
@@ -144,7 +144,7 @@ impl Job<'_> {
                         self.name,
                         lines.last().unwrap_or(&"")
                     );
-                    let error = CommandError::new(Exit::ApplyFailed, message);
+                    let error = CommandError::failed(message);
                     let logged = self.session.run_on(self.node, subscription_error()).await;
                     let logged = logged.unwrap_or_default();
                     let causes =

@@ -4,7 +4,6 @@ use ennead_host::{Output, one_line};
 
 use super::Migration;
 use crate::error::CommandError;
-use crate::exit_code::Exit;
 
 /// The exit status of `migrate.sh` if a part of the migration is committed.
 const PARTLY_APPLIED: i32 = 75;
@@ -22,7 +21,7 @@ pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
     let said = one_line(&said.collect::<Vec<_>>().join("\n"));
     let failed = |place: &str, why: &str| {
         let message = format!("the migration {}{place} failed: {why:.1000}", migration.file);
-        CommandError::new(Exit::ApplyFailed, message)
+        CommandError::failed(message)
     };
     let error = match parse(&said) {
         None => failed("", &said),

@@ -64,7 +64,7 @@ impl Migrations {
                 continue;
             };
             let path = folder.join(&file);
-            let refuse = |why: String| CommandError::new(Exit::Usage, format!("{path} {why}"));
+            let refuse = |why: String| CommandError::usage(format!("{path} {why}"));
             // The spec may name any folder, but the project's author makes the links.
             let mut parts = path.ancestors().filter(|part| !part.as_str().is_empty());
             if let Some(link) = parts.find(|part| beside_spec.join(part).is_symlink()) {
@@ -103,11 +103,8 @@ impl Migrations {
         let missing = self.0.iter().filter(|(version, _)| !applied.contains(version.as_str()));
         for (_, migration) in missing {
             if cancel.is_cancelled() {
-                return Err(CommandError::new(
-                    Exit::ApplyFailed,
-                    format!("stopped before {}", migration.file),
-                )
-                .hint("run the same command again to continue"));
+                return Err(CommandError::failed(format!("stopped before {}", migration.file))
+                    .hint("run the same command again to continue"));
             }
             migration.apply(session, &primary, &role).await?;
         }

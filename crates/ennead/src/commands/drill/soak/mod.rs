@@ -48,7 +48,7 @@ pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, Comman
     let session = Session::open(global).await?;
     require_permission(&session)?;
     let writer = probe_node(&session.spec().fleet, &[]).ok_or_else(|| {
-        CommandError::new(Exit::Usage, "no node is left for the client that writes")
+        CommandError::usage("no node is left for the client that writes")
             .hint("add a node that runs no part of the database")
     })?;
     let soak = Soak {

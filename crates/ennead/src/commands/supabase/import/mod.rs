@@ -26,7 +26,7 @@ pub(super) async fn run(
     yes: bool,
 ) -> Result<Exit, CommandError> {
     if let Some(name) = SOURCE.iter().find(|name| environment::read(name).is_none()) {
-        return Err(CommandError::new(Exit::Usage, format!("the variable {name} is not set"))
+        return Err(CommandError::usage(format!("the variable {name} is not set"))
             .hint("see \"Move in\" in docs/guide/supabase.md"));
     }
     if !yes {
@@ -39,7 +39,7 @@ pub(super) async fn run(
     let import = async {
         match terminal::hand_over(&argv).await.or_exit(Exit::Internal)? {
             0 => Ok(()),
-            _ => Err(CommandError::new(Exit::ApplyFailed, "the import has not finished")
+            _ => Err(CommandError::failed("the import has not finished")
                 .hint("run the same command again; files that have arrived are not copied twice")),
         }
     };
