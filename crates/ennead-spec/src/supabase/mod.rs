@@ -43,7 +43,7 @@ pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>) {
     let text: String =
         parts.iter().filter(|(_, is_wanted)| *is_wanted).map(|(text, _)| *text).collect();
     let database = format!(
-        "db.{platform}.internal:{DIRECT_PORT}/{DATABASE}?sslmode=verify-full&sslrootcert={CA_PATH}"
+        "db.{platform}.internal:{DIRECT_PORT}/{DATABASE}?sslmode=verify-full&sslrootcert={CA_PATH}&connect_timeout=5"
     );
     let text = text
         .replace("{host}", host)
