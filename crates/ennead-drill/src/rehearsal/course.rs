@@ -237,7 +237,9 @@ impl<'a> Rehearsal<'a> {
         let again_us = watch.end_of_gap(asked_us, written_us);
         self.moments.push((MarkKind::WritesAgain, Moment::Probe(again_us), String::new()));
         let after = crate::verdict::seconds(again_us.saturating_sub(asked_us));
-        let text = format!("writes succeeded again {after} after the fault was requested");
+        let text = format!(
+            "writes succeeded again {after} after the fault was requested, which includes the time to cause it"
+        );
         self.report_progress(Some(MarkKind::WritesAgain), text);
         let write_until_us = again_us + u64::try_from(timing.keep_writing.as_micros()).unwrap_or(0);
         let keep_writing = watch

@@ -37,7 +37,9 @@ pub(super) async fn copy(source: &Utf8Path, target: &Utf8Path) -> Result<(), Pro
 fn progress(line: &str) -> Option<String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let [size, percent, _speed, left] = words[..] else { return None };
-    Some(format!("{size}B are moved ({} %), {left} left", percent.strip_suffix('%')?))
+    // The first line has no estimate yet.
+    let percent = percent.strip_suffix('%').filter(|_| left != "0:00:00")?;
+    Some(format!("{size}B are moved ({percent} %), {left} left"))
 }
 
 #[cfg(test)]

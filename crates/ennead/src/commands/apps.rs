@@ -14,6 +14,7 @@ use crate::cli::Global;
 use crate::cli::apps::{AppsArgs, ExecArgs, RollbackArgs, RunArgs, ScaleArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui;
 
@@ -66,6 +67,7 @@ pub(crate) async fn run(global: &Global, args: &RunArgs) -> Result<ExitCode, Com
 
 /// Rolls an application back to an earlier version.
 pub(crate) async fn roll_back(global: &Global, args: &RollbackArgs) -> Result<Exit, CommandError> {
+    say_with_time(&format!("{}: rolling back", args.app));
     versions::roll_back(&Session::open(global).await?, &args.app, args.version.as_deref()).await?;
     ui::say(match &args.version {
         Some(version) => format!("{} runs version {version}.", args.app),
