@@ -18,8 +18,9 @@ pub(super) const TEMPLATES: [&str; 2] = ["127.0.0.1:9998", "/templates"];
 /// Hosts that exist only on a developer's machine.
 const LOCAL_HOSTS: [&str; 5] =
     ["localhost", "127.0.0.1", "0.0.0.0", "[::1]", "host.docker.internal"];
-/// Schemas that the API does not serve: the platform has no GraphQL, and the services' tables are theirs alone.
-const HIDDEN_SCHEMAS: [&str; 3] = ["graphql_public", "storage", "auth"];
+/// Schemas that the API does not serve: the platform has no GraphQL, the services' tables are theirs alone, and the last
+/// two would let anyone send requests from inside the platform.
+const HIDDEN_SCHEMAS: [&str; 5] = ["graphql_public", "storage", "auth", "net", "extensions"];
 
 /// What the services get from a project.
 #[derive(Debug, Default)]
@@ -121,7 +122,9 @@ impl Reader<'_> {
             "bytes" => bytes(&text_of(value)?).map(|bytes| bytes.to_string()),
             "characters" => required_characters(value.as_str()?),
             "urls" => self.list(path, value, |url| !is_local(url)),
-            "schemas" => self.list(path, value, |schema| !HIDDEN_SCHEMAS.contains(&schema)),
+            "schemas" => self.list(path, value, |schema| {
+                !schema.contains(',') && !HIDDEN_SCHEMAS.contains(&schema.trim())
+            }),
             "template" => self.template(name, value.as_str()?),
             "with-smtp" if !self.has_smtp => None,
             "provider" => {
@@ -149,7 +152,9 @@ impl Reader<'_> {
         let path = Utf8Path::new(path.trim_start_matches("./"));
         let inside = path.strip_prefix(self.folder).or_else(|_| path.strip_prefix("supabase"));
         let inside = inside.unwrap_or(path);
-        if !inside.components().all(|part| matches!(part, Utf8Component::Normal(_))) {
+        let is_inside = inside.components().all(|part| matches!(part, Utf8Component::Normal(_)));
+        // Auth mails the file, so it must not be one with secrets, such as `.env`.
+        if !is_inside || inside.extension() != Some("html") {
             return None;
         }
         let [address, folder] = TEMPLATES;

@@ -51,6 +51,9 @@ impl Project {
             format!("{path}:{}: {}", before.split('\n').count(), error.message())
         })?;
         let folder = folder.join("functions");
+        if folder.is_symlink() {
+            return Err(format!("{folder} is a link"));
+        }
         let mut functions = if folder.is_dir() {
             files::list(&folder).map_err(|error| error.to_string())?
         } else {
