@@ -13,6 +13,10 @@ touch transaction; cat > migration
 cat > before <<SQL
 SET client_min_messages = error;
 SELECT pg_current_xact_id() \\g transaction
+-- A killed deploy may still be applying this file. The INSERT fails if it has finished meanwhile.
+SELECT pg_advisory_lock(hashtext('supabase_migrations')) \\g /dev/null
+INSERT INTO supabase_migrations.schema_migrations
+SELECT * FROM supabase_migrations.schema_migrations WHERE version = :'ennead_version';
 \\set ennead_text \`cat migration\`
 \\restrict $(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
 SQL
