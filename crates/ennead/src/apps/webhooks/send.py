@@ -36,7 +36,8 @@ TAKE = f"""
     SET attempts = attempts + 1, taken_until = now() + make_interval(secs => least(timeout_milliseconds / 1000, {TIMEOUT_MAX_S}) + 30)
     WHERE id = ANY (ARRAY(SELECT id FROM net.http_request_queue WHERE taken_until < now() AND id <> ALL (%s::bigint[])
                           ORDER BY id LIMIT %s FOR UPDATE SKIP LOCKED))
-    RETURNING *"""
+    -- A body that is too large for this pod would end it again.
+    RETURNING id, method, url, params, headers, timeout_milliseconds, attempts, CASE WHEN attempts <= {ATTEMPTS_MAX} THEN body END AS body"""
 STORE = """
     WITH sent AS (DELETE FROM net.http_request_queue WHERE id = %(id)s RETURNING id)
     INSERT INTO net._http_response (id, status_code, content_type, headers, content, timed_out, error_msg)
