@@ -15,7 +15,7 @@ const RELATIONS = `
     ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = '') AS columns
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
   WHERE relkind IN ('r', 'S', 'm')
-    AND nspname !~ '^(pg_.*|information_schema|_?realtime|_analytics|_supavisor|cron|extensions|graphql.*|net|pgbouncer|pgsodium.*|supabase_.*|vault)$'
+    AND nspname !~ '^(pg_.*|information_schema|_?realtime|_analytics|_supavisor|cron|extensions|graphql(_public)?|net|pgbouncer|pgsodium.*|supabase_(functions|migrations)|vault)$'
     AND (nspname, relname) NOT IN (('auth', 'schema_migrations'), ('storage', 'migrations'))
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
   ORDER BY c.oid`
@@ -83,8 +83,6 @@ export async function replaceRows(source, target, tables, begin) {
     begin(`copying ${nameOf(table)}`)
     count += await copyTable(source, target, table)
   }
-  begin('copying sequences')
-  await copySequences(source, target)
   if (hasFiles) {
     await target.query(`UPDATE storage.objects own SET version = uploaded.version FROM pg_temp.uploaded
       WHERE (own.bucket_id, own.name) = (uploaded.bucket_id, uploaded.name)`)
@@ -93,6 +91,9 @@ export async function replaceRows(source, target, tables, begin) {
     begin(`refreshing ${nameOf(view)}`)
     await target.query(`REFRESH MATERIALIZED VIEW ${nameOf(view)}`)
   }
+  // Last, because a rollback does not undo it.
+  begin('copying sequences')
+  await copySequences(source, target)
   begin('committing')
   await target.query('COMMIT')
   return count
