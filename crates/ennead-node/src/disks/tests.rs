@@ -124,7 +124,7 @@ impl Node {
     /// Loses all mounts, and mounts the database's folder as a boot does.
     async fn reboot(&self, disks: &Disks<'_>) {
         self.database.lock().unwrap().is_running = false;
-        while rustix::mount::unmount(DATABASE, rustix::mount::UnmountFlags::empty()).is_ok() {}
+        while unmount_database().is_ok() {}
         // Without encryption, since these folders only have the name.
         Disks { settings: Settings { encrypted: false, ..disks.settings.clone() }, ..*disks }
             .open(None)
@@ -172,6 +172,11 @@ impl Host for Node {
     async fn remove(&self, _: &Utf8Path) -> Result<bool, HostError> {
         unreachable!()
     }
+}
+
+/// Detaches, because the mount can be busy: a child of another test's thread has our open files until it executes.
+fn unmount_database() -> rustix::io::Result<()> {
+    rustix::mount::unmount(DATABASE, rustix::mount::UnmountFlags::DETACH)
 }
 
 fn contents(folder: &str) -> BTreeMap<String, String> {
@@ -227,7 +232,7 @@ fn interrupt_each_step(fault: Fault, encrypted: bool) {
             assert_eq!(disks.pending_target(folder).unwrap(), None);
             assert_eq!(contents(target), node.database.lock().unwrap().written);
             assert_eq!(Utf8Path::new(PLAIN).exists(), !encrypted, "the old data is left");
-            rustix::mount::unmount(DATABASE, rustix::mount::UnmountFlags::empty()).unwrap();
+            unmount_database().unwrap();
             assert_eq!(contents(DATABASE), BTreeMap::new(), "the old data is left");
             assert_eq!(folder.metadata().unwrap().mode() & 0o777, 0);
         });
