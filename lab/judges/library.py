@@ -71,7 +71,7 @@ def done(action):
 
 
 def created(response):
-    """Waits for all actions that a creation started."""
+    """Waits for all actions that a request started. Until they end, the resource is locked."""
     for name in ("action", "next_actions", "actions"):
         found = getattr(response, name, None)
         if found:
@@ -116,7 +116,7 @@ def networks():
 
 def firewall():
     rule = FirewallRule(direction="in", protocol="tcp", port="80-85", source_ips=["0.0.0.0/0", "::/0"])
-    made = step("firewalls.create", lambda: client.firewalls.create("lib-fw", rules=[rule]).firewall)
+    made = step("firewalls.create", lambda: created(client.firewalls.create("lib-fw", rules=[rule])).firewall)
     step("firewalls.set_rules", lambda: done(client.firewalls.set_rules(made, [rule, rule])))
     bad = FirewallRule(direction="in", protocol="tcp", port="80", source_ips=["10.0.0.1/8"])
     refused("firewalls.set_rules, host bits", "invalid_input", lambda: client.firewalls.set_rules(made, [bad]))
@@ -162,7 +162,7 @@ def servers(key, network, wall):
     step("servers.change_protection off", lambda: done(client.servers.change_protection(two, delete=False, rebuild=False)))
     step("servers.enable_backup", lambda: done(client.servers.enable_backup(two)))
     step("servers.disable_backup", lambda: done(client.servers.disable_backup(two)))
-    holds("servers.reset_password", lambda: client.servers.reset_password(two).root_password)
+    holds("servers.reset_password", lambda: created(client.servers.reset_password(two)).root_password)
     image = step("servers.create_image", lambda: created(client.servers.create_image(two, "lib", labels={"s": "1"}))).image
     step("images.update", lambda: client.images.update(image, description="walked"))
     holds("images.get_by_id", lambda: client.images.get_by_id(image.id).status == "available")
