@@ -79,6 +79,8 @@ pub(super) fn visit_at(address: &str, seconds_max: u32) -> String {
             &seconds_max.to_string(),
             "--resolve",
             &resolve,
+            "--write-out",
+            "%{onerror}curl: %{errormsg} (connected after %{time_connect} s, ended after %{time_total} s)",
             url,
         ],
     )

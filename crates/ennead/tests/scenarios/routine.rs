@@ -104,7 +104,7 @@ fn while_writing(lab: &TestLab, change: impl FnOnce()) {
                     (acknowledged + 1, longest.max(last.elapsed()), Instant::now());
             } else {
                 failed += 1;
-                println!("{address} after {} s: {:.60}", begun.elapsed().as_secs(), answer.trim());
+                println!("{address} after {} s: {:.140}", begun.elapsed().as_secs(), answer.trim());
             }
             std::thread::sleep(Duration::from_millis(500));
         }
