@@ -61,6 +61,12 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
             ui::json(&json!({ "passed": passed, "answers": answers, "cost": cost }));
         } else {
             show(passed, rate, &answers, &cost);
+            if args.paths.is_empty() && answers.status == Some(404) {
+                let (app, path) = (&app.name, &own[0]);
+                ui::line(format!(
+                    "{app} has no page at {path}. Name the paths to request: `ennead drill load --app {app} PATH...`"
+                ));
+            }
         }
         Ok(passed)
     };
