@@ -10,9 +10,21 @@ use super::lab::{TestLab, wait_until};
 const WORKER: &str = "core-4";
 const DATABASES: [&str; 3] = ["core-1", "core-2", "core-3"];
 const CONSOLE: &str = "runuser -u ennead-pooler /etc/ennead-pooler/console";
+/// An entry needs two addresses to fail no request: while one moves, it has no holder for a moment.
+const SECOND_ADDRESS: &str = r#"
+[tiers.entry]
+server_type = "cx33"
+components = ["haproxy", "keepalived"]
+
+[nodes.core-5]
+site = "other"
+tier = "entry"
+address = "10.2.0.11"
+"#;
 
 pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("switchover", include_str!("core.toml")));
+    let spec = [include_str!("core.toml"), SECOND_ADDRESS].concat();
+    let mut checks = Checks::new(TestLab::new("switchover", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("an application is deployed", |lab| {
         deploy(lab);
@@ -84,8 +96,10 @@ pub(super) fn run() -> ExitCode {
     checks.finish()
 }
 
+/// Visits with both addresses, as a browser does: it takes the second only if it cannot connect to the first, and sends
+/// its request once. It never asks DNS again, so it still uses the address that moves.
 fn visit(lab: &TestLab) -> String {
-    visit_at(lab.addresses()[0], 60)
+    visit_at(&lab.addresses().join(","), 60)
 }
 
 /// Starts a client on the worker, with the application's login.
