@@ -160,8 +160,16 @@ impl State {
         }
     }
 
+    /// Sets a server's status. If its deletion is queued, it stays `deleting`, and gets this status if that fails.
     fn set_status(&mut self, server: u64, status: Status) {
-        self.with_server(server, |record| record.status = status);
+        let after_deletion = self.jobs.iter_mut().find_map(|job| match &mut job.change {
+            Change::DeleteServer { server: deleted, before } if *deleted == server => Some(before),
+            _ => None,
+        });
+        match after_deletion {
+            Some(later) => *later = status,
+            None => self.with_server(server, |record| record.status = status),
+        }
     }
 
     fn with_server(&mut self, server: u64, change: impl FnOnce(&mut super::server::ServerRecord)) {

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ennead_hcloud::types::DnsPointer;
 use serde::{Deserialize, Serialize};
 
+use super::effect::Effect;
 use super::labels::is_subdomain;
 use super::moment::Moment;
 use super::server::create::find_location;
@@ -154,11 +155,18 @@ impl State {
         Err(Refusal::invalid_fields(&fields.map(|name| (name.to_owned(), why.to_owned()))))
     }
 
-    /// Returns every assigned public address.
+    /// Returns every public address in use. That of a deleted floating IP is in use until its route is gone.
     fn public_ips(&self) -> impl Iterator<Item = PublicIp> {
         let of_servers = self.servers.values().filter_map(|server| server.ipv4);
+        let routed =
+            self.jobs.iter().flat_map(|job| &job.effects).filter_map(|effect| match effect {
+                Effect::RouteFloating(address, _) => Some(*address),
+                _ => None,
+            });
         of_servers
-            .map(|(_, address)| PublicIp::Ipv4(address))
+            .map(|(_, address)| address)
+            .chain(routed)
+            .map(PublicIp::Ipv4)
             .chain(self.primary_ips.values().map(|primary| primary.ip))
             .chain(self.floating_ips.values().map(|floating| floating.ip))
     }

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod model;
+mod races;
 
 use std::collections::BTreeSet;
 
