@@ -7,6 +7,7 @@ use super::checks::Checks;
 use super::core::{deploy, visit_at};
 use super::lab::{TestLab, wait_until};
 
+const CORE: &str = include_str!("core.toml");
 const WORKER: &str = "core-4";
 const DATABASES: [&str; 3] = ["core-1", "core-2", "core-3"];
 const CONSOLE: &str = "runuser -u ennead-pooler /etc/ennead-pooler/console";
@@ -23,8 +24,7 @@ address = "10.2.0.11"
 "#;
 
 pub(super) fn run() -> ExitCode {
-    let spec = [include_str!("core.toml"), SECOND_ADDRESS].concat();
-    let mut checks = Checks::new(TestLab::new("switchover", &spec));
+    let mut checks = Checks::new(TestLab::new("switchover", &[CORE, SECOND_ADDRESS].concat()));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("an application is deployed", |lab| {
         deploy(lab);
