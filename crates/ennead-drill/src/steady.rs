@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::{Fleet, Inventory, Known, Node, NodeName};
+use ennead_model::{ComponentName, Fleet, Health, Inventory, Known, Node, NodeName};
 
 pub(crate) const POSTGRES: &str = "postgres";
 /// The node of the probe must run none of these, because their faults would affect the probe.
@@ -26,14 +26,8 @@ pub struct Steady {
 
 /// Returns the steady state, or one line for each problem.
 pub fn steady(fleet: &Fleet, inventory: &Inventory) -> Result<Steady, Vec<String>> {
-    let mut wrong = Vec::new();
-    for node in fleet.nodes.values() {
-        match inventory.nodes.get(&node.name) {
-            Some(Known::Known(_)) => wrong.extend(unhealthy(node, inventory)),
-            Some(Known::Unknown { why }) => wrong.push(format!("{} is unknown: {why}", node.name)),
-            None => wrong.push(format!("{} has no server", node.name)),
-        }
-    }
+    let mut wrong: Vec<String> =
+        fleet.nodes.values().flat_map(|node| problems(node, inventory)).collect();
     let primaries = primaries(fleet, inventory);
     let [primary] = primaries.as_slice() else {
         let names: Vec<&str> = primaries.iter().map(NodeName::as_str).collect();
@@ -110,13 +104,23 @@ pub fn as_before(
     Ok(now)
 }
 
-fn unhealthy(node: &Node, inventory: &Inventory) -> Vec<String> {
-    let healthy = |component: &str| {
-        let seen = inventory.observation(node.name.as_str(), component);
-        seen.is_some_and(ennead_model::Observation::is_healthy)
+/// Returns a line for each component of a node that is not known to be healthy, or one for a node that is silent.
+pub(crate) fn problems(node: &Node, inventory: &Inventory) -> Vec<String> {
+    let problem = |component: &ComponentName| {
+        let seen = inventory.observation(node.name.as_str(), component.as_str());
+        let (state, why) = match seen.map(|seen| &seen.health) {
+            Some(Known::Known(Health::Healthy)) => return None,
+            Some(Known::Known(Health::Unhealthy { why })) => ("is not healthy", why.as_str()),
+            Some(Known::Unknown { why }) => ("is unknown", why.as_str()),
+            None => ("is missing", "`ennead up` installs it"),
+        };
+        Some(format!("{}: {component} {state} ({})", node.name, why.lines().next().unwrap_or("")))
     };
-    let ill = node.components.iter().filter(|component| !healthy(component.as_str()));
-    ill.map(|component| format!("{}: {component} is not healthy", node.name)).collect()
+    match inventory.nodes.get(&node.name) {
+        Some(Known::Known(_)) => node.components.iter().filter_map(problem).collect(),
+        Some(Known::Unknown { why }) => vec![format!("{} is unknown: {why}", node.name)],
+        None => vec![format!("{} has no server", node.name)],
+    }
 }
 
 /// Returns the nodes whose PostgreSQL reports that it is primary.
@@ -141,7 +145,7 @@ pub fn is_streaming(inventory: &Inventory, node: &NodeName) -> bool {
 /// primary or a streaming replica.
 pub fn has_rejoined(fleet: &Fleet, inventory: &Inventory, name: &NodeName) -> bool {
     let Some(node) = fleet.node(name.as_str()) else { return false };
-    let whole = inventory.answers(name) && unhealthy(node, inventory).is_empty();
+    let whole = problems(node, inventory).is_empty();
     let runs_postgres = node.components.contains(POSTGRES);
     whole
         && (!runs_postgres || is_streaming(inventory, name) || {
@@ -190,12 +194,15 @@ mod tests {
         let mut inventory = healthy("db-1");
         inventory.nodes.insert(name("db-2"), Known::unknown("no answer"));
         inventory.nodes.remove(&name("app-1"));
+        let Some(Known::Known(facts)) = inventory.nodes.get_mut("db-3") else { panic!() };
+        facts.components.get_mut("haproxy").unwrap().health = Known::unknown("too slow");
         let wrong = steady(&fleet, &inventory).unwrap_err();
         assert_eq!(
             wrong,
             [
                 "app-1 has no server",
                 "db-2 is unknown: no answer",
+                "db-3: haproxy is unknown (too slow)",
                 "db-2: PostgreSQL does not stream",
             ]
         );

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_model::{Node, NodeName};
+use ennead_model::{Fleet, Inventory, Node, NodeName};
 use ennead_node::probe::{IdRanges, ProbeConfig};
 use tokio_util::sync::CancellationToken;
 
@@ -16,7 +16,7 @@ use crate::history::History;
 use crate::mark::{Mark, MarkKind};
 use crate::plan::joined;
 use crate::report::RunReport;
-use crate::steady::{as_before, has_rejoined};
+use crate::steady::{as_before, has_rejoined, problems};
 use crate::verdict::{Verdict, judge};
 use crate::watch::read_back;
 
@@ -107,7 +107,7 @@ impl Rehearsal<'_> {
         let rejoined = self.observe_until(is_touched, timing.healthy_deadline, |inventory| {
             let away = |node: &&NodeName| !has_rejoined(self.fleet(), inventory, node);
             match plan.touched.iter().find(away) {
-                Some(node) => Err(seen_of(node, inventory)),
+                Some(node) => Err(seen_of(self.fleet(), node, inventory)),
                 None => Ok(()),
             }
         });
@@ -193,7 +193,12 @@ fn note(reasons: &mut Vec<String>, result: Result<(), RunError>) {
     }
 }
 
-fn seen_of(target: &NodeName, inventory: &ennead_model::Inventory) -> String {
+/// Returns why a node has not rejoined.
+fn seen_of(fleet: &Fleet, target: &NodeName, inventory: &Inventory) -> String {
+    let wrong = fleet.nodes.get(target).map(|node| problems(node, inventory)).unwrap_or_default();
+    if !wrong.is_empty() {
+        return summary(&wrong);
+    }
     let role = inventory.observation(target.as_str(), "postgres").map(|seen| {
         let role = seen.role.as_deref().unwrap_or("of unknown role");
         let streaming = seen.facts.get("streaming").map_or("unknown", String::as_str);
