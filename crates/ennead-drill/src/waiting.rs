@@ -1,7 +1,8 @@
 //! Waits for nodes to become healthy, without taking the processor time that they need for it.
 //!
 //! Observing all components of all nodes takes seconds of processor time. So that happens once at the start, and once
-//! to confirm the end. In between, one node is asked about one component.
+//! to confirm the end. In between, one node is asked about one component. On a busy machine, the complete observation
+//! itself can make checks miss their timeout, so those are repeated one at a time.
 
 use std::time::Duration;
 
@@ -36,35 +37,49 @@ pub async fn observe_until<T>(
             follow_up(platform, nodes, seen).await;
             judge(seen)?;
         }
-        let seen = platform.observe(&names).await.map_err(|error| error.to_string())?;
-        judge(last.insert(seen))
+        let seen = last.insert(platform.observe(&names).await.map_err(|error| error.to_string())?);
+        if let Ok(accepted) = judge(seen) {
+            return Ok(accepted);
+        }
+        ask_again(platform, nodes, seen, |it| it.health.known().is_none()).await;
+        judge(seen)
     };
     wait_sparingly(deadline, pause, test).await
 }
 
-/// Asks again about what was wrong, and stops at the first thing that still is.
-async fn follow_up(platform: &dyn Platform, nodes: &[&Node], seen: &mut Inventory) {
+/// Asks again about silent nodes and about the components that are `in_doubt`. Stops at the first that is not healthy
+/// then, and returns whether there was none.
+async fn ask_again(
+    platform: &dyn Platform,
+    nodes: &[&Node],
+    seen: &mut Inventory,
+    in_doubt: fn(&Observation) -> bool,
+) -> bool {
     for node in nodes {
-        let is_known = |seen: &Inventory| seen.answers(&node.name);
-        if !is_known(seen) {
+        if !seen.answers(&node.name) {
             seen.nodes
                 .insert(node.name.clone(), platform.observe_node(&node.name, &Scope::ALL).await);
-            if !is_known(seen) {
-                return;
+            if !seen.answers(&node.name) {
+                return false;
             }
         }
         for component in &node.components {
-            let is_healthy = |seen: &Inventory| {
-                seen.observation(node.name.as_str(), component.as_str())
-                    .is_some_and(Observation::is_healthy)
-            };
-            if !is_healthy(seen) {
-                update(platform, &node.name, &Scope::only([component.as_str()]), seen).await;
-                if !is_healthy(seen) {
-                    return;
-                }
+            let (name, component) = (node.name.as_str(), component.as_str());
+            if seen.observation(name, component).is_none_or(in_doubt) {
+                update(platform, &node.name, &Scope::only([component]), seen).await;
+            }
+            if !seen.observation(name, component).is_some_and(Observation::is_healthy) {
+                return false;
             }
         }
+    }
+    true
+}
+
+/// Asks again about what was wrong. Once nothing is, it also refreshes roles and drift.
+async fn follow_up(platform: &dyn Platform, nodes: &[&Node], seen: &mut Inventory) {
+    if !ask_again(platform, nodes, seen, |it| !it.is_healthy()).await {
+        return;
     }
     for node in nodes {
         let may_change = |component: &&str| {
@@ -109,5 +124,21 @@ mod tests {
         let observed = platform.world.lock().unwrap().observed.clone();
         assert_eq!(observed[..4], ["all", "db-2 haproxy", "db-2 haproxy", "db-2 haproxy"]);
         assert_eq!(observed[1..].iter().position(|it| it == "all"), Some(observed.len() - 2));
+    }
+
+    #[tokio::test]
+    async fn a_check_that_the_complete_observation_delays_is_repeated_alone() {
+        let (platform, fleet) = (FakePlatform::start(Duration::ZERO).await, fleet());
+        platform.world.lock().unwrap().slow = Some((name("db-2"), "haproxy"));
+        let nodes: Vec<&Node> = fleet.nodes.values().collect();
+        let rounds = std::cell::Cell::new(0);
+        let judge = |seen: &Inventory| {
+            assert!(rounds.replace(rounds.get() + 1) < 10, "the wait never ends");
+            steady(&fleet, seen).map_err(|wrong| wrong.join(", "))
+        };
+        observe_until(&platform, &nodes, Duration::from_mins(5), Duration::ZERO, judge)
+            .await
+            .unwrap();
+        assert_eq!(platform.world.lock().unwrap().observed, ["all", "db-2 haproxy"]);
     }
 }

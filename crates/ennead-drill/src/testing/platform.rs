@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use ennead_host::FakeHost;
 use ennead_host::clock::pause_for;
 use ennead_model::inventory::Scope;
-use ennead_model::{Inventory, Known, NodeFacts, NodeName};
+use ennead_model::{Health, Inventory, Known, NodeFacts, NodeName};
 use ennead_node::probe::{Login, Password};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 
@@ -41,6 +41,8 @@ pub(crate) struct World {
     pub(crate) observed: Vec<String>,
     /// A node's component, and how many more observations find it unhealthy.
     pub(crate) starting: Option<(NodeName, &'static str, usize)>,
+    /// A node's component whose check times out whenever all nodes are observed at once.
+    pub(crate) slow: Option<(NodeName, &'static str)>,
     /// Whether the cloud reports an error for a power-off that it carries out.
     pub(crate) deny_power_off: bool,
     /// Whether no replica takes over.
@@ -51,15 +53,21 @@ pub(crate) struct World {
 
 impl World {
     fn observe(&mut self, what: String) -> Inventory {
-        self.observed.push(what);
         let mut inventory = healthy(self.primary.as_str());
+        if let Some((node, component)) = self.slow.as_ref().filter(|_| what == "all")
+            && let Some(Known::Known(facts)) = inventory.nodes.get_mut(node)
+        {
+            facts.components.get_mut(*component).unwrap().health = Known::unknown("too slow");
+        }
+        self.observed.push(what);
         for node in self.off.iter().chain(&self.frozen) {
             inventory.nodes.insert(node.clone(), Known::unknown("no answer"));
         }
         if let Some((node, component, left @ 1..)) = &mut self.starting
             && let Some(Known::Known(facts)) = inventory.nodes.get_mut(node)
         {
-            facts.components.get_mut(*component).unwrap().health = Known::unknown("it starts");
+            let starts = Health::Unhealthy { why: "it starts".to_owned() };
+            facts.components.get_mut(*component).unwrap().health = Known::Known(starts);
             *left -= 1;
         }
         inventory
@@ -88,6 +96,7 @@ impl FakePlatform {
             calls: Vec::new(),
             observed: Vec::new(),
             starting: None,
+            slow: None,
             deny_power_off: false,
             no_failover: false,
             lose_a_row: false,
