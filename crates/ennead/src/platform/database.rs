@@ -148,12 +148,29 @@ pub(crate) async fn run_script(
     variables: &[(&str, &str)],
     script: &str,
 ) -> Result<(), CommandError> {
-    let set = |(name, value): &(&str, &str)| {
-        format!("\\set {name} '{}'\n", value.replace('\\', "\\\\").replace('\'', "''"))
-    };
-    let input = variables.iter().map(set).chain([NO_LOGS, ALONE, script].map(str::to_owned));
+    let mut input = String::new();
+    for (name, value) in variables {
+        input += &assignment(name, value)?;
+    }
+    input.extend([NO_LOGS, ALONE, script]);
+
     let run = psql("postgres").args(["--quiet", "--set", "ON_ERROR_STOP=1"]).user("postgres");
-    session.run_on(primary, run.stdin(input.collect::<String>())).await.map(drop)
+    session.run_on(primary, run.stdin(input)).await.map(drop)
+}
+
+/// Returns the line that sets a variable of `psql`. Each byte of the value is an octal escape, so
+/// no value can end its quotes, however `psql` splits the line.
+///
+/// # Errors
+/// The value has a control character. The error does not show it, because it may be secret.
+fn assignment(name: &str, value: &str) -> Result<String, CommandError> {
+    if value.contains(char::is_control) {
+        let message = format!("the value of `{name}` for the database has a control character");
+        return Err(CommandError::usage(message).hint("remove it, and run the command again"));
+    }
+
+    let escaped: Vec<String> = value.bytes().map(|byte| format!("\\{byte:03o}")).collect();
+    Ok(format!("\\set {name} '{}'\n", escaped.concat()))
 }
 
 /// Makes scripts run one after another: PostgreSQL fails if two change the same role.
@@ -162,3 +179,17 @@ const ALONE: &str = "SELECT pg_advisory_lock(1);\n";
 /// Keeps passwords out of PostgreSQL's log, also if their statement fails.
 const NO_LOGS: &str = "SET log_statement = 'none'; SET log_min_duration_statement = -1; \
                        SET log_min_error_statement = 'panic';\n";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_value_is_part_of_a_script() {
+        let line = assignment("name", "'`é").unwrap();
+        assert_eq!(line, "\\set name '\\047\\140\\303\\251'\n");
+        for value in ["public\0'`id`", "a\nb"] {
+            assert!(assignment("name", value).is_err(), "{value:?}");
+        }
+    }
+}

@@ -115,7 +115,7 @@ impl Facts {
             match line.split('\t').collect::<Vec<_>>()[..] {
                 ["bytes", bytes] => self.bytes = bytes.parse().unwrap_or_default(),
                 ["version", version] => self.version = version.parse().unwrap_or_default(),
-                ["extension", name, schema] => self.extensions.push((name.to_owned(), schema.to_owned())),
+                ["extension", name, schema] => self.add_extension(name, schema),
                 ["locale", name] => drop(self.locale(name)),
                 ["role", role] => self.roles.push(role.to_owned()),
                 ["no-follow", why] => self.no_follow.push(why.to_owned()),
@@ -149,6 +149,19 @@ impl Facts {
         }
     }
 
+    /// Notes an extension. The superuser creates it, so its name and its schema must be plain.
+    fn add_extension(&mut self, name: &str, schema: &str) {
+        if is_identifier(name) && is_identifier(schema) {
+            self.extensions.push((name.to_owned(), schema.to_owned()));
+            return;
+        }
+        self.no_import.push(format!(
+            "the extension {:.63} is in a schema whose name has other characters than letters, \
+             digits, _ and -: rename that schema in the source",
+            plain(name)
+        ));
+    }
+
     /// Notes a locale, and returns its name on the platform, where all text is UTF-8.
     fn locale(&mut self, name: &str) -> String {
         let name = plain(name);
@@ -163,6 +176,12 @@ impl Facts {
     }
 }
 
+/// Returns whether a name has 1 to 63 letters, digits, `_` and `-`, as in `uuid-ossp`.
+fn is_identifier(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+    (1..=63).contains(&name.len()) && name.chars().all(is_allowed)
+}
+
 /// Keeps the characters of a locale's or a setting's name. It comes from the source, and a superuser's statement gets it.
 fn plain(name: &str) -> String {
     name.chars().filter(|c| c.is_ascii_alphanumeric() || "._-@=".contains(*c)).collect()
@@ -171,6 +190,16 @@ fn plain(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_source_chooses_only_plain_schemas_for_extensions() {
+        let mut facts = Facts::default();
+        facts.read("extension\tuuid-ossp\tpublic\nextension\tcitext\tpublic\0'`id`\n");
+        assert_eq!(facts.extensions, [("uuid-ossp".to_owned(), "public".to_owned())]);
+        assert!(
+            matches!(&facts.no_import[..], [why] if why.contains("citext") && !why.contains('`'))
+        );
+    }
 
     #[test]
     fn a_password_survives_urls_and_subscriptions() {
