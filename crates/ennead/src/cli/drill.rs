@@ -6,7 +6,7 @@ use std::time::Duration;
 use camino::Utf8PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
-use ennead_drill::{Fault, Process, Target};
+use ennead_drill::{Drill, Fault, Process, Target};
 use ennead_model::{AppName, NodeName, SiteName};
 
 /// What to rehearse.
@@ -35,30 +35,40 @@ pub(crate) enum DrillCommand {
         /// Node to switch off; default: the primary
         #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
         target: Option<NodeName>,
+        #[command(flatten)]
+        limit: LimitOption,
     },
     /// Cut power to the load balancer that holds the entry's address
     LbLoss {
         /// Site whose address is taken over; default: the first with two load balancers
         #[arg(long, value_parser = SiteName::from_str)]
         site: Option<SiteName>,
+        #[command(flatten)]
+        limit: LimitOption,
     },
     /// Cut power to all load balancers of a site
     SiteEntryLoss {
         /// Site to cut off from users; default: the first that the platform can lose
         #[arg(long, value_parser = SiteName::from_str)]
         site: Option<SiteName>,
+        #[command(flatten)]
+        limit: LimitOption,
     },
     /// Cut power to a worker that runs an application
     AppNodeLoss {
         /// Application that receives the requests; default: the first with a route
         #[arg(long, value_parser = AppName::from_str)]
         app: Option<AppName>,
+        #[command(flatten)]
+        limit: LimitOption,
     },
     /// Cut power to a Kubernetes control plane node
     ControlNodeLoss {
         /// Node to switch off; default: the leader of Kubernetes' etcd
         #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
         target: Option<NodeName>,
+        #[command(flatten)]
+        limit: LimitOption,
     },
     /// Deploy, roll back and drain every worker while users send requests
     DeployUnderLoad {
@@ -76,6 +86,21 @@ pub(crate) enum DrillCommand {
     Load(LoadArgs),
     /// Cause faults and run operations at random, some before the last has healed
     Soak(SoakArgs),
+}
+
+/// The limit of a drill that sends requests.
+#[derive(Debug, Args)]
+pub(crate) struct LimitOption {
+    /// Longest acceptable interruption, in seconds; default: the one in `drill list`
+    #[arg(long, value_name = "SECONDS")]
+    rto_limit: Option<u32>,
+}
+
+impl LimitOption {
+    /// Returns the drill with the limit that the operator has chosen.
+    pub(crate) fn apply_to(&self, drill: Drill) -> Drill {
+        Drill { rto_limit_s: self.rto_limit.unwrap_or(drill.rto_limit_s), ..drill }
+    }
 }
 
 /// Arguments of `drill soak`.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_drill::{APP_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill};
+use ennead_drill::Drill;
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName};
 
@@ -37,18 +37,10 @@ pub(crate) enum Scenario {
     Changes,
 }
 
-impl Scenario {
-    fn drill(self) -> &'static Drill {
-        match self {
-            Self::NodeLoss => &APP_NODE_LOSS,
-            Self::Changes => &DEPLOY_UNDER_LOAD,
-        }
-    }
-}
-
 /// Runs a drill with one application, by default the first with a route.
 pub(crate) async fn run(
     global: &Global,
+    drill: &Drill,
     app: Option<&AppName>,
     scenario: Scenario,
 ) -> Result<Exit, CommandError> {
@@ -65,8 +57,8 @@ pub(crate) async fn run(
         wait_for_spread(&session, app).await?;
     }
     let address = session.public_address().await?;
-    let rehearsal = Box::pin(rehearse(&session, global, app, address, scenario));
-    audited(&session, scenario.drill(), rehearsal).await
+    let rehearsal = Box::pin(rehearse(&session, global, drill, app, address, scenario));
+    audited(&session, drill, rehearsal).await
 }
 
 /// Returns the named application, or else the first that users can reach.
@@ -108,6 +100,7 @@ async fn wait_for_spread(session: &Session, app: &App) -> Result<(), CommandErro
 async fn rehearse(
     session: &Session,
     global: &Global,
+    drill: &Drill,
     app: &App,
     address: Ipv4Addr,
     scenario: Scenario,
@@ -132,7 +125,6 @@ async fn rehearse(
         ended = story => ended?,
         error = users.browse(&client) => return Err(error),
     };
-    let drill = scenario.drill();
     let Some((impact, moved)) = lost else {
         let impact = client.impact();
         let passed = impact.is_within(drill);

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_components::{kubelet, valkey};
-use ennead_drill::CACHE_NODE_LOSS;
+use ennead_drill::Drill;
 use ennead_host::clock::now;
 use ennead_host::{Command, Host};
 use ennead_model::{Node, NodeName, Ref, RefKind, RefResolver as _};
@@ -24,7 +24,11 @@ const ANSWER_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Cuts power to a node, waits until writes succeed again, switches the node on, and waits until the platform is
 /// healthy.
-pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Exit, CommandError> {
+pub(crate) async fn run(
+    global: &Global,
+    drill: &Drill,
+    target: Option<&NodeName>,
+) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
     say_with_time("waiting until the platform is healthy");
@@ -44,11 +48,12 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
         )
         .hint("`ennead status` shows what each node runs"));
     };
-    audited(&session, &CACHE_NODE_LOSS, Box::pin(rehearse(&session, lost, client))).await
+    audited(&session, drill, Box::pin(rehearse(&session, drill, lost, client))).await
 }
 
 async fn rehearse(
     session: &Session,
+    drill: &Drill,
     lost: &NodeName,
     client: &NodeName,
 ) -> Result<bool, CommandError> {
@@ -90,8 +95,8 @@ async fn rehearse(
     let stored: BTreeSet<&str> = stored.lines().collect();
     let written = written.into_inner().unwrap_or_else(PoisonError::into_inner).1;
     let gone = written.iter().filter(|it| !stored.contains(it.as_str())).count();
-    let passed = impact.is_within(&CACHE_NODE_LOSS);
-    impact.tell(&CACHE_NODE_LOSS, passed);
+    let passed = impact.is_within(drill);
+    impact.tell(drill, passed);
     ui::line(format!("  {gone} of {} acknowledged writes were lost", written.len()));
     Ok(passed)
 }

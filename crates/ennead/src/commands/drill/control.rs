@@ -2,7 +2,7 @@
 
 use ennead_components::leaf::CA_PATH;
 use ennead_components::{kubelet, kubernetes};
-use ennead_drill::CONTROL_NODE_LOSS;
+use ennead_drill::Drill;
 use ennead_model::{Condition, Node, NodeName};
 
 use crate::cli::Global;
@@ -14,7 +14,11 @@ use crate::progress::say_with_time;
 use crate::session::Session;
 
 /// Cuts power to the leader of Kubernetes' etcd, or to another control plane node.
-pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Exit, CommandError> {
+pub(crate) async fn run(
+    global: &Global,
+    drill: &Drill,
+    target: Option<&NodeName>,
+) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
     if session.spec().fleet.running(kubernetes::NAME).count() < 2 {
@@ -41,12 +45,13 @@ pub(crate) async fn run(global: &Global, target: Option<&NodeName>) -> Result<Ex
         return Err(CommandError::usage("the drill needs a control plane node and a worker")
             .hint("see `ennead status` for nodes that run `kubernetes` and `kubelet`"));
     };
-    let rehearsal = Box::pin(rehearse(&session, &lost.name, &worker.name));
-    audited(&session, &CONTROL_NODE_LOSS, rehearsal).await
+    let rehearsal = Box::pin(rehearse(&session, drill, &lost.name, &worker.name));
+    audited(&session, drill, rehearsal).await
 }
 
 async fn rehearse(
     session: &Session,
+    drill: &Drill,
     lost: &NodeName,
     worker: &NodeName,
 ) -> Result<bool, CommandError> {
@@ -70,7 +75,7 @@ async fn rehearse(
         never = client.repeat(ask) => never,
     };
     healthy(session).await?;
-    let passed = impact.is_within(&CONTROL_NODE_LOSS);
-    impact.tell(&CONTROL_NODE_LOSS, passed);
+    let passed = impact.is_within(drill);
+    impact.tell(drill, passed);
     Ok(passed)
 }

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_drill::plan::survives;
-use ennead_drill::{Drill, LB_LOSS, SITE_ENTRY_LOSS};
+use ennead_drill::{Drill, SITE_ENTRY_LOSS};
 use ennead_host::clock::wait_until;
 use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
 use ennead_planner::plan::objects::floating_ip_name;
@@ -26,7 +26,7 @@ const RECORD_EVERY: Duration = Duration::from_millis(500);
 
 /// A loss, and how users should notice it.
 struct Loss<'a> {
-    drill: &'static Drill,
+    drill: Drill,
     nodes: Vec<NodeName>,
     /// The addresses that must keep answering.
     asked: Vec<Ipv4Addr>,
@@ -38,24 +38,25 @@ struct Loss<'a> {
 /// on again.
 pub(crate) async fn run(
     global: &Global,
+    drill: Drill,
     site: Option<&SiteName>,
-    is_whole_site: bool,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
     let inventory = session.observe_cloud().await?;
-    let loss = plan(&session, &inventory.cloud, site, is_whole_site)?;
-    audited(&session, loss.drill, Box::pin(rehearse(&session, &loss))).await
+    let loss = plan(&session, &inventory.cloud, drill, site)?;
+    audited(&session, &loss.drill, Box::pin(rehearse(&session, &loss))).await
 }
 
 fn plan<'a>(
     session: &'a Session,
     cloud: &CloudInventory,
+    drill: Drill,
     site: Option<&SiteName>,
-    is_whole_site: bool,
 ) -> Result<Loss<'a>, CommandError> {
+    let is_whole_site = drill.name == SITE_ENTRY_LOSS.name;
     let fleet = &session.spec().fleet;
     let refuse = |what: &str, hint: &str| CommandError::usage(what).hint(hint);
     let holders = |entry: &Entry, site: &SiteName| -> Vec<NodeName> {
@@ -93,7 +94,7 @@ fn plan<'a>(
             others.map(|other| Ok(facts(other)?.ip)).collect::<Result<_, CommandError>>()?;
         let leaves = entry.dns.as_ref().map(|dns| (lost.ip, dns));
         let nodes = holders(entry, site);
-        return Ok(Loss { drill: &SITE_ENTRY_LOSS, nodes, asked, leaves });
+        return Ok(Loss { drill, nodes, asked, leaves });
     }
     let holds = |node: &NodeName| {
         cloud.servers.get(node.as_str()).is_some_and(|server| Some(server.id) == lost.server)
@@ -102,7 +103,7 @@ fn plan<'a>(
     if nodes.is_empty() {
         return Err(refuse("no load balancer holds the address", "see `ennead status`"));
     }
-    Ok(Loss { drill: &LB_LOSS, nodes, asked: vec![lost.ip], leaves: None })
+    Ok(Loss { drill, nodes, asked: vec![lost.ip], leaves: None })
 }
 
 async fn rehearse(session: &Session, loss: &Loss<'_>) -> Result<bool, CommandError> {
@@ -128,7 +129,7 @@ async fn rehearse(session: &Session, loss: &Loss<'_>) -> Result<bool, CommandErr
         error = users.browse(&client) => return Err(error),
     };
     let passed = judge(loss, &impact, removed_after);
-    impact.tell(loss.drill, passed);
+    impact.tell(&loss.drill, passed);
     if loss.leaves.is_some() {
         let seconds = removed_after.as_secs_f64();
         ui::line(format!(
@@ -160,7 +161,7 @@ async fn in_record(
 
 /// Returns whether the drill passes. Resolvers cache a record for its TTL.
 fn judge(loss: &Loss<'_>, impact: &Impact, removed_after: Duration) -> bool {
-    let Some((_, dns)) = loss.leaves else { return impact.is_within(loss.drill) };
+    let Some((_, dns)) = loss.leaves else { return impact.is_within(&loss.drill) };
     let forgotten = removed_after + Duration::from_secs(dns.ttl_s.into());
     impact.errors.is_zero() && forgotten <= Duration::from_secs(loss.drill.rto_limit_s.into())
 }

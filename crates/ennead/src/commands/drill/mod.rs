@@ -9,7 +9,10 @@ mod load;
 mod soak;
 mod update;
 
-use ennead_drill::{Drill, list};
+use ennead_drill::{
+    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
+    SITE_ENTRY_LOSS, list,
+};
 
 use self::apps::Scenario;
 use crate::cli::Global;
@@ -25,15 +28,24 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
     }
     match command {
         DrillCommand::List { json } => Ok(show_list(*json)),
-        DrillCommand::CacheNodeLoss { target } => cache::run(global, target.as_ref()).await,
-        DrillCommand::LbLoss { site } => entry::run(global, site.as_ref(), false).await,
-        DrillCommand::SiteEntryLoss { site } => entry::run(global, site.as_ref(), true).await,
-        DrillCommand::ControlNodeLoss { target } => control::run(global, target.as_ref()).await,
-        DrillCommand::AppNodeLoss { app } => {
-            apps::run(global, app.as_ref(), Scenario::NodeLoss).await
+        DrillCommand::CacheNodeLoss { target, limit } => {
+            cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref()).await
+        }
+        DrillCommand::LbLoss { site, limit } => {
+            entry::run(global, limit.apply_to(LB_LOSS), site.as_ref()).await
+        }
+        DrillCommand::SiteEntryLoss { site, limit } => {
+            entry::run(global, limit.apply_to(SITE_ENTRY_LOSS), site.as_ref()).await
+        }
+        DrillCommand::ControlNodeLoss { target, limit } => {
+            control::run(global, &limit.apply_to(CONTROL_NODE_LOSS), target.as_ref()).await
+        }
+        DrillCommand::AppNodeLoss { app, limit } => {
+            apps::run(global, &limit.apply_to(APP_NODE_LOSS), app.as_ref(), Scenario::NodeLoss)
+                .await
         }
         DrillCommand::DeployUnderLoad { app } => {
-            apps::run(global, app.as_ref(), Scenario::Changes).await
+            apps::run(global, &DEPLOY_UNDER_LOAD, app.as_ref(), Scenario::Changes).await
         }
         DrillCommand::UpdateUnderLoad { app } => update::run(global, app.as_ref()).await,
         DrillCommand::Load(args) => load::run(global, args).await,
