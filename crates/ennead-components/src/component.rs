@@ -137,6 +137,8 @@ pub struct Component {
     pub has_leader: bool,
     pub declare: &'static Declare,
     pub offers: &'static Declare,
+    /// Returns the host name under which every node finds its instances.
+    pub host_name: fn(&Context<'_>) -> Option<String>,
     pub check: fn(&Context<'_>) -> Vec<Finding>,
     /// Whether the node's disk may have data that no other instance has.
     pub holds_data: bool,
@@ -165,6 +167,7 @@ impl Component {
             has_leader: false,
             declare,
             offers: declare,
+            host_name: |_| None,
             check: |_| Vec::new(),
             holds_data: false,
             without: "",
@@ -200,9 +203,10 @@ impl Component {
         (self.declare)(context, node)
     }
 
-    /// Returns the part of the declaration that others read: ports, interfaces, host names, artifacts, metrics, alerts
-    /// and dashboards. This part must not depend on other components, to avoid an infinite recursion. So a component
-    /// whose declaration depends on others has a separate function for this part, which must return the same values as
+    /// Returns the part of the declaration that others read: ports, interfaces, artifacts, memory,
+    /// disk, metrics, alerts and dashboards. This part must not depend on other components, to
+    /// avoid an infinite recursion. So a component whose declaration depends on others has a
+    /// separate function for this part, which must return the same values as
     /// [`Component::declare`].
     pub fn offers(&self, context: &Context<'_>, node: &Node) -> Declaration {
         (self.offers)(context, node)

@@ -54,8 +54,6 @@ pub struct Declaration {
     pub ports: Vec<Port>,
     /// Network interfaces that it creates.
     pub interfaces: Vec<Interface>,
-    /// Host names under which every node finds the instance, besides the node's own. Several instances may share one.
-    pub host_names: Vec<String>,
     /// The condition that holds if the instance is healthy.
     pub health: Option<Condition>,
     /// How many seconds the instance may take to become healthy after its order.

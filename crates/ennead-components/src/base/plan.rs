@@ -119,8 +119,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ],
         }),
         health_deadline_s: HEALTH_DEADLINE_S,
-        memory_mib: SYSTEM_MIB,
-        disk_gib: SYSTEM_GIB,
         ..offers(context, node)
     };
     let (folder, drop_in) = crate::priority::sessions_drop_in();
@@ -177,7 +175,8 @@ pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
     ports.extend(haproxy::route_ports(context, node));
     let samples = render(&Samples { count: COUNT_PATH });
     let alerts = include_str!("alerts.yml").to_owned();
-    Declaration { ports, samples, alerts, ..Declaration::default() }
+    let (memory_mib, disk_gib) = (SYSTEM_MIB, SYSTEM_GIB);
+    Declaration { ports, memory_mib, disk_gib, samples, alerts, ..Declaration::default() }
 }
 
 /// Every node's names, then the names that components give to their instances.
@@ -194,10 +193,9 @@ fn hosts(context: &Context<'_>, own: &Node) -> Hosts {
 fn instance_names(context: &Context<'_>, own: &Node) -> Vec<String> {
     let mut lines = BTreeSet::new();
     for component in ALL.iter().copied() {
+        let Some(name) = (component.host_name)(context) else { continue };
         for node in context.fleet.nodes.values().filter(|node| runs_on(component, context, node)) {
-            for name in component.offers(context, node).host_names {
-                lines.insert((name, node.site != own.site, node.address));
-            }
+            lines.insert((name.clone(), node.site != own.site, node.address));
         }
     }
     lines.into_iter().map(|(name, _, address)| format!("{address} {name}")).collect()

@@ -23,6 +23,7 @@ pub(crate) const CUT_SESSIONS: &str = include_str!("templates/cut-sessions.lua")
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "disks", "postgres", "pgbouncer"],
     check: check::check,
+    host_name: |context| Some(crate::leaf::database_name(context)),
     without: "the database and the public address cannot be reached",
     ..Component::new(NAME, &plan::declare)
 };

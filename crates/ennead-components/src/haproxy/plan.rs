@@ -5,7 +5,7 @@ use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::{NAME, Options, SOCKET, web};
 use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
-use crate::leaf::{CA_PATH, Purpose, database_name, leaf};
+use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
     Certificate, Context, Declaration, Endpoint, Peers, Priority, SecretRequest, Usage, pgbouncer,
@@ -138,7 +138,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ..metrics(NAME, STATUS_PORT)
         }],
         dashboard: include_str!("dashboard.json").to_owned(),
-        host_names: vec![database_name(context)],
         health: Some(https_ok(status_url("/healthz"))),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: connections_max.saturating_mul(CONNECTION_KIB) / 1024,

@@ -23,7 +23,10 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     // If the component left a node, the pods' containers and networks would stay behind.
     can_leave: |_| false,
-    offers: &|context, node| plan::declare(context, node, 0),
+    // Without the option, pods get the memory that the other components leave.
+    offers: &|context, node| {
+        plan::declare(context, node, context.options.kubelet.pods_memory_mib.unwrap_or(0))
+    },
     without: "all applications pause",
     ..Component::new(NAME, &declare)
 };

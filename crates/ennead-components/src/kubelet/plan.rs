@@ -180,7 +180,7 @@ pub(super) fn pods_memory_mib(context: &Context<'_>, node: &Node) -> u32 {
         return pods_mib;
     }
     let others = components_of(context, node).into_iter().filter(|it| it.name != NAME);
-    let taken: u32 = others.map(|component| component.declare(context, node).memory_mib).sum();
+    let taken: u32 = others.map(|component| component.offers(context, node).memory_mib).sum();
     let whole = u32::try_from(node.memory_bytes >> 20).unwrap_or(u32::MAX);
     whole.saturating_sub(taken).saturating_sub(OWN_MEMORY_MIB)
 }

@@ -81,6 +81,7 @@ struct CollectService<'a> {
 pub(super) fn offers() -> Declaration {
     Declaration {
         ports: vec![tcp(PORT, peers(&[prometheus::NAME]), "metrics of the node").accepts(CLIENTS)],
+        memory_mib: MEMORY_MIB,
         metrics: vec![metrics("node", PORT)],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
@@ -147,7 +148,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ),
         ],
         health_deadline_s: HEALTH_DEADLINE_S,
-        memory_mib: MEMORY_MIB,
         ..offers()
     };
     restart_always(&mut declaration, EXPORTER_UNIT);

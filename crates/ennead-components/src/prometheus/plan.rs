@@ -146,6 +146,8 @@ pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
         certificates: vec![leaf(context, node, &CERTIFICATE)],
         units: units(&[]),
         ports,
+        memory_mib: MEMORY_MIB,
+        disk_gib: context.options.prometheus.disk_gib,
         metrics: vec![metrics(NAME, PORT), metrics("prometheus-alertmanager", ALERTS_PORT)],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
@@ -212,8 +214,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ],
         }),
         health_deadline_s: HEALTH_DEADLINE_S,
-        memory_mib: MEMORY_MIB,
-        disk_gib: options.disk_gib,
         ..offers(context, node)
     };
     for name in SERVICES {

@@ -1,9 +1,10 @@
 //! The ennead program for nodes: read once on this machine, and copied to each node once per version.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_host::{Command, Host as _, HostError, LocalHost, files};
+use ennead_host::{Command, Host as _, HostError, LocalHost, environment, files};
 use ennead_model::{Finding, sha256_hex};
 use memchr::memmem;
 use tokio::sync::OnceCell;
@@ -49,9 +50,20 @@ pub(super) struct Needs {
 }
 
 impl Program {
-    /// Reads the program, usually the running one.
+    /// Reads the program, usually the running one. Hashing it would be a third of a command's CPU
+    /// time, so its digest is remembered until the file changes, or this machine reboots.
     pub async fn load(path: &Utf8Path) -> Result<Self, NodeError> {
-        let sha256 = read(path, |bytes| sha256_hex(bytes)).await?;
+        let note = digest_note(path);
+        let known = note.as_deref().and_then(|note| files::read_text(note).ok().flatten());
+        let sha256 = if let Some(known) = known {
+            known
+        } else {
+            let sha256 = read(path, |bytes| sha256_hex(bytes)).await?;
+            if let Some(Err(error)) = note.map(|note| files::write(&note, &sha256)) {
+                tracing::debug!(%error, "the program's digest is not remembered");
+            }
+            sha256
+        };
         Ok(Self { path: path.to_owned(), sha256, needs: OnceCell::new() })
     }
 
@@ -79,6 +91,16 @@ impl Program {
         let output = LocalHost::new("this machine").run_ok(&gzip).await;
         output.map(|output| output.stdout).map_err(|source| NodeError::Program { source })
     }
+}
+
+/// Returns the path of the note with a file's digest. Every change of the file gives another path.
+fn digest_note(path: &Utf8Path) -> Option<Utf8PathBuf> {
+    let file = path.metadata().ok()?;
+    let directory = environment::runtime_directory().join("digests");
+    files::make_private_directory(&directory).ok()?;
+    let (changed_s, changed_ns) = (file.ctime(), file.ctime_nsec());
+    let name = format!("{}-{}-{}-{changed_s}.{changed_ns}", file.dev(), file.ino(), file.len());
+    Some(directory.join(name))
 }
 
 /// Returns an error if a program could not start on servers with this image.

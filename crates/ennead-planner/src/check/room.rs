@@ -11,7 +11,7 @@ pub(super) fn check_room(context: &Context<'_>) -> Vec<Finding> {
 fn check_node(context: &Context<'_>, node: &Node) -> Vec<Finding> {
     let (mut memory, mut disk) = (Vec::new(), Vec::new());
     for component in components_of(context, node) {
-        let declaration = component.declare(context, node);
+        let declaration = component.offers(context, node);
         memory.push((component.name, u64::from(declaration.memory_mib)));
         disk.push((component.name, u64::from(declaration.disk_gib)));
     }
