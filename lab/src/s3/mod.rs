@@ -3,6 +3,7 @@
 //! `SeaweedFS` stores the objects and checks signatures. It has ports that ask for no key, so it runs in a network
 //! namespace without links. The daemon ends TLS, and passes the bytes to its S3 port.
 
+mod pause;
 mod program;
 mod server;
 mod tls;
@@ -15,6 +16,7 @@ use ennead_host::files;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
+use self::pause::Clients;
 use self::server::Server;
 use self::tls::Front;
 use crate::state::{Code, Refusal};
@@ -65,6 +67,7 @@ pub struct ObjectStorage {
     /// The network namespaces of the lab's internet, and of the server.
     internet: String,
     namespace: String,
+    clients: Clients,
     running: Mutex<Running>,
 }
 
@@ -82,6 +85,7 @@ impl ObjectStorage {
             folder: place.state.join("s3"),
             internet: place.names().internet(),
             namespace: place.names().objects(),
+            clients: Clients::default(),
             running: Mutex::default(),
         });
         let resuming = Arc::clone(&storage);
@@ -114,6 +118,7 @@ impl ObjectStorage {
     }
 
     async fn start(&self, running: &mut Running, settings: &Settings) -> Result<(), Cause> {
+        let _client = self.clients.enter();
         files::make_private_directory(&self.folder)?;
         let mut server = running.server.take();
         if let Some(former) = server.take_if(|server| !server.runs_with(&settings.keys)) {
@@ -121,14 +126,22 @@ impl ObjectStorage {
         }
         let server = match server {
             Some(server) => server,
-            None => Server::start(&self.folder, &self.namespace, &settings.keys).await?,
+            None => {
+                Server::start(&self.folder, &self.namespace, &settings.keys, &self.clients).await?
+            }
         };
         running.server.insert(server).create_buckets().await?;
         let config = tls::config(settings)?;
         if let Some(front) = &running.front {
             front.replace(config);
         } else {
-            let front = Front::open(&self.internet, self.address, &self.namespace, config);
+            let front = Front::open(
+                &self.internet,
+                self.address,
+                &self.namespace,
+                config,
+                self.clients.clone(),
+            );
             running.front = Some(front.await?);
         }
         let text = serde_json::to_string(settings).map_err(|error| Cause::of(&error))?;

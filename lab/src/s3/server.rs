@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::process::Child;
+use tokio_util::task::AbortOnDropHandle;
 
+use super::pause::Clients;
 use super::{Key, program};
 use crate::world::cause::Cause;
 use crate::world::{namespace, run};
@@ -28,11 +30,17 @@ pub(super) struct Server {
     process: Child,
     namespace: String,
     keys: Vec<Key>,
+    _pausing: AbortOnDropHandle<()>,
 }
 
 impl Server {
     /// Starts the server with its files in `folder`, and waits until it accepts connections.
-    pub(super) async fn start(folder: &Utf8Path, name: &str, keys: &[Key]) -> Result<Self, Cause> {
+    pub(super) async fn start(
+        folder: &Utf8Path,
+        name: &str,
+        keys: &[Key],
+        clients: &Clients,
+    ) -> Result<Self, Cause> {
         let program = program::ensure().await?;
         if !namespace::exists(name)? {
             namespace::script(&[format!("netns add {name}")]).await?;
@@ -53,7 +61,11 @@ impl Server {
             connected = listens => drop(connected?),
             _ = process.wait() => return Err(Cause(format!("it ended at once; see {log}"))),
         }
-        Ok(Self { process, namespace: name.to_owned(), keys: keys.to_vec() })
+
+        let group = process.id().and_then(|id| i32::try_from(id).ok());
+        let group = group.ok_or_else(|| Cause(format!("it ended at once; see {log}")))?;
+        let pausing = AbortOnDropHandle::new(tokio::spawn(clients.clone().pause_when_idle(group)));
+        Ok(Self { process, namespace: name.to_owned(), keys: keys.to_vec(), _pausing: pausing })
     }
 
     pub(super) fn runs_with(&mut self, keys: &[Key]) -> bool {

@@ -13,6 +13,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_rustls::TlsAcceptor;
 
 use super::Settings;
+use super::pause::Clients;
 use super::server::{S3_PORT, connect};
 use crate::world::cause::Cause;
 use crate::world::namespace;
@@ -33,6 +34,7 @@ impl Front {
         address: Ipv4Addr,
         server: &str,
         config: Arc<ServerConfig>,
+        clients: Clients,
     ) -> Result<Self, Cause> {
         let failed = move |error| Cause(format!("listen on {address}:{PORT}: {error}"));
         let bind = move || std::net::TcpListener::bind((address, PORT)).map_err(failed);
@@ -40,7 +42,7 @@ impl Front {
         listener.set_nonblocking(true).map_err(failed)?;
         let listener = TcpListener::from_std(listener).map_err(failed)?;
         let (sender, config) = watch::channel(config);
-        tokio::spawn(accept(listener, config, server.to_owned()));
+        tokio::spawn(accept(listener, config, server.to_owned(), clients));
         Ok(Self(sender))
     }
 
@@ -67,18 +69,19 @@ async fn accept(
     mut listener: TcpListener,
     config: watch::Receiver<Arc<ServerConfig>>,
     server: String,
+    clients: Clients,
 ) {
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     while let Ok(permit) = Arc::clone(&room).acquire_owned().await {
         // Unlike the listener's own method, this one outlasts errors.
         let (client, _) = axum::serve::Listener::accept(&mut listener).await;
         let acceptor = TlsAcceptor::from(Arc::clone(&config.borrow()));
-        let server = server.clone();
+        let (server, counted) = (server.clone(), clients.enter());
         tokio::spawn(async move {
             if let Err(error) = pass(client, &acceptor, &server).await {
                 tracing::debug!(%error, "a connection to the S3 server broke");
             }
-            drop(permit);
+            drop((permit, counted));
         });
     }
 }

@@ -58,8 +58,14 @@ pub(crate) fn detached(command: &Command, log: &Utf8Path) -> Result<i32, HostErr
 }
 
 /// Starts a program that is killed when its handle is dropped, and writes its output to a file.
+/// It leads a process group of its own.
 pub(crate) fn attached(command: &Command, log: &Utf8Path) -> Result<Child, HostError> {
-    logged(command, log)?.kill_on_drop(true).spawn().map_err(|source| not_started(command, source))
+    let mut process = logged(command, log)?;
+    process
+        .process_group(0)
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(|source| not_started(command, source))
 }
 
 fn logged(command: &Command, log: &Utf8Path) -> Result<Process, HostError> {

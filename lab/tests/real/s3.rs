@@ -2,6 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use std::time::Duration;
+
+use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_lab::s3::{Key, ObjectStorage, Settings};
 
@@ -37,6 +40,13 @@ async fn send(lab: &TestLab, user: &str, path: &str, more: &[&str]) -> String {
     LocalHost::new("test").run_ok(&curl).await.unwrap().stdout_text()
 }
 
+async fn is_stopped(lab: &TestLab) -> Result<(), String> {
+    let script = r#"ps -o stat=,comm= -p "$(ip netns pids "$0" | xargs)" | grep weed"#;
+    let look = Command::new("sh").args(["-c", script, &lab.place.names().objects()]);
+    let state = LocalHost::new("test").run_ok(&look).await.unwrap().stdout_text();
+    if state.starts_with('T') { Ok(()) } else { Err(state) }
+}
+
 #[tokio::test]
 async fn only_its_current_key_opens_a_bucket() {
     let find = "for it in weed micromamba mamba conda; do command -v $it && exit; done";
@@ -59,6 +69,12 @@ async fn only_its_current_key_opens_a_bucket() {
         storage.serve(&settings(&lab, "second").await).await.unwrap();
         assert_eq!(send(&lab, "files:second", "files/note", &[]).await, "hello 200");
         assert!(send(&lab, "files:first", "files/note", &[]).await.ends_with(" 403"));
+
+        // Without clients it takes no CPU time, and the next one does not notice.
+        wait_until(Duration::from_mins(2), Duration::from_secs(1), || is_stopped(&lab))
+            .await
+            .unwrap();
+        assert_eq!(send(&lab, "files:second", "files/later", &put).await, " 200");
     })
     .await;
 }
