@@ -30,9 +30,9 @@ pub(crate) fn builder(context: &Utf8Path) -> Utf8PathBuf {
     cache().join(format!("builders/{:.16}", sha256_hex(context.as_str())))
 }
 
-/// Returns the file with the digest that registries gave an image of this machine, by the image's ID.
-pub(crate) fn pushed(image: &str) -> Utf8PathBuf {
-    cache().join("pushed").join(image)
+/// Returns the directory for images on their way to registries, and for notes of their digests.
+pub(crate) fn exports() -> Utf8PathBuf {
+    cache().join("exports")
 }
 
 fn cache() -> Utf8PathBuf {

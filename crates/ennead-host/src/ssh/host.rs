@@ -141,7 +141,7 @@ impl SshHost {
     }
 
     /// Forwards a free port on this machine to an address that the remote machine can reach. Uses the same local port
-    /// for the same address if possible, because buildah caches what a registry has by the registry's name and port.
+    /// for the same address if possible, so that a client's saved settings keep working.
     ///
     /// # Errors
     /// [`HostError::Unreachable`], also if the remote machine forbids forwarding.

@@ -100,6 +100,13 @@ impl Cluster {
         self.run(kubectl().args([verb, "-f", "-"]).stdin(objects.to_string())).await.map(drop)
     }
 
+    /// Creates or changes objects.
+    pub(crate) async fn apply(&self, objects: &Value) -> Result<(), CommandError> {
+        // Otherwise, two thirds of the time go into loading the API's schemas.
+        let options = ["-f", "-", "--validate=false", "--openapi-patch=false"];
+        self.run(kubectl().arg("apply").args(options).stdin(objects.to_string())).await.map(drop)
+    }
+
     /// Changes an object, such as `deployment/shop`, with a JSON Patch.
     pub(crate) async fn patch(&self, object: &str, patch: &Value) -> Result<(), CommandError> {
         let command = kubectl().args(["patch", object, "--type=json", "--patch-file=/dev/stdin"]);

@@ -11,7 +11,6 @@ use futures::{StreamExt as _, stream};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
-use super::registries::push;
 use super::release::IfUnchanged;
 use super::settings::Settings;
 use crate::error::{CommandError, OrExit as _};
@@ -24,18 +23,16 @@ use crate::ui;
 /// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows ten.
 const PARALLEL: usize = 4;
 
-/// Deploys applications with their images in parallel, except for those that share a database. After a failure, no more are started.
+/// Deploys applications with their images from the registries in parallel, except for those that
+/// share a database. After a failure, no more are started.
 pub(crate) async fn all(
     session: &Session,
     cluster: &Cluster,
     apps: &[(&App, &str)],
     cancel: &CancellationToken,
 ) -> Result<(), CommandError> {
-    let mut groups: BTreeMap<&str, Vec<(&App, String)>> = BTreeMap::new();
-    for &(app, built) in apps {
-        // Push one image at a time, so that each registry is forwarded to its usual local port. With another port,
-        // buildah would upload all layers again.
-        let image = push(session, app, built).await?;
+    let mut groups: BTreeMap<&str, Vec<(&App, &str)>> = BTreeMap::new();
+    for &(app, image) in apps {
         let group = app.database_name().unwrap_or(app.name.as_str());
         groups.entry(group).or_default().push((app, image));
     }
@@ -50,7 +47,7 @@ pub(crate) async fn all(
                 return Err(CommandError::failed(format!("stopped before {}", app.name))
                     .hint("run the same command again to continue"));
             }
-            one(session, cluster, app, &image, IfUnchanged::Keep)
+            one(session, cluster, app, image, IfUnchanged::Keep)
                 .await
                 .inspect_err(|_| has_failed.set(true))?;
         }

@@ -68,7 +68,7 @@ impl Migration<'_> {
         if !tell_while(&waiting, self.ask(Task::WaitForTransactions)).await?.is_empty() {
             say_with_time(&format!("{}: a transaction stays open; migrating anyway", app.name));
         }
-        cluster.send("apply", job).await?;
+        cluster.apply(job).await?;
         let selector = format!("job-name={name}");
         let ended =
             cluster.follow(&app.name, &[Kind::Job, Kind::Pod], &selector, MIGRATION_MAX, of_job);

@@ -6,6 +6,7 @@ mod built_in;
 pub(crate) mod cluster;
 pub(crate) mod deploy;
 mod dockerfile;
+mod export;
 mod files;
 mod functions;
 pub(crate) mod image;
@@ -24,6 +25,7 @@ pub(crate) mod settings;
 mod tests;
 pub(crate) mod tokens;
 pub(crate) mod traffic;
+mod upload;
 pub(crate) mod versions;
 
 use ennead_model::{App, AppName};

@@ -28,14 +28,16 @@ pub(super) async fn roll_out(
     if_unchanged: IfUnchanged,
 ) -> Result<(), CommandError> {
     let (app, name) = (release.app, release.app.name.as_str());
-    if app.schedule.is_none() && app.replicas > 0 {
-        pull_everywhere(cluster, release).await?;
-    }
-    if let Some(job) = apps::migration(release) {
-        say_with_time(&format!("{name}: migrating the database"));
-        migrate(cluster, release, &job).await?;
-    }
-    cluster.send("apply", &apps::manifest(release)).await?;
+    let prepare = async {
+        if let Some(job) = apps::migration(release) {
+            say_with_time(&format!("{name}: migrating the database"));
+            migrate(cluster, release, &job).await?;
+        }
+        cluster.apply(&apps::manifest(release)).await
+    };
+    let (pulling, prepared) = tokio::join!(pull_everywhere(cluster, release), Box::pin(prepare));
+    prepared.and(pulling)?;
+
     if app.schedule.is_some() {
         // Kubernetes starts it on schedule.
         return cluster.remove("deployment,service,pdb", name).await;
@@ -55,7 +57,7 @@ pub(super) async fn roll_out(
     }
     // Only now do all replicas have the port that the service uses.
     match apps::service(app) {
-        Some(service) => cluster.send("apply", &service).await?,
+        Some(service) => cluster.apply(&service).await?,
         None => cluster.remove("service", name).await?,
     }
     cluster.remove("cronjob", name).await
@@ -64,6 +66,9 @@ pub(super) async fn roll_out(
 /// Makes all workers that take pods pull the image, without waiting for them. Otherwise, a replica that replaces a lost one
 /// would spend most of its start on that.
 async fn pull_everywhere(cluster: &Cluster, release: &Release<'_>) -> Result<(), CommandError> {
+    if release.app.schedule.is_some() || release.app.replicas == 0 {
+        return Ok(());
+    }
     let columns = r#"{range .items[*]}{.metadata.name}|{.spec.taints[*].key}|{.status.images[*].names[*]}{"\n"}{end}"#;
     let workers =
         cluster.kubectl(&["get", "nodes", &format!("--output=jsonpath={columns}")]).await?;

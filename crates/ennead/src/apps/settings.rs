@@ -51,7 +51,7 @@ impl Settings {
         let data = json!({ KEY: STANDARD.encode(json!(self).to_string()) });
         let secret =
             json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
-        cluster.send("apply", &secret).await
+        cluster.apply(&secret).await
     }
 
     pub(crate) async fn load(cluster: &Cluster, app: &AppName) -> Result<Self, CommandError> {

@@ -252,8 +252,8 @@ async fn a_silent_registry_does_not_hold_up_a_deploy() {
         if node.name == *silent {
             std::future::pending::<()>().await;
         }
-        Ok("sha256:1".to_owned())
+        Ok(())
     };
-    let digest = push_to_all(&spec.fleet.apps["shop"], nodes.clone(), Duration::ZERO, push).await;
-    assert_eq!(digest.unwrap(), "sha256:1");
+    let pushed = push_to_all(&spec.fleet.apps["shop"], nodes.clone(), Duration::ZERO, push).await;
+    pushed.unwrap();
 }

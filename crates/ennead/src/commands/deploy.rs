@@ -51,7 +51,12 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let deployed = session.audited_with(&what, apps.len(), async |audit| {
         let stages = Stages { session: &session, audit, cancel: &cancel };
         let left = prune::describe(&cluster, &left).await?;
-        let routes_differ = stages.prepare(&cluster, &kept, &left).await?;
+        // Neither is dropped halfway if the other fails.
+        let (routes_differ, images) = tokio::join!(
+            Box::pin(stages.prepare(&cluster, &kept, &left)),
+            Box::pin(registries::push_each(&session, &apps, &images)),
+        );
+        let (routes_differ, images) = (routes_differ?, images?);
         let supabase = supabase::ensure(&session).await?;
         // The project's migrations need the services' schemas, and the other applications need the migrations.
         let built = apps.iter().copied().zip(images.iter().map(String::as_str));

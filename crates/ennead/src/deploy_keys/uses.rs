@@ -54,7 +54,7 @@ impl Use {
         drop(LocalHost::new("this node").run(&logger).await);
         let object =
             json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data });
-        cluster.send("apply", &object).await
+        cluster.apply(&object).await
     }
 }
 

@@ -28,7 +28,7 @@ pub(super) fn run() -> ExitCode {
     });
     checks.after(&deployed, "a second deploy pushes and restarts nothing", |lab| {
         let again = lab.place.ennead(&["deploy"]).expect_code(0).err;
-        assert!(again.contains("visits: unchanged") && !again.contains("pushing to"), "{again}");
+        assert!(again.contains("visits: unchanged") && !again.contains("pushed to"), "{again}");
     });
     checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
         let nice = "for unit in etcd patroni pgbouncer haproxy prometheus-node-exporter; do \
