@@ -34,7 +34,9 @@ jobs:
       - name: Test everything, with a new seed
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
-          echo "To repeat this run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test --all"
+          echo "To repeat the property tests: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test"
+          # Without the record of results, everything runs.
+          rm -f crates/ennead/tests/scenarios/results.txt
           sudo env PATH="$PATH" RUSTUP_HOME="$HOME/.rustup" CI=true PROPTEST_RNG_SEED="$GITHUB_RUN_ID" ./test --all
       - uses: actions/upload-artifact@v4
         if: failure()

@@ -41,14 +41,15 @@ enum Task {
 }
 
 fn main() -> ExitCode {
+    let success = |()| ExitCode::SUCCESS;
     let done = match Cli::parse().command {
-        Task::Test(options) => return test::run(&options),
-        Task::Docs => docs(),
-        Task::Bench(bench) => bench::run(&bench),
-        Task::Release(options) => release::run_release(&options),
+        Task::Test(options) => test::run(&options),
+        Task::Docs => docs().map(success),
+        Task::Bench(bench) => bench::run(&bench).map(success),
+        Task::Release(options) => release::run_release(&options).map(success),
     };
     match done {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(error) => {
             eprintln!("error: {error:#}");
             ExitCode::FAILURE

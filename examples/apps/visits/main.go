@@ -25,11 +25,14 @@ func main() {
 	}
 	http.HandleFunc("/visits", func(w http.ResponseWriter, r *http.Request) {
 		var count int
-		row := db.QueryRow(r.Context(), "WITH new AS (INSERT INTO visits DEFAULT VALUES) SELECT count(*) + 1 FROM visits")
-		if err := row.Scan(&count); err != nil {
+		var id string
+		row := db.QueryRow(r.Context(), `WITH new AS (INSERT INTO visits DEFAULT VALUES RETURNING at)
+			SELECT (SELECT count(*) + 1 FROM visits), extract(epoch FROM at)::text FROM new`)
+		if err := row.Scan(&count, &id); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
+		w.Header().Set("Visit-ID", id)
 		fmt.Fprintf(w, "%d visits\n", count)
 	})
 	http.HandleFunc("/visits/last", func(w http.ResponseWriter, r *http.Request) {

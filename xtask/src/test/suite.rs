@@ -20,17 +20,20 @@ const EXCERPT_LINES: usize = 25;
 /// A shell command that runs tests.
 #[derive(Clone)]
 pub(super) struct Suite {
-    pub(super) name: &'static str,
+    pub(super) name: String,
     pub(super) format: Format,
     pub(super) command: String,
+    /// Further arguments of the command, which the shell does not interpret.
+    pub(super) arguments: Vec<String>,
     pub(super) limit: Duration,
     pub(super) log: PathBuf,
 }
 
 impl Suite {
-    pub(super) fn new(name: &'static str, format: Format, command: &str, minutes: u64) -> Self {
+    pub(super) fn new(name: &str, format: Format, command: &str, minutes: u64) -> Self {
         let (limit, log) = (Duration::from_mins(minutes), format!("target/test/{name}.log").into());
-        Self { name, format, command: command.to_owned(), limit, log }
+        let (name, command) = (name.to_owned(), command.to_owned());
+        Self { name, format, command, arguments: Vec::new(), limit, log }
     }
 
     /// Returns the same suite with another log, so that the first one is kept.
@@ -40,7 +43,7 @@ impl Suite {
 
     /// Runs the command to its end, and counts its results.
     pub(super) fn run(&self) -> Tally {
-        let (name, begun) = (self.name, Instant::now());
+        let (name, begun) = (&self.name, Instant::now());
         println!("{name}: started, output in {}", self.log.display());
         let ended = self.execute(begun);
         let output = self.output();
@@ -67,7 +70,10 @@ impl Suite {
         // `timeout` ends a whole process group, which Ctrl-C does not reach. So it gets a signal when this program ends.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "TERM", "timeout", "--kill-after=30"]);
-        command.arg(self.limit.as_secs().to_string()).args(["sh", "-c", &self.command]);
+        command.arg(self.limit.as_secs().to_string());
+        command
+            .args(["sh", "-c", &format!(r#"{} "$@""#, self.command), "sh"])
+            .args(&self.arguments);
         let mut child =
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
         let (tell, ended) = channel();

@@ -23,8 +23,30 @@ pub(super) struct Tally {
     pub(super) failed: Vec<String>,
     /// With their reasons.
     pub(super) skipped: Vec<String>,
-    /// The first failure of each scenario that passed in its second run.
-    pub(super) flaky: Vec<String>,
+    /// The scenarios that failed, and passed in their second run.
+    pub(super) flaky: Vec<&'static str>,
+    /// Whether the line `1..N` has said that all checks were reported.
+    pub(super) has_ended: bool,
+}
+
+/// The result of a scenario.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Passed,
+    Failed,
+    Flaky,
+    Skipped,
+}
+
+impl Verdict {
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Failed => "failed",
+            Self::Flaky => "flaky",
+            Self::Skipped => "skipped",
+        }
+    }
 }
 
 impl Tally {
@@ -66,6 +88,7 @@ impl Tally {
     }
 
     fn read_tap(&mut self, suite: &str, output: &str) {
+        self.has_ended = output.lines().any(|line| line.starts_with("1.."));
         for line in output.lines() {
             if let Some(name) = line.strip_prefix("not ok - ") {
                 self.failed.push(format!("{suite}: {name}"));
@@ -101,9 +124,24 @@ impl Tally {
         }
     }
 
-    /// Turns skipped tests into failed ones.
-    pub(super) fn forbid_skips(&mut self, why: &str) {
-        self.failed.extend(self.skipped.drain(..).map(|skipped| format!("{skipped} ({why})")));
+    pub(super) fn is_pass(&self) -> bool {
+        self.verdict() == Verdict::Passed
+    }
+
+    pub(super) fn verdict(&self) -> Verdict {
+        self.verdict_without(&[])
+    }
+
+    /// Returns the verdict without the tests whose names contain one of these marks.
+    pub(super) fn verdict_without(&self, marks: &[String]) -> Verdict {
+        let counts = |test: &String| !marks.iter().any(|mark| test.contains(mark));
+        if self.failed.iter().any(counts) {
+            Verdict::Failed
+        } else if self.skipped.iter().any(counts) {
+            Verdict::Skipped
+        } else {
+            Verdict::Passed
+        }
     }
 
     pub(super) fn add(&mut self, other: Self) {
@@ -127,9 +165,12 @@ fn reason_not_to_run(output: &str) -> Option<&str> {
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { passed, failed, skipped, flaky } = self;
-        for (word, tests) in [("skipped", skipped), ("FAILED", failed), ("flaky", flaky)] {
+        let Self { passed, failed, skipped, flaky, .. } = self;
+        for (word, tests) in [("skipped", skipped), ("FAILED", failed)] {
             tests.iter().try_for_each(|test| writeln!(f, "{word}: {test}"))?;
+        }
+        for scenario in flaky {
+            writeln!(f, "flaky: {scenario} passed at its second try, which does not count")?;
         }
         write!(f, "{passed} passed, {} failed, {} skipped", failed.len(), skipped.len())
     }

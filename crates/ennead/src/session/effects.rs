@@ -11,7 +11,7 @@ use ennead_executor::nodes::{NodeError, NodePool, Reached};
 use ennead_executor::walk::{EffectError, Effects};
 use ennead_hcloud::Client;
 use ennead_host::clock::Stopwatch;
-use ennead_host::{Command, Host as _};
+use ennead_host::{Command, Host as _, environment};
 use ennead_model::RefResolver as _;
 use ennead_model::{
     CloudAction, Condition, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, RefKind,
@@ -34,6 +34,10 @@ const RECONNECT: Duration = Duration::from_secs(30);
 
 /// How long to wait for the build to fail, for example because a compiler is missing.
 const MISSING_AFTER: Duration = Duration::from_secs(1);
+
+/// If this variable is set, no resolver caches the lab's names, so an address may move without
+/// waiting for its TTL. The scenarios set it.
+const NO_RESOLVERS: &str = "ENNEAD_LAB_NO_RESOLVERS";
 
 /// Everything that a walk needs. Parts are shared with the session.
 pub(crate) struct RealEffects<'a> {
@@ -137,7 +141,15 @@ impl<'a> RealEffects<'a> {
 impl Effects for RealEffects<'_> {
     async fn cloud(&self, action: &CloudAction) -> Result<bool, EffectError> {
         let platform = &self.session.spec.platform;
-        let outcome = apply_cloud(self.client, platform, action, self.resolver.as_ref()).await;
+        let mut action = action.clone();
+        if let CloudAction::WithdrawAddress { ttl_s, .. } = &mut action
+            && self.session.is_lab()
+            && environment::read(NO_RESOLVERS).is_some()
+        {
+            *ttl_s = 0;
+        }
+
+        let outcome = apply_cloud(self.client, platform, &action, self.resolver.as_ref()).await;
         let outcome =
             outcome.map_err(|error| EffectError::new(chain(&error)).hint(error.hint()))?;
         Ok(outcome == Outcome::Changed)

@@ -1,10 +1,8 @@
 //! Tests backups that are destroyed, have gaps, or span a switchover. The platform runs only the database, because
 //! these tests mostly wait.
 
-use std::process::ExitCode;
-
 use super::checks::Checks;
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::preset;
 
@@ -25,8 +23,8 @@ tier = "backups"
 address = "10.1.0.15"
 "#;
 
-pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("backups", &format!("{}{NODES}", preset("seed"))));
+pub(super) fn checks() -> Checks {
+    let mut checks = Checks::on(Platform::new("backups", &format!("{}{NODES}", preset("seed"))));
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();
         wait_for_a_backup(lab);
@@ -38,7 +36,7 @@ pub(super) fn run() -> ExitCode {
     checks
         .run("a backup does without a silent database", expect_a_backup_without_a_silent_database);
     checks.after(&lost, "the gap is listed, and a backup ends it", expect_a_gap);
-    checks.finish()
+    checks
 }
 
 /// A dropped table comes back from a separate copy of the database, and the other tables stay as they are.

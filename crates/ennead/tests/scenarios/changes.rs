@@ -1,30 +1,16 @@
 //! Everyday changes of secrets and applications, on the platform of `intruder`.
 
-use std::process::ExitCode;
-
 use super::checks::Checks;
 use super::deploy::REDIS;
-use super::intruder::{deploy_pages, in_pod, sql};
+use super::intruder::{begin, in_pod, sql};
 use super::lab::{TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::command_output;
 
 const VAULT: &str = "ennead.secrets.age";
-/// A job that is nearly always running, and always fails.
-const JOB: &str = r#"
-[apps.job]
-source = "pages"
-schedule = "* * * * *"
-command = "/bin/busybox sleep 20; exit 1"
-memory_mib = 16
-"#;
 
-pub(super) fn run() -> ExitCode {
-    let spec =
-        [include_str!("intruder.toml"), JOB, "[components.valkey]\nmemory_mib = 64\n"].concat();
-    let mut checks = Checks::new(TestLab::new("changes", &spec));
-    checks.require("the platform comes up", TestLab::expect_up);
-    checks.require("applications are deployed", deploy_pages);
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
     checks.run("looking changes no file", |lab| {
         let (spec, before) = (lab.place.spec(), vault(lab));
         lab.place.edit_spec("[nodes.rest]", "[nodes.other]");
@@ -61,7 +47,7 @@ pub(super) fn run() -> ExitCode {
             lab.place.ennead(&["alerts"]).out.contains("scheduled run of job failed")
         });
     });
-    checks.finish()
+    checks
 }
 
 fn vault(lab: &TestLab) -> Vec<u8> {
@@ -106,7 +92,7 @@ fn fill_the_cache(lab: &TestLab) {
 fn rename(lab: &TestLab) {
     lab.place.edit_spec("[apps.evil]", "[apps.good]");
     lab.place.edit_spec("metrics = \"/evil/metrics\"\n", "");
-    let url = format!("https://{}/evil/", lab.addresses()[0]);
+    let url = format!("https://{}/evil/", lab.address());
     let (mut deploy, mut failed) = (lab.place.command(&["deploy", "good", "--prune"]), Vec::new());
     let mut deploy = deploy.stderr(std::process::Stdio::piped()).spawn().unwrap();
     while deploy.try_wait().unwrap().is_none() {

@@ -1,98 +1,84 @@
-//! Runs checks that share a platform, and reports each. A failed one does not hide those that can still run.
+//! The checks of a scenario, and what each of them needs. [`super::runner`] runs them.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::process::ExitCode;
-use std::time::Instant;
+use std::cell::Cell;
 
-use super::lab::TestLab;
+use super::lab::{Platform, TestLab};
+use crate::support::Answer;
 
-/// The checks of a scenario, and their lab.
+/// The checks of a scenario in their order, and the platform that they run on.
 pub(super) struct Checks {
-    lab: TestLab,
-    /// The result of the last check that all later ones need.
-    required: Outcome,
-    has_failed: bool,
+    pub(super) platform: Platform,
+    pub(super) list: Vec<Check>,
+    /// The last check that all later ones need.
+    required: Option<&'static str>,
 }
 
-/// The result of a check, for those that depend on it.
-#[derive(Clone)]
-pub(super) enum Outcome {
-    Passed,
-    /// With the name of the check that failed.
-    Failed(&'static str),
-    /// With what this machine lacks.
-    Skipped(String),
+pub(super) struct Check {
+    /// Unique in its scenario. Scenarios on one platform share checks with the same name.
+    pub(super) name: &'static str,
+    /// The names of the checks that must have passed on the platform.
+    pub(super) needs: Vec<&'static str>,
+    /// The name of the drill that it runs.
+    pub(super) drill: Option<&'static str>,
+    /// Panics if the check fails.
+    pub(super) run: Box<dyn Fn(&TestLab)>,
 }
+
+/// A check that later ones can name with [`Checks::after`].
+pub(super) struct Needed(&'static str);
 
 impl Checks {
-    pub(super) fn new(lab: TestLab) -> Self {
-        Self { lab, required: Outcome::Passed, has_failed: false }
+    pub(super) fn on(platform: Platform) -> Self {
+        Self { platform, list: Vec::new(), required: None }
     }
 
-    /// Runs a check that all later ones need.
-    pub(super) fn require(&mut self, name: &'static str, check: impl FnOnce(&TestLab)) {
-        self.required = self.report(&self.required.clone(), name, check);
+    /// Adds a check that all later ones need.
+    pub(super) fn require(&mut self, name: &'static str, check: impl Fn(&TestLab) + 'static) {
+        self.run(name, check);
+        self.required = Some(name);
     }
 
-    /// Runs a check.
-    pub(super) fn run(&mut self, name: &'static str, check: impl FnOnce(&TestLab)) -> Outcome {
-        self.after(&self.required.clone(), name, check)
+    /// Adds a check.
+    pub(super) fn run(&mut self, name: &'static str, check: impl Fn(&TestLab) + 'static) -> Needed {
+        assert!(self.list.iter().all(|it| it.name != name), "two checks are named {name}");
+        let needs = Vec::from_iter(self.required);
+        self.list.push(Check { name, needs, drill: None, run: Box::new(check) });
+        Needed(name)
     }
 
-    /// Runs a check that needs an earlier one. If it fails, repairs the platform for the later ones.
+    /// Adds a check that needs an earlier one.
     pub(super) fn after(
         &mut self,
-        needed: &Outcome,
+        needed: &Needed,
         name: &'static str,
-        check: impl FnOnce(&TestLab),
-    ) -> Outcome {
-        let outcome = self.report(needed, name, check);
-        if matches!((needed, &outcome), (Outcome::Passed, Outcome::Failed(_))) {
-            self.lab.place.ennead(&["lab", "fault", "clear"]);
-            let status = self.lab.place.ennead(&["status"]).out;
-            let up = self.lab.place.ennead(&["up", "--allow-older"]);
-            println!("The platform after the failure:\n{status}\n`up` to repair it: {up:?}");
-        }
-        outcome
+        check: impl Fn(&TestLab) + 'static,
+    ) -> Needed {
+        let added = self.run(name, check);
+        self.list.last_mut().unwrap().needs.push(needed.0);
+        added
     }
 
-    /// Removes the lab, as the last check.
-    pub(super) fn finish(mut self) -> ExitCode {
-        self.report(&Outcome::Passed, "the lab leaves nothing on this machine", TestLab::remove);
-        if self.has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    /// Adds a check that `ennead drill ARGUMENTS` passes.
+    pub(super) fn drill(&mut self, name: &'static str, arguments: &'static str) -> Needed {
+        self.around_drill(name, arguments, |_, drill| drop(drill()))
     }
 
-    fn report(
+    /// Like [`Checks::drill`], for a check that does more. It must call the function that it gets.
+    pub(super) fn around_drill(
         &mut self,
-        needed: &Outcome,
         name: &'static str,
-        check: impl FnOnce(&TestLab),
-    ) -> Outcome {
-        let begun = Instant::now();
-        let outcome = match needed {
-            Outcome::Passed => attempt(name, || check(&self.lab)),
-            other => other.clone(),
-        };
-        let seconds = begun.elapsed().as_secs();
-        match &outcome {
-            Outcome::Passed => println!("ok - {name} ({seconds} s)"),
-            Outcome::Skipped(reason) => println!("ok - {name} # SKIP {reason}"),
-            Outcome::Failed(cause) if *cause == name => println!("not ok - {name} ({seconds} s)"),
-            Outcome::Failed(cause) => {
-                println!("not ok - {name} (not started: it needs \"{cause}\")");
-            }
-        }
-        self.has_failed |= matches!(outcome, Outcome::Failed(_));
-        outcome
-    }
-}
-
-fn attempt(name: &'static str, check: impl FnOnce()) -> Outcome {
-    let Err(panic) = catch_unwind(AssertUnwindSafe(check)) else { return Outcome::Passed };
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-    match text.and_then(|text| text.strip_prefix("NOT RUN: ")) {
-        Some(reason) => Outcome::Skipped(reason.to_owned()),
-        None => Outcome::Failed(name),
+        arguments: &'static str,
+        check: impl Fn(&TestLab, &dyn Fn() -> Answer) + 'static,
+    ) -> Needed {
+        let added = self.run(name, move |lab| {
+            let has_run = Cell::new(false);
+            check(lab, &|| {
+                has_run.set(true);
+                lab.drill(arguments)
+            });
+            assert!(has_run.get(), "the check has not run `drill {arguments}`");
+        });
+        self.list.last_mut().unwrap().drill = arguments.split(' ').next();
+        added
     }
 }

@@ -1,21 +1,32 @@
 //! The scenario of every `./test`: the life of a small platform, from `up` to `down`.
 
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use super::checks::Checks;
-use super::lab::{TestLab, in_repository, wait_until};
+use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::{Place, command_output};
+use crate::support::{Answer, Place, command_output};
 
 const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
 
+/// The application that [`deploy`] deploys, as in `core.toml`.
+pub(super) const VISITS: &str = r#"
+[apps.visits]
+source = "visits"
+port = 8080
+path = "/visits"
+database = "visits"
+pooling = "transaction"
+migrate = "/visits migrate"
+"#;
+
 /// As in every preset. Other scenarios start without it.
 const ENCRYPTED: &str = "\n[components.disks]\nencrypted = true\n";
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let spec = [include_str!("core.toml"), ENCRYPTED].concat();
-    let mut checks = Checks::new(TestLab::new("core", &spec));
+    let mut checks = Checks::on(Platform::new("core", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", |lab| {
         let summary = lab.up();
@@ -23,20 +34,27 @@ pub(super) fn run() -> ExitCode {
     });
     let deployed = checks.run("an application is deployed", deploy);
     checks.after(&deployed, "a request over HTTPS writes a row", |lab| {
-        assert_eq!(visit(lab), "1 visits\n");
-        assert_eq!(sql(lab, "SELECT count(*) FROM visits"), "1\n");
+        let rows = || sql(lab, "SELECT count(*) FROM visits").trim().parse::<u32>().unwrap();
+        let next = rows() + 1;
+        assert_eq!(visit(lab), format!("{next} visits\n"));
+        assert_eq!(rows(), next);
     });
     checks.after(&deployed, "a second deploy pushes and restarts nothing", |lab| {
         let again = lab.place.ennead(&["deploy"]).expect_code(0).err;
         assert!(again.contains("visits: unchanged") && !again.contains("pushed to"), "{again}");
     });
+    checks.after(&deployed, "a layer that the registry has is not sent again", push_again);
     checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
         let nice = "for unit in etcd patroni pgbouncer haproxy prometheus-node-exporter; do \
                     ps -e -o unit:60=,ni= | awk -v unit=$unit.service '$1 == unit { print $2 }' | sort -u; done";
         let seen = lab.on_ok("core-1", nice);
         assert_eq!(seen.split_whitespace().collect::<Vec<_>>(), ["-20", "-10", "-10", "-10", "0"]);
     });
-    checks.run("a power loss of the primary loses no write", cut_the_power);
+    checks.around_drill(
+        "the guard fences a primary without power, and no write is lost",
+        "power-loss --rto-limit 300",
+        expect_a_fence,
+    );
     checks.after(&deployed, "a restore brings a dropped table back", restore);
     checks.run("`down` deletes everything", |lab| {
         lab.place.ennead(&["down", "--yes", "core"]).expect_code(0);
@@ -44,12 +62,12 @@ pub(super) fn run() -> ExitCode {
         let again = lab.place.ennead(&["down"]).expect_code(0);
         assert!(again.err.contains("nothing"), "{again:?}");
     });
-    checks.finish()
+    checks
 }
 
 pub(super) fn deploy(lab: &TestLab) {
     build(&lab.place);
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.place.ennead(&["deploy", "visits"]).expect_code(0);
 }
 
 /// Compiles the example outside its image, where Go has its cache and no base image is needed.
@@ -62,8 +80,24 @@ pub(super) fn build(place: &Place) {
     place.put("visits/Dockerfile", DOCKERFILE);
 }
 
+/// Deploys another version from a machine that remembers no push, and under another name.
+fn push_again(lab: &TestLab) {
+    let spec = lab.place.spec();
+    std::fs::remove_dir_all(lab.place.path().join(".cache/ennead/exports")).unwrap();
+    lab.place.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=second\n"));
+    lab.place
+        .put("ennead.toml", &format!("{spec}[apps.twin]\nsource = \"visits\"\nreplicas = 0\n"));
+
+    let pushed = lab.place.ennead(&["deploy", "twin"]).expect_code(0).err;
+    lab.place.ennead(&["kubectl", "delete", "deployment", "twin"]).expect_code(0);
+    lab.place.put("ennead.toml", &spec);
+
+    // The layer has several MiB, and the image's new configuration is rounded up.
+    assert!(pushed.contains("twin: pushed to core-4 (1 MiB sent)"), "{pushed}");
+}
+
 fn visit(lab: &TestLab) -> String {
-    visit_at(lab.addresses()[0], 60)
+    visit_at(&lab.address(), 60)
 }
 
 pub(super) fn visit_at(address: &str, seconds_max: u32) -> String {
@@ -91,13 +125,21 @@ pub(super) fn sql(lab: &TestLab, text: &str) -> String {
     lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).expect_code(0).out
 }
 
-pub(super) fn cut_the_power(lab: &TestLab) {
-    // How long writes stop depends on this machine, so it must not decide the test.
+/// Patroni alone would pass the drill too, only later. So this looks at what the guard has done.
+pub(super) fn expect_a_fence(lab: &TestLab, drill: &dyn Fn() -> Answer) {
+    let guards: Vec<_> = lab.roles("guard").into_iter().map(|(node, _)| node).collect();
     let primary = lab.primary();
-    let drill = ["drill", "power-loss", "--rto-limit", "300", "--json"];
-    let report = lab.place.ennead(&drill).expect_code(0).json();
-    assert!(report["lost"] == 0 && report["acknowledged"] != 0, "{report}");
-    assert_ne!(lab.primary(), primary);
+    let since = jiff::Timestamp::now().as_second();
+
+    drill();
+
+    let journal = format!("journalctl --unit ennead-guard --since @{since} --output cat");
+    let evidence: String = guards.iter().map(|node| lab.on_ok(node, &journal)).collect();
+    let lease = evidence.split_once("fencing it (lease ").and_then(|it| it.1.split_once(')'));
+    let (lease, _) = lease.unwrap_or_else(|| panic!("no guard has fenced {primary}:\n{evidence}"));
+    for step in ["confirmed off".to_owned(), format!("lease {lease} revoked")] {
+        assert!(evidence.contains(&format!("{primary}: {step}")), "no {step:?} in:\n{evidence}");
+    }
 }
 
 fn restore(lab: &TestLab) {

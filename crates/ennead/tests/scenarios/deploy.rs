@@ -44,7 +44,7 @@ impl TestLab {
     /// Users at an address of the entry reach the application, even after a failed deploy.
     #[track_caller]
     pub(super) fn expect_deploy(&self) {
-        let address = self.addresses()[0];
+        let address = self.address();
         let folder = self.place.path().join("page");
         std::fs::create_dir(&folder).unwrap();
         std::fs::copy("/bin/busybox", folder.join("busybox")).unwrap();

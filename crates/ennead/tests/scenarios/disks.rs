@@ -1,19 +1,19 @@
 //! A running platform moves to volumes and is encrypted. Then a thief gets its disks, and its servers lose power.
 
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use crate::support::command_output;
 
 const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 const ENCRYPTED: &str = "[components.disks]\nencrypted = true\n\n[components.guard]";
 const VOLUMES: &str = "[components.postgres]\nvolume_gb = 10\n\n[components.guard]";
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let spec = include_str!("core.toml");
-    let mut checks = Checks::new(TestLab::with_options("disks", spec, &["--own-disks"]));
+    let mut checks = Checks::on(Platform::with_options("disks", spec, &["--own-disks"]));
     checks.require("the platform comes up", |lab| {
         lab.expect_up();
         deploy(lab);
@@ -52,16 +52,12 @@ pub(super) fn run() -> ExitCode {
         assert!(seals().lines().all(|seal| !old.contains(seal)));
         assert_eq!(started(), before);
     });
-    checks.run("a power loss of the primary loses no write", |lab| {
-        lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
-    });
+    checks.drill("a power loss of the primary loses no write", "power-loss --rto-limit 300");
     checks.run("after all servers were off, everything comes back", |lab| {
         power(lab, &NODES, "poweroff", "off");
         power(lab, &NODES, "poweron", "running");
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
-        wait_until("visitors are counted", || {
-            visit_at(lab.addresses()[0], 10).ends_with(" visits\n")
-        });
+        wait_until("visitors are counted", || visit_at(&lab.address(), 10).ends_with(" visits\n"));
     });
     checks.run("a node that cannot unlock says so, and the recovery key opens it", stay_locked);
     checks.run("a new server takes over the volume", |lab| {
@@ -76,7 +72,7 @@ pub(super) fn run() -> ExitCode {
             "{refused:?}"
         );
     });
-    checks.finish()
+    checks
 }
 
 /// Leaves marks with this word, and returns the kinds that are found in copies of all disks and volumes.

@@ -118,6 +118,7 @@ pub(super) fn build_a_hostile_dockerfile(lab: &TestLab) {
     let port = listener.local_addr().unwrap().port();
     let own = command_output("hostname", &["-I"]);
     let folder = lab.place.path().join("pages");
+    let harmless = lab.place.get("pages/Dockerfile");
     lab.place.put("precious", "");
     for (link, target) in [
         ("home", lab.place.path()),
@@ -149,4 +150,9 @@ pub(super) fn build_a_hostile_dockerfile(lab: &TestLab) {
     assert!(builds("--mount=type=bind,source=busybox,target=/m true < /m"));
     assert!(!builds("--mount=type=bind,source=usr,target=/m,rw true >> /m/bin/ldd"));
     assert!(!builds("--mount=type=bind,source=kernel,target=/m,rw true >> /m/core_pattern"));
+
+    lab.place.put("pages/Dockerfile", &harmless);
+    for link in ["home", "usr", "kernel"] {
+        std::fs::remove_file(folder.join(link)).unwrap();
+    }
 }

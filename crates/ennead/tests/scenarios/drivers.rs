@@ -1,11 +1,11 @@
 //! Runs the programs of `tests/drivers` with real sessions and through the pooler. The guide's table must be what they print.
 
 use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use super::checks::Checks;
 use super::intruder::deploy_pages;
-use super::lab::{TestLab, in_repository, require_packages};
+use super::lab::{Platform, TestLab, in_repository, require_packages};
 use crate::support::Answer;
 
 const CA_PATH: &str = "/etc/ennead/ca.pem";
@@ -16,8 +16,8 @@ const INSTALLED: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/drivers");
 /// Resolves names as the pod does, and runs its arguments in the network namespace `$0`.
 const AS_THE_POD: &str = r#"mount --bind resolv.conf /etc/resolv.conf && mount --bind hosts /etc/hosts && exec nsenter --net="$0" "$@""#;
 
-pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("drivers", include_str!("drivers.toml")));
+pub(super) fn checks() -> Checks {
+    let mut checks = Checks::on(Platform::new("drivers", include_str!("drivers.toml")));
     checks.require("the drivers are installed", |_| {
         require_packages(&["default-jdk-headless", "libpostgresql-jdbc-java"]);
         output(Command::new(script("install")).arg(INSTALLED));
@@ -33,7 +33,7 @@ pub(super) fn run() -> ExitCode {
         expect_the_guides_rows(lab, "pooled", "pooler");
     });
     checks.run("a program gets its database's address in a variable and a file", configure);
-    checks.finish()
+    checks
 }
 
 /// Deploys an image with a `VOLUME` and a configuration file, as many of other people's are.

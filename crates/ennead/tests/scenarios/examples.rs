@@ -1,12 +1,12 @@
 //! Deploys the applications in `examples/apps` as described in their README, and uses each like a user.
 
 use std::io::{Read as _, Write as _};
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
 use super::checks::Checks;
-use super::lab::{TestLab, in_repository, wait_until};
+use super::lab::{Platform, TestLab, in_repository, wait_until};
 use crate::support::{Place, command_output};
 
 /// The request that opens a WebSocket.
@@ -14,14 +14,14 @@ const UPGRADE: &str = "GET /chat HTTP/1.1\r\nHost: app.example.com\r\nConnection
                        Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
 
 /// A browser with cookies that connects to one address.
-struct User<'a> {
-    address: &'a str,
+struct User {
+    address: String,
     cookies: String,
 }
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let spec = include_str!("../../../../examples/apps/ennead.toml");
-    let mut checks = Checks::new(TestLab::new("examples", spec));
+    let mut checks = Checks::on(Platform::new("examples", spec));
     checks.require("the base images are built", |_| {
         let made = Command::new(in_repository("scripts/base-images")).output().unwrap();
         assert!(made.status.success(), "{made:?}");
@@ -44,7 +44,7 @@ pub(super) fn run() -> ExitCode {
         let seen = User::of(lab).get("app.example.com/notes");
         assert!(seen.contains("ready for applications"), "{seen}");
     });
-    checks.finish()
+    checks
 }
 
 fn deploy_all(lab: &TestLab) {
@@ -60,7 +60,7 @@ fn deploy_all(lab: &TestLab) {
     lab.place.ennead(&["deploy"]).expect_code(0);
 }
 
-fn expect_services(user: &User<'_>) {
+fn expect_services(user: &User) {
     assert_eq!(user.get("app.example.com/visits"), "1 visits\n");
     assert_eq!(user.get("app.example.com/visits"), "2 visits\n");
     user.ask("app.example.com/notes", &["--data", "text=hello"]);
@@ -163,10 +163,10 @@ fn expect_functions(lab: &TestLab) {
     place.ennead(&["deploy", "--prune"]).expect_code(0);
 }
 
-impl<'a> User<'a> {
-    fn of(lab: &'a TestLab) -> Self {
+impl User {
+    fn of(lab: &TestLab) -> Self {
         let cookies = lab.place.path().join("cookies").to_str().unwrap().to_owned();
-        Self { address: lab.addresses()[0], cookies }
+        Self { address: lab.address(), cookies }
     }
 
     fn ask(&self, page: &str, options: &[&str]) -> String {

@@ -1,10 +1,8 @@
 //! Tests problems that operators encounter: drift, full disks, nodes that do not answer or have another host key, and
 //! specs that would lose data.
 
-use std::process::ExitCode;
-
 use super::checks::Checks;
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use super::secrets::expect_no_secret_outside;
 use super::system::{a_missing_package_is_installed, an_old_c_library_is_named};
 use crate::support::preset;
@@ -21,8 +19,8 @@ tier = "data"
 address = "10.1.0.14"
 "#;
 
-pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("harm", preset("seed")));
+pub(super) fn checks() -> Checks {
+    let mut checks = Checks::on(Platform::new("harm", preset("seed")));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("piped input arrives whole", piped_input_arrives_whole);
@@ -56,7 +54,7 @@ pub(super) fn run() -> ExitCode {
         }
         lab.place.ennead(&["--spec", "elsewhere/ennead.toml", "up"]).expect_code(0);
     });
-    checks.finish()
+    checks
 }
 
 fn piped_input_arrives_whole(lab: &TestLab) {

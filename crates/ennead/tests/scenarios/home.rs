@@ -1,11 +1,10 @@
 //! Two sites a continent apart: primaries, and the requests that need them, stay in the home site.
 
-use std::collections::BTreeSet;
-use std::process::ExitCode;
-
 use super::checks::Checks;
-use super::lab::{TestLab, wait_until};
+use super::core::VISITS;
+use super::lab::{Platform, TestLab, wait_until};
 use crate::support::{command_output, preset};
+use std::collections::BTreeSet;
 
 /// Each replica answers with the name of its pod.
 const DOCKERFILE: &str = r#"FROM scratch
@@ -27,13 +26,23 @@ port = 80
 host = "www.example.com"
 memory_mib = 16
 "#;
-const AWAY: &str = "crm-ctrl-hil-1";
+pub(super) const AWAY: &str = "crm-ctrl-hil-1";
 const WORKERS: [&str; 2] = ["crm-app-ash-1", "crm-app-hil-1"];
 
-pub(super) fn run() -> ExitCode {
-    let spec = [preset("compact"), APPS].concat();
-    let mut checks = Checks::new(TestLab::with_options("home", &spec, &["--distance", "real"]));
+/// Returns the first check of `home` and `drills`.
+pub(super) fn begin() -> Checks {
+    // Three control planes, so that a drill can lose one.
+    let platform = preset("compact").replace("add = [\"kubernetes\"]\n", "");
+    let platform = platform.replace(r#""guard", "valkey"]"#, r#""guard", "valkey", "kubernetes"]"#);
+    let spec = [&platform, APPS, VISITS].concat();
+
+    let mut checks = Checks::on(Platform::with_options("far", &spec, &["--distance", "real"]));
     checks.require("the platform comes up", TestLab::expect_up);
+    checks
+}
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
     checks.run("both primaries start at home", |lab| {
         assert!(are_at_home(lab), "{}", lab.status());
         assert_eq!(
@@ -42,17 +51,17 @@ pub(super) fn run() -> ExitCode {
         );
     });
     checks.require("two applications are deployed", |lab| {
-        std::fs::create_dir(lab.place.path().join("pages")).unwrap();
+        std::fs::create_dir_all(lab.place.path().join("pages")).unwrap();
         std::fs::copy("/bin/busybox", lab.place.path().join("pages/busybox")).unwrap();
         lab.place.put("pages/Dockerfile", DOCKERFILE);
-        lab.place.ennead(&["deploy"]).expect_code(0);
+        lab.place.ennead(&["deploy", "api", "frontend"]).expect_code(0);
     });
     checks.run("requests for data go home, and one replica stands by", |lab| {
         let [home, away] = WORKERS;
         let on_each = WORKERS.map(|worker| pods(lab, "api", worker).len());
         assert_eq!(on_each, [3, 1], "replicas on {home} and {away}");
         for address in lab.addresses() {
-            assert_eq!(answers(address, "api"), pods(lab, "api", home));
+            assert_eq!(answers(&address, "api"), pods(lab, "api", home));
         }
     });
     checks.run("a frontend answers where the request enters", |lab| {
@@ -72,10 +81,11 @@ pub(super) fn run() -> ExitCode {
         let standby = pods(lab, "api", away);
         lab.place.ennead(&["lab", "fault", "freeze", "--servers", home]).expect_code(0);
         for address in lab.addresses() {
-            wait_until("the standby answers", || answers(address, "api").is_superset(&standby));
+            wait_until("the standby answers", || answers(&address, "api").is_superset(&standby));
         }
+        lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
     });
-    checks.finish()
+    checks
 }
 
 fn come_home(lab: &TestLab) {

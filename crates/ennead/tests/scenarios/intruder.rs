@@ -1,13 +1,13 @@
 //! Plays an intruder in an application, on a worker, as `postgres` on a backup node, and in a Dockerfile.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{ExitCode, Stdio};
+use std::process::Stdio;
 
 use ennead_components::kubelet::PODS_ADDRESS;
 
 use super::checks::Checks;
 use super::deploy::REDIS;
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::{doors, privileges};
 use crate::support::{Answer, command_output};
@@ -21,21 +21,45 @@ USER 1000
 CMD ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
 "#;
 
-pub(super) fn run() -> ExitCode {
-    let spec = [include_str!("intruder.toml"), "[components.postgres]\nconnections_max = 50\n"];
-    let mut checks = Checks::new(TestLab::new("intruder", &spec.concat()));
+/// A job that is nearly always running, and always fails. `changes` waits for its alert.
+const JOB: &str = r#"
+[apps.job]
+source = "pages"
+schedule = "* * * * *"
+command = "/bin/busybox sleep 20; exit 1"
+memory_mib = 16
+"#;
+
+/// Small enough to be reached.
+const LIMITS: &str =
+    "[components.postgres]\nconnections_max = 50\n[components.valkey]\nmemory_mib = 64\n";
+
+/// Returns the first checks of `intruder` and `changes`.
+pub(super) fn begin() -> Checks {
+    let spec = [include_str!("intruder.toml"), JOB, LIMITS].concat();
+    let mut checks = Checks::on(Platform::new("siege", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
-    checks.require("two applications are deployed, and one lays a trap", deploy);
+    checks.require("applications are deployed", deploy_pages);
+    checks
+}
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
+    checks.require("an application lays a trap", lay_a_trap);
     checks.run("the restore test does not run it as superuser", |lab| {
         expect_no_strike(lab, &["backup", "prove"]);
     });
     checks.run("nor does `psql`", |lab| {
         expect_no_strike(lab, &["psql", "-d", "evil", "--", "-c", "SELECT count(*) FROM bait"]);
     });
-    checks.run("nor does the restore of a table", restore_the_table);
+    let copied = checks.run("nor does the restore of a table", restore_the_table);
     checks.run("the superuser takes no search path from an owner", privileges::set_a_search_path);
     checks.run("a dump runs programs without privileges", privileges::pipe_a_dump);
-    checks.run("the copy has neither a network nor the repositories' keys", expect_confined_copy);
+    checks.after(
+        &copied,
+        "the copy has neither a network nor the repositories' keys",
+        expect_confined_copy,
+    );
     checks.run("root follows no link in a repository", plant_links);
     checks.run("the superuser cannot log in over the network", expect_no_superuser);
     checks.run("an application opens only its own database", expect_closed_databases);
@@ -59,6 +83,8 @@ pub(super) fn run() -> ExitCode {
         lab.place.edit_spec("database = \"moved\"", "database = \"reports\"");
         lab.expect_up();
         let answer = lab.place.ennead(&["deploy", "moved"]);
+        lab.place.edit_spec("database = \"reports\"", "database = \"moved\"");
+        lab.expect_up();
         assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
     });
     checks.run("a pod cannot talk to the Sentinels", |lab| {
@@ -67,18 +93,18 @@ pub(super) fn run() -> ExitCode {
     });
     checks.run("a pod cannot mislead Prometheus", expect_honest_metrics);
     checks.run("users cannot read metrics", |lab| {
-        let url = format!("https://{}/evil/%zz/../metrics", lab.addresses()[0]);
+        let url = format!("https://{}/evil/%zz/../metrics", lab.address());
         let page = command_output("curl", &["-sk", "--path-as-is", &url]);
         assert!(page.contains("invalid request"), "the load balancer has passed it on: {page}");
     });
     checks.run("the page of logs needs its key, and only reads", expect_guarded_logs);
     checks.run("no link leads a build out of the project", privileges::link_out_of_the_project);
     checks.run("a Dockerfile reaches nothing on this machine", doors::build_a_hostile_dockerfile);
-    checks.finish()
+    checks
 }
 
 pub(super) fn deploy_pages(lab: &TestLab) {
-    std::fs::create_dir(lab.place.path().join("pages")).unwrap();
+    std::fs::create_dir_all(lab.place.path().join("pages")).unwrap();
     lab.place.put("pages/Dockerfile", DOCKERFILE);
     lab.place.put("pages/metrics", "patroni_primary 1\n");
     std::fs::copy("/bin/busybox", lab.place.path().join("pages/busybox")).unwrap();
@@ -86,8 +112,7 @@ pub(super) fn deploy_pages(lab: &TestLab) {
     lab.place.ennead(&["deploy"]).expect_code(0);
 }
 
-fn deploy(lab: &TestLab) {
-    deploy_pages(lab);
+fn lay_a_trap(lab: &TestLab) {
     as_application(lab, "DATABASE_URL", "evil", include_str!("intruder.sql")).expect_code(0);
     wait_for_a_backup(lab);
     lab.place.ennead(&["backup"]).expect_code(0);

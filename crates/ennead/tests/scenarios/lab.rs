@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use camino::Utf8Path;
@@ -18,34 +17,83 @@ const PATIENCE: Duration = Duration::from_mins(5);
 /// Pause between checks of a condition. Without it, the checks take the processors from what they wait for.
 const PAUSE: Duration = Duration::from_millis(500);
 
+/// The file beside the spec with the public addresses, as the last `up` printed them.
+const ENTRANCE: &str = "entrance";
+
+/// What a scenario runs on. Scenarios whose platforms have the same name can share one.
+pub(super) struct Platform {
+    pub(super) name: &'static str,
+    spec: String,
+    /// Options of `lab up`.
+    options: &'static [&'static str],
+}
+
+impl Platform {
+    pub(super) fn new(name: &'static str, spec: &str) -> Self {
+        Self::with_options(name, spec, &[])
+    }
+
+    pub(super) fn with_options(
+        name: &'static str,
+        spec: &str,
+        options: &'static [&'static str],
+    ) -> Self {
+        Self { name, spec: spec.to_owned(), options }
+    }
+
+    /// Returns the path of the link to its place while it is kept.
+    fn link(&self) -> PathBuf {
+        in_repository(&format!("target/test/kept-{}", self.name))
+    }
+}
+
 /// A place with a lab that boots its servers.
 pub(super) struct TestLab {
     pub(super) place: Place,
     names: LabNames,
-    /// The public addresses, as the first `up` printed them.
-    entrances: OnceLock<Value>,
 }
 
 impl TestLab {
-    /// Starts a lab.
-    pub(super) fn new(lab: &str, spec: &str) -> Self {
-        Self::with_options(lab, spec, &[])
+    /// Starts a lab, which has no servers yet.
+    pub(super) fn start(platform: &Platform) -> Self {
+        require_a_machine_for_servers();
+        Self::at(Place::with_lab(platform.name, &platform.spec, platform.options))
     }
 
-    /// Starts a lab with options of `lab up`.
-    pub(super) fn with_options(lab: &str, spec: &str, options: &[&str]) -> Self {
-        require_a_machine_for_servers();
-        let place = Place::with_lab(lab, spec, options);
-        let names = LabNames::new(place.lab());
-        Self { place, names, entrances: OnceLock::new() }
+    /// Takes over the lab that [`TestLab::keep`] has left running; `None` if there is none.
+    pub(super) fn resume(platform: &Platform) -> Option<Self> {
+        let folder = std::fs::read_link(platform.link()).ok()?;
+        std::fs::remove_file(platform.link()).unwrap();
+        Place::resume(folder).map(Self::at)
+    }
+
+    fn at(place: Place) -> Self {
+        Self { names: LabNames::new(place.lab()), place }
+    }
+
+    /// Leaves the lab running after this test.
+    pub(super) fn keep(&mut self, platform: &Platform) {
+        std::os::unix::fs::symlink(self.place.path(), platform.link()).unwrap();
+        self.place.keep();
     }
 
     /// Runs `up` once, which must succeed, and returns its summary.
     #[track_caller]
     pub(super) fn up(&self) -> Value {
         let summary = self.place.ennead(&["up", "--json", "--allow-older"]).expect_code(0).json();
-        self.entrances.get_or_init(|| summary["entrances"].clone());
+        if let Some(entrance) = summary["entrances"][0].as_str() {
+            self.place.put(ENTRANCE, entrance);
+        }
         summary
+    }
+
+    /// Runs `ennead drill ARGUMENTS`, which must pass, and prints its figures.
+    #[track_caller]
+    pub(super) fn drill(&self, arguments: &str) -> Answer {
+        let arguments: Vec<&str> = ["drill"].into_iter().chain(arguments.split(' ')).collect();
+        let answer = self.place.ennead(&arguments).expect_code(0);
+        print!("{}", answer.out);
+        answer
     }
 
     /// Runs `up` once, which must end with a healthy platform.
@@ -57,10 +105,16 @@ impl TestLab {
 
     /// Returns the IP addresses of `app.example.com`, one for each site.
     #[track_caller]
-    pub(super) fn addresses(&self) -> Vec<&str> {
-        let entrance = self.entrances.get().unwrap()[0].as_str().unwrap();
+    pub(super) fn addresses(&self) -> Vec<String> {
+        let entrance = self.place.get(ENTRANCE);
         let addresses = entrance.strip_prefix("https://app.example.com (").unwrap();
-        addresses.trim_end_matches(')').split(", ").collect()
+        addresses.trim_end_matches(')').split(", ").map(str::to_owned).collect()
+    }
+
+    /// Returns the first of [`TestLab::addresses`].
+    #[track_caller]
+    pub(super) fn address(&self) -> String {
+        self.addresses().remove(0)
     }
 
     /// Waits until `up` has nothing to do and everything is healthy. Fails if a run changes something.

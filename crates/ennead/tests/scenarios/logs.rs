@@ -80,7 +80,7 @@ impl TestLab {
     #[track_caller]
     pub(super) fn expect_request_on_page(&self) {
         require_packages(&["chromium"]);
-        let address = self.addresses()[0];
+        let address = self.address();
         let url = format!("https://{address}/page/looked-for");
         let head = command_output("curl", &["-skI", "--max-time", "5", &url]).to_lowercase();
         let id = head.lines().find_map(|line| line.strip_prefix("x-request-id: ")).unwrap().trim();

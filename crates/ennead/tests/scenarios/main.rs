@@ -21,6 +21,7 @@ mod core;
 mod deploy;
 mod disks;
 mod doors;
+mod drills;
 mod drivers;
 mod examples;
 mod harm;
@@ -28,12 +29,14 @@ mod home;
 mod intruder;
 mod lab;
 mod logs;
+mod maintenance;
 mod migrations;
 mod move_in;
 mod privileges;
 mod quiet;
 mod recover;
 mod routine;
+mod runner;
 mod secrets;
 mod stock_debian;
 mod story;
@@ -46,38 +49,85 @@ mod update;
 
 use std::process::ExitCode;
 
-type Scenario = fn() -> ExitCode;
+use clap::Parser;
 
-const SCENARIOS: &[(&str, Scenario)] = &[
-    ("core", core::run),
-    ("story", story::run),
-    ("backups", backups::run),
-    ("changes", changes::run),
-    ("disks", disks::run),
-    ("drivers", drivers::run),
-    ("examples", examples::run),
-    ("harm", harm::run),
-    ("home", home::run),
-    ("intruder", intruder::run),
-    ("move-in", move_in::run),
-    ("quiet", quiet::run),
-    ("routine", routine::run),
-    ("supabase", supabase::run),
-    ("switchover", switchover::run),
-    ("team", team::run),
-    ("tutorial", tutorial::run),
-    ("update", update::run),
-    ("stock-debian", stock_debian::run),
+use self::checks::Checks;
+
+type Scenario = (&'static str, fn() -> Checks);
+
+const SCENARIOS: &[Scenario] = &[
+    ("core", core::checks),
+    ("story", story::checks),
+    ("home", home::checks),
+    ("drills", drills::checks),
+    ("quiet", quiet::checks),
+    ("routine", routine::checks),
+    ("intruder", intruder::checks),
+    ("changes", changes::checks),
+    ("backups", backups::checks),
+    ("disks", disks::checks),
+    ("drivers", drivers::checks),
+    ("examples", examples::checks),
+    ("harm", harm::checks),
+    ("move-in", move_in::checks),
+    ("supabase", supabase::checks),
+    ("switchover", switchover::checks),
+    ("team", team::checks),
+    ("tutorial", tutorial::checks),
+    ("update", update::checks),
+    ("stock-debian", stock_debian::checks),
 ];
 
-/// Runs the scenario that `--scenario=NAME` names, so a plain `cargo test` runs none.
+/// What `./test` passes on.
+#[derive(Parser)]
+struct Options {
+    /// Scenarios that share a platform
+    #[arg(long)]
+    scenario: Vec<String>,
+    #[arg(long)]
+    check: Option<String>,
+    #[arg(long)]
+    keep: bool,
+    #[arg(long)]
+    list: bool,
+}
+
+/// Runs the scenarios that `--scenario=NAME` names, so a plain `cargo test` runs none.
 fn main() -> ExitCode {
-    let listed = include_str!("list.txt").lines().map(|line| line.split(' ').next().unwrap());
-    // These have their own test programs.
-    let listed = listed.filter(|name| !["lab", "model"].contains(name));
-    assert!(listed.eq(SCENARIOS.iter().map(|it| it.0)), "list.txt has other scenarios");
-    let name = std::env::args().find_map(|it| Some(it.strip_prefix("--scenario=")?.to_owned()));
-    let Some(name) = name else { return ExitCode::SUCCESS };
-    let (_, run) = SCENARIOS.iter().find(|it| it.0 == name).expect("no such scenario");
-    run()
+    let mut scenarios: Vec<_> = SCENARIOS.iter().map(|(name, checks)| (*name, checks())).collect();
+    expect_the_list_to_agree(&scenarios);
+    expect_a_check_for_every_drill(&scenarios);
+    if !std::env::args().any(|it| it.starts_with("--scenario=")) {
+        return ExitCode::SUCCESS;
+    }
+
+    let options = Options::parse();
+    scenarios.retain(|(name, _)| options.scenario.iter().any(|it| it == name));
+    if options.list {
+        let checks = scenarios.iter().flat_map(|(_, checks)| &checks.list);
+        checks.for_each(|check| println!("{}", check.name));
+        return ExitCode::SUCCESS;
+    }
+
+    let has_passed = runner::run(&scenarios, options.check.as_deref(), options.keep);
+    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// `./test` knows the scenarios and their platforms from `list.txt`.
+fn expect_the_list_to_agree(scenarios: &[(&str, Checks)]) {
+    let rows = include_str!("list.txt").lines().filter(|line| !line.starts_with('#'));
+    let rows = rows.map(|line| line.split_whitespace().collect::<Vec<_>>());
+    // `lab` and `model` have their own test programs.
+    let listed: Vec<_> = rows.map(|row| (row[0], row[3])).filter(|row| row.1 != "-").collect();
+
+    let known: Vec<_> = scenarios.iter().map(|(name, it)| (*name, it.platform.name)).collect();
+    assert_eq!(listed, known, "list.txt has other scenarios or platforms");
+}
+
+fn expect_a_check_for_every_drill(scenarios: &[(&str, Checks)]) {
+    let checks = || scenarios.iter().flat_map(|(_, checks)| &checks.list);
+    for drill in ennead_drill::list() {
+        let is_run = checks().any(|check| check.drill == Some(drill.name));
+        assert!(is_run, "no scenario runs the drill {}: add it with `Checks::drill`", drill.name);
+    }
 }

@@ -1,12 +1,12 @@
 //! Moves a database in from a stock PostgreSQL that never stops writing, works with it, and takes it out again.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{ExitCode, Stdio};
+use std::process::Stdio;
 use std::time::Instant;
 
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use super::{migrations, privileges};
 use crate::support::{Answer, command_output};
 
@@ -24,9 +24,9 @@ slots = { feed = { database = "app" } }
 "#;
 const ORDER: &str = "SELECT string_agg(name, ',' ORDER BY name) FROM people";
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let spec = [include_str!("core.toml"), NEEDS].concat();
-    let mut checks = Checks::new(TestLab::new("move-in", &spec));
+    let mut checks = Checks::on(Platform::new("move-in", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.require("a source runs", |lab| {
@@ -48,7 +48,7 @@ pub(super) fn run() -> ExitCode {
     let followed = checks.run("a source is followed through a power loss", follow);
     let deployed = checks.after(&followed, "the application works with its tables", |lab| {
         deploy(lab);
-        assert_eq!(visit_at(lab.addresses()[0], 60), "4 visits\n");
+        assert_eq!(visit_at(&lab.address(), 60), "4 visits\n");
         let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
         assert_eq!(
             lab.place.ennead(&shell).expect_code(0).out,
@@ -83,7 +83,7 @@ pub(super) fn run() -> ExitCode {
         lab.place.ennead(&["backup"]).expect_code(0);
         lab.place.ennead(&["backup", "prove"]).expect_code(0);
     });
-    checks.finish()
+    checks
 }
 
 fn import(lab: &TestLab, arguments: &[&str]) -> Answer {

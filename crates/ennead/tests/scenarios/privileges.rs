@@ -92,4 +92,8 @@ pub(super) fn link_out_of_the_project(lab: &TestLab) {
     for source in ["source = \"away\"", "source = \"pages\"\ndockerfile = \"Away\""] {
         build(source).expect_code(2).expect_error("out of the project");
     }
+
+    for link in ["away", "pages/Away"] {
+        std::fs::remove_file(project.join(link)).unwrap();
+    }
 }

@@ -1,30 +1,33 @@
 //! Ordinary work wakes nobody, and operators see what happens.
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::checks::Checks;
-use super::core::{build, visit_at};
-use super::lab::{TestLab, wait_until};
+use super::core::{VISITS, build, visit_at};
+use super::lab::{Platform, TestLab, wait_until};
 use crate::support::preset;
 
-const APPS: &str = "[apps.visits]\nsource = \"visits\"\nport = 8080\npath = \"/visits\"\ndatabase = \"visits\"\n\
-    migrate = \"/visits migrate\"\n";
 const NEVER_DEPLOYED: &str = "[apps.frontend]\nimage = \"frontend\"\nport = 80\npath = \"/\"\n";
 const DASHBOARD: &str = r#"{"uid": "visits", "title": "Visits", "panels": [{"type": "stat", "title": "Rows",
     "targets": [{"expr": "sum(pg_stat_database_tup_inserted{datname='visits'})"}]}]}"#;
 
-pub(super) fn run() -> ExitCode {
-    let mut checks =
-        Checks::new(TestLab::new("quiet", &[preset("compact"), APPS, NEVER_DEPLOYED].concat()));
+/// Returns the first check of `quiet` and `routine`.
+pub(super) fn begin() -> Checks {
+    let spec = [preset("compact"), VISITS, NEVER_DEPLOYED].concat();
+    let mut checks = Checks::on(Platform::new("compact", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
-    checks.run("no alert fires in two deploys, a switchover and an update", |lab| {
+    checks
+}
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
+    checks.require("no alert fires in two deploys and a switchover", |lab| {
         let fired = alerts_during(lab, || {
-            (0..20).for_each(|_| drop(visit_at(lab.addresses()[0], 10)));
+            (0..20).for_each(|_| drop(visit_at(&lab.address(), 10)));
             build(&lab.place);
             let dockerfile = lab.place.get("visits/Dockerfile");
             for edition in ["first", "second"] {
@@ -32,15 +35,20 @@ pub(super) fn run() -> ExitCode {
                 lab.place.ennead(&["deploy", "visits"]).expect_code(0);
             }
             lab.place.ennead(&["database", "switchover"]).expect_code(0);
-            (0..5).for_each(|_| drop(visit_at(lab.addresses()[0], 10)));
-            lab.on_ok(&lab.primary(), "touch /run/reboot-required");
-            for (_, node, _) in lab.place.servers() {
-                lab.on_ok(&node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list");
-            }
-            lab.place.ennead(&["update"]).expect_code(0);
+            (0..5).for_each(|_| drop(visit_at(&lab.address(), 10)));
         });
         assert_eq!(fired, BTreeSet::new());
     });
+    let updated = checks.around_drill(
+        "nor in an update that reboots every node, and no request fails",
+        "update-under-load --app visits",
+        |lab, drill| {
+            for (_, node, _) in lab.place.servers() {
+                lab.on_ok(&node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list");
+            }
+            assert_eq!(alerts_during(lab, || drop(drill())), BTreeSet::new());
+        },
+    );
     checks.run("`status` fits into 100 columns", |lab| {
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
         let status = lab.place.ennead(&["status"]).out;
@@ -49,7 +57,7 @@ pub(super) fn run() -> ExitCode {
             "{status}"
         );
     });
-    checks.run("the report has what was recorded, and says what was not", |lab| {
+    checks.after(&updated, "the report has what was recorded, and says what was not", |lab| {
         lab.place.ennead(&["report"]).expect_code(0);
         let page = lab.place.get("report.html");
         for part in [
@@ -73,7 +81,7 @@ pub(super) fn run() -> ExitCode {
         let fired = alerts_during(lab, || ());
         assert_eq!(fired, BTreeSet::new());
     });
-    checks.finish()
+    checks
 }
 
 /// Returns the alerts above `info` that would have notified somebody.

@@ -1,28 +1,18 @@
 //! Replaces every node of the compact example while a visitor writes.
 
-use std::process::ExitCode;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
-use super::lab::TestLab;
+use super::lab::{TestLab, wait_until};
+use super::quiet::begin;
 use super::recover::wait_for_a_backup;
-use crate::support::preset;
+use crate::support::command_output;
 
-const APP: &str = r#"
-[apps.visits]
-source = "visits"
-port = 8080
-path = "/visits"
-database = "visits"
-pooling = "transaction"
-migrate = "/visits migrate"
-"#;
-
-pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("routine", &[preset("compact"), APP].concat()));
-    checks.require("the platform comes up", TestLab::expect_up);
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
     checks.require("an application is deployed", deploy);
     checks.require("the primary's node is replaced, with Ctrl-C in the middle", |lab| {
         make_primary(lab, "crm-ctrl-ash-1");
@@ -65,7 +55,7 @@ pub(super) fn run() -> ExitCode {
         wait_for_a_backup(lab);
         lab.place.ennead(&["backup", "prove"]).expect_code(0);
     });
-    checks.finish()
+    checks
 }
 
 fn make_primary(lab: &TestLab, node: &str) {
@@ -92,35 +82,55 @@ fn while_writing(lab: &TestLab, change: impl FnOnce()) {
         }
     }
     let (addresses, stop) = (lab.addresses(), AtomicBool::new(false));
-    let rows = || sql(lab, "SELECT count(*) FROM visits").trim().parse::<u32>().unwrap();
-    let before = rows();
-    let write = |address: &str| {
-        let (mut acknowledged, mut failed, mut longest) = (0, 0, Duration::ZERO);
+    let write_at = |address: &str| {
+        let (mut acknowledged, mut failed, mut longest) = (Vec::new(), 0, Duration::ZERO);
         let (begun, mut last) = (Instant::now(), Instant::now());
         while !stop.load(Ordering::Relaxed) {
-            let answer = visit_at(address, 5);
-            if answer.ends_with(" visits\n") {
-                (acknowledged, longest, last) =
-                    (acknowledged + 1, longest.max(last.elapsed()), Instant::now());
-            } else {
-                failed += 1;
-                println!("{address} after {} s: {:.140}", begun.elapsed().as_secs(), answer.trim());
+            match write(address) {
+                Ok(id) => {
+                    acknowledged.push(id);
+                    (longest, last) = (longest.max(last.elapsed()), Instant::now());
+                }
+                Err(answer) => {
+                    failed += 1;
+                    println!("{address} after {} s: {answer:.140}", begun.elapsed().as_secs());
+                }
             }
             std::thread::sleep(Duration::from_millis(500));
         }
-        println!("{address}: {acknowledged} writes, {failed} failed, longest pause {longest:.1?}");
+        let writes = acknowledged.len();
+        println!("{address}: {writes} writes, {failed} failed, longest pause {longest:.1?}");
         acknowledged
     };
-    let acknowledged: u32 = std::thread::scope(|scope| {
-        let writers: Vec<_> =
-            addresses.iter().map(|address| scope.spawn(|| write(address))).collect();
+
+    let acknowledged: Vec<Vec<String>> = std::thread::scope(|scope| {
+        let writers: Vec<_> = addresses.iter().map(|it| scope.spawn(|| write_at(it))).collect();
         let stop = Stop(&stop);
         change();
         drop(stop);
-        writers.into_iter().map(|writer| writer.join().unwrap()).sum()
+        writers.into_iter().map(|writer| writer.join().unwrap()).collect()
     });
-    assert!(acknowledged > 0 && rows() >= before + acknowledged, "acknowledged writes are lost");
-    for address in addresses {
-        super::lab::wait_until("each site writes", || visit_at(address, 60).ends_with(" visits\n"));
+
+    let stored = sql(lab, "SELECT extract(epoch FROM at) FROM visits");
+    let stored: BTreeSet<&str> = stored.lines().collect();
+    for (address, ids) in addresses.iter().zip(acknowledged) {
+        assert!(!ids.is_empty(), "{address} has acknowledged no write");
+        let lost: Vec<_> = ids.iter().filter(|id| !stored.contains(id.as_str())).collect();
+        assert!(lost.is_empty(), "writes that {address} has acknowledged are lost: {lost:?}");
+        wait_until("each site writes", || visit_at(address, 60).ends_with(" visits\n"));
+    }
+}
+
+/// Adds a visit. Returns its ID, or the answer if the write was not acknowledged.
+///
+/// The ID is the row's time in microseconds. A sequence could give a lost row's number to another.
+fn write(address: &str) -> Result<String, String> {
+    let resolve = format!("app.example.com:443:{address}");
+    let options = ["-sk", "--noproxy", "*", "--max-time", "5", "--resolve", &resolve];
+    let request = ["--write-out", "%header{visit-id}%{errormsg}", "https://app.example.com/visits"];
+    let answer = command_output("curl", &[&options[..], &request].concat());
+    match answer.split_once(" visits\n") {
+        Some((_, id)) => Ok(id.to_owned()),
+        None => Err(answer.trim().to_owned()),
     }
 }

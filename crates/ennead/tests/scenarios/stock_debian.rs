@@ -1,12 +1,14 @@
 //! What containers cannot show: cloud-init, packages from a mirror, the kernel, reboots, and a disk that loses power.
 //! The servers are virtual machines with a stock Debian; `vm/` is the cloud around them.
 
+use std::cell::Cell;
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::process::{Child, Command, Stdio};
+use std::rc::Rc;
 
 use super::checks::Checks;
-use super::lab::{TestLab, in_repository, require_packages, wait_until};
+use super::lab::{Platform, TestLab, in_repository, require_packages, wait_until};
 use super::recover::wait_for_a_backup;
 
 const DATABASE: &str = "db-old";
@@ -15,12 +17,15 @@ const BACKUPS: &str = "backups";
 /// The program that runs the machines. It stops them when its input closes.
 struct Cloud(Child);
 
-pub(super) fn run() -> ExitCode {
-    require_packages(&["fdisk", "nbdkit", "qemu-system-x86"]);
-    let lab = TestLab::with_options("stock", include_str!("vm/ennead.toml"), &["--remember-only"]);
-    let mut checks = Checks::new(lab);
-    let mut cloud = None;
-    checks.require("the image is built", |lab| cloud = Some(Cloud::start(lab)));
+pub(super) fn checks() -> Checks {
+    let spec = include_str!("vm/ennead.toml");
+    let mut checks = Checks::on(Platform::with_options("stock", spec, &["--remember-only"]));
+    let cloud = Rc::new(Cell::new(None));
+    let started = Rc::clone(&cloud);
+    checks.require("the image is built", move |lab| {
+        require_packages(&["fdisk", "nbdkit", "qemu-system-x86"]);
+        started.set(Some(Cloud::start(lab)));
+    });
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("the database is backed up", wait_for_a_backup);
@@ -30,8 +35,8 @@ pub(super) fn run() -> ExitCode {
     checks.run("the kernel has its settings, and Patroni its watchdog", expect_kernel_settings);
     checks.run("a power cut loses no commit", cut_the_power);
     checks.run("nothing has drifted after the power cut", expect_no_drift);
-    drop(cloud);
-    checks.finish()
+    checks.run("the machines stop", move |_| drop(cloud.take()));
+    checks
 }
 
 impl Cloud {

@@ -1,18 +1,16 @@
 //! A platform with all tiers in two sites is created despite interruptions, used, and removed without a trace.
 
-use std::process::ExitCode;
-
 use super::checks::Checks;
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use super::recover::expect_a_dropped_table_back;
 use crate::support::command_output;
 
 /// The address with which Keepalived marks the master.
 const MASTER: &str = "169.254.51.1";
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let spec = include_str!("../../../../examples/compact.toml");
-    let mut checks = Checks::new(TestLab::new("story", spec));
+    let mut checks = Checks::on(Platform::new("story", spec));
     checks
         .require("`up` finishes after it was killed three times", TestLab::expect_up_despite_kills);
     checks.run("nothing is planned", TestLab::expect_settled_plan);
@@ -20,9 +18,8 @@ pub(super) fn run() -> ExitCode {
     checks
         .run("a load balancer without its private address takes nothing", TestLab::expect_no_theft);
     let deployed = checks.run("deploy, a broken version and a rollback", TestLab::expect_deploy);
-    let mut image = String::new();
     let lost = checks.after(&deployed, "a registry keeps the running image", |lab| {
-        image = lab.lose_images();
+        lab.place.put("lost-image", &lab.lose_images());
     });
     checks.after(&deployed, "replicas are confined", TestLab::expect_confined);
     let cached = checks.after(&deployed, "an application uses the cache", |lab| {
@@ -30,7 +27,9 @@ pub(super) fn run() -> ExitCode {
     });
     checks.after(&deployed, "logs are found, also while a store is down", TestLab::expect_logs);
     checks.after(&deployed, "the search page shows a request", TestLab::expect_request_on_page);
-    checks.after(&lost, "an empty registry is filled", |lab| lab.expect_image_back(&image));
+    checks.after(&lost, "an empty registry is filled", |lab| {
+        lab.expect_image_back(&lab.place.get("lost-image"));
+    });
     checks.run("`ssh` runs a command", |lab| {
         assert_eq!(lab.on_ok("crm-app-hil-1", "hostname"), "crm-app-hil-1\n");
         assert_eq!(lab.on("crm-app-hil-1", "exit 7").code, 7, "a command's own status comes back");
@@ -49,7 +48,7 @@ pub(super) fn run() -> ExitCode {
             assert_eq!(lab.on(node, hung).code, 1, "the cache of {node} waited for the tunnels");
         }
     });
-    checks.finish()
+    checks
 }
 
 impl TestLab {

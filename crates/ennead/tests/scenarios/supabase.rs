@@ -1,13 +1,12 @@
 //! Supabase's own client works with Supabase's own servers, also after the primary has lost its power.
 
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use ennead_model::{AppSource, Catalogue};
 use ennead_spec::parse_spec;
 
 use super::checks::Checks;
-use super::core::cut_the_power;
-use super::lab::{TestLab, in_repository};
+use super::lab::{Platform, TestLab, in_repository};
 
 const SUPABASE: &str = r#"
 [buckets.files]
@@ -19,19 +18,19 @@ host = "api.example.com"
 bucket = "files"
 "#;
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let (platform, _) = include_str!("core.toml").split_once("[apps.").unwrap();
     let platform = platform.replace(r#", "valkey", "backup", "prometheus", "logs""#, "");
-    let mut checks = Checks::new(TestLab::new("supabase", &(platform + SUPABASE)));
+    let mut checks = Checks::on(Platform::new("supabase", &(platform + SUPABASE)));
     checks.require("this machine has the images", require_images);
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("the services are deployed", |lab| {
         lab.place.ennead(&["deploy"]).expect_code(0);
     });
     checks.run("`supabase test` passes whole", expect_the_whole_suite);
-    let cut = checks.run("the primary loses its power", cut_the_power);
+    let cut = checks.drill("the primary loses its power", "power-loss --rto-limit 300");
     checks.after(&cut, "`supabase test` passes again", expect_the_whole_suite);
-    checks.finish()
+    checks
 }
 
 /// Skips the scenario unless Supabase's images are on this machine, or can be pulled.

@@ -1,16 +1,15 @@
 //! Moves the primary and the public address under clients that never retry or reconnect.
 
-use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use super::checks::Checks;
 use super::core::{deploy, visit_at};
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
+use super::maintenance::{maintain, move_the_address};
 
 const CORE: &str = include_str!("core.toml");
 const WORKER: &str = "core-4";
 const DATABASES: [&str; 3] = ["core-1", "core-2", "core-3"];
 const CONSOLE: &str = "runuser -u ennead-pooler /etc/ennead-pooler/console";
+const POWER_LOSS: &str = "power-loss --rto-limit 300";
 /// An entry needs two addresses to fail no request: while one moves, it has no holder for a moment.
 const SECOND_ADDRESS: &str = r#"
 [tiers.entry]
@@ -23,8 +22,8 @@ tier = "entry"
 address = "10.2.0.11"
 "#;
 
-pub(super) fn run() -> ExitCode {
-    let mut checks = Checks::new(TestLab::new("switchover", &[CORE, SECOND_ADDRESS].concat()));
+pub(super) fn checks() -> Checks {
+    let mut checks = Checks::on(Platform::new("switchover", CORE));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("an application is deployed", |lab| {
         deploy(lab);
@@ -35,71 +34,80 @@ pub(super) fn run() -> ExitCode {
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("ten switchovers fail no transaction of 20 clients", switch_over);
     checks.run("a switchover cuts sessions, and new ones wait", |lab| {
-        cut_sessions(lab, &["database", "switchover"]);
+        cut_sessions(lab, || drop(lab.place.ennead(&["database", "switchover"]).expect_code(0)));
     });
-    checks.run("so does a power loss", |lab| {
-        cut_sessions(lab, &["drill", "power-loss", "--rto-limit", "300"]);
+    checks.around_drill("so does a power loss", POWER_LOSS, |lab, drill| {
+        cut_sessions(lab, || drop(drill()));
     });
-    checks.run("the drill agrees", |lab| {
-        lab.place.ennead(&["drill", "switchover", "--rto-limit", "300"]).expect_code(0);
-    });
+    checks.drill("the drill agrees", "switchover --rto-limit 300");
     checks.run("a pooler that is never released goes on by itself", |lab| {
         lab.on_ok("core-1", "systemd-run --unit stuck /etc/patroni/hold-clients sleep 600");
         wait_until("the pooler holds its clients", || {
             lab.on_ok(WORKER, &format!("{CONSOLE} 'SHOW STATE'")).contains("paused|yes")
         });
-        assert!(visit(lab).ends_with(" visits\n"));
+        assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
         lab.on_ok("core-1", "systemctl stop stuck");
     });
     checks.run("an idle connection outlives a power loss", |lab| {
         let wait = r"'\! touch /root/idle; until [ -e /root/go ]; do sleep 0.2; done'";
         start(lab, "idle", &format!("psql -c 'SELECT 1' -c {wait} -c 'DELETE FROM visits'"));
         wait_until("the client is idle", || lab.on(WORKER, "test -e /root/idle").code == 0);
-        lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
+        lab.drill(POWER_LOSS);
         assert!(finish(lab, "idle", "touch /root/go").contains("DELETE "));
     });
-    checks.run("without a primary, new transactions wait", |lab| {
-        let primary = lab.primary();
-        let replicas = DATABASES.into_iter().filter(|node| *node != primary);
-        replicas.chain([&*primary]).for_each(|it| drop(lab.on_ok(it, "systemctl stop patroni")));
-        start(lab, "waits", "psql -c 'DELETE FROM visits'");
-        wait_until("the client waits", || {
-            lab.on_ok(WORKER, &format!("{CONSOLE} 'SHOW CLIENTS'")).contains("|waiting")
-        });
-        drop(DATABASES.map(|node| lab.on_ok(node, "systemctl start patroni")));
-        assert!(finish(lab, "waits", "true").contains("DELETE "));
-        lab.expect_settled();
+    checks.run("without a primary, new transactions wait", stop_all_databases);
+    checks.run("a worker can look up only the logins of applications", look_up_logins);
+    checks.around_drill(
+        "the drill of load counts errors",
+        "load /visits/last --rate 3000 --seconds 5 --json",
+        |lab, drill| {
+            let report = drill().json();
+            assert!(
+                report["answers"]["failed"] == 0 && report["answers"]["rate"] != 0.0,
+                "{report}"
+            );
+            let missing = ["drill", "load", "/visits/none", "--seconds", "5", "--json"];
+            assert_eq!(lab.place.ennead(&missing).json()["answers"]["status"], 404);
+        },
+    );
+    checks.run("maintenance with one address only delays or refuses connections", move_the_address);
+    checks.require("the entry gets a second address", |lab| {
+        lab.place.put("ennead.toml", &(lab.place.spec() + SECOND_ADDRESS));
+        lab.expect_up();
+        assert_eq!(lab.addresses().len(), 2);
     });
-    checks.run("maintenance of each load balancer fails no request", maintain);
-    checks.run("a worker can look up only the logins of applications", |lab| {
-        let tls = "sslcert=pooler.pem sslkey=pooler.pem.key host=127.0.0.1 port=5004";
-        let ask = |sql: &str| {
-            let psql = format!("psql '{tls} user=ennead-pooler dbname=postgres' -Atc \"{sql}\"");
-            lab.on(WORKER, &format!("cd /etc/ennead-pooler; {psql}"))
-        };
-        lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
-        let all = "SELECT name FROM pg_roles, pooler.application(rolname) ORDER BY 1";
-        let names = ask(all).expect_code(0).out;
-        assert!(names.starts_with("app\nvisits_") && names.lines().count() == 2, "{names}");
-        assert!(ask("SELECT pooler.lookup('reports')").err.contains("permission denied"));
+    checks.run("then, maintenance of each load balancer fails no request", |lab| {
+        let visits = maintain(lab, &DATABASES).concat();
+        let failed: Vec<_> = visits.iter().filter(|visit| !visit.is_served()).collect();
+        assert!(failed.is_empty(), "{failed:#?}");
     });
-    checks.run("the drill of load counts errors", |lab| {
-        let load = |path| {
-            lab.place
-                .ennead(&["drill", "load", path, "--rate", "3000", "--seconds", "5", "--json"])
-                .json()
-        };
-        let report = load("/visits/last");
-        assert!(report["answers"]["failed"] == 0 && report["answers"]["rate"] != 0.0, "{report}");
-        assert_eq!(load("/visits/none")["answers"]["status"], 404);
-    });
-    checks.finish()
+    checks
 }
 
-/// Visits with both addresses, as a browser does: it takes the second only if it cannot connect to the first, and sends
-/// its request once. It never asks DNS again, so it still uses the address that moves.
-fn visit(lab: &TestLab) -> String {
-    visit_at(&lab.addresses().join(","), 60)
+fn stop_all_databases(lab: &TestLab) {
+    let primary = lab.primary();
+    let replicas = DATABASES.into_iter().filter(|node| *node != primary);
+    replicas.chain([&*primary]).for_each(|it| drop(lab.on_ok(it, "systemctl stop patroni")));
+    start(lab, "waits", "psql -c 'DELETE FROM visits'");
+    wait_until("the client waits", || {
+        lab.on_ok(WORKER, &format!("{CONSOLE} 'SHOW CLIENTS'")).contains("|waiting")
+    });
+    drop(DATABASES.map(|node| lab.on_ok(node, "systemctl start patroni")));
+    assert!(finish(lab, "waits", "true").contains("DELETE "));
+    lab.expect_settled();
+}
+
+fn look_up_logins(lab: &TestLab) {
+    let tls = "sslcert=pooler.pem sslkey=pooler.pem.key host=127.0.0.1 port=5004";
+    let ask = |sql: &str| {
+        let psql = format!("psql '{tls} user=ennead-pooler dbname=postgres' -Atc \"{sql}\"");
+        lab.on(WORKER, &format!("cd /etc/ennead-pooler; {psql}"))
+    };
+    lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+    let all = "SELECT name FROM pg_roles, pooler.application(rolname) ORDER BY 1";
+    let names = ask(all).expect_code(0).out;
+    assert!(names.starts_with("app\nvisits_") && names.lines().count() == 2, "{names}");
+    assert!(ask("SELECT pooler.lookup('reports')").err.contains("permission denied"));
 }
 
 /// Starts a client on the worker, with the application's login.
@@ -146,7 +154,7 @@ fn switch_over(lab: &TestLab) {
 }
 
 /// Moves the primary while a query runs in a session, and while a client opens one session after the other.
-fn cut_sessions(lab: &TestLab, command: &[&str]) {
+fn cut_sessions(lab: &TestLab, move_the_primary: impl FnOnce()) {
     let psql = "psql -h postgres.core.internal -p 5432";
     let clients = format!(
         "( {psql} -c 'SELECT pg_sleep(3600)' 2>&1; echo cut ) > long &
@@ -157,7 +165,7 @@ fn cut_sessions(lab: &TestLab, command: &[&str]) {
     start(lab, "sessions", "sh sessions");
     let sleeps = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
     wait_until("the query runs", || lab.sql_on(&lab.primary(), sleeps).trim() == "1");
-    lab.place.ennead(command).expect_code(0);
+    move_the_primary();
     let long = lab.on_ok(WORKER, "cat /root/long");
     assert!(long.ends_with("cut\n"), "{long}");
     lab.on_ok(WORKER, "touch /root/stop");
@@ -171,26 +179,4 @@ fn cut_sessions(lab: &TestLab, command: &[&str]) {
         "{}",
         short.replace("f\n", "")
     );
-}
-
-fn maintain(lab: &TestLab) {
-    let is_over = AtomicBool::new(false);
-    let browse = || {
-        let visits = std::iter::from_fn(|| (!is_over.load(Ordering::Relaxed)).then(|| visit(lab)));
-        visits.filter(|answer| !answer.ends_with(" visits\n")).collect::<Vec<_>>()
-    };
-    // Each request is in progress for half a second, so every move finds some.
-    let slow = "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.5); RETURN NULL; END'; \
-                CREATE TRIGGER slow AFTER INSERT ON visits EXECUTE FUNCTION slow()";
-    super::core::sql(lab, slow);
-    std::thread::scope(|scope| {
-        let visitors = [(); 3].map(|()| scope.spawn(browse));
-        let ends = DATABASES.map(|node| {
-            [&["maintenance", node][..], &["maintenance", node, "--end"]]
-                .map(|it| lab.place.ennead(it))
-        });
-        is_over.store(true, Ordering::Relaxed);
-        ends.into_iter().flatten().for_each(|answer| drop(answer.expect_code(0)));
-        assert_eq!(visitors.map(|it| it.join().unwrap()).concat(), [""; 0]);
-    });
 }

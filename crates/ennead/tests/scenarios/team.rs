@@ -1,6 +1,6 @@
 //! An operator imports a Compose file. Then CI, which has neither the vault nor the cloud's token, ships with a key.
 
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::checks::Checks;
 use super::core::{build, visit_at};
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 use crate::support::{Answer, Place};
 
 const OTHERS: &str = "[apps.other]\nsource = \"visits\"\nreplicas = 0\n\n\
@@ -21,37 +21,39 @@ struct Ci {
     key: String,
 }
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let platform = include_str!("core.toml").split("[apps.").next().unwrap();
-    let mut checks = Checks::new(TestLab::new("team", platform));
+    let mut checks = Checks::on(Platform::new("team", platform));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("a Compose file is imported, deployed, and answers", import);
-    let mut ci = None;
-    checks.require("a key is added", |lab| ci = Some(Ci::new(lab, "github")));
-    let ci = || ci.as_ref().unwrap();
-    checks.run("it deploys, and the version says what it is", |_| ship(ci()));
-    checks.run("it runs commands and reads logs", |_| run_commands(ci()));
-    checks.run("it rolls back", |lab| {
-        ci().ennead(&["rollback", "counter"]).expect_code(0);
-        let versions = ci().ennead(&["apps", "counter", "--json"]).expect_code(0).json();
+    checks.require("a key is added", |lab| Ci::add(lab, "github"));
+    let shipped = checks
+        .run("it deploys, and the version says what it is", |lab| ship(&Ci::new(lab, "github")));
+    let ran = checks.after(&shipped, "it runs commands and reads logs", |lab| {
+        run_commands(&Ci::new(lab, "github"));
+    });
+    checks.after(&shipped, "it rolls back", |lab| {
+        let ci = Ci::new(lab, "github");
+        ci.ennead(&["rollback", "counter"]).expect_code(0);
+        let versions = ci.ennead(&["apps", "counter", "--json"]).expect_code(0).json();
         assert_eq!(versions[1]["is_current"], true, "{versions}");
-        assert!(visit_at(lab.addresses()[0], 60).ends_with(" visits\n"));
+        assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
     });
-    checks.run("it cannot change settings", |_| {
-        ci().place.edit_spec("memory_mib = 256", "memory_mib = 300");
-        ci().ennead(&["deploy"])
-            .expect_code(4)
-            .expect_error("memory_mib")
-            .expect_hint("an operator");
+    checks.run("it cannot change settings", |lab| {
+        let ci = Ci::new(lab, "github");
+        build(&ci.place);
+        ci.place.edit_spec("memory_mib = 256", "memory_mib = 300");
+        ci.ennead(&["deploy"]).expect_code(4).expect_error("memory_mib").expect_hint("an operator");
     });
-    checks.run("it opens no other application", |_| {
+    checks.run("it opens no other application", |lab| {
+        let ci = Ci::new(lab, "github");
         for command in ["deploy", "rollback", "apps", "logs", "run"] {
-            ci().ennead(&[command, "other"]).expect_code(2).expect_error("is not for other");
+            ci.ennead(&[command, "other"]).expect_code(2).expect_error("is not for other");
         }
-        assert!(!ci().ennead(&["apps"]).expect_code(0).out.contains("other"));
+        assert!(!ci.ennead(&["apps"]).expect_code(0).out.contains("other"));
     });
-    checks.run("it opens no shell and no tunnel", |_| break_out(ci()));
-    checks.run("the audit log names the key, and who opened what", |lab| {
+    checks.run("it opens no shell and no tunnel", |lab| break_out(&Ci::new(lab, "github")));
+    checks.after(&ran, "the audit log names the key, and who opened what", |lab| {
         lab.on_ok("core-1", "true");
         let runs = lab.place.ennead(&["audit", "show", "-n", "100"]).expect_code(0).out;
         for (who, what) in [
@@ -63,14 +65,16 @@ pub(super) fn run() -> ExitCode {
         }
         lab.place.ennead(&["audit", "verify", "--nodes"]).expect_code(0);
     });
-    checks.run("its removal ends it, also in the middle of a command", |lab| {
-        let mut follow = ci().command(&["logs", "counter", "--follow"]).spawn().unwrap();
-        ci().ennead(&["apps"]).expect_code(0);
+    let removed = checks.run("its removal ends it, also in the middle of a command", |lab| {
+        let ci = Ci::new(lab, "github");
+        let mut follow = ci.command(&["logs", "counter", "--follow"]).spawn().unwrap();
+        ci.ennead(&["apps"]).expect_code(0);
         lab.place.ennead(&["deploy-keys", "remove", "github"]).expect_code(0);
-        ci().ennead(&["apps"]).expect_code(2).expect_error("deploy key");
+        ci.ennead(&["apps"]).expect_code(2).expect_error("deploy key");
         wait_until("the command ends", || follow.try_wait().unwrap().is_some());
     });
-    checks.run("so does its date", |lab| {
+    checks.after(&removed, "so does its date", |lab| {
+        Ci::add(lab, "late");
         let late = Ci::new(lab, "late");
         let mut grant = lab.place.ennead(&["deploy-keys", "list", "--json"]).json()[0].take();
         grant["expires"] = "2020-01-01T00:00:00Z".into();
@@ -80,7 +84,7 @@ pub(super) fn run() -> ExitCode {
             .expect_code(0);
         late.ennead(&["apps"]).expect_code(2).expect_error("no node accepts");
     });
-    checks.finish()
+    checks
 }
 
 fn import(lab: &TestLab) {
@@ -96,10 +100,11 @@ fn import(lab: &TestLab) {
         .ennead_with_input(&["secrets", "import", "counter"], &place.get("visits.env"))
         .expect_code(0);
     place.ennead(&["deploy"]).expect_code(0);
-    assert_eq!(visit_at(lab.addresses()[0], 60), "1 visits\n");
+    assert_eq!(visit_at(&lab.address(), 60), "1 visits\n");
 }
 
 fn ship(ci: &Ci) {
+    build(&ci.place);
     ci.place
         .put("visits/Dockerfile", &(ci.place.get("visits/Dockerfile") + "ENV EDITION=second\n"));
     let commit = "git init -q; git add visits; git -c user.name=a -c user.email=a@example.com commit -qm 'Count faster'";
@@ -155,12 +160,17 @@ fn break_out(ci: &Ci) {
 }
 
 impl Ci {
-    fn new(lab: &TestLab, name: &str) -> Self {
+    /// Adds a key, and stores it for [`Ci::new`].
+    fn add(lab: &TestLab, name: &str) {
         let added =
             lab.place.ennead(&["deploy-keys", "add", name, "--app", "counter", "--app", "nightly"]);
+        lab.place.put(&format!("{name}.key"), added.expect_code(0).out.trim());
+    }
+
+    /// Makes a fresh checkout, as each job of a CI does.
+    fn new(lab: &TestLab, name: &str) -> Self {
         let place = Place::new("ci", &lab.place.spec());
-        build(&place);
-        Self { place, key: added.expect_code(0).out.trim().to_owned() }
+        Self { place, key: lab.place.get(&format!("{name}.key")) }
     }
 
     fn command(&self, arguments: &[&str]) -> Command {

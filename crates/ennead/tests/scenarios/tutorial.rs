@@ -1,14 +1,14 @@
 //! Follows `docs/tutorial.md`: its files, its commands and the output that it shows.
 
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use super::checks::Checks;
-use super::lab::{TestLab, in_repository};
+use super::lab::{Platform, in_repository};
 use crate::support::preset;
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     // `lab up` reads the spec, so it gets the one that the tutorial writes.
-    let mut checks = Checks::new(TestLab::with_options(
+    let mut checks = Checks::on(Platform::with_options(
         "tutorial",
         preset("starter"),
         &["--limits", "new-account"],
@@ -22,5 +22,5 @@ pub(super) fn run() -> ExitCode {
         reader.arg(in_repository("docs/tutorial.md")).arg(env!("CARGO_BIN_EXE_ennead"));
         assert!(reader.status().unwrap().success());
     });
-    checks.finish()
+    checks
 }

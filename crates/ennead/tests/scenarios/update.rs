@@ -1,9 +1,7 @@
 //! Tests updates and maintenance of a running platform.
 
-use std::process::ExitCode;
-
 use super::checks::Checks;
-use super::lab::{TestLab, wait_until};
+use super::lab::{Platform, TestLab, wait_until};
 
 /// Installs a small package, and offers a newer version that requires a reboot, from a repository on the node's own
 /// disk.
@@ -20,16 +18,16 @@ build 2
   echo "SHA256: $(sha256sum small_2.deb | cut -d' ' -f1)"; } > Packages
 echo 'deb [trusted=yes] file:/srv/apt ./' > /etc/apt/sources.list; apt-get update"#;
 
-pub(super) fn run() -> ExitCode {
+pub(super) fn checks() -> Checks {
     let spec = include_str!("../../../../examples/small.toml");
-    let mut checks = Checks::new(TestLab::new("update", spec));
+    let mut checks = Checks::on(Platform::new("update", spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("a node in maintenance does not lead", TestLab::expect_maintenance);
     checks.run("a killed update is finished", TestLab::expect_update);
     checks.run("an update stops at a node that drifts", TestLab::expect_drift_to_stop_an_update);
     checks.run("server types and components change", TestLab::expect_other_servers);
-    checks.finish()
+    checks
 }
 
 impl TestLab {

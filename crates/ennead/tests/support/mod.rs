@@ -13,7 +13,9 @@
 mod running;
 pub(crate) mod scan;
 
+use std::fs::Permissions;
 use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -23,9 +25,14 @@ use serde_json::Value;
 
 pub(crate) use running::Running;
 
+/// The file with the name of the lab, in a place that is kept.
+const LAB_NAME: &str = "lab-name";
+
 /// A folder with its own spec, secrets and lab. Removed at the end, even after a failure.
 pub(crate) struct Place {
-    folder: tempfile::TempDir,
+    folder: PathBuf,
+    /// Removes the folder of a place that never had a lab.
+    temporary: Option<tempfile::TempDir>,
     lab: String,
     /// Removes the lab when its input closes, so also if the test is killed.
     remover: Option<Child>,
@@ -91,24 +98,56 @@ impl Place {
     pub(crate) fn new(lab: &str, spec: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("ennead.toml"), spec).unwrap();
-        Self { folder, lab: format!("{lab}-{}", std::process::id()), remover: None }
+        let lab = format!("{lab}-{}", std::process::id());
+        Self { folder: folder.path().to_owned(), temporary: Some(folder), lab, remover: None }
     }
 
     /// Creates a place with this spec and starts its lab.
     pub(crate) fn with_lab(lab: &str, spec: &str, arguments: &[&str]) -> Self {
         let mut place = Self::new(lab, spec);
-        let script = r#"read -r _; "$0" lab down && rm -rf -- "$HOME""#;
-        let mut remover = place.program("sh", &["-c", script, env!("CARGO_BIN_EXE_ennead")]);
-        remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
-        place.remover = Some(remover.spawn().unwrap());
+        place.start_remover();
         let started = [&["lab", "up"], arguments].concat();
         place.ennead(&started).expect_code(0);
         place
     }
 
+    fn start_remover(&mut self) {
+        let script = r#"read -r _; "$0" lab down && rm -rf -- "$HOME""#;
+        let mut remover = self.program("sh", &["-c", script, env!("CARGO_BIN_EXE_ennead")]);
+        remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
+        self.remover = Some(remover.spawn().unwrap());
+    }
+
+    /// Leaves the folder and its lab behind, with a script `ennead` that runs the program there.
+    pub(crate) fn keep(&mut self) {
+        let (folder, lab) = (self.folder.display(), &self.lab);
+        let variables =
+            format!("HOME='{folder}' ENNEAD_LAB={lab} ENNEAD_LAB_STATE='{folder}/labs'");
+        let program = env!("CARGO_BIN_EXE_ennead");
+        let script = format!("#!/bin/sh\ncd '{folder}' && {variables} exec '{program}' \"$@\"\n");
+        self.put("ennead", &script);
+        std::fs::set_permissions(self.folder.join("ennead"), Permissions::from_mode(0o700))
+            .unwrap();
+        self.put(LAB_NAME, lab);
+
+        drop(self.temporary.take().map(tempfile::TempDir::keep));
+        if let Some(mut remover) = self.remover.take() {
+            remover.kill().unwrap();
+            remover.wait().unwrap();
+        }
+    }
+
+    /// Takes over a place that was kept. If its lab has ended, removes it and returns `None`.
+    pub(crate) fn resume(folder: PathBuf) -> Option<Self> {
+        let lab = std::fs::read_to_string(folder.join(LAB_NAME)).ok()?;
+        let mut place = Self { folder, temporary: None, lab, remover: None };
+        place.start_remover();
+        (place.ennead(&["lab", "status"]).code == 0).then_some(place)
+    }
+
     /// Returns the folder.
     pub(crate) fn path(&self) -> &Path {
-        self.folder.path()
+        &self.folder
     }
 
     /// Returns the folder of the lab's state.
@@ -204,6 +243,10 @@ impl Place {
             .env("ENNEAD_LAB_STATE", self.path().join("labs"))
             .args(arguments)
             .stdin(Stdio::null());
+        // Only the users of this drill follow DNS. Other tests need not wait for resolvers.
+        if !arguments.starts_with(&["drill", "update-under-load"]) {
+            command.env("ENNEAD_LAB_NO_RESOLVERS", "1");
+        }
         command
     }
 

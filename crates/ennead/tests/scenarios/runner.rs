@@ -1,0 +1,132 @@
+//! Runs the checks of scenarios that share a platform, and reports each. A failed check does not
+//! hide those that can still run.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Instant;
+
+use super::checks::{Check, Checks};
+use super::lab::TestLab;
+
+/// The file beside the spec with the names of the checks that have passed on the platform.
+const PASSED: &str = "passed-checks";
+
+/// The result of a check, for those that depend on it.
+#[derive(Clone)]
+enum Outcome {
+    Passed,
+    /// With the name of the check that failed.
+    Failed(&'static str),
+    /// With what this machine lacks.
+    Skipped(String),
+}
+
+/// Runs all checks on a new platform. With `only`, runs those whose names contain that text, and
+/// what they need, on the platform that an earlier run has kept if there is one. Returns whether
+/// none failed.
+pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) -> bool {
+    let checks = merged(scenarios);
+    let is_asked = |check: &Check| only.is_none_or(|text| check.name.contains(text));
+    if !checks.iter().any(|(_, check)| is_asked(check)) {
+        println!("not ok - no check has {:?} in its name; --list shows them", only.unwrap_or(""));
+        return false;
+    }
+
+    let platform = &scenarios[0].1.platform;
+    let mut lab = only.and_then(|_| TestLab::resume(platform)).unwrap_or_else(|| {
+        let lab = TestLab::start(platform);
+        lab.place.put(PASSED, "");
+        lab
+    });
+    let passed_before = lab.place.get(PASSED);
+    let has_passed = |name: &str| passed_before.lines().any(|line| line == name);
+    if !passed_before.is_empty() {
+        // This also gives the nodes the binary that was just built.
+        repair(&lab);
+    }
+
+    let mut wanted = BTreeSet::new();
+    for (_, check) in checks.iter().rev() {
+        if is_asked(check) || wanted.contains(check.name) && !has_passed(check.name) {
+            wanted.insert(check.name);
+            wanted.extend(check.needs.iter().filter(|name| !has_passed(name)));
+        }
+    }
+
+    let mut outcomes = BTreeMap::new();
+    for (title, check) in checks.iter().filter(|(_, check)| wanted.contains(check.name)) {
+        let mut needed = check.needs.iter().filter_map(|name| outcomes.get(name));
+        let obstacle = needed.find(|it| !matches!(it, Outcome::Passed)).cloned();
+        let outcome = report(title, check.name, obstacle, || (check.run)(&lab));
+        match outcome {
+            Outcome::Passed => lab.place.put(PASSED, &(lab.place.get(PASSED) + check.name + "\n")),
+            Outcome::Failed(cause) if cause == check.name && !keep => repair(&lab),
+            Outcome::Failed(_) | Outcome::Skipped(_) => {}
+        }
+        outcomes.insert(check.name, outcome);
+    }
+
+    if keep {
+        lab.keep(platform);
+    } else {
+        let name = "the lab leaves nothing on this machine";
+        outcomes.insert(name, report(name, name, None, || lab.remove()));
+    }
+    // This line tells `./test` that no check is missing.
+    println!("1..{}", outcomes.len());
+    !outcomes.values().any(|outcome| matches!(outcome, Outcome::Failed(_)))
+}
+
+/// Returns each check once, with its title. If there are several scenarios, the title of a check
+/// that belongs to only one of them starts with `[SCENARIO]`.
+fn merged<'a>(scenarios: &'a [(&str, Checks)]) -> Vec<(String, &'a Check)> {
+    let mut merged: Vec<(String, &Check)> = Vec::new();
+    for (scenario, checks) in scenarios {
+        for check in &checks.list {
+            match merged.iter_mut().find(|(_, earlier)| earlier.name == check.name) {
+                Some((title, _)) => check.name.clone_into(title),
+                None if scenarios.len() == 1 => merged.push((check.name.to_owned(), check)),
+                None => merged.push((format!("[{scenario}] {}", check.name), check)),
+            }
+        }
+    }
+    merged
+}
+
+/// Ends all faults and runs `up`, so that the next check has a chance.
+fn repair(lab: &TestLab) {
+    lab.place.ennead(&["lab", "fault", "clear"]);
+    let status = lab.place.ennead(&["status"]).out;
+    let up = lab.place.ennead(&["up", "--allow-older"]);
+    println!("The platform:\n{status}\n`up` to repair it: {up:?}");
+}
+
+/// Runs a check unless there is an obstacle, which is the outcome of a check that it needs.
+fn report(
+    title: &str,
+    name: &'static str,
+    obstacle: Option<Outcome>,
+    check: impl FnOnce(),
+) -> Outcome {
+    let begun = Instant::now();
+    let outcome = obstacle.unwrap_or_else(|| attempt(name, check));
+
+    let seconds = begun.elapsed().as_secs();
+    match &outcome {
+        Outcome::Passed => println!("ok - {title} ({seconds} s)"),
+        Outcome::Skipped(reason) => println!("ok - {title} # SKIP {reason}"),
+        Outcome::Failed(cause) if *cause == name => println!("not ok - {title} ({seconds} s)"),
+        Outcome::Failed(cause) => println!("not ok - {title} (not started: it needs \"{cause}\")"),
+    }
+    outcome
+}
+
+fn attempt(name: &'static str, check: impl FnOnce()) -> Outcome {
+    let Err(panic) = catch_unwind(AssertUnwindSafe(check)) else { return Outcome::Passed };
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+    match text.and_then(|text| text.strip_prefix("NOT RUN: ")) {
+        Some(reason) => Outcome::Skipped(reason.to_owned()),
+        None => Outcome::Failed(name),
+    }
+}
