@@ -37,17 +37,20 @@ pub(super) async fn apply(
         "spread-now" => super::spread::spread(host, Some("")).await,
         "forget" => forget(host, arguments).await,
         "drain" => drain(host, arguments["node"].as_str().unwrap_or_default()).await,
-        "uncordon" => {
-            let worker = arguments["node"].as_str().unwrap_or_default();
-            let output = host.run_ok(&kubectl().args(["uncordon", worker])).await?.stdout_text();
-            let changed = !output.contains("already");
-            if changed {
-                super::spread::spread(host, Some(worker)).await?;
-            }
-            Ok(changed)
-        }
+        "uncordon" => uncordon(host, arguments["node"].as_str().unwrap_or_default()).await,
         _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     }
+}
+
+/// Lets a drained worker accept pods again, and moves replicas back to it. Returns whether it was
+/// drained.
+pub async fn uncordon(host: &dyn Host, worker: &str) -> Result<bool, ComponentError> {
+    let output = host.run_ok(&kubectl().args(["uncordon", worker])).await?.stdout_text();
+    let changed = !output.contains("already");
+    if changed {
+        super::spread::spread(host, Some(worker)).await?;
+    }
+    Ok(changed)
 }
 
 /// Derives the keys for tokens and for encryption from one secret of the platform. So all API servers have the same

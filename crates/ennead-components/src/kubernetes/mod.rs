@@ -17,7 +17,7 @@ pub mod variables;
 
 pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
-pub use apply::drain;
+pub use apply::{drain, uncordon};
 pub use plan::{API_PORT, NODE_PORTS};
 pub use spec::{Distribution, Options};
 

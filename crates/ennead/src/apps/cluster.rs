@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_components::kubernetes::shell::{self, ProbeResult};
-use ennead_components::kubernetes::{self, drain, kubectl, read};
+use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
 use ennead_host::clock::{Stopwatch, wait_sparingly, wait_until};
 use ennead_host::{Command, Host, LocalHost, one_line};
 use ennead_model::{AppName, Node, NodeName};
@@ -140,9 +140,9 @@ impl Cluster {
         drain(&*self.host, worker.as_str()).await.map(drop).or_exit(Exit::ApplyFailed)
     }
 
-    /// Lets a drained worker accept pods again.
+    /// Lets a drained worker accept pods again, and moves replicas back to it.
     pub(crate) async fn uncordon(&self, worker: &NodeName) -> Result<(), CommandError> {
-        self.kubectl(&["uncordon", worker.as_str()]).await.map(drop)
+        uncordon(&*self.host, worker.as_str()).await.map(drop).or_exit(Exit::ApplyFailed)
     }
 
     /// Waits until all replicas of an application run its newest version, and no other version runs.

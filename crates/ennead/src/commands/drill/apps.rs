@@ -200,10 +200,11 @@ async fn change(
     settled().await?;
     for node in session.spec().fleet.running("kubelet") {
         let drained = cluster.drain(&node.name).await;
-        let settled = settled().await;
+        let moved = settled().await;
         cluster.uncordon(&node.name).await?;
         drained?;
-        settled?;
+        moved?;
+        settled().await?;
     }
     Ok(())
 }
