@@ -4,6 +4,7 @@
 //! digest that each layer had when it was compressed, and compresses it again only for a registry
 //! that lacks it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -19,6 +20,8 @@ use crate::exit_code::Exit;
 use crate::paths;
 
 const EXPORT_MAX: Duration = Duration::from_mins(30);
+/// No command needs a layout for so long.
+const ABANDONED_AFTER: Duration = Duration::from_hours(3);
 
 /// The media type of a [`Manifest`]. Source: the OCI image specification.
 pub(super) const MANIFEST_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
@@ -117,33 +120,29 @@ struct Layout {
 impl Layout {
     /// Exports an image, without the layers that `known` returns for their uncompressed digests.
     async fn write(image: &str, known: fn(&str) -> Option<Blob>) -> Result<Self, CommandError> {
-        files::make_private_directory(&paths::exports()).or_exit(Exit::Internal)?;
-        let directory = TempDir::new_in(paths::exports()).or_exit(Exit::Internal)?;
+        let directory = temporary_directory()?;
         let path = Utf8PathBuf::try_from(directory.path().to_owned()).or_exit(Exit::Internal)?;
         files::make_directory(&path.join("blobs/sha256")).or_exit(Exit::Internal)?;
 
-        // buildah skips a layer if a file with its uncompressed digest exists.
+        // The image's author has written this list, so it may be false.
         let list = "{{range .OCIv1.RootFS.DiffIDs}}{{println .}}{{end}}";
-        let layers = buildah(&["inspect", "--type=image", "--format", list, image]).await?;
-        let layers: Vec<_> = layers.split_whitespace().map(|it| (it, known(it))).collect();
-        for (uncompressed, _) in layers.iter().filter(|(_, known)| known.is_some()) {
-            files::write(&blob_path(&path, uncompressed), "").or_exit(Exit::Internal)?;
+        let claimed = buildah(&["inspect", "--type=image", "--format", list, image]).await?;
+        let claimed: Vec<&str> =
+            claimed.split_whitespace().map(digest).collect::<Result<_, _>>()?;
+
+        // buildah skips a layer if a file with its uncompressed digest exists.
+        let skipped: BTreeMap<&str, Blob> =
+            claimed.iter().filter_map(|it| Some((*it, known(it)?))).collect();
+        for uncompressed in skipped.keys() {
+            files::write(&blob_path(&path, uncompressed)?, "").or_exit(Exit::Internal)?;
         }
+        let mut manifest = export(image, &path).await?;
 
-        let (to, digest) = (format!("oci:{path}"), path.join("digest"));
-        let options =
-            ["--format=oci", "--disable-compression=false", "--digestfile", digest.as_str()];
-        buildah(&[&["push"], &options[..], &[image, &to]].concat()).await?;
-        let digest = files::read_text(&digest).or_exit(Exit::Internal)?.unwrap_or_default();
-        let manifest = files::read(&blob_path(&path, digest.trim())).or_exit(Exit::Internal)?;
-        let mut manifest: Manifest =
-            serde_json::from_slice(&manifest.unwrap_or_default()).or_exit(Exit::Internal)?;
-
-        MANIFEST_TYPE.clone_into(&mut manifest.media_type);
-        for (layer, (uncompressed, known)) in manifest.layers.iter_mut().zip(layers) {
-            match known {
-                Some(known) => *layer = known,
-                None => remember(uncompressed, layer)?,
+        for (layer, claimed) in manifest.layers.iter_mut().zip(claimed) {
+            if let Some(known) = skipped.get(layer.digest.as_str()) {
+                layer.clone_from(known);
+            } else if unpacks_to(&blob_path(&path, &layer.digest)?, claimed).await? {
+                remember(claimed, layer)?;
             }
         }
         remember(image, &manifest)?;
@@ -151,12 +150,53 @@ impl Layout {
     }
 
     fn find(&self, blob: &Blob) -> Option<Utf8PathBuf> {
-        Some(blob_path(&self.path, &blob.digest)).filter(|path| path.is_file())
+        blob_path(&self.path, &blob.digest).ok().filter(|path| path.is_file())
     }
 }
 
-fn blob_path(layout: &Utf8Path, digest: &str) -> Utf8PathBuf {
-    layout.join("blobs").join(digest.replace(':', "/"))
+/// Creates a directory for a layout, and removes those that killed commands have left.
+fn temporary_directory() -> Result<TempDir, CommandError> {
+    let parent = paths::exports().join("layouts");
+    files::make_private_directory(&parent).or_exit(Exit::Internal)?;
+    for name in files::list(&parent).or_exit(Exit::Internal)? {
+        let path = parent.join(name);
+        let age = path.metadata().ok().and_then(|it| it.modified().ok()?.elapsed().ok());
+        if age.is_some_and(|age| age > ABANDONED_AFTER) {
+            files::remove_all(&path).or_exit(Exit::Internal)?;
+        }
+    }
+    TempDir::new_in(parent).or_exit(Exit::Internal)
+}
+
+/// Has buildah write an image to a layout, and returns its manifest.
+async fn export(image: &str, layout: &Utf8Path) -> Result<Manifest, CommandError> {
+    let (to, digest) = (format!("oci:{layout}"), layout.join("digest"));
+    let options = ["--format=oci", "--disable-compression=false", "--digestfile", digest.as_str()];
+    buildah(&[&["push"], &options[..], &[image, &to]].concat()).await?;
+
+    let digest = files::read_text(&digest).or_exit(Exit::Internal)?.unwrap_or_default();
+    let text = files::read(&blob_path(layout, digest.trim())?).or_exit(Exit::Internal)?;
+    let manifest = serde_json::from_slice(&text.unwrap_or_default()).or_exit(Exit::Internal)?;
+    Ok(Manifest { media_type: MANIFEST_TYPE.to_owned(), ..manifest })
+}
+
+/// Returns whether a compressed layer has this digest once it is uncompressed.
+async fn unpacks_to(layer: &Utf8Path, digest: &str) -> Result<bool, CommandError> {
+    let hash = Command::new("sh").args(["-c", r#"gzip -dc < "$0" | sha256sum"#, layer.as_str()]);
+    let hash = LocalHost::new("this machine").run_ok(&hash.deadline(EXPORT_MAX)).await;
+    Ok(format!("sha256:{:.64}", hash.or_exit(Exit::Internal)?.stdout_text()) == digest)
+}
+
+/// Fails unless the text is a digest, and so cannot lead to another file or address.
+pub(crate) fn digest(text: &str) -> Result<&str, CommandError> {
+    let is_hash = |hash: &str| hash.len() == 64 && hash.chars().all(|it| it.is_ascii_hexdigit());
+    let wrong = || CommandError::usage(format!("{:?} is not a digest", format!("{text:.80}")));
+    text.strip_prefix("sha256:").is_some_and(is_hash).then_some(text).ok_or_else(wrong)
+}
+
+/// Returns the path of a blob in an OCI image layout.
+pub(crate) fn blob_path(layout: &Utf8Path, blob: &str) -> Result<Utf8PathBuf, CommandError> {
+    Ok(layout.join("blobs").join(digest(blob)?.replace(':', "/")))
 }
 
 async fn buildah(arguments: &[&str]) -> Result<String, CommandError> {

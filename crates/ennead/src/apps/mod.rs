@@ -6,7 +6,7 @@ mod built_in;
 pub(crate) mod cluster;
 pub(crate) mod deploy;
 mod dockerfile;
-mod export;
+pub(crate) mod export;
 mod files;
 mod functions;
 pub(crate) mod image;

@@ -33,7 +33,11 @@ pub(crate) async fn push(
     let client = upload::client(session)?;
     // A separate tag for each version, because a registry may delete untagged images.
     let tag = clock::now().strftime("%Y%m%d-%H%M%S").to_string();
-    let mut export = tell_while(&format!("compressing {}", app.name), Export::of(image)).await?;
+    let export = tell_while(&format!("compressing {}", app.name), Export::of(image)).await;
+    let mut export = export.map_err(|error| CommandError {
+        message: format!("{}: cannot export its image: {}", app.name, error.message),
+        ..error
+    })?;
     loop {
         let push = Push { session, client: &client, app, export: &export, tag: &tag };
         let nodes = session.spec().fleet.running(registry::NAME).collect();

@@ -19,8 +19,12 @@ use crate::session::Session;
 
 /// Bytes of a blob in one request.
 const CHUNK: u64 = 16 << 20;
-/// Timeout for one request. It allows 0.5 Mbit/s for each of [`BLOBS_AT_ONCE`].
+/// Timeout for a request with a chunk, which may share a slow line with several others.
+const CHUNK_MAX: Duration = Duration::from_mins(30);
+/// Timeout for other requests. A registry reads a whole blob when its upload ends.
 const REQUEST_MAX: Duration = Duration::from_mins(5);
+/// Bytes of a registry's list of repositories: enough for a thousand.
+const CATALOG_MAX: usize = 100_000;
 const BLOBS_AT_ONCE: usize = 3;
 
 /// An application's repository in one registry.
@@ -62,11 +66,7 @@ impl Repository<'_> {
 
     /// Stores an image under a tag. Returns how many bytes of its blobs had to be sent.
     pub(super) async fn put(&self, export: &Export, tag: &str) -> Result<u64, CommandError> {
-        let catalog = send(self.request(Method::GET, "/v2/_catalog?n=1000")).await?;
-        let catalog: Catalog = catalog.json().await.or_exit(Exit::ApplyFailed)?;
-        let apps = catalog.repositories.into_iter().filter_map(|name| AppName::new(name).ok());
-        let others: Vec<AppName> = apps.filter(|app| app != self.app).collect();
-
+        let others = self.other_apps().await?;
         let blobs = stream::iter(export.manifest.blobs());
         let blobs = blobs.map(|blob| self.put_blob(export, blob, &others));
         let sent: Vec<u64> = blobs.buffer_unordered(BLOBS_AT_ONCE).try_collect().await?;
@@ -74,6 +74,20 @@ impl Repository<'_> {
         let put = self.request(Method::PUT, &format!("/v2/{}/manifests/{tag}", self.app));
         send(put.header(CONTENT_TYPE, MANIFEST_TYPE).body(export.manifest.text())).await?;
         Ok(sent.into_iter().sum())
+    }
+
+    async fn other_apps(&self) -> Result<Vec<AppName>, CommandError> {
+        let mut answer = send(self.request(Method::GET, "/v2/_catalog?n=1000")).await?;
+        let mut text = Vec::new();
+        while text.len() < CATALOG_MAX
+            && let Some(chunk) = answer.chunk().await.or_exit(Exit::ApplyFailed)?
+        {
+            text.extend(chunk);
+        }
+
+        let catalog: Catalog = serde_json::from_slice(&text).or_exit(Exit::ApplyFailed)?;
+        let apps = catalog.repositories.into_iter().filter_map(|name| AppName::new(name).ok());
+        Ok(apps.filter(|app| app != self.app).collect())
     }
 
     /// Sends a blob, unless the registry has it for any application. Returns the bytes sent.
@@ -103,7 +117,8 @@ impl Repository<'_> {
         for _ in 0..blob.size.div_ceil(CHUNK) {
             let mut chunk = Vec::new();
             (&mut file).take(CHUNK).read_to_end(&mut chunk).await.or_exit(Exit::Internal)?;
-            let answer = send(self.request(Method::PATCH, &upload).body(chunk)).await?;
+            let answer =
+                send(self.request(Method::PATCH, &upload).timeout(CHUNK_MAX).body(chunk)).await?;
             upload = location(&answer, &uploads)?;
         }
         send(self.request(Method::PUT, &upload).query(&[("digest", digest)])).await?;

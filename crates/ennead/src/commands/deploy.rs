@@ -7,6 +7,7 @@ use ennead_model::{App, AppName, Node};
 use ennead_spec::Spec;
 use ennead_spec::vault::Vault;
 use jiff::Timestamp;
+use tokio_util::sync::CancellationToken;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
@@ -51,12 +52,9 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let deployed = session.audited_with(&what, apps.len(), async |audit| {
         let stages = Stages { session: &session, audit, cancel: &cancel };
         let left = prune::describe(&cluster, &left).await?;
-        // Neither is dropped halfway if the other fails.
-        let (routes_differ, images) = tokio::join!(
-            Box::pin(stages.prepare(&cluster, &kept, &left)),
-            Box::pin(registries::push_each(&session, &apps, &images)),
-        );
-        let (routes_differ, images) = (routes_differ?, images?);
+        let preparing = Box::pin(stages.prepare(&cluster, &kept, &left));
+        let pushing = Box::pin(registries::push_each(&session, &apps, &images));
+        let (routes_differ, images) = prepare_and_push(preparing, pushing, &cancel).await?;
         let supabase = supabase::ensure(&session).await?;
         // The project's migrations need the services' schemas, and the other applications need the migrations.
         let built = apps.iter().copied().zip(images.iter().map(String::as_str));
@@ -90,6 +88,24 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
     Ok(Exit::Done)
+}
+
+/// Does both at once. Ctrl-C or a failed preparation ends the push, but the steps that change nodes
+/// are never dropped halfway.
+async fn prepare_and_push(
+    preparing: impl Future<Output = Result<bool, CommandError>>,
+    pushing: impl Future<Output = Result<Vec<String>, CommandError>>,
+    cancel: &CancellationToken,
+) -> Result<(bool, Vec<String>), CommandError> {
+    let stop = cancel.child_token();
+    let preparing = async { preparing.await.inspect_err(|_| stop.cancel()) };
+    let (prepared, pushed) = tokio::join!(preparing, stop.run_until_cancelled(pushing));
+
+    let stopped = || {
+        CommandError::failed("stopped before all images were pushed")
+            .hint("run the same command again to continue")
+    };
+    Ok((prepared?, pushed.ok_or_else(stopped)??))
 }
 
 fn tell_kept(kept: &[String]) {

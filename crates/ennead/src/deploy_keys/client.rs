@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 
 use super::{REQUEST, Request, TOKEN, Token, VARIABLE, decode, encode};
-use crate::apps::{find, image, origin};
+use crate::apps::{export, find, image, origin};
 use crate::cli::apps::DeployArgs;
 use crate::cli::logs::LogsArgs;
 use crate::cli::{self, Global};
@@ -162,8 +162,7 @@ impl Client {
             let Some(blobs) = blobs else { continue };
             let put = async {
                 for blob in blobs.into_iter().map(Some).chain([None]) {
-                    let file = blob.as_ref().unwrap_or(&manifest).replace(':', "/");
-                    let path = folder.join("blobs").join(file);
+                    let path = export::blob_path(folder, blob.as_ref().unwrap_or(&manifest))?;
                     self.send(&Request::Put { app: app.clone(), registry, blob }, &path).await?;
                 }
                 Ok::<(), CommandError>(())

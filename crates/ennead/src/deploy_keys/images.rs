@@ -9,6 +9,7 @@ use ennead_host::{Command, Host as _, LocalHost, clock};
 use ennead_model::AppName;
 use futures::future::join_all;
 
+use crate::apps::export::digest;
 use crate::error::CommandError;
 
 /// Sends its input to a registry: as the blob with a digest, or else as the manifest with a tag.
@@ -25,13 +26,6 @@ fn curl() -> Command {
     Command::new("curl")
         .args(["--silent", "--show-error", "--connect-timeout", "5", "--cacert", CA_PATH])
         .args(["--cert", PUSHER.cert_path().as_str(), "--key", PUSHER.key_path().as_str()])
-}
-
-/// Fails unless the text is a digest, and so cannot lead to another address.
-pub(super) fn digest(text: &str) -> Result<&str, CommandError> {
-    let is_hash = |hash: &str| hash.len() == 64 && hash.chars().all(|it| it.is_ascii_hexdigit());
-    let wrong = || CommandError::usage(format!("{text:.80?} is not a digest"));
-    text.strip_prefix("sha256:").is_some_and(is_hash).then_some(text).ok_or_else(wrong)
 }
 
 /// Returns for each registry the blobs that it lacks; `None` if it does not answer.

@@ -5,6 +5,7 @@ use jiff::SignedDuration;
 
 use super::uses::Use;
 use super::*;
+use crate::apps::export;
 use crate::testing::spec;
 
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
@@ -59,9 +60,9 @@ fn shell_commands_and_names_that_could_leave_their_place_are_no_requests() {
 #[test]
 fn only_a_digest_reaches_the_address_of_a_blob() {
     let hash = "0a".repeat(32);
-    assert!(images::digest(&format!("sha256:{hash}")).is_ok());
+    assert!(export::digest(&format!("sha256:{hash}")).is_ok());
     for text in [format!("sha256:{hash}0"), format!("sha256:../{hash:.61}"), hash] {
-        assert!(images::digest(&text).is_err(), "{text}");
+        assert!(export::digest(&text).is_err(), "{text}");
     }
 }
 

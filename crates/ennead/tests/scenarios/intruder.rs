@@ -99,6 +99,7 @@ pub(super) fn checks() -> Checks {
     });
     checks.run("the page of logs needs its key, and only reads", expect_guarded_logs);
     checks.run("no link leads a build out of the project", privileges::link_out_of_the_project);
+    checks.run("an image's list of layers leads nowhere", privileges::lie_about_layers);
     checks.run("a Dockerfile reaches nothing on this machine", doors::build_a_hostile_dockerfile);
     checks
 }

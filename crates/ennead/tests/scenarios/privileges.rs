@@ -97,3 +97,33 @@ pub(super) fn link_out_of_the_project(lab: &TestLab) {
         std::fs::remove_file(project.join(link)).unwrap();
     }
 }
+
+/// An image's configuration lists the digests of its layers, and buildah takes any text there.
+pub(super) fn lie_about_layers(lab: &TestLab) {
+    let (spec, victim) = (lab.place.spec(), lab.place.path().join("victim"));
+    let image = format!("localhost/liar-{}:1", lab.place.lab());
+    let table = format!("[apps.liar]\nimage = \"{image}\"\nreplicas = 0\n");
+    let deploy = |claim: &str| {
+        let mut make =
+            lab.place.program("python3", &["-c", include_str!("liar.py"), &image, claim]);
+        assert!(make.status().unwrap().success());
+        lab.place.put("ennead.toml", &format!("{spec}{table}"));
+        let deployed = lab.place.ennead(&["deploy", "liar"]);
+        lab.place.put("ennead.toml", &spec);
+        lab.place.program("buildah", &["rmi", &image]).output().unwrap();
+        deployed
+    };
+
+    deploy(victim.to_str().unwrap()).expect_code(2).expect_error("is not a digest");
+    assert!(!victim.with_extension("json").exists());
+
+    // Otherwise, the next honest image with that layer would get the liar's.
+    let foreign = "1".repeat(64);
+    deploy(&format!("sha256:{foreign}")).expect_code(0);
+    lab.place.ennead(&["kubectl", "delete", "deployment", "liar"]).expect_code(0);
+    let notes = std::fs::read_dir(lab.place.path().join(".cache/ennead/exports")).unwrap();
+    let notes: Vec<String> =
+        notes.map(|it| it.unwrap().file_name().into_string().unwrap()).collect();
+    assert!(notes.iter().any(|note| note.starts_with("sha256-")), "{notes:?}");
+    assert!(notes.iter().all(|note| !note.contains(&foreign)), "{notes:?}");
+}
