@@ -55,7 +55,7 @@ const SUITE_MINUTES: u64 = 40;
 #[command(name = "./test")]
 pub(crate) struct Options {
     names: Vec<String>,
-    #[arg(long, conflicts_with = "names")]
+    #[arg(long, conflicts_with_all = ["names", "list", "check", "keep"])]
     all: bool,
     #[arg(long, exclusive = true)]
     status: bool,
@@ -80,14 +80,14 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
             Record::read()?.print(&[&[USUAL], &names[..]].concat(), &Sources::read()?),
         ));
     }
+    let is_one_platform = named.windows(2).all(|pair| pair[0].shares_platform_with(pair[1]));
+    anyhow::ensure!(is_one_platform || !options.keep, "--keep takes scenarios of one platform");
     if options.list {
         return scenario::list_checks(&named).map(|()| ExitCode::SUCCESS);
     }
 
     // Two platforms do not fit on a small machine.
-    if options.check.is_none() {
-        scenario::remove_kept_platforms()?;
-    }
+    scenario::remove_kept_platforms(if options.check.is_some() { &named } else { &[] })?;
     if options.down {
         return Ok(ExitCode::SUCCESS);
     }

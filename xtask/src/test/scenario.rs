@@ -117,9 +117,10 @@ pub(super) fn list_checks(scenarios: &[&Scenario]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Removes the platforms that `--keep` has left running.
-pub(super) fn remove_kept_platforms() -> anyhow::Result<()> {
-    for platform in all().iter().filter_map(|it| it.platform) {
+/// Removes the platforms that `--keep` has left running, except those of some scenarios.
+pub(super) fn remove_kept_platforms(except: &[&Scenario]) -> anyhow::Result<()> {
+    let is_unneeded = |kept: &&Scenario| except.iter().all(|it| !it.shares_platform_with(kept));
+    for platform in all().iter().filter(is_unneeded).filter_map(|it| it.platform) {
         let link = format!("target/test/kept-{platform}");
         let Ok(directory) = std::fs::read_link(&link) else { continue };
         // A reboot may have removed it.

@@ -9,6 +9,8 @@ use crate::support::Answer;
 pub(super) struct Checks {
     pub(super) platform: Platform,
     pub(super) list: Vec<Check>,
+    /// Runs after the last check, whatever has passed.
+    pub(super) finally: Box<dyn Fn(&TestLab)>,
     /// The last check that all later ones need.
     required: Option<&'static str>,
 }
@@ -29,7 +31,7 @@ pub(super) struct Needed(&'static str);
 
 impl Checks {
     pub(super) fn on(platform: Platform) -> Self {
-        Self { platform, list: Vec::new(), required: None }
+        Self { platform, list: Vec::new(), finally: Box::new(|_| ()), required: None }
     }
 
     /// Adds a check that all later ones need.

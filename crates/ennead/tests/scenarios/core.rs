@@ -57,6 +57,7 @@ pub(super) fn checks() -> Checks {
     );
     checks.after(&deployed, "a restore brings a dropped table back", restore);
     checks.run("`down` deletes everything", |lab| {
+        lab.forget_checks();
         lab.place.ennead(&["down", "--yes", "core"]).expect_code(0);
         assert_eq!(lab.place.servers(), []);
         let again = lab.place.ennead(&["down"]).expect_code(0);

@@ -6,10 +6,10 @@ use super::lab::{Platform, TestLab, wait_until};
 use crate::support::{command_output, preset};
 use std::collections::BTreeSet;
 
-/// Each replica answers with the name of its pod.
+/// Each replica answers with the name of its pod. Without the trap, draining would wait a minute.
 const DOCKERFILE: &str = r#"FROM scratch
 COPY busybox /busybox
-CMD ["/busybox", "sh", "-c", "/busybox hostname > /index.html; exec /busybox httpd -f"]
+CMD ["/busybox", "sh", "-c", "trap exit TERM; /busybox hostname > /index.html; /busybox httpd -f & wait"]
 "#;
 const APPS: &str = r#"
 [apps.api]
@@ -34,7 +34,9 @@ pub(super) fn begin() -> Checks {
     // Three control planes, so that a drill can lose one.
     let platform = preset("compact").replace("add = [\"kubernetes\"]\n", "");
     let platform = platform.replace(r#""guard", "valkey"]"#, r#""guard", "valkey", "kubernetes"]"#);
-    let spec = [&platform, APPS, VISITS].concat();
+    // With the pooler, a far worker cannot take over the users of `app-node-loss`: see limits.md.
+    let visits = VISITS.replace("pooling = \"transaction\"", "replicas = 4");
+    let spec = [&platform, APPS, &visits].concat();
 
     let mut checks = Checks::on(Platform::with_options("far", &spec, &["--distance", "real"]));
     checks.require("the platform comes up", TestLab::expect_up);

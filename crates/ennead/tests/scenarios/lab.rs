@@ -20,6 +20,9 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The file beside the spec with the public addresses, as the last `up` printed them.
 const ENTRANCE: &str = "entrance";
 
+/// The file beside the spec with the names of the checks that have passed on the platform.
+pub(super) const PASSED: &str = "passed-checks";
+
 /// What a scenario runs on. Scenarios whose platforms have the same name can share one.
 pub(super) struct Platform {
     pub(super) name: &'static str,
@@ -57,7 +60,14 @@ impl TestLab {
     /// Starts a lab, which has no servers yet.
     pub(super) fn start(platform: &Platform) -> Self {
         require_a_machine_for_servers();
-        Self::at(Place::with_lab(platform.name, &platform.spec, platform.options))
+        let lab = Self::at(Place::with_lab(platform.name, &platform.spec, platform.options));
+        lab.forget_checks();
+        lab
+    }
+
+    /// Makes a later run on this lab begin with the first check, because the platform is gone.
+    pub(super) fn forget_checks(&self) {
+        self.place.put(PASSED, "");
     }
 
     /// Takes over the lab that [`TestLab::keep`] has left running; `None` if there is none.
@@ -87,12 +97,12 @@ impl TestLab {
         summary
     }
 
-    /// Runs `ennead drill ARGUMENTS`, which must pass, and prints its figures.
+    /// Runs `ennead drill ARGUMENTS`, which must pass, and prints its steps and figures.
     #[track_caller]
     pub(super) fn drill(&self, arguments: &str) -> Answer {
         let arguments: Vec<&str> = ["drill"].into_iter().chain(arguments.split(' ')).collect();
         let answer = self.place.ennead(&arguments).expect_code(0);
-        print!("{}", answer.out);
+        print!("{}{}", answer.err, answer.out);
         answer
     }
 

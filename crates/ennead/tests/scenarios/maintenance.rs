@@ -68,13 +68,18 @@ pub(super) fn maintain(lab: &TestLab, nodes: &[&str]) -> Vec<Vec<Visit>> {
 
     std::thread::scope(|scope| {
         let visitors = [(); 3].map(|()| scope.spawn(browse));
-        let commands =
-            nodes.iter().flat_map(|it| [vec!["maintenance", it], vec!["maintenance", it, "--end"]]);
-        let answers: Vec<_> = commands.map(|command| lab.place.ennead(&command)).collect();
+        let maintain = |node: &&str| {
+            let begun = lab.place.ennead(&["maintenance", node]);
+            let meanwhile = visit(&addresses);
+            (begun, meanwhile, lab.place.ennead(&["maintenance", node, "--end"]))
+        };
+        let results: Vec<_> = nodes.iter().map(maintain).collect();
         is_over.store(true, Ordering::Relaxed);
 
-        for answer in answers {
-            answer.expect_code(0);
+        for (begun, meanwhile, ended) in results {
+            begun.expect_code(0);
+            assert!(meanwhile.is_served(), "the address has no new holder: {meanwhile:?}");
+            ended.expect_code(0);
         }
         visitors.map(|visitor| visitor.join().unwrap()).into()
     })

@@ -30,12 +30,19 @@ pub(super) fn checks() -> Checks {
             (0..20).for_each(|_| drop(visit_at(&lab.address(), 10)));
             build(&lab.place);
             let dockerfile = lab.place.get("visits/Dockerfile");
-            for edition in ["first", "second"] {
+            let deploy = |edition: &str| {
                 lab.place.put("visits/Dockerfile", &format!("{dockerfile}ENV EDITION={edition}\n"));
                 lab.place.ennead(&["deploy", "visits"]).expect_code(0);
-            }
+            };
+
+            // The switchover cuts this version's sessions.
+            lab.place.edit_spec("pooling =", "# pooling =");
+            deploy("first");
             lab.place.ennead(&["database", "switchover"]).expect_code(0);
             (0..5).for_each(|_| drop(visit_at(&lab.address(), 10)));
+
+            lab.place.edit_spec("# pooling =", "pooling =");
+            deploy("second");
         });
         assert_eq!(fired, BTreeSet::new());
     });

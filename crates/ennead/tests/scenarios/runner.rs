@@ -6,10 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
 use super::checks::{Check, Checks};
-use super::lab::TestLab;
-
-/// The file beside the spec with the names of the checks that have passed on the platform.
-const PASSED: &str = "passed-checks";
+use super::lab::{PASSED, TestLab};
 
 /// The result of a check, for those that depend on it.
 #[derive(Clone)]
@@ -33,11 +30,8 @@ pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) 
     }
 
     let platform = &scenarios[0].1.platform;
-    let mut lab = only.and_then(|_| TestLab::resume(platform)).unwrap_or_else(|| {
-        let lab = TestLab::start(platform);
-        lab.place.put(PASSED, "");
-        lab
-    });
+    let resumed = only.and_then(|_| TestLab::resume(platform));
+    let mut lab = resumed.unwrap_or_else(|| TestLab::start(platform));
     let passed_before = lab.place.get(PASSED);
     let has_passed = |name: &str| passed_before.lines().any(|line| line == name);
     if !passed_before.is_empty() {
@@ -66,6 +60,7 @@ pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) 
         outcomes.insert(check.name, outcome);
     }
 
+    scenarios.iter().for_each(|(_, checks)| (checks.finally)(&lab));
     if keep {
         lab.keep(platform);
     } else {

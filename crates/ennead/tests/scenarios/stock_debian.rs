@@ -35,7 +35,10 @@ pub(super) fn checks() -> Checks {
     checks.run("the kernel has its settings, and Patroni its watchdog", expect_kernel_settings);
     checks.run("a power cut loses no commit", cut_the_power);
     checks.run("nothing has drifted after the power cut", expect_no_drift);
-    checks.run("the machines stop", move |_| drop(cloud.take()));
+    checks.finally = Box::new(move |lab| {
+        drop(cloud.take());
+        lab.forget_checks();
+    });
     checks
 }
 
