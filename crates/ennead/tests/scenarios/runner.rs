@@ -60,7 +60,9 @@ pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) 
         outcomes.insert(check.name, outcome);
     }
 
-    scenarios.iter().for_each(|(_, checks)| (checks.finally)(&lab));
+    for (_, checks) in scenarios {
+        (checks.finally)(&lab);
+    }
     if keep {
         lab.keep(platform);
     } else {
