@@ -8,9 +8,22 @@ use super::recover::wait_for_a_backup;
 use crate::support::command_output;
 
 const VAULT: &str = "ennead.secrets.age";
+/// A job that is nearly always running, and always fails.
+const JOB: &str = r#"
+[apps.job]
+source = "pages"
+schedule = "* * * * *"
+command = "/bin/busybox sleep 20; exit 1"
+memory_mib = 16
+"#;
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
+    // Now, so that the other checks run while its alert is pending.
+    let job = checks.run("a job is deployed", |lab| {
+        lab.place.put("ennead.toml", &(lab.place.spec() + JOB));
+        lab.place.ennead(&["deploy", "job"]).expect_code(0);
+    });
     checks.run("looking changes no file", |lab| {
         let (spec, before) = (lab.place.spec(), vault(lab));
         lab.place.edit_spec("[nodes.rest]", "[nodes.other]");
@@ -42,7 +55,7 @@ pub(super) fn checks() -> Checks {
         assert!(!lab.on_ok("rest", "cat /etc/valkey/users.acl").contains(old.trim()));
         lab.place.ennead(&["redis-cli", "--", "PING"]).expect_code(0);
     });
-    checks.run("a job that always fails raises an alert", |lab| {
+    checks.after(&job, "a job that always fails raises an alert", |lab| {
         wait_until("the alert fires", || {
             lab.place.ennead(&["alerts"]).out.contains("scheduled run of job failed")
         });

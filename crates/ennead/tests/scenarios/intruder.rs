@@ -21,22 +21,13 @@ USER 1000
 CMD ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
 "#;
 
-/// A job that is nearly always running, and always fails. `changes` waits for its alert.
-const JOB: &str = r#"
-[apps.job]
-source = "pages"
-schedule = "* * * * *"
-command = "/bin/busybox sleep 20; exit 1"
-memory_mib = 16
-"#;
-
 /// Small enough to be reached.
 const LIMITS: &str =
     "[components.postgres]\nconnections_max = 50\n[components.valkey]\nmemory_mib = 64\n";
 
 /// Returns the first checks of `intruder` and `changes`.
 pub(super) fn begin() -> Checks {
-    let spec = [include_str!("intruder.toml"), JOB, LIMITS].concat();
+    let spec = [include_str!("intruder.toml"), LIMITS].concat();
     let mut checks = Checks::on(Platform::new("siege", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("applications are deployed", deploy_pages);
