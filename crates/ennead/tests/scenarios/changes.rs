@@ -56,6 +56,11 @@ pub(super) fn checks() -> Checks {
         lab.place.ennead(&["redis-cli", "--", "PING"]).expect_code(0);
     });
     checks.after(&job, "a job that always fails raises an alert", |lab| {
+        // Its first failure takes minutes to show, and the alert three more.
+        let tls = "--cacert /etc/ennead/ca.pem --cert prometheus.pem --key prometheus.key";
+        let ask =
+            format!("cd /etc/prometheus/tls; curl -sf {tls} https://10.1.0.21:9090/api/v1/alerts");
+        wait_until("the alert is pending", || lab.on("rest", &ask).out.contains("AppRunFailed"));
         wait_until("the alert fires", || {
             lab.place.ennead(&["alerts"]).out.contains("scheduled run of job failed")
         });
