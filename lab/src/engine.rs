@@ -16,6 +16,7 @@ use tokio_util::task::TaskTracker;
 use crate::api::{self, Method, Reply, Request};
 use crate::engine_faults::AppliedFaults;
 use crate::fault::Faults;
+use crate::late_zones::LateZones;
 use crate::pace::Pace;
 use crate::state::metrics::{SAMPLE_INTERVAL, Sample};
 use crate::state::{Code, Effect, Ending, Job, Moment, Refusal, Rules, State};
@@ -57,6 +58,7 @@ pub struct Engine {
     requested_faults: Mutex<Faults>,
     pub(crate) applied_faults: AppliedFaults,
     pub(crate) world: Arc<dyn World>,
+    late_zones: LateZones,
     store: Option<Store>,
     rules: Rules,
     pace: Pace,
@@ -84,6 +86,7 @@ impl Engine {
             requested_faults: Mutex::default(),
             applied_faults: AppliedFaults::default(),
             world,
+            late_zones: LateZones::default(),
             store,
             rules: options.rules,
             pace: options.pace,
@@ -270,7 +273,7 @@ impl Engine {
         }
         let mut ending = Ending::Done;
         for effect in &job.effects {
-            match self.call(effect).await {
+            match self.call(job, effect).await {
                 Ok(None) => {}
                 Ok(Some(seen)) => ending = seen,
                 Err(error) => {
@@ -282,8 +285,13 @@ impl Engine {
         ending
     }
 
+    /// Returns how late the name server gets a job's change. Jobs without an action only restore.
+    fn dns_delay(&self, job: &Job) -> Duration {
+        job.action.map_or(Duration::ZERO, |_| self.pace.dns_delay() + self.faults().dns_delay())
+    }
+
     /// Makes a call to the world. Returns the job's result if the call determines it.
-    async fn call(&self, effect: &Effect) -> Result<Option<Ending>, WorldError> {
+    async fn call(&self, job: &Job, effect: &Effect) -> Result<Option<Ending>, WorldError> {
         let world = &self.world;
         match effect {
             Effect::CreateNetwork(seed) => world.create_network(seed).await?,
@@ -304,8 +312,16 @@ impl Engine {
                 world.set_aliases(*server, *network, aliases).await?;
             }
             Effect::SetRoutes(network, routes) => world.set_routes(*network, routes).await?,
-            Effect::PublishZone(zone) => world.publish_zone(zone).await?,
-            Effect::WithdrawZone(name) => world.withdraw_zone(name).await?,
+            Effect::PublishZone(zone) => {
+                let (world, zone) = (Arc::clone(world), zone.clone());
+                let publish = async move { world.publish_zone(&zone).await };
+                self.late_zones.change(self.dns_delay(job), publish).await?;
+            }
+            Effect::WithdrawZone(name) => {
+                let (world, name) = (Arc::clone(world), name.clone());
+                let withdraw = async move { world.withdraw_zone(&name).await };
+                self.late_zones.change(self.dns_delay(job), withdraw).await?;
+            }
             Effect::Rebuild(seed) => world.rebuild(seed).await?,
             Effect::Resize(server, size) => world.resize(*server, *size).await?,
             Effect::SetPassword(server, password) => world.set_password(*server, password).await?,

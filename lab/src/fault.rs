@@ -53,6 +53,12 @@ pub enum Fault {
         #[arg(long)]
         ms: u64,
     },
+    /// Let the name server get each change of a zone only after its action has ended
+    SlowDns {
+        /// Delay in milliseconds
+        #[arg(long)]
+        ms: u64,
+    },
     /// Do not answer requests from servers
     Unreachable,
     /// Make a server type unavailable in a location
@@ -218,6 +224,15 @@ impl Faults {
         Duration::from_millis(all.sum())
     }
 
+    /// Returns the additional time that a change of a zone takes to reach the name server.
+    pub fn dns_delay(&self) -> Duration {
+        let all = self.orders.iter().map(|order| match order.fault {
+            Fault::SlowDns { ms } => ms,
+            _ => 0,
+        });
+        Duration::from_millis(all.sum())
+    }
+
     /// Returns whether servers cannot reach the API.
     pub fn hides_api(&self) -> bool {
         self.orders.iter().any(|order| order.fault == Fault::Unreachable)
@@ -238,7 +253,10 @@ impl Faults {
         self.orders.retain(|order| match &order.fault {
             Fault::LoseResponse { on } | Fault::Refuse { on, .. } => on.times > 0,
             Fault::FailAction { times, .. } => *times > 0,
-            Fault::HoldActions { .. } | Fault::SoldOut { .. } | Fault::Unreachable => true,
+            Fault::SlowDns { .. }
+            | Fault::HoldActions { .. }
+            | Fault::SoldOut { .. }
+            | Fault::Unreachable => true,
         });
     }
 }

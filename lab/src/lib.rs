@@ -19,6 +19,7 @@ pub mod fault;
 mod http;
 pub mod image;
 pub mod in_memory;
+mod late_zones;
 pub mod lifecycle;
 pub mod mirror;
 pub mod names;

@@ -50,6 +50,12 @@ const TIMES: &[Row] = &[
 ];
 
 impl Pace {
+    /// Returns how long a change of a zone takes to reach the name server, after its action has
+    /// ended. An estimate: the cloud's DNS module for Caddy tells its users to wait 30 s.
+    pub fn dns_delay(self) -> Duration {
+        Duration::from_secs(if self == Self::Fast { 0 } else { 20 })
+    }
+
     /// Returns how long an action takes. Its id determines the time between minimum and maximum. So actions do not all
     /// end together, but runs are repeatable.
     pub fn time(self, command: &str, action: u64) -> Duration {

@@ -226,13 +226,13 @@ pub enum CloudAction {
         ttl_s: u32,
     },
     /// If a server holds a floating IP, no resolver leads users there any more: the address is removed from a name, and
-    /// the TTL has passed. The last address of a name stays.
+    /// resolvers have forgotten it. The last address of a name stays.
     WithdrawAddress {
         address: NamedAddress,
         /// The server's name.
         server: String,
-        /// The name's TTL in seconds.
-        ttl_s: u32,
+        /// Seconds until the name servers have the change, and the name's TTL has passed after that.
+        wait_s: u32,
     },
     /// A name points to a floating IP again, once a server holds it.
     AnnounceAddress {
@@ -357,8 +357,8 @@ impl CloudAction {
             Self::SetRecordsTtl { zone, name, ttl_s } => {
                 format!("set the TTL of {name} in zone {zone} to {ttl_s} s")
             }
-            Self::WithdrawAddress { address, server, ttl_s } => format!(
-                "if {server} holds {}, take it out of DNS and wait {ttl_s} s",
+            Self::WithdrawAddress { address, server, wait_s } => format!(
+                "if {server} holds {}, take it out of DNS and wait {wait_s} s",
                 address.floating_ip
             ),
             Self::AnnounceAddress { address, .. } => {

@@ -18,6 +18,9 @@ pub const TTL_S_MIN: u32 = 60;
 pub const TTL_S_MAX: u32 = 86_400;
 /// The longest TTL that planned work waits out before it moves an address, in seconds.
 pub const TTL_S_AWAITED_MAX: u32 = 600;
+/// Seconds that a change may take to reach a zone's name servers after its action has ended.
+/// Not measured. Source: the cloud's DNS module for Caddy tells its users to wait this long.
+pub const DNS_DELAY_S: u32 = 30;
 /// Sizes of volumes in GB. Source: the cloud's documentation of `POST /volumes`.
 pub const VOLUME_GB: std::ops::RangeInclusive<u32> = 10..=10_240;
 /// Maximum number of volumes of a server. Source: the cloud's documentation of servers.

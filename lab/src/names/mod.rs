@@ -9,7 +9,7 @@ mod server;
 mod zone;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use hickory_proto::rr::Name;
@@ -17,7 +17,8 @@ use hickory_proto::rr::Name;
 pub use server::Sockets;
 use zone::ServedZone;
 
-use crate::world::ZoneSeed;
+use crate::state::zone::{NAMESERVERS, TTL_DEFAULT};
+use crate::world::{RecordSet, ZoneSeed};
 
 /// Zones by their lower-case names.
 type Zones = BTreeMap<Name, ServedZone>;
@@ -39,6 +40,25 @@ impl NameServer {
         let mut zones = self.zones.write().unwrap_or_else(PoisonError::into_inner);
         zones.insert(zone.apex.clone(), zone);
         Ok(())
+    }
+
+    /// Makes the names of the cloud's name servers lead to this address, for clients that ask them.
+    ///
+    /// # Errors
+    /// If it is not an IPv4 address.
+    pub fn stand_in_for_the_cloud(&self, address: IpAddr) -> Result<(), String> {
+        let set = |kind: &str, value: String| RecordSet {
+            name: "@".to_owned(),
+            kind: kind.to_owned(),
+            ttl: TTL_DEFAULT,
+            values: vec![value],
+        };
+
+        NAMESERVERS.iter().try_for_each(|name| {
+            let soa = format!("{name} dns.hetzner.com. 1 86400 10800 3600000 3600");
+            let records = vec![set("SOA", soa), set("A", address.to_string())];
+            self.publish(&ZoneSeed { name: name.trim_end_matches('.').to_owned(), records })
+        })
     }
 
     /// Stops publishing a zone; no-op if it is not published.

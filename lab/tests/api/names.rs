@@ -4,6 +4,8 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
+use ennead_host::clock::wait_until;
+use ennead_lab::fault::Fault;
 use ennead_lab::names::{NameServer, Sockets};
 use ennead_lab::world::{RecordSet, ZoneSeed};
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
@@ -250,4 +252,35 @@ async fn other_names_go_to_the_resolvers_as_long_as_it_has_any() {
     lab.names.withdraw("example.com");
     lab.names.forward_to(Vec::new());
     assert_eq!(code(), ResponseCode::Refused);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_changes_arrive_after_their_actions_and_in_order() {
+    let lab = lab().await;
+    make_zone(&lab, "example.com", json!({})).await;
+    let served = serve(lab.lab.world.names().clone());
+    let add = async |name: &str| {
+        let body = json!({ "records": [{ "value": "203.0.113.9" }] });
+        act(&lab, &format!("/zones/example.com/rrsets/{name}/A/actions/add_records"), body).await;
+    };
+    let has =
+        |name: &str| !served.ask(&format!("{name}.example.com."), RecordType::A).answers.is_empty();
+
+    lab.lab.engine().faults().add(Fault::SlowDns { ms: 3000 });
+    add("slow").await;
+    lab.lab.engine().faults().clear();
+    add("fast").await;
+    assert!(!has("slow") && !has("fast"));
+
+    let both = || async { if has("slow") && has("fast") { Ok(()) } else { Err(String::new()) } };
+    wait_until(DEADLINE, Duration::from_millis(50), both).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_names_of_the_clouds_name_servers_lead_to_the_lab() {
+    let served = serve(NameServer::default());
+    served.names.stand_in_for_the_cloud([198, 18, 0, 2].into()).unwrap();
+    for name in crate::zones::NAMESERVERS {
+        assert_eq!(answers(&served.ask(name, RecordType::A)), [format!("{name} 198.18.0.2")]);
+    }
 }

@@ -11,7 +11,7 @@ use ennead_model::cloud::NamedAddress;
 use super::apply::{Cause, Scope};
 use super::observe_zones::ADDRESS;
 
-/// Time for a change to reach the zone's name servers, and for the last requests to end. An estimate.
+/// Time for the last requests to end. An estimate.
 const MARGIN: Duration = Duration::from_secs(5);
 
 /// Pause between two checks of a floating IP's holder.
@@ -23,7 +23,7 @@ impl Scope<'_> {
         &self,
         address: &NamedAddress,
         server: &str,
-        ttl_s: u32,
+        wait_s: u32,
     ) -> Result<bool, Cause> {
         let floating_ip = self.floating_ip(&address.floating_ip).await?;
         if floating_ip.server != Some(self.server_id(server).await?) {
@@ -41,7 +41,7 @@ impl Scope<'_> {
                 .await?;
         }
         // Nobody can ask resolvers what they have cached. An interrupted run may have removed it only just now.
-        pause_for(Duration::from_secs(ttl_s.into()) + MARGIN).await;
+        pause_for(Duration::from_secs(wait_s.into()) + MARGIN).await;
         Ok(!own.is_empty())
     }
 

@@ -13,11 +13,21 @@ use instant_acme::{
 use thiserror::Error;
 
 use super::config::Acme;
+use super::name_servers;
 use super::records::zone_of;
 
 /// Timeout for the authority to check the challenges, and again to issue the certificate.
 const AUTHORITY_MAX: Duration = Duration::from_mins(2);
 const POLL_EVERY: Duration = Duration::from_millis(500);
+
+/// How the platform proves that a name is its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Proof {
+    /// Every load balancer answers the authority's request.
+    Http,
+    /// A record in the name's zone, which must be in the cloud project.
+    Dns,
+}
 
 /// Why a certificate could not be ordered.
 #[derive(Debug, Error)]
@@ -53,17 +63,17 @@ pub(super) async fn account(
     Ok((account, Some(credentials)))
 }
 
-/// Orders a certificate for a name. Uses a DNS challenge if the name is in one of the zones, otherwise an HTTP
-/// challenge, which every load balancer can answer. Returns the chain and the key, as PEM.
+/// Orders a certificate for a name. Returns the chain and the key, as PEM.
 pub(super) async fn order(
     account: &Account,
     client: &Client,
     zones: &[Zone],
     name: &str,
+    proof: Proof,
 ) -> Result<String, AcmeError> {
     let identifiers = [Identifier::Dns(name.to_owned())];
     let mut order = account.new_order(&NewOrder::new(&identifiers)).await?;
-    if zone_of(zones, name).is_some() {
+    if proof == Proof::Dns {
         let records = challenges(&mut order).await?;
         let proved = prove_by_dns(&mut order, client, zones, &records).await;
         for (name, values) in &records {
@@ -109,6 +119,13 @@ async fn prove_by_dns(
     for (name, values) in records {
         change(client, zones, name, Change::Add, values).await?;
     }
+
+    for (name, values) in records {
+        if let Some((zone, _)) = zone_of(zones, name) {
+            name_servers::wait_for_texts(zone, name, values).await;
+        }
+    }
+
     prove(order, ChallengeType::Dns01).await
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ennead_hcloud::types::Zone;
 use ennead_host::clock::{Stopwatch, now, pause_for};
 use ennead_host::files;
 use ennead_model::wildcard_domain;
@@ -17,9 +18,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
 
+use super::acme::Proof;
 use super::config::{Acme, Config};
 use super::records::zone_of;
-use super::{acme, challenge, cloud::client};
+use super::{acme, challenge, cloud::dns_client, name_servers};
 use crate::guard::etcd::{Etcd, Keys, Kv, Part, Txn};
 use crate::guard::haproxy::ask;
 use crate::problem::chain;
@@ -37,8 +39,8 @@ const THUMBPRINT_DELAY: Duration = Duration::from_secs(15);
 const ORDER_AGAIN: Duration = Duration::from_mins(15);
 /// Pause after a failure before the certificate was requested from the authority.
 const RETRY_AFTER: Duration = Duration::from_mins(1);
-/// Timeout for an order: the authority may take two minutes twice.
-const ORDER_MAX: Duration = Duration::from_mins(5);
+/// Timeout for an order: two minutes each for the cloud and DNS, and four for the authority.
+const ORDER_MAX: Duration = Duration::from_mins(9);
 /// A certificate is renewed when this fraction of its lifetime is left.
 const RENEW_AT: f64 = 1.0 / 3.0;
 
@@ -58,11 +60,13 @@ struct Failure {
     /// The pause before the next order.
     pause: Duration,
     why: String,
+    /// The proof that was tried, if it got that far.
+    proof: Option<Proof>,
 }
 
 impl Failure {
     fn new(pause: Duration, why: String) -> Self {
-        Self { since: Stopwatch::start(), pause, why }
+        Self { since: Stopwatch::start(), pause, why, proof: None }
     }
 }
 
@@ -142,26 +146,51 @@ impl Certificates {
 
     async fn order(&self, config: &Config, acme: &Acme, name: &str) -> Result<Stored, Failure> {
         let early_failure = |why| Failure::new(RETRY_AFTER, why);
-        let client = client(config).map_err(early_failure)?;
+        let client = dns_client(config).map_err(early_failure)?;
         let zones = client.zones("").await.map_err(|error| early_failure(chain(&error)))?;
         let account = self.account(acme).await.map_err(|why| Failure::new(ORDER_AGAIN, why))?;
-        if zone_of(&zones, name).is_none() {
-            if wildcard_domain(name).is_some() {
-                return Err(early_failure(
-                    "a wildcard needs its DNS zone in the cloud project".to_owned(),
-                ));
-            }
-            let thumbprint = account.key_thumbprint();
-            self.publish(acme, thumbprint).await.map_err(early_failure)?;
-            challenge::require_here(name, thumbprint).await.map_err(early_failure)?;
-        }
-        tracing::info!(name, directory = acme.directory, "ordering a certificate");
-        let pem = acme::order(&account, &client, &zones, name).await;
-        let pem = pem.map_err(|error| Failure::new(ORDER_AGAIN, chain(&error)))?;
+
+        let zone = zone_of(&zones, name).map(|(zone, _)| zone);
+        let proof = self.choose_proof(acme, &account, zone, name).await.map_err(early_failure)?;
+
+        tracing::info!(name, ?proof, directory = acme.directory, "ordering a certificate");
+        let pem = acme::order(&account, &client, &zones, name, proof).await.map_err(|error| {
+            Failure { proof: Some(proof), ..Failure::new(ORDER_AGAIN, chain(&error)) }
+        })?;
+
         let stored = Stored { directory: acme.directory.clone(), pem };
         let written = self.write(&format!("{CERTIFICATE_KEYS}{name}"), &stored).await;
         written.map_err(|why| Failure::new(ORDER_AGAIN, why))?;
         Ok(stored)
+    }
+
+    /// Chooses HTTP wherever it can serve, because it does not wait for name servers.
+    async fn choose_proof(
+        &self,
+        acme: &Acme,
+        account: &Account,
+        zone: Option<&Zone>,
+        name: &str,
+    ) -> Result<Proof, String> {
+        if wildcard_domain(name).is_some() {
+            let no_zone = || "a wildcard needs its DNS zone in the cloud project".to_owned();
+            return zone.map(|_| Proof::Dns).ok_or_else(no_zone);
+        }
+
+        let thumbprint = account.key_thumbprint();
+        self.publish(acme, thumbprint).await?;
+        let Some(zone) = zone else {
+            return challenge::require_here(name, thumbprint).await.map(|()| Proof::Http);
+        };
+
+        // The proofs take turns, because this node cannot see all that stops the authority: a
+        // firewall in front of the entry, or a zone that is not delegated.
+        let may_use_http = match self.failures.get(name).and_then(|failure| failure.proof) {
+            Some(failed) => failed == Proof::Dns,
+            None => !name_servers::lack_address(zone, name).await,
+        };
+        let is_here = may_use_http && challenge::require_here(name, thumbprint).await.is_ok();
+        Ok(if is_here { Proof::Http } else { Proof::Dns })
     }
 
     /// Opens the platform's account with the authority, or creates one.

@@ -1,4 +1,4 @@
-//! HTTP challenges (RFC 8555, HTTP-01), for names whose DNS zone is not in the cloud project.
+//! HTTP challenges (RFC 8555, HTTP-01).
 //!
 //! The authority may query any load balancer in any site, and expects `TOKEN.THUMBPRINT`. The thumbprint belongs to the
 //! platform's account. It is public, so HAProxy knows it and can answer every challenge itself.

@@ -12,6 +12,9 @@ use crate::problem::chain;
 /// Timeout for a request to another load balancer, which has to wait for the cloud's action.
 const PROXY_MAX: Duration = Duration::from_secs(30);
 
+/// Timeout for the cloud's action that changes a DNS record. Source: the ACME client lego.
+const RECORD_ACTION_MAX: Duration = Duration::from_mins(1);
+
 /// This node's access to the cloud.
 pub(super) enum Cloud {
     /// This node has a token.
@@ -36,7 +39,7 @@ pub(super) struct Held {
 impl Cloud {
     pub(super) fn new(config: &Config) -> Result<Self, String> {
         if config.proxies.is_empty() {
-            return Ok(Self::Direct(client(config)?));
+            return Ok(Self::Direct(client(config, PROXY_MAX)?));
         }
         let http = super::tls_files(&config.etcd)?.http(PROXY_MAX)?;
         Ok(Self::Proxied { http, proxies: config.proxies.clone() })
@@ -87,13 +90,18 @@ impl Cloud {
     }
 }
 
+/// Returns a client for changes of DNS records.
+pub(super) fn dns_client(config: &Config) -> Result<Client, String> {
+    client(config, RECORD_ACTION_MAX)
+}
+
 /// Returns a client for the cloud with short timeouts.
-pub(super) fn client(config: &Config) -> Result<Client, String> {
+fn client(config: &Config, action_max: Duration) -> Result<Client, String> {
     let policy = RetryPolicy {
         connect_max: Duration::from_secs(1),
         answer_max: Duration::from_secs(3),
         total_max: Duration::from_secs(10),
-        action_max: Duration::from_secs(30),
+        action_max,
         pause_min: Duration::from_millis(100),
         pause_max: Duration::from_secs(1),
         is_urgent: true,

@@ -7,6 +7,7 @@
 //! cloud.rs        moves floating IPs, with a token or through proxy.rs     each load balancer
 //! certificate.rs  the leader orders certificates with acme.rs, all nodes load them
 //! challenge.rs    all answer the authority's HTTP challenges
+//! name_servers.rs waits until the record of a DNS challenge is public
 //! status.rs       reports which of these tasks fail                        each load balancer
 //! ```
 
@@ -17,6 +18,7 @@ mod challenge;
 mod cloud;
 mod config;
 mod leader;
+mod name_servers;
 mod proxy;
 mod records;
 mod sites;

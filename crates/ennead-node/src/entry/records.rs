@@ -50,7 +50,7 @@ impl Records {
             self.left -= 1;
             return Ok(());
         }
-        let client = super::cloud::client(config)?;
+        let client = super::cloud::dns_client(config)?;
         for record in &config.records {
             self.correct(&client, record).await.map_err(|error| crate::problem::chain(&error))?;
         }

@@ -5,6 +5,7 @@
 
 use ennead_components::haproxy;
 use ennead_model::cloud::NamedAddress;
+use ennead_model::entry::DNS_DELAY_S;
 use ennead_model::{CloudAction, Entry, EntryName, Gate, Node, NodeName, StepAction};
 
 use super::objects::floating_ip_name;
@@ -15,9 +16,10 @@ impl Steps<'_> {
     pub(super) fn withdraw_addresses(&mut self, node: &Node) {
         for (entry, address, ttl_s) in self.addresses(node) {
             let server = node.name.to_string();
-            let action = CloudAction::WithdrawAddress { address, server, ttl_s };
+            let wait_s = DNS_DELAY_S + ttl_s;
+            let action = CloudAction::WithdrawAddress { address, server, wait_s };
             let what = format!("withdraw-address/{entry}");
-            self.push(node, &what, StepAction::Cloud { action }, ttl_s + SHORT_S);
+            self.push(node, &what, StepAction::Cloud { action }, wait_s + SHORT_S);
         }
     }
 

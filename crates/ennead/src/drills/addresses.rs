@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ennead_host::clock::pause_for;
 use ennead_model::EntryDns;
+use ennead_model::entry::DNS_DELAY_S;
 use tokio::sync::watch;
 
 use crate::error::CommandError;
@@ -24,14 +25,15 @@ impl Addresses {
         all.get(turn.checked_rem(all.len())?).copied()
     }
 
-    /// Follows a name like a resolver, which keeps each answer for the whole TTL. Returns only if the cloud fails.
+    /// Follows a name like a resolver that asks a late name server, and keeps each answer for the
+    /// whole TTL. Returns only if the cloud fails.
     pub(crate) async fn follow(&self, session: &Session, dns: &EntryDns) -> CommandError {
         loop {
             match resolve(session, dns).await {
                 Ok(addresses) => self.0.send_replace(addresses),
                 Err(error) => return error,
             };
-            pause_for(Duration::from_secs(dns.ttl_s.into())).await;
+            pause_for(Duration::from_secs((DNS_DELAY_S + dns.ttl_s).into())).await;
         }
     }
 }

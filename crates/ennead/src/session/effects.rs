@@ -142,11 +142,11 @@ impl Effects for RealEffects<'_> {
     async fn cloud(&self, action: &CloudAction) -> Result<bool, EffectError> {
         let platform = &self.session.spec.platform;
         let mut action = action.clone();
-        if let CloudAction::WithdrawAddress { ttl_s, .. } = &mut action
+        if let CloudAction::WithdrawAddress { wait_s, .. } = &mut action
             && self.session.is_lab()
             && environment::read(NO_RESOLVERS).is_some()
         {
-            *ttl_s = 0;
+            *wait_s = 0;
         }
 
         let outcome = apply_cloud(self.client, platform, &action, self.resolver.as_ref()).await;

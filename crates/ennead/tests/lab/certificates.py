@@ -5,12 +5,18 @@ import json, os, socket, ssl, struct, subprocess, sys, threading, time, urllib.r
 from visitors import BALANCER, Application, Server, begin, write_files
 
 HERE, ELSEWHERE = "127.0.0.1", "127.0.0.2"
-ADDRESSES = {"shop.example.com": [HERE], "moved.example.com": [HERE, ELSEWHERE]}
+ADDRESSES = {"shop.example.com": [HERE], "moved.example.com": [HERE, ELSEWHERE], "example.org": [HERE]}
+ADDRESSES |= {"www.example.org": [HERE], "proxied.example.org": [ELSEWHERE], "new.example.org": [HERE]}
+# The zone's name servers, and how many seconds each lags. The authority asks the slowest.
+NAME_SERVERS = {"127.0.1.1": 0, "127.0.1.2": 6, "127.0.1.3": 3}
+SLOWEST = max(NAME_SERVERS, key=NAME_SERVERS.get)
+ADDRESSES |= {f"ns{address[-1]}.example.net": [address] for address in NAME_SERVERS}
+# For each name, its texts and when they were set.
 TEXTS = {}
 ZONE = {
     "id": 7, "name": "example.org", "mode": "primary", "status": "ok", "ttl": 60, "record_count": 1, "labels": {},
     "protection": {"delete": False}, "registrar": "other", "created": "2026-01-01T00:00:00Z",
-    "authoritative_nameservers": {"assigned": [], "delegated": [], "delegation_last_check": None, "delegation_status": "valid"},
+    "authoritative_nameservers": {"assigned": [f"ns{address[-1]}.example.net." for address in NAME_SERVERS]},
 }
 ACTION = {
     "id": 1, "command": "change", "status": "success", "progress": 100, "started": "2026-01-01T00:00:00Z",
@@ -32,7 +38,8 @@ lease_s = 10
 [acme]
 directory = "https://127.0.0.1:14000/dir"
 contact = "ops@example.com"
-names = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com"]
+names = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com",
+    "proxied.example.org", "new.example.org"]
 folder = "/etc/haproxy/certificates"
 socket = "/run/haproxy/admin.sock"
 """
@@ -48,9 +55,9 @@ printf 'subjectAltName=IP:127.0.0.1\\nbasicConstraints=CA:false\\nextendedKeyUsa
 openssl x509 -req -in leaf.csr -CA ca.pem -CAkey ca.key -days 30 -extfile leaf.ext -out leaf.pem"""
 
 
-def serve_names():
+def serve_names(address, lag):
     server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    server.bind(("127.0.0.1", 53))
+    server.bind((address, 53))
     while True:
         query, client = server.recvfrom(600)
         at, labels = 12, []
@@ -58,8 +65,10 @@ def serve_names():
             labels.append(query[at + 1 : at + 1 + length].decode().lower())
             at += length + 1
         kind, name = struct.unpack("!H", query[at + 1 : at + 3])[0], ".".join(labels)
-        texts = [bytes([len(text)]) + text.encode() for text in TEXTS.get(name, [])]
-        found = {1: [socket.inet_aton(it) for it in ADDRESSES.get(name, [])], 16: texts}.get(kind, [])
+        values, since = TEXTS.get(name, ([], 0))
+        texts = [bytes([len(text)]) + text.encode() for text in values if time.monotonic() >= since + lag]
+        addresses = [] if (name, address) == ("new.example.org", SLOWEST) else ADDRESSES.get(name, [])
+        found = {1: [socket.inet_aton(it) for it in addresses], 16: texts}.get(kind, [])
         answers = b"".join(b"\xc0\x0c" + struct.pack("!HHIH", kind, 1, 1, len(data)) + data for data in found)
         server.sendto(query[:2] + struct.pack("!HHHHH", 0x8580, 1, len(found), 0, 0) + query[12 : at + 5] + answers, client)
 
@@ -71,7 +80,8 @@ class Cloud(Application):
     def do_POST(self):
         records = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["records"]
         name = self.path.split("/")[5] + ".example.org"
-        TEXTS[name] = [it["value"].strip('"') for it in records] if self.path.endswith("add_records") else []
+        values = [it["value"].strip('"') for it in records] if self.path.endswith("add_records") else []
+        TEXTS[name] = values, time.monotonic()
         self.answer({"action": ACTION})
 
 
@@ -91,7 +101,7 @@ def served_names(name):
 
 
 def wait_until(what, holds):
-    deadline = time.monotonic() + 200
+    deadline = time.monotonic() + 300
     while not holds():
         if time.monotonic() > deadline:
             sys.exit(f"{what}: {status()}\n{open('/srv/log').read()[-5000:]}")
@@ -112,16 +122,21 @@ for path, text in {"resolv.conf": "nameserver 127.0.0.1\n", "nsswitch.conf": "ho
     open(f"/etc/{path}", "w").write(text)
 os.makedirs("/run/ennead", exist_ok=True)
 log = begin()
-threading.Thread(target=serve_names, daemon=True).start()
+for name_server in {HERE: 0, **NAME_SERVERS}.items():
+    threading.Thread(target=serve_names, args=name_server, daemon=True).start()
 for address, application in [(("127.0.0.1", 8000), Cloud), ((ELSEWHERE, 80), Application)]:
     threading.Thread(target=Server(address, application).serve_forever, daemon=True).start()
 etcd = "etcd --data-dir /srv/etcd --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379 --cert-file /srv/leaf.pem --key-file /srv/leaf.key --trusted-ca-file /srv/ca.pem --client-cert-auth --log-level error"
 # By default, pebble rejects one good nonce in twenty at random. Three in a row delay an order by 15 minutes.
 environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "SSL_CERT_FILE": "/srv/ca.pem"}
-for program in [etcd, "pebble -config /srv/pebble.json -dnsserver 127.0.0.1:53", "ennead node entry --config /srv/entry.toml"]:
+for program in [etcd, f"pebble -config /srv/pebble.json -dnsserver {SLOWEST}:53", "ennead node entry --config /srv/entry.toml"]:
     subprocess.Popen(program.split(), env=environment, stdout=open("/srv/log", "a"), stderr=subprocess.STDOUT)
-issued = {"shop.example.com", "www.example.org", "*.example.org", "example.org"}
-wait_until("one name by HTTP, the others by DNS", lambda: status()["life_left"].keys() == issued)
+by_dns = {"*.example.org", "proxied.example.org", "new.example.org"}
+issued = {"shop.example.com", "www.example.org", "example.org", *by_dns}
+refused = lambda: {name: why for name, why in status()["failed_orders"].items() if name in issued}
+wait_until("the names get certificates", lambda: status()["life_left"].keys() == issued or refused())
+assert not refused(), refused()
+assert TEXTS.keys() == {"_acme-challenge." + name.removeprefix("*.") for name in by_dns}, TEXTS
 for name, certificate in [("ann.example.org", "*.example.org"), ("www.example.org", "www.example.org"), ("example.org", "example.org")]:
     assert served_names(name) == [certificate], (name, served_names(name))
 wait_until("a wildcard without its zone is reported", lambda: "needs its DNS zone" in status()["failed_orders"].get("*.example.com", ""))

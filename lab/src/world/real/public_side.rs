@@ -30,6 +30,8 @@ pub(super) async fn serve_names(
     names: &NameServer,
 ) -> Result<impl Future<Output = std::io::Result<()>> + use<>, Cause> {
     let address = place.name_server();
+    names.stand_in_for_the_cloud(address.ip()).map_err(Cause)?;
+
     let bind = move || {
         let sockets = Sockets::bind(address);
         sockets.map_err(|error| Cause(format!("listen on {address}: {error}")))

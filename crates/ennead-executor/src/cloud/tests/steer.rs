@@ -15,7 +15,7 @@ fn address(floating_ip: &str) -> NamedAddress {
 
 fn withdraw(floating_ip: &str, server: &str) -> CloudAction {
     let (address, server) = (address(floating_ip), server.to_owned());
-    CloudAction::WithdrawAddress { address, server, ttl_s: 0 }
+    CloudAction::WithdrawAddress { address, server, wait_s: 0 }
 }
 
 /// The servers `a` and `b` hold the floating IPs `of-a` and `of-b`, and one name points to both.
