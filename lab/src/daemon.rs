@@ -65,6 +65,9 @@ pub struct LabConfig {
     /// Whether new servers have separate disks with the size of their type.
     #[serde(default)]
     pub own_disks: bool,
+    /// Whether every key opens every bucket.
+    #[serde(default)]
+    pub one_project: bool,
 }
 
 impl LabConfig {
@@ -194,7 +197,7 @@ impl Lab {
                     LabPlace { lab: self.name.clone(), state: self.folder.clone(), image, public };
                 let world =
                     RealWorld::open(place.clone()).await.map_err(|error| Cause::of(&error))?;
-                s3 = Some(ObjectStorage::open(&place));
+                s3 = Some(ObjectStorage::open(&place, config.one_project));
                 let wired = world.set_distances(&config.distance).await;
                 wired.map_err(|error| Cause::of(&error))?;
                 let open = world.set_egress(config.egress).await;

@@ -24,7 +24,7 @@ pub(crate) struct Options {
 }
 
 /// Packages that every command needs to connect to servers. Those for the lab and deployments are only recommended.
-const DEPENDS: &str = "openssh-client, procps";
+const DEPENDS: &str = "curl, openssh-client, procps";
 
 /// Builds everything and writes the packages, their checksums and a software bill of materials.
 pub(crate) fn run_release(options: &Options) -> anyhow::Result<()> {

@@ -9,6 +9,7 @@
 mod support;
 
 mod lab {
+    mod buckets;
     mod builds;
     mod faults;
     mod image;

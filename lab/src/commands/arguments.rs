@@ -61,6 +61,10 @@ pub struct ServeArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", conflicts_with = "remember_only")]
     pub own_disks: Option<bool>,
+    /// Keep all buckets in one project, so that every key opens all of them
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
+          default_missing_value = "true", conflicts_with = "remember_only")]
+    pub one_project: Option<bool>,
     /// Quotas to enforce
     #[arg(long, value_enum)]
     pub limits: Option<LimitsPreset>,
@@ -89,6 +93,7 @@ impl ServeArgs {
         config.pace = self.pace.unwrap_or(config.pace);
         config.egress = self.egress.unwrap_or(config.egress);
         config.own_disks = self.own_disks.unwrap_or(config.own_disks);
+        config.one_project = self.one_project.unwrap_or(config.one_project);
         for distance in self.distance.iter().flat_map(|value| &value.0) {
             let unknown = distance.between.iter().find(|name| catalogue::location(name).is_none());
             if let Some(name) = unknown {

@@ -36,13 +36,17 @@ pub struct Settings {
     pub keys: Vec<Key>,
 }
 
-/// An access key, and the bucket that it is for. The bucket is created if it does not exist.
+/// An access key and a bucket, which is created if it does not exist. As at Hetzner, the key opens
+/// every bucket of its project.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Key {
     pub bucket: String,
     pub key: String,
     pub secret: String,
+    /// Any name. Keys without one share a project.
+    #[serde(default)]
+    pub project: String,
 }
 
 /// Shows no secrets.
@@ -67,6 +71,8 @@ pub struct ObjectStorage {
     /// The network namespaces of the lab's internet, and of the server.
     internet: String,
     namespace: String,
+    /// Whether all keys and buckets are in one project, whichever they name.
+    is_one_project: bool,
     clients: Clients,
     running: Mutex<Running>,
 }
@@ -79,12 +85,13 @@ struct Running {
 
 impl ObjectStorage {
     /// Returns the storage of a lab. If it had settings before, it starts again in the background.
-    pub fn open(place: &LabPlace) -> Arc<Self> {
+    pub fn open(place: &LabPlace, is_one_project: bool) -> Arc<Self> {
         let storage = Arc::new(Self {
             address: services_of(place.public),
             folder: place.state.join("s3"),
             internet: place.names().internet(),
             namespace: place.names().objects(),
+            is_one_project,
             clients: Clients::default(),
             running: Mutex::default(),
         });
@@ -120,15 +127,21 @@ impl ObjectStorage {
     async fn start(&self, running: &mut Running, settings: &Settings) -> Result<(), Cause> {
         let _client = self.clients.enter();
         files::make_private_directory(&self.folder)?;
+
+        let mut keys = settings.keys.clone();
+        if self.is_one_project {
+            for key in &mut keys {
+                key.project.clear();
+            }
+        }
+
         let mut server = running.server.take();
-        if let Some(former) = server.take_if(|server| !server.runs_with(&settings.keys)) {
+        if let Some(former) = server.take_if(|server| !server.runs_with(&keys)) {
             former.stop().await?;
         }
         let server = match server {
             Some(server) => server,
-            None => {
-                Server::start(&self.folder, &self.namespace, &settings.keys, &self.clients).await?
-            }
+            None => Server::start(&self.folder, &self.namespace, &keys, &self.clients).await?,
         };
         running.server.insert(server).create_buckets().await?;
         let config = tls::config(settings)?;

@@ -122,11 +122,14 @@ pub(super) async fn connect(name: &str, port: u16) -> Result<TcpStream, Cause> {
 
 /// Returns the server's configuration of keys.
 fn identities(keys: &[Key]) -> Value {
-    let identity = |Key { bucket, key, secret }: &Key| {
-        let actions = ["Admin", "Read", "Write", "List", "Tagging"];
+    let identity = |Key { key, secret, project, .. }: &Key| {
+        let opened = keys.iter().filter(|other| other.project == *project);
+        let actions = opened.flat_map(|Key { bucket, .. }| {
+            ["Admin", "Read", "Write", "List", "Tagging"].map(|action| format!("{action}:{bucket}"))
+        });
         json!({
             "name": key, "credentials": [{ "accessKey": key, "secretKey": secret }],
-            "actions": actions.map(|action| format!("{action}:{bucket}")),
+            "actions": actions.collect::<Vec<_>>(),
         })
     };
     json!({ "identities": keys.iter().map(identity).collect::<Vec<_>>() })

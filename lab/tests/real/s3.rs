@@ -21,9 +21,14 @@ async fn settings(lab: &TestLab, secret: &str) -> Settings {
         .args(["-addext", &format!("subjectAltName=IP:{ADDRESS}")])
         .args(["-out", certificate.as_str(), "-keyout", key.as_str()]);
     LocalHost::new("test").run_ok(&create).await.unwrap();
-    let key_of = |name: &str| Key { bucket: name.into(), key: name.into(), secret: secret.into() };
+    let key_of = |name: &str, project: &str| Key {
+        bucket: name.into(),
+        key: name.into(),
+        secret: secret.into(),
+        project: project.into(),
+    };
     let read = |path| files::read_text(path).unwrap().unwrap();
-    let keys = vec![key_of("files"), key_of("backups")];
+    let keys = vec![key_of("files", ""), key_of("photos", ""), key_of("backups", "other")];
     Settings { certificate: read(&certificate), private_key: read(&key), keys }
 }
 
@@ -48,19 +53,20 @@ async fn is_stopped(lab: &TestLab) -> Result<(), String> {
 }
 
 #[tokio::test]
-async fn only_its_current_key_opens_a_bucket() {
+async fn only_current_keys_of_its_project_open_a_bucket() {
     let find = "for it in weed micromamba mamba conda; do command -v $it && exit; done";
     let found = LocalHost::new("test").run_ok(&Command::new("sh").args(["-c", find])).await;
     assert!(found.is_ok(), "NOT RUN: buckets need SeaweedFS or micromamba");
     TestLab::run_without_servers("s3", 242, async |lab| {
         let _world = lab.open().await;
-        let storage = ObjectStorage::open(&lab.place);
+        let storage = ObjectStorage::open(&lab.place, false);
         let without_keys = Settings { keys: Vec::new(), ..settings(&lab, "").await };
         assert!(storage.serve(&without_keys).await.is_err());
 
         storage.serve(&settings(&lab, "first").await).await.unwrap();
         let put = ["--request", "PUT", "--data", "hello"];
         assert_eq!(send(&lab, "files:first", "files/note", &put).await, " 200");
+        assert_eq!(send(&lab, "photos:first", "files/note", &[]).await, "hello 200");
         for user in ["", "files:wrong", "backups:first"] {
             let response = send(&lab, user, "files/note", &[]).await;
             assert!(response.ends_with(" 403"), "{user}: {response}");

@@ -58,7 +58,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings
 }
 
-/// Checks that the bucket exists, and that no application can delete the backups in it.
+/// Checks that the bucket exists, and that no application has it or its key. Only the provider
+/// knows what else a key opens: `up` and `deploy` try that.
 fn check_bucket(context: &Context<'_>) -> Option<Finding> {
     let (fleet, place) = (context.fleet, "components.backup.bucket");
     let name = context.options.backup.bucket.as_ref()?;
@@ -72,6 +73,6 @@ fn check_bucket(context: &Context<'_>) -> Option<Finding> {
     };
     let app = fleet.apps.values().find(|app| fleet.bucket_of(app).is_some_and(opens_it))?;
     let message = format!("the application {} could delete the backups", app.name);
-    let hint = "give backups a bucket and a key of their own";
+    let hint = "give backups a bucket and a key in another project: at Hetzner, a key opens every bucket of its project";
     Some(Finding::error("backup-bucket-shared", place, message).hint(hint))
 }

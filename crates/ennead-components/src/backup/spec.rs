@@ -22,7 +22,7 @@ pub struct Options {
 
 impl Options {
     /// Returns the bucket for backups.
-    pub(super) fn bucket_in<'a>(&self, fleet: &'a Fleet) -> Option<&'a Bucket> {
+    pub fn bucket_in<'a>(&self, fleet: &'a Fleet) -> Option<&'a Bucket> {
         fleet.buckets.get(self.bucket.as_ref()?)
     }
 }

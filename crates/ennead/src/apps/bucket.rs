@@ -33,17 +33,11 @@ pub(crate) async fn try_all(
 }
 
 async fn try_one(host: &dyn Host, bucket: &Bucket, secret: &str) -> Result<(), CommandError> {
-    let Bucket { name, endpoint, key, region, .. } = bucket;
+    let Bucket { name, endpoint, .. } = bucket;
     // Also the object's content.
     let object = format!("ennead-check-{:.16}", sha256_hex(clock::now().to_string()));
-    let mut curl = Command::new("curl")
-        .args(["--disable", "--silent", "--show-error", "--config", "-"])
-        .args(["--max-time", &REQUEST_MAX_S.to_string(), "--max-filesize", "65536"])
-        .args(["--aws-sigv4", &format!("aws:amz:{region}:s3"), "--write-out", "\n%{http_code}"])
-        .arg(format!("{endpoint}/{}/{object}", bucket.bucket))
-        .stdin(format!("user = \"{key}:{secret}\"\n"))
-        .user("nobody")
-        .deadline(Duration::from_secs(2 * REQUEST_MAX_S));
+    let url = format!("{endpoint}/{}/{object}", bucket.bucket);
+    let mut curl = signed(&url, &bucket.region, &bucket.key, secret).user("nobody");
     if bucket.is_in_lab {
         curl = curl.args(["--cacert", CA_PATH]);
     }
@@ -77,8 +71,19 @@ async fn try_one(host: &dyn Host, bucket: &Bucket, secret: &str) -> Result<(), C
     Ok(())
 }
 
+/// Returns a command that requests a URL with a key, and prints the body, then the status.
+pub(super) fn signed(url: &str, region: &str, key: &str, secret: &str) -> Command {
+    Command::new("curl")
+        .args(["--disable", "--silent", "--show-error", "--config", "-"])
+        .args(["--max-time", &REQUEST_MAX_S.to_string(), "--max-filesize", "65536"])
+        .args(["--aws-sigv4", &format!("aws:amz:{region}:s3"), "--write-out", "\n%{http_code}"])
+        .arg(url)
+        .stdin(format!("user = \"{key}:{secret}\"\n"))
+        .deadline(Duration::from_secs(2 * REQUEST_MAX_S))
+}
+
 /// Returns the code in an error of S3, such as `NoSuchBucket`; empty if there is none.
-fn error_code(body: &str) -> &str {
+pub(super) fn error_code(body: &str) -> &str {
     let rest = body.split_once("<Code>").unwrap_or_default().1;
     rest.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default()
 }

@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 
 /// A connection to the Kubernetes API.
 pub(crate) struct Cluster {
-    pub(super) host: Arc<dyn Host>,
+    pub(crate) host: Arc<dyn Host>,
     pub(crate) server: Node,
     pub(super) timing: Timing,
 }

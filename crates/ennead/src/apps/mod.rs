@@ -14,6 +14,7 @@ pub(crate) mod listing;
 mod migration;
 pub(crate) mod objects;
 pub(crate) mod one_off;
+pub(crate) mod open_backups;
 pub(crate) mod origin;
 pub(crate) mod prune;
 pub(crate) mod registries;

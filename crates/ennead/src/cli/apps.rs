@@ -16,6 +16,9 @@ pub(crate) struct DeployArgs {
     /// Remove applications that still run but are no longer in the spec
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Do not test whether the applications' keys open the bucket with the backups
+    #[arg(long)]
+    pub(crate) allow_open_backups: bool,
     /// Only build the images on this machine, for a later deploy. Needs no running platform
     #[arg(long, conflicts_with = "prune")]
     pub(crate) build_only: bool,

@@ -257,6 +257,9 @@ pub(crate) struct UpArgs {
     /// Allow secrets or a spec that are older than those on the platform
     #[arg(long)]
     pub(crate) allow_older: bool,
+    /// Do not test whether the applications' keys open the bucket with the backups
+    #[arg(long)]
+    pub(crate) allow_open_backups: bool,
     /// Wait for another running `up` or `down` instead of failing
     #[arg(long)]
     pub(crate) wait: bool,

@@ -12,7 +12,9 @@ use tokio_util::sync::CancellationToken;
 use crate::apps::cluster::Cluster;
 use crate::apps::objects::Kind;
 use crate::apps::routes::{self, Stages};
-use crate::apps::{bucket, build_secrets, deploy, find, image, listing, prune, registries};
+use crate::apps::{
+    bucket, build_secrets, deploy, find, image, listing, open_backups, prune, registries,
+};
 use crate::cli::Global;
 use crate::cli::apps::DeployArgs;
 use crate::deploy_keys::Grant;
@@ -39,6 +41,9 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let _lock = session.lock("deploy", true).await?;
     let cluster = Cluster::open(&session).await?;
     bucket::try_all(&session, &cluster, &apps).await?;
+    if !args.allow_open_backups {
+        open_backups::refuse(&session, cluster.host.as_ref(), Some("nobody"), &apps).await?;
+    }
     let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
     let unknown = listing::unknown(session.spec(), &running);
     let (left, kept) = if args.prune { (unknown, Vec::new()) } else { (Vec::new(), unknown) };

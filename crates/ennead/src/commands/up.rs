@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
+use ennead_host::LocalHost;
 use ennead_host::clock::{Stopwatch, patiently, wait_sparingly};
 use ennead_model::{Catalogue, Inventory, NodeName, Plan};
 use ennead_planner::cost::{PriceList, bill, buys, cents};
@@ -13,7 +14,7 @@ use ennead_planner::plan::{
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::apps::routes;
+use crate::apps::{open_backups, routes};
 use crate::cli::{Global, UpArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -65,6 +66,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         let whole = session.decide(&inventory, &args.allow_destroy, whole_plan);
         return show(&whole, args.json);
     }
+    refuse_open_backups(&session, &args).await?;
     let mut lock = Some(session.lock("up", args.wait).await?);
     let mut seen = look(&session, &args).await?;
     if let Some(permitted) = ask_to_destroy(&seen.plan, args.json) {
@@ -125,6 +127,17 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     drop(lock);
     tell_left(&session, &inventory);
     Ok(finish(summary, &session, &inventory, watch, args.json))
+}
+
+/// Fails if an application's key opens the backups. Asks from here, because nodes may be missing.
+async fn refuse_open_backups(session: &Session, args: &UpArgs) -> Result<(), CommandError> {
+    // A replacement has deleted its server already, and must not stop halfway.
+    if args.allow_open_backups || args.is_replacement {
+        return Ok(());
+    }
+
+    let apps: Vec<_> = session.spec().fleet.apps.values().collect();
+    open_backups::refuse(session, &LocalHost::new("this machine"), None, &apps).await
 }
 
 /// Asks the operator to confirm each deletion in the plan, if the terminal is interactive and nothing else blocks the

@@ -43,7 +43,9 @@ pub(super) async fn serve_in_lab(
     let key = |bucket: &Bucket| {
         // A bucket that nothing uses has no secret.
         let secret = vault.resolve(&Ref::new(RefKind::Secret, bucket.secret_name())).ok()?;
-        Some(Key { bucket: bucket.bucket.clone(), key: bucket.key.clone(), secret })
+        let has_backups = spec.options.backup.bucket.as_ref() == Some(&bucket.name);
+        let project = if has_backups { "backups" } else { "applications" }.to_owned();
+        Some(Key { bucket: bucket.bucket.clone(), key: bucket.key.clone(), secret, project })
     };
     let keys: Vec<Key> = spec.fleet.buckets.values().filter_map(key).collect();
     if keys.is_empty() {

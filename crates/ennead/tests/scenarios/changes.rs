@@ -43,6 +43,7 @@ pub(super) fn checks() -> Checks {
         copied.expect_code(2).expect_error("belong to the platform siege");
     });
     checks.run("a retired password stays retired", retire_a_password);
+    checks.run("a key that opens the backups is not deployed", open_the_backups);
     checks.run("a full cache names the application", fill_the_cache);
     checks.run("an application is renamed without an error", rename);
     checks.run("the cache's own password changes with the authority", |lab| {
@@ -95,6 +96,20 @@ fn retire_a_password(lab: &TestLab) {
     lab.place.ennead(&["restore", "--to", time.trim(), "--yes", "siege"]).expect_code(0);
     wait_until("the current password works", || opens(&url()));
     assert!(!opens(&leaked), "the restore has brought a retired password back");
+}
+
+fn open_the_backups(lab: &TestLab) {
+    let spec = lab.place.spec();
+    let buckets = "[components.backup]\nbucket = \"backup\"\n[buckets.backup]\n[buckets.files]\n";
+    let with_key = spec.replace("[apps.moved]\n", "[apps.moved]\nbucket = \"files\"\n");
+    lab.place.put("ennead.toml", &(with_key + buckets));
+    lab.place.ennead(&["lab", "up", "--one-project"]).expect_code(0);
+
+    let refused = lab.place.ennead(&["deploy", "moved"]);
+
+    lab.place.put("ennead.toml", &spec);
+    lab.place.ennead(&["lab", "up", "--one-project=false"]).expect_code(0);
+    refused.expect_error("moved could delete the backups").expect_hint("another project");
 }
 
 fn fill_the_cache(lab: &TestLab) {
