@@ -2,6 +2,7 @@
 
 mod check;
 mod k3s;
+mod name_servers;
 mod network;
 mod plan;
 mod room;

@@ -7,6 +7,7 @@ use camino::Utf8PathBuf;
 use ennead_model::fleet::Prefix;
 use ennead_model::{Condition, Node, NodeAction, OnChange};
 
+use super::name_servers;
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
 use super::{NAME, k3s};
 use crate::action::{
@@ -228,6 +229,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         prepare: vec![install_apparmor(), register_again(node)],
         priorities: priorities(),
         units,
+        finish: vec![name_servers::catch_up()],
         ports: vec![
             tcp(KUBELET_PORT, peers(&[kubernetes::NAME, "prometheus"]), "kubelet").accepts(&[
                 "kube-apiserver",
@@ -243,13 +245,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
             tcp(valkey::PORT, Peers::Own, "the cache for pods").for_containers_up_to(1500),
         ],
         interfaces: interfaces(),
-        metrics: vec![
-            metrics(NAME, KUBELET_PORT),
-            crate::Endpoint {
-                labels: vec![("__metrics_path__".to_owned(), "/metrics/resource".to_owned())],
-                ..metrics("replicas", KUBELET_PORT)
-            },
-        ],
+        metrics: endpoints(),
         dashboard: include_str!("dashboard.json").to_owned(),
         health: Some(health(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
@@ -259,6 +255,15 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         ..Declaration::default()
     };
     if is_k3s { k3s::add(node, declaration) } else { declaration }
+}
+
+/// Returns where Prometheus reads the metrics of kubelet, and those of its pods.
+fn endpoints() -> Vec<crate::Endpoint> {
+    let labels = vec![("__metrics_path__".to_owned(), "/metrics/resource".to_owned())];
+    vec![
+        metrics(NAME, KUBELET_PORT),
+        crate::Endpoint { labels, ..metrics("replicas", KUBELET_PORT) },
+    ]
 }
 
 /// containerd confines pods with AppArmor only if it finds this package. It is not among the declared ones, because a
@@ -308,7 +313,8 @@ fn health(node: &Node) -> Condition {
     let address = format!("http://127.0.0.1:{PROXY_PORT}/healthz");
     let routes = succeeds(&["busybox", "wget", "-q", "-T", "2", "-O", "/dev/null", &address]);
     let runs = |name: &str| Condition::UnitActive { unit: format!("{name}.service") };
-    Condition::All { of: vec![routes, runs("kube-dns"), runs("kube-api"), is_ready] }
+    let names = name_servers::are_current();
+    Condition::All { of: vec![routes, runs("kube-dns"), names, runs("kube-api"), is_ready] }
 }
 
 /// Returns the interfaces for pods: one to the pods of other workers, and one for each pod of this worker.
@@ -406,6 +412,7 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         service("kube-dns", render(&NamesUnit { program: program() })),
         service("kube-api", render(&ServersUnit { address })),
     ]);
+    files.extend(name_servers::files());
     files
 }
 
@@ -438,6 +445,7 @@ fn units(is_k3s: bool) -> Vec<NodeAction> {
             of("kubelet", &["kubelet.yaml", "kubelet.conf", "reserve-memory"], Some(KUBELET)),
         ]);
     }
+    units.push(name_servers::watcher());
     units.push(of("kube-dns", &["Corefile", "kube-dns.conf"], Some(NAMES)));
     units
 }

@@ -44,6 +44,7 @@ pub(super) fn checks() -> Checks {
     });
     checks.run("a retired password stays retired", retire_a_password);
     checks.run("a key that opens the backups is not deployed", open_the_backups);
+    checks.run("pods follow the name servers of their node", change_name_servers);
     checks.run("a full cache names the application", fill_the_cache);
     checks.run("an application is renamed without an error", rename);
     checks.run("the cache's own password changes with the authority", |lab| {
@@ -110,6 +111,31 @@ fn open_the_backups(lab: &TestLab) {
     lab.place.put("ennead.toml", &spec);
     lab.place.ennead(&["lab", "up", "--one-project=false"]).expect_code(0);
     refused.expect_error("moved could delete the backups").expect_hint("another project");
+}
+
+fn change_name_servers(lab: &TestLab) {
+    let resolves = || {
+        let ask = "/ennead/busybox nslookup -type=a app.example.com. > /dev/null; echo status $?";
+        in_pod(lab, ask, "sh").contains("status 0")
+    };
+    let put_back = "cat /run/resolv.kept > /etc/resolv.conf";
+    let empty = || {
+        lab.on_ok("rest", ": > /etc/resolv.conf; systemctl restart kube-dns");
+        assert!(!resolves());
+    };
+    lab.on_ok("rest", "cat /etc/resolv.conf > /run/resolv.kept");
+
+    // As after a boot, when the name servers arrive late.
+    empty();
+    lab.on_ok("rest", put_back);
+    wait_until("a pod resolves an outside name", resolves);
+
+    empty();
+    lab.on_ok("rest", &format!("systemctl stop kube-dns-follow.path; {put_back}"));
+    let status = lab.place.ennead(&["status"]);
+    lab.expect_up();
+    assert!([status.out, status.err].concat().contains("pods use other name servers"));
+    assert!(resolves());
 }
 
 fn fill_the_cache(lab: &TestLab) {
