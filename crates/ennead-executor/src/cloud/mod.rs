@@ -11,6 +11,7 @@ mod delegation;
 mod error;
 mod observe;
 mod observe_zones;
+mod outlook;
 mod preflight;
 mod steer;
 mod wanted;

@@ -9,7 +9,7 @@ use ennead_hcloud::{Client, CloudError};
 use ennead_model::{CloudInventory, Finding, Fleet, Inventory, Node};
 use ennead_planner::plan::{PlanInput, blocked_in_cloud};
 
-use super::{WantedNames, delegation, observe_cloud};
+use super::{WantedNames, delegation, observe_cloud, outlook};
 
 /// How many servers a new account may have. The API does not report limits. Source: Hetzner's documentation, "Servers".
 const NEW_ACCOUNT_SERVERS: usize = 5;
@@ -35,6 +35,7 @@ pub async fn preflight(
         .map(|blocked| Finding::error("cloud-blocks", blocked.what, blocked.why).hint(blocked.hint))
         .collect();
     findings.extend(before_buying(client, fleet, &inventory.cloud, resolvers).await?);
+    findings.extend(outlook::check(client, fleet, image).await?);
     Ok(findings)
 }
 

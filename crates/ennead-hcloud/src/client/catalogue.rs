@@ -1,8 +1,8 @@
-//! Prices, server types, and what the token may do.
+//! Prices, server types, images, and what the token may do.
 
 use super::transport::{Client, Request};
 use crate::error::CloudError;
-use crate::types::{Pricing, ServerType};
+use crate::types::{Image, Pricing, ServerType};
 
 impl Client {
     /// Returns all prices, in the account's currency.
@@ -13,6 +13,13 @@ impl Client {
     /// Returns all server types, with the locations that have them in stock.
     pub async fn server_types(&self) -> Result<Vec<ServerType>, CloudError> {
         self.whole_list("/server_types", "server_types", &[]).await
+    }
+
+    /// Returns the images with this name: one for each architecture that it is offered for.
+    pub async fn images_named(&self, name: &str) -> Result<Vec<Image>, CloudError> {
+        // A deprecated image can still be used for a while.
+        self.whole_list("/images", "images", &[("name", name), ("include_deprecated", "true")])
+            .await
     }
 
     /// Returns whether the token may write. Sends an invalid request, so nothing is created.

@@ -3,11 +3,12 @@
 //! Findings come from several sources: parsing the text, the placement of components ([`placement`]), quorums
 //! ([`quorum`]), failover of entries ([`entries`]), the platform's promises ([`promises`]), its cost ([`crate::cost`]),
 //! the exposure of SSH ([`exposure`]), leftovers of the lab ([`production`]), server sizes ([`room`]), the sites'
-//! [`distance`], [`supabase`]'s services, and each component's check of its own options.
+//! [`distance`], [`supabase`]'s services, [`mail`], and each component's check of its own options.
 
 mod distance;
 mod entries;
 mod exposure;
+mod mail;
 mod placement;
 mod production;
 mod promises;
@@ -48,6 +49,7 @@ pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
     findings.extend(distance::check_distance(&context));
     findings.extend(production::check_production(spec));
     findings.extend(room::check_room(&context));
+    findings.extend(mail::check_mail(spec));
     findings.extend(supabase::check_supabase(&spec.fleet));
     findings.extend(ALL.iter().flat_map(|component| component.check(&context)));
     let mut findings: Vec<_> = findings.into_iter().map(|it| places.annotate(it)).collect();

@@ -3,9 +3,6 @@
 use ennead_components::supabase::{AUTH, REST, STORAGE};
 use ennead_model::{App, Finding, Fleet};
 
-/// Hetzner blocks outgoing connections to these ports, until a customer asks.
-const BLOCKED_PORTS: [&str; 2] = ["25", "465"];
-
 pub(super) fn check_supabase(fleet: &Fleet) -> Vec<Finding> {
     let mut findings = fleet.apps.get(AUTH).map(check_auth).unwrap_or_default();
     if fleet.apps.contains_key(REST) && !fleet.apps.contains_key(STORAGE) {
@@ -32,9 +29,6 @@ fn check_auth(auth: &App) -> Vec<Finding> {
             "auth has no mail server, so it silently drops invitations, confirmations and password resets",
             "use one on port 587: Hetzner blocks ports 25 and 465; see docs/guide/supabase.md#mail",
         );
-    } else if value("GOTRUE_SMTP_PORT").is_some_and(|port| BLOCKED_PORTS.contains(&port)) {
-        let hint = "use port 587, or ask Hetzner to open them";
-        warn("supabase-mail", "auth's mail does not leave: Hetzner blocks ports 25 and 465", hint);
     }
     let api = value("API_EXTERNAL_URL").and_then(|url| url.strip_suffix("/auth/v1"));
     if value("GOTRUE_SITE_URL") == api {
@@ -59,7 +53,6 @@ mod tests {
             let fleet = parse_spec(&text, Catalogue::embedded()).spec.unwrap().fleet;
             super::check_supabase(&fleet).iter().any(|finding| finding.code == "supabase-mail")
         };
-        let server = |port| format!("GOTRUE_SMTP_HOST = \"mail\"\nGOTRUE_SMTP_PORT = \"{port}\"");
-        assert!(warns("") && warns(&server(465)) && !warns(&server(587)));
+        assert!(warns("") && !warns("GOTRUE_SMTP_HOST = \"mail\""));
     }
 }

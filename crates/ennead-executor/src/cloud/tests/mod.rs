@@ -2,6 +2,6 @@
 
 mod aliases;
 mod faults;
-mod platform;
+pub(super) mod platform;
 mod steer;
 mod story;

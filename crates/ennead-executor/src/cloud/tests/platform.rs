@@ -12,12 +12,12 @@ use secrecy::SecretString;
 
 use crate::cloud::{CloudStepError, WantedNames, apply_cloud};
 
-pub(super) const PLATFORM: &str = "one";
-pub(super) const PUBLIC_KEY: &str =
+pub(in crate::cloud) const PLATFORM: &str = "one";
+pub(in crate::cloud) const PUBLIC_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5V8a4hHMyPhnqs2nSpuNf0cBVr0Y9OTAGeBaHRlYmL";
 
 /// Resolves references to the operator's key, and to secrets that tests can search for.
-pub(super) struct Secrets;
+pub(in crate::cloud) struct Secrets;
 
 impl RefResolver for Secrets {
     fn resolve(&self, reference: &Ref) -> Result<String, ResolveError> {
@@ -33,13 +33,13 @@ impl RefResolver for Secrets {
 }
 
 /// A lab, and a client for it with short pauses.
-pub(super) struct Bench {
-    pub(super) lab: LabInMemory,
-    pub(super) client: Client,
+pub(in crate::cloud) struct Bench {
+    pub(in crate::cloud) lab: LabInMemory,
+    pub(in crate::cloud) client: Client,
 }
 
 impl Bench {
-    pub(super) async fn open() -> Self {
+    pub(in crate::cloud) async fn open() -> Self {
         let lab = lab_in_memory().await.unwrap();
         let token = SecretString::from(lab.token.text().to_owned());
         let policy = RetryPolicy {
@@ -54,12 +54,15 @@ impl Bench {
         Self { lab, client }
     }
 
-    pub(super) async fn apply(&self, action: &CloudAction) -> Result<Outcome, CloudStepError> {
+    pub(in crate::cloud) async fn apply(
+        &self,
+        action: &CloudAction,
+    ) -> Result<Outcome, CloudStepError> {
         apply_cloud(&self.client, PLATFORM, action, &Secrets).await
     }
 
     /// Carries out actions, each of which must succeed, and returns how many changed something.
-    pub(super) async fn apply_all(&self, actions: &[CloudAction]) -> usize {
+    pub(in crate::cloud) async fn apply_all(&self, actions: &[CloudAction]) -> usize {
         let mut changed = 0;
         for action in actions {
             let outcome = self.apply(action).await.unwrap();
@@ -69,7 +72,7 @@ impl Bench {
     }
 
     /// Returns the names of all objects in the lab: keys, networks, groups, servers.
-    pub(super) fn names(&self) -> [Vec<String>; 4] {
+    pub(in crate::cloud) fn names(&self) -> [Vec<String>; 4] {
         let state = self.lab.engine().state();
         let sorted = |names: Vec<String>| {
             let mut names = names;
@@ -85,13 +88,13 @@ impl Bench {
     }
 }
 
-pub(super) fn labels(node: &str) -> BTreeMap<String, String> {
+pub(in crate::cloud) fn labels(node: &str) -> BTreeMap<String, String> {
     let mut labels = platform_labels(PLATFORM);
     labels.insert("node".to_owned(), node.to_owned());
     labels
 }
 
-pub(super) fn key() -> CloudAction {
+pub(in crate::cloud) fn key() -> CloudAction {
     CloudAction::CreateSshKey {
         name: "one-operator".to_owned(),
         public_key: "@{operator-public-key:platform}".to_owned(),
@@ -99,7 +102,7 @@ pub(super) fn key() -> CloudAction {
     }
 }
 
-pub(super) fn network() -> CloudAction {
+pub(in crate::cloud) fn network() -> CloudAction {
     CloudAction::CreateNetwork {
         name: "one-west".to_owned(),
         ip_range: "10.1.0.0/16".to_owned(),
@@ -108,14 +111,14 @@ pub(super) fn network() -> CloudAction {
     }
 }
 
-pub(super) fn group() -> CloudAction {
+pub(in crate::cloud) fn group() -> CloudAction {
     CloudAction::CreatePlacementGroup {
         name: "one-control-1".to_owned(),
         labels: platform_labels(PLATFORM),
     }
 }
 
-pub(super) fn server(name: &str) -> CloudAction {
+pub(in crate::cloud) fn server(name: &str) -> CloudAction {
     CloudAction::CreateServer {
         name: name.to_owned(),
         server_type: "ccx23".to_owned(),
@@ -129,7 +132,7 @@ pub(super) fn server(name: &str) -> CloudAction {
     }
 }
 
-pub(super) fn attach(server: &str, last: u8) -> CloudAction {
+pub(in crate::cloud) fn attach(server: &str, last: u8) -> CloudAction {
     CloudAction::AttachNetwork {
         server: server.to_owned(),
         network: "one-west".to_owned(),
@@ -137,18 +140,18 @@ pub(super) fn attach(server: &str, last: u8) -> CloudAction {
     }
 }
 
-pub(super) fn power_on(server: &str) -> CloudAction {
+pub(in crate::cloud) fn power_on(server: &str) -> CloudAction {
     CloudAction::PowerOn { server: server.to_owned() }
 }
 
 /// Everything that one node needs, in order.
-pub(super) fn up(server_name: &str) -> Vec<CloudAction> {
+pub(in crate::cloud) fn up(server_name: &str) -> Vec<CloudAction> {
     let node = [server(server_name), attach(server_name, 11), power_on(server_name)];
     [key(), network(), group()].into_iter().chain(node).collect()
 }
 
 /// Deletes everything that [`up`] creates.
-pub(super) fn down(server_name: &str) -> Vec<CloudAction> {
+pub(in crate::cloud) fn down(server_name: &str) -> Vec<CloudAction> {
     vec![
         CloudAction::DeleteServer { name: server_name.to_owned() },
         CloudAction::DeletePlacementGroup { name: "one-control-1".to_owned() },
@@ -157,7 +160,7 @@ pub(super) fn down(server_name: &str) -> Vec<CloudAction> {
     ]
 }
 
-pub(super) fn wanted(servers: &[&str]) -> WantedNames {
+pub(in crate::cloud) fn wanted(servers: &[&str]) -> WantedNames {
     let set = |names: &[&str]| -> BTreeSet<String> {
         names.iter().map(|name| (*name).to_owned()).collect()
     };
