@@ -124,6 +124,11 @@ pub enum CloudAction {
         /// The server's name.
         server: String,
     },
+    /// A server runs, after the cloud has migrated it. It is started if that leaves it off.
+    AwaitMigration {
+        /// The server's name.
+        server: String,
+    },
     /// A server is off. Power to it is cut, without a shutdown.
     PowerOff {
         /// The server's name.
@@ -231,7 +236,7 @@ pub enum CloudAction {
         address: NamedAddress,
         /// The server's name.
         server: String,
-        /// Seconds until the name servers have the change, and the name's TTL has passed after that.
+        /// Seconds until the name servers have the change, plus the name's TTL.
         wait_s: u32,
     },
     /// A name points to a floating IP again, once a server holds it.
@@ -314,6 +319,9 @@ impl CloudAction {
             }
             Self::DeleteFirewall { name } => format!("delete firewall {name}"),
             Self::PowerOn { server } => format!("power on {server}"),
+            Self::AwaitMigration { server } => {
+                format!("wait until the cloud has migrated {server}")
+            }
             Self::PowerOff { server } => format!("power off {server}"),
             Self::DeleteServer { name } => format!("delete server {name} and its disk"),
             Self::DeleteNetwork { name } => format!("delete network {name}"),

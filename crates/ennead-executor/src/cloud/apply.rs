@@ -113,7 +113,7 @@ impl Scope<'_> {
             CloudAction::AttachNetwork { server, network, ip } => {
                 self.attach(server, network, *ip).await?
             }
-            CloudAction::PowerOn { server } => {
+            CloudAction::PowerOn { server } | CloudAction::AwaitMigration { server } => {
                 client.ensure_running(self.server_id(server).await?).await?.changed
             }
             CloudAction::PowerOff { server } => {

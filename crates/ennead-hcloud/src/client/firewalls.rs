@@ -47,11 +47,18 @@ impl Client {
         let mut ensured: Ensured<Firewall> = self.ensure(&body.name, body, owner).await?;
         let wanted = sorted(&body.rules);
         let mut attempts = Attempts::new(self.policy());
+        let mut was_accepted = false;
         while sorted(&ensured.object.rules) != wanted {
+            if was_accepted {
+                // The cloud may spell a rule in its own way, and would do so every time.
+                attempts.once_more(rules_differ(&ensured.object, body)).await?;
+            }
+
             let id = ensured.object.id;
             let set = self
                 .firewall_action(id, "set_rules", &json!({ "rules": json!(body)["rules"] }))
                 .await;
+            was_accepted = set.is_ok();
             if let Err(error) = set {
                 attempts.after(error).await?;
             }
@@ -113,4 +120,23 @@ fn sorted(rules: &[FirewallRule]) -> Vec<String> {
     let mut keys: Vec<String> = rules.iter().map(key).collect();
     keys.sort();
     keys
+}
+
+/// Returns the error that names the rules which only one of the two has.
+fn rules_differ(found: &Firewall, wanted: &CreateFirewall) -> CloudError {
+    let only = |these: &[FirewallRule], others: &[FirewallRule]| {
+        let is_own = |rule: &&FirewallRule| {
+            let rule = sorted(std::slice::from_ref(rule));
+            others.iter().all(|other| sorted(std::slice::from_ref(other)) != rule)
+        };
+        json!(these.iter().filter(is_own).collect::<Vec<_>>()).to_string()
+    };
+
+    CloudError::Differs {
+        kind: "firewall",
+        name: found.name.clone(),
+        what: "the rules",
+        found: only(&found.rules, &wanted.rules),
+        wanted: only(&wanted.rules, &found.rules),
+    }
 }

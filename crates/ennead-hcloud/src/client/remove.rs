@@ -129,7 +129,7 @@ impl Client {
 
     async fn free(&self, path: &str, verb: &str) -> Result<(), CloudError> {
         let request = Request::post(format!("{path}/actions/{verb}"));
-        let action = self.send(request.body(&serde_json::json!({}))?).await?.part("action")?;
+        let action = self.send(request).await?.part("action")?;
         self.wait_until_succeeded(&[action], self.policy().action_max).await
     }
 

@@ -46,7 +46,7 @@ impl Default for RetryPolicy {
             connect_total_max: Duration::from_secs(6),
             connect_max: Duration::from_secs(5),
             answer_max: Duration::from_secs(30),
-            action_max: Duration::from_mins(5),
+            action_max: Duration::from_mins(10),
             is_urgent: false,
             jitter_seed: None,
         }

@@ -76,7 +76,8 @@ impl Client {
     }
 
     async fn change(&self, id: u64, verb: &str, resend: Resend) -> Result<Action, CloudError> {
-        self.change_with(id, verb, resend, &serde_json::json!({})).await
+        let request = Request::post(format!("/servers/{id}/actions/{verb}")).resend(resend);
+        self.send(request).await?.part("action")
     }
 
     async fn change_with(

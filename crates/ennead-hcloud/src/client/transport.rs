@@ -241,6 +241,9 @@ impl Client {
         }
         if let Some(body) = &request.body {
             builder = builder.json(body);
+        } else if request.method == Method::POST {
+            // As Hetzner's own client does. Some servers refuse a POST without a length.
+            builder = builder.header(reqwest::header::CONTENT_LENGTH, 0);
         }
         let mut at = call.clone();
         let response = builder.send().await.map_err(|error| self.unreachable(&at, error))?;

@@ -234,7 +234,10 @@ fn plan_known_server(
     }
     // If an interrupted run was still creating the server, it will be off when that is done. The step first waits until
     // the server is either running or off, so it can be planned in any state.
-    if !facts.is_running() {
+    if facts.status == "migrating" {
+        let action = CloudAction::AwaitMigration { server: node.name.to_string() };
+        plan_running(node, action, "the server is migrating", part);
+    } else if !facts.is_running() {
         plan_power_on(node, &format!("the server is {}", facts.status), part);
     }
     plan_backups(input, node, Some(facts), part);
@@ -298,7 +301,11 @@ fn plan_attach(input: &PlanInput<'_>, node: &Node, site: &Site, part: &mut Cloud
 }
 
 fn plan_power_on(node: &Node, why: &str, part: &mut CloudPart) {
-    let action = CloudAction::PowerOn { server: node.name.to_string() };
+    plan_running(node, CloudAction::PowerOn { server: node.name.to_string() }, why, part);
+}
+
+/// Plans the step after which a server runs.
+fn plan_running(node: &Node, action: CloudAction, why: &str, part: &mut CloudPart) {
     let after = part.last.get(&node.name).cloned().into_iter().collect();
     let id = server_id(node.name.as_str(), "power-on");
     part.steps.push(cloud_step(id.clone(), action, after, why));

@@ -5,8 +5,9 @@ use ennead_model::{CloudAction, NodeName, Risk, Step, StepAction, StepId};
 /// Timeout in seconds for creating, changing or deleting a small object. The cloud takes a second or two; the rest
 /// allows for rate limits and locks.
 const SMALL_OBJECT_S: u32 = 120;
-/// Timeout in seconds for creating a server. Placement can fail for minutes if the cloud is short of capacity.
-const CREATE_SERVER_S: u32 = 300;
+/// Timeout in seconds for creating or starting a server, or attaching something to it. Users of the
+/// cloud report that each can take minutes.
+const SERVER_S: u32 = 600;
 /// Timeout in seconds for a node to answer over SSH. This includes booting and cloud-init's first run.
 const REACH_S: u32 = 300;
 /// Timeout in seconds for gates. The member that was changed last may have to catch up.
@@ -40,7 +41,11 @@ pub(super) fn cloud_step(
 ) -> Step {
     let destroys = action.destroys();
     let deadline_s = match action {
-        CloudAction::CreateServer { .. } => CREATE_SERVER_S,
+        CloudAction::CreateServer { .. }
+        | CloudAction::AttachNetwork { .. }
+        | CloudAction::AttachVolume { .. }
+        | CloudAction::PowerOn { .. }
+        | CloudAction::AwaitMigration { .. } => SERVER_S,
         _ => SMALL_OBJECT_S,
     };
     Step {

@@ -108,6 +108,7 @@ impl Storyteller {
         let world = &self.operator.world;
         match words {
             ["lose", node] => world.power_off(&NodeName::new(*node)?),
+            ["migrate", node] => world.migrate(&NodeName::new(*node)?),
             ["silence", node] => world.silence(&NodeName::new(*node)?),
             ["answer", node] => world.unsilence(&NodeName::new(*node)?),
             ["break", component, "on", node] => {

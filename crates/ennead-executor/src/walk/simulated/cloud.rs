@@ -52,7 +52,7 @@ impl State {
             }
             CloudAction::CreateServer { .. } => self.create_server(action),
             CloudAction::AttachNetwork { server, network, ip } => self.attach(server, network, *ip),
-            CloudAction::PowerOn { server } => {
+            CloudAction::PowerOn { server } | CloudAction::AwaitMigration { server } => {
                 let server = self.server(server)?;
                 Ok(std::mem::replace(&mut server.status, "running".to_owned()) != "running")
             }

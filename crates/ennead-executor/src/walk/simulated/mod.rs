@@ -197,6 +197,13 @@ impl SimulatedWorld {
         }
     }
 
+    /// Lets the cloud begin to migrate a node's server.
+    pub fn migrate(&self, node: &NodeName) {
+        if let Some(server) = self.state().cloud.servers.get_mut(node.as_str()) {
+            "migrating".clone_into(&mut server.status);
+        }
+    }
+
     /// Breaks an instance until its order is sent again.
     pub fn break_instance(&self, node: &NodeName, component: &str) {
         self.change(node, component, |instance| instance.broken = true);

@@ -6,7 +6,7 @@ use ennead_host::clock::Stopwatch;
 use secrecy::SecretString;
 use serde_json::json;
 
-use super::fixtures::{group, group_body, labels, page};
+use super::fixtures::{group, group_body, labels, ours, page};
 use super::scripted::{Reply, Scripted, ok, quick, refused};
 use crate::client::{Client, RetryPolicy};
 use crate::error::CloudError;
@@ -153,4 +153,25 @@ async fn a_request_is_not_sent_if_the_connection_does_not_open_in_time() {
         Client::new("https://192.0.2.1/v1", &SecretString::from("the-token"), policy).unwrap();
     let error = client.power_off(7).await.unwrap_err();
     let CloudError::Unreachable { sent: false, .. } = &error else { panic!("{error:?}") };
+}
+
+#[tokio::test]
+async fn rules_that_the_cloud_spells_differently_are_not_set_forever() {
+    let firewall = |port: &str| {
+        let rule = json!({"direction": "in", "protocol": "tcp", "port": port,
+            "source_ips": ["0.0.0.0/0"], "destination_ips": []});
+        json!({"id": 7, "name": "f", "labels": labels(), "rules": [rule], "applied_to": [],
+            "created": "2026-11-01T00:00:00Z"})
+    };
+    let api = Scripted::start(vec![
+        ("GET /firewalls", vec![ok(page("firewalls", &[firewall("22")], None))]),
+        ("GET /firewalls/7", vec![ok(json!({"firewall": firewall("22")}))]),
+        ("POST /firewalls/7/actions/set_rules", vec![ok(json!({"actions": []}))]),
+    ])
+    .await;
+    let body = serde_json::from_value(firewall("22-22")).unwrap();
+
+    let error = api.client().ensure_firewall(&body, &ours()).await.unwrap_err();
+    assert!(error.to_string().contains("22-22"), "{error}");
+    assert_eq!(api.asked().iter().filter(|it| it.contains("set_rules")).count(), 4);
 }
