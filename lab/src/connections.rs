@@ -27,6 +27,9 @@ const CONNECTIONS: usize = 512;
 /// may be idle between two requests: longer than the polling interval of any of Hetzner's clients.
 pub(crate) const SILENCE: Duration = Duration::from_mins(1);
 
+/// Round trips before the cloud reads a connection's first request: one for TCP, one for TLS 1.3.
+const HANDSHAKES: u32 = 2;
+
 /// Serves connections until `closed` is triggered, then gives active requests at most [`SILENCE`] to finish.
 pub(crate) async fn accept(
     listener: TcpListener,
@@ -63,6 +66,9 @@ pub(crate) async fn accept(
 
 async fn talk(stream: TcpStream, door: Door, handler: Arc<Handler>, closed: CancellationToken) {
     prepare(&stream);
+    let round_trip = stream.peer_addr().map_or(Duration::ZERO, |it| handler.round_trip(door, it));
+    travel(round_trip * HANDSHAKES).await;
+
     let service = service_fn(|request| {
         let (handler, closed) = (Arc::clone(&handler), closed.clone());
         async move {
@@ -70,7 +76,10 @@ async fn talk(stream: TcpStream, door: Door, handler: Arc<Handler>, closed: Canc
                 // The client gets no response until its own timeout.
                 closed.cancelled().await;
             }
-            Ok::<_, Infallible>(answer(&handler, door, request).await)
+            travel(round_trip / 2).await;
+            let response = answer(&handler, door, request).await;
+            travel(round_trip / 2).await;
+            Ok::<_, Infallible>(response)
         }
     });
     let connection = http1::Builder::new()
@@ -88,6 +97,13 @@ async fn talk(stream: TcpStream, door: Door, handler: Arc<Handler>, closed: Canc
     // A broken connection is not worth a message to the operator.
     if let Err(error) = ended {
         tracing::debug!(%error, "a connection broke");
+    }
+}
+
+/// Waits for a packet. Even a timer of no length takes a millisecond.
+async fn travel(time: Duration) {
+    if !time.is_zero() {
+        pause_for(time).await;
     }
 }
 

@@ -131,6 +131,7 @@ impl Lab {
                 lab: self.name.clone(),
                 public_prefix: free_prefix(&self.name).await?,
                 remember_only: args.remember_only,
+                own_disks: !args.remember_only,
                 ..LabConfig::default()
             },
         };
@@ -215,6 +216,7 @@ impl Lab {
             limits: config.limits,
             pace: config.pace,
             s3,
+            distances: config.distance.clone(),
             ..ServeOptions::default()
         };
         let bound = serve(options, world, shutdown).await.map_err(|error| Cause::of(&error))?;

@@ -2,10 +2,14 @@
 //! Packets in private networks are not affected.
 
 use std::fmt;
+use std::time::Duration;
 
 use ennead_model::Catalogue;
 use ennead_model::catalogue::RoundTrip;
 use serde::{Deserialize, Serialize};
+
+/// Where the API is served from. Hetzner does not say; its address is in Germany.
+const API_LOCATION: &str = "nbg1";
 
 /// The distance between two locations, the same in both directions.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -112,6 +116,12 @@ pub fn put(all: &mut Vec<Distance>, distance: &Distance) {
     if distance.has_effect() {
         all.push(distance.clone());
     }
+}
+
+/// Returns the time from a location to the API and back.
+pub(crate) fn round_trip_to_api(all: &[Distance], location: &str) -> Duration {
+    let distance = all.iter().find(|it| it.is_between(location, API_LOCATION));
+    distance.map_or(Duration::ZERO, |it| Duration::from_secs_f64(2.0 * it.ms / 1e3))
 }
 
 fn amount(text: &str, unit: &str) -> Result<f64, String> {

@@ -227,6 +227,10 @@ impl Engine {
                 return;
             }
         }
+        if self.closing.run_until_cancelled(self.wait_for_hosts(&job)).await.is_none() {
+            return;
+        }
+
         let ending = self.carry_out(&job, command.as_deref()).await;
         if let Ending::Failed { message, .. } = &ending {
             tracing::warn!(job = job.id, command, message, "a job failed");

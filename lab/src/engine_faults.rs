@@ -1,14 +1,15 @@
 //! Applies the requested faults to the world, also while servers are created and deleted.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_host::clock::pause_for;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 
 use crate::engine::Engine;
 use crate::fault::{Fault, Order, WorldOrder};
-use crate::state::{Code, Refusal};
+use crate::state::{Code, Job, Lane, Refusal};
 use crate::world::{Harm, WorldError};
 use crate::world_fault::WorldFault;
 
@@ -16,6 +17,8 @@ use crate::world_fault::WorldFault;
 #[derive(Debug, Default)]
 pub(crate) struct AppliedFaults {
     applied: Mutex<Vec<Harm>>,
+    /// Notified after faults have started or ended.
+    changed: Notify,
 }
 
 impl Engine {
@@ -83,7 +86,30 @@ impl Engine {
             self.world.set_harm(&all).await?;
             *applied = all;
         }
+
+        let migrating = self.servers_with(|fault| matches!(fault, WorldFault::Migrate { .. }));
+        self.inner().state.migrating = migrating;
+        self.applied_faults.changed.notify_waiters();
         Ok(())
+    }
+
+    /// Waits until no server of a job is on a dead host.
+    pub(crate) async fn wait_for_hosts(&self, job: &Job) {
+        loop {
+            let changed = self.applied_faults.changed.notified();
+            let dead = self.servers_with(|fault| matches!(fault, WorldFault::DeadHost { .. }));
+            if !dead.into_iter().any(|server| job.exclusive().contains(&Lane::Server(server))) {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    /// Returns the servers that have such a fault.
+    pub(crate) fn servers_with(&self, is_meant: fn(&WorldFault) -> bool) -> BTreeSet<u64> {
+        let orders = self.faults().world().to_vec();
+        let faults = orders.iter().map(|order| &order.fault).filter(|fault| is_meant(fault));
+        faults.flat_map(|fault| fault.servers(&self.inner().state)).collect()
     }
 
     fn end_after(self: &Arc<Self>, id: u64, lasts: Option<Duration>) {

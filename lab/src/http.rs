@@ -3,7 +3,9 @@
 //! The checks have the same order as in the cloud. The rate limit counts every API request, even a refused one. A
 //! missing route is reported before an invalid token, and an invalid token before an unsupported method.
 
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::Query;
@@ -17,6 +19,7 @@ use percent_encoding::percent_decode_str;
 use crate::admin;
 use crate::api::{self, Found, Method, Reply, Request};
 use crate::connections::SILENCE;
+use crate::distance::{self, Distance};
 use crate::engine::Engine;
 use crate::rate::{Gate, Take};
 use crate::s3::ObjectStorage;
@@ -42,6 +45,8 @@ pub(crate) struct Handler {
     pub(crate) base: String,
     /// The S3 server; only with real servers.
     pub(crate) s3: Option<Arc<ObjectStorage>>,
+    /// The distances between locations.
+    pub(crate) distances: Vec<Distance>,
 }
 
 /// The socket through which a request arrived.
@@ -74,6 +79,15 @@ impl Handler {
     /// Returns whether a fault makes the API unreachable through this socket.
     pub(crate) fn is_hidden_from(&self, door: Door) -> bool {
         door == Door::Servers && self.engine.faults().hides_api()
+    }
+
+    /// Returns the time from a client to the API and back. The operator is beside the API.
+    pub(crate) fn round_trip(&self, door: Door, client: SocketAddr) -> Duration {
+        let (Door::Servers, IpAddr::V4(client)) = (door, client.ip()) else {
+            return Duration::ZERO;
+        };
+        let location = self.engine.inner().state.location_of(client);
+        location.map_or(Duration::ZERO, |it| distance::round_trip_to_api(&self.distances, &it))
     }
 
     /// Reads a body. One that is too large is refused with `json_error`, because the cloud documents no code for that.

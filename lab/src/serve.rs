@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::connections::accept;
+use crate::distance::Distance;
 use crate::engine::{Engine, EngineError, EngineOptions};
 use crate::http::{API_ROOT, Door, Handler};
 use crate::pace::Pace;
@@ -46,6 +47,8 @@ pub struct ServeOptions {
     pub pace: Pace,
     /// The S3 server; only with real servers.
     pub s3: Option<Arc<ObjectStorage>>,
+    /// The distances between locations, which also separate servers from the API.
+    pub distances: Vec<Distance>,
 }
 
 impl Default for ServeOptions {
@@ -59,6 +62,7 @@ impl Default for ServeOptions {
             requests_per_hour: REQUESTS_PER_HOUR,
             pace: Pace::default(),
             s3: None,
+            distances: Vec::new(),
         }
     }
 }
@@ -146,6 +150,7 @@ pub async fn serve(
         token: token.clone(),
         base,
         s3: options.s3,
+        distances: options.distances,
     });
     tracing::info!(endpoint, "the lab answers");
     let server = tokio::spawn(run(listener, inner, handler, shutdown));

@@ -77,7 +77,19 @@ pub enum WorldFault {
         #[arg(long, required = true, value_delimiter = ',')]
         servers: Vec<String>,
     },
-    /// Fill the disks of servers; needs `lab up --own-disks`
+    /// Let the host of servers die: they hang, answer nothing, and their actions never finish
+    DeadHost {
+        /// Servers, locations or network zones
+        #[arg(long, required = true, value_delimiter = ',')]
+        servers: Vec<String>,
+    },
+    /// Migrate servers: they answer nothing, and the API shows them as migrating and locked
+    Migrate {
+        /// Servers, locations or network zones
+        #[arg(long, required = true, value_delimiter = ',')]
+        servers: Vec<String>,
+    },
+    /// Fill the disks of servers
     FullDisk {
         /// Servers, locations or network zones
         #[arg(long, required = true, value_delimiter = ',')]
@@ -97,7 +109,7 @@ pub enum WorldFault {
 impl WorldFault {
     /// Returns whether [`WorldFault`] has a kind with this name.
     pub fn is_kind(kind: &str) -> bool {
-        let all = "partition loss delay cut freeze full_disk slow_disk";
+        let all = "partition loss delay cut freeze dead_host migrate full_disk slow_disk";
         all.split(' ').any(|known| known == kind)
     }
 
@@ -140,15 +152,22 @@ impl WorldFault {
             | Self::Delay { from, to, .. } => vec![from, to],
             Self::Cut { servers, .. }
             | Self::Freeze { servers }
+            | Self::DeadHost { servers }
+            | Self::Migrate { servers }
             | Self::FullDisk { servers }
             | Self::SlowDisk { servers, .. } => vec![servers],
         }
     }
 
+    /// Returns the ids of the servers that it is for; of a fault between servers, the senders.
+    pub fn servers(&self, state: &State) -> Vec<u64> {
+        self.selections().first().map(|first| ids(first, state)).unwrap_or_default()
+    }
+
     /// Returns the faults for the servers that currently exist.
     pub fn harm(&self, state: &State) -> Vec<Harm> {
         let ids = |selection: &[String]| ids(selection, state);
-        let servers = self.selections().first().map(|first| ids(first)).unwrap_or_default();
+        let servers = self.servers(state);
         match self {
             Self::Partition { from, to, one_way } => both_ways(ids(from), ids(to), *one_way)
                 .into_iter()
@@ -166,6 +185,11 @@ impl WorldFault {
             }
             Self::Cut { side, .. } => vec![Harm::Cut { servers, side: *side }],
             Self::Freeze { .. } => vec![Harm::Freeze { servers }],
+            Self::DeadHost { .. } | Self::Migrate { .. } => vec![
+                Harm::Cut { servers: servers.clone(), side: Side::Public },
+                Harm::Cut { servers: servers.clone(), side: Side::Private },
+                Harm::Freeze { servers },
+            ],
             Self::FullDisk { .. } => vec![Harm::FullDisk { servers }],
             Self::SlowDisk { bytes_per_second, .. } => {
                 vec![Harm::SlowDisk { servers, bytes_per_second: *bytes_per_second }]

@@ -42,6 +42,12 @@ const FREEZE: Drill = Drill {
     rto_limit_s: LEASE_S,
 };
 
+const DEAD_HOST: Drill = Drill {
+    name: "dead-host",
+    proves: "the host of the primary's server may die, so that the cloud confirms no power-off: another one takes over when the lease ends, no acknowledged write is lost, and the server rejoins",
+    rto_limit_s: LEASE_S,
+};
+
 const SWITCHOVER: Drill = Drill {
     name: "switchover",
     proves: "the primary may be moved at any time: applications wait for a moment, get no error and keep their connections, and no acknowledged write is lost",
@@ -74,8 +80,8 @@ pub const LB_LOSS: Drill = Drill {
 pub const SITE_ENTRY_LOSS: Drill = Drill {
     name: "site-entry-loss",
     proves: "all load balancers of a site may be lost: other sites keep answering, and the DNS record leads only to them",
-    // Detected in 30 s, cached by resolvers for 60 s, and a few seconds for the cloud.
-    rto_limit_s: 95,
+    // Detected in 30 s, a few seconds for the cloud, 30 s for its name servers, 60 s for resolvers.
+    rto_limit_s: 125,
 };
 
 /// A Kubernetes worker fails.
@@ -126,6 +132,7 @@ pub fn list() -> &'static [Drill] {
         SITE_LOSS,
         PROCESS_KILL,
         FREEZE,
+        DEAD_HOST,
         SWITCHOVER,
         PARTITION,
         CACHE_NODE_LOSS,
@@ -146,6 +153,7 @@ pub fn drill_of(fault: &Fault) -> &'static Drill {
         Fault::SiteLoss { .. } => &SITE_LOSS,
         Fault::ProcessKill { .. } => &PROCESS_KILL,
         Fault::Freeze => &FREEZE,
+        Fault::DeadHost => &DEAD_HOST,
         Fault::Switchover => &SWITCHOVER,
         Fault::Partition { .. } => &PARTITION,
     }

@@ -48,6 +48,8 @@ pub enum Fault {
     ProcessKill { process: Process },
     /// All processes on the primary's server are frozen. The server keeps its addresses.
     Freeze,
+    /// The primary's server hangs and answers nothing, and the cloud finishes no action on it.
+    DeadHost,
     /// Nothing fails: another node becomes primary in a planned switchover.
     Switchover,
     /// The network between two sides of the platform fails.
@@ -65,6 +67,7 @@ impl Fault {
             Self::SiteLoss { .. } => "site-loss",
             Self::ProcessKill { .. } => "process-kill",
             Self::Freeze => "freeze",
+            Self::DeadHost => "dead-host",
             Self::Switchover => "switchover",
             Self::Partition { .. } => "partition",
         }
@@ -74,6 +77,7 @@ impl Fault {
     pub fn only_in_lab(&self) -> Option<&'static str> {
         match self {
             Self::Freeze => Some("the cloud cannot freeze a server"),
+            Self::DeadHost => Some("the cloud does not let a host die on request"),
             Self::Partition { .. } => Some("a cloud cannot cut the network between its locations"),
             _ => None,
         }
@@ -86,6 +90,8 @@ impl Fault {
 pub enum LabFault {
     /// All processes of the servers are frozen. The servers keep their addresses. A power cycle ends the fault.
     Freeze { servers: Vec<String> },
+    /// The servers hang and answer nothing. Their actions wait until the fault ends.
+    DeadHost { servers: Vec<String> },
     /// No packet from one side reaches the other.
     Partition {
         /// Names of servers.
@@ -101,6 +107,7 @@ impl fmt::Display for LabFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Freeze { servers } => write!(f, "freeze {}", servers.join(", ")),
+            Self::DeadHost { servers } => write!(f, "let the host of {} die", servers.join(", ")),
             Self::Partition { from, to } => {
                 write!(f, "separate {} from {}", from.join(", "), to.join(", "))
             }

@@ -20,7 +20,7 @@ pub enum Break {
     CutPower(Vec<NodeName>),
     /// A process is killed. There is nothing to repair.
     Kill { node: NodeName, process: Process },
-    /// The lab injects a fault. The repair ends it, and after a freeze also switches the servers on, because a guard
+    /// The lab injects a fault. The repair ends it, and after a freeze or a dead host also switches the servers on, because a guard
     /// may have switched them off.
     Order(LabFault),
     /// A planned switchover from this node to the replica that Patroni chooses, as for maintenance. There is nothing to
@@ -90,6 +90,10 @@ impl Fault {
             Self::Freeze => {
                 let servers = vec![steady.primary.to_string()];
                 one(fleet, steady, &steady.primary, Break::Order(LabFault::Freeze { servers }))
+            }
+            Self::DeadHost => {
+                let servers = vec![steady.primary.to_string()];
+                one(fleet, steady, &steady.primary, Break::Order(LabFault::DeadHost { servers }))
             }
             Self::Switchover => {
                 successor(fleet, steady, |_| true)?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ennead_components::kubernetes::short_of_replicas;
 use ennead_model::{ComponentName, Fleet, Health, Inventory, Known, Node, NodeName};
 
 pub(crate) const POSTGRES: &str = "postgres";
@@ -45,6 +46,7 @@ pub fn steady(fleet: &Fleet, inventory: &Inventory) -> Result<Steady, Vec<String
         }
     }
     wrong.extend(why_guard_would_not_fence(fleet, inventory));
+    wrong.extend(short_of_replicas(inventory).map(|apps| format!("short of replicas: {apps}")));
     if !wrong.is_empty() {
         return Err(wrong);
     }
@@ -207,6 +209,18 @@ mod tests {
             ]
         );
         assert!(steady(&fleet, &Inventory::empty()).is_err());
+    }
+
+    #[test]
+    fn an_application_that_lacks_replicas_is_no_steady_state() {
+        let (fleet, mut inventory) = (fleet(), healthy("db-1"));
+        let Some(Known::Known(facts)) = inventory.nodes.get_mut("db-2") else { panic!() };
+        let mut seen = facts.components["haproxy"].clone();
+        seen.facts.insert("short_of_replicas".to_owned(), "web (1 of 2 ready)".to_owned());
+        facts.components.insert("kubernetes".parse().unwrap(), seen);
+
+        let wrong = steady(&fleet, &inventory).unwrap_err();
+        assert_eq!(wrong, ["short of replicas: web (1 of 2 ready)"]);
     }
 
     #[test]

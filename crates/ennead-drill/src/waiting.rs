@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use ennead_components::kubernetes;
 use ennead_host::clock::{DeadlineError, wait_sparingly};
 use ennead_model::inventory::Scope;
 use ennead_model::{ComponentName, Inventory, Known, Node, NodeName, Observation};
@@ -76,7 +77,7 @@ async fn ask_again(
     true
 }
 
-/// Asks again about what was wrong. Once nothing is, it also refreshes roles and drift.
+/// Asks again about what was wrong. Once nothing is, it also refreshes roles, replicas and drift.
 async fn follow_up(platform: &dyn Platform, nodes: &[&Node], seen: &mut Inventory) {
     if !ask_again(platform, nodes, seen, |it| !it.is_healthy()).await {
         return;
@@ -84,7 +85,9 @@ async fn follow_up(platform: &dyn Platform, nodes: &[&Node], seen: &mut Inventor
     for node in nodes {
         let may_change = |component: &&str| {
             let instance = seen.observation(node.name.as_str(), component);
-            WITH_ROLES.contains(component) || instance.is_some_and(|it| !it.drift.is_empty())
+            WITH_ROLES.contains(component)
+                || (*component == kubernetes::NAME && kubernetes::short_of_replicas(seen).is_some())
+                || instance.is_some_and(|it| !it.drift.is_empty())
         };
         let open: Vec<&str> =
             node.components.iter().map(ComponentName::as_str).filter(may_change).collect();

@@ -68,7 +68,7 @@ pub enum What {
     },
     /// The server no longer exists.
     Gone,
-    /// Somebody else had switched the server off, so it stays off.
+    /// Somebody else had switched the server off, or may have, so it stays off.
     LeftOff,
     /// This guard lost the leadership before its work was finished. Its successor continues.
     Deposed,
@@ -133,7 +133,10 @@ impl fmt::Display for Evidence {
             What::StillOff { last } => {
                 write!(f, "NOT CONFIRMED RUNNING AGAIN ({last}): switch it on if it is off")
             }
-            What::LeftOff => write!(f, "somebody had switched its server off, so it stays off"),
+            What::LeftOff => write!(
+                f,
+                "somebody may have switched its server off, so it stays off until `ennead up`"
+            ),
             What::Gone => write!(f, "its server no longer exists: run `ennead up` to replace it"),
             What::Deposed => write!(f, "this guard no longer leads; its successor continues"),
         }

@@ -122,6 +122,7 @@ pub enum ApiAnswer {
     /// The cloud accepted the request.
     Accepted(ActionId),
     /// Like [`Self::Accepted`], but the server was already off: an earlier guard or somebody else had switched it off.
+    /// Also if the cloud did not say whether it was.
     WasOff(ActionId),
     /// The server no longer exists.
     Gone,
@@ -148,6 +149,8 @@ pub enum ActionState {
 pub enum ServerStatus {
     Running,
     Off,
+    /// The cloud is moving it to another host. It pauses meanwhile, and continues afterwards.
+    Migrating,
     /// Any other state, or unknown.
     Changing,
     /// The server does not exist.

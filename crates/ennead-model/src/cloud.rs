@@ -90,6 +90,14 @@ pub enum CloudAction {
         /// cloud-init user data, with references to host keys.
         user_data: String,
     },
+    /// A server has these labels and an empty disk. It keeps its addresses, volumes and price.
+    RebuildServer {
+        name: String,
+        image: String,
+        labels: BTreeMap<String, String>,
+        /// cloud-init user data, with references to keys.
+        user_data: String,
+    },
     /// A firewall exists and has exactly these rules.
     SetFirewall {
         name: String,
@@ -288,6 +296,7 @@ impl CloudAction {
         matches!(
             self,
             Self::DeleteServer { .. }
+                | Self::RebuildServer { .. }
                 | Self::DeleteFloatingIp { .. }
                 | Self::DeleteVolume { .. }
                 | Self::SetBackups { enabled: false, .. }
@@ -304,6 +313,9 @@ impl CloudAction {
             Self::CreatePlacementGroup { name, .. } => format!("create placement group {name}"),
             Self::CreateServer { name, server_type, image, location, .. } => {
                 format!("create server {name}: {server_type}, {image}, {location}")
+            }
+            Self::RebuildServer { name, image, .. } => {
+                format!("erase the disk of {name} and install {image}")
             }
             Self::AttachNetwork { server, network, ip } => {
                 format!("attach {server} to {network} as {ip}")

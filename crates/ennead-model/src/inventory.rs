@@ -211,6 +211,15 @@ pub enum Health {
 /// Label of a server whose node is out of use; its value is the operation.
 pub const LABEL_MAINTENANCE: &str = "maintenance";
 
+/// Label of a server that was rebuilt; its value is how often.
+pub const LABEL_REBUILDS: &str = "rebuilds";
+
+/// Returns a text that changes whenever a node gets an empty disk: with another server, and with a
+/// rebuild of the same one.
+pub fn installation(server: u64, labels: &BTreeMap<String, String>) -> String {
+    labels.get(LABEL_REBUILDS).map_or_else(|| server.to_string(), |it| format!("{server}-{it}"))
+}
+
 /// Returns a server's labels with the label that names the operation for which its node is out of use; without that
 /// label if `operation` is `None`.
 pub fn with_maintenance(

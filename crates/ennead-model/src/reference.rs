@@ -44,6 +44,9 @@ pub enum RefKind {
     PublicIp,
     /// The cloud's ID of a node's server: `@{server-id:NODE}`. Known once the server exists.
     ServerId,
+    /// A text that changes whenever a node gets an empty disk: `@{installation:NODE}`. Known once
+    /// its server exists.
+    Installation,
     /// The URL at which nodes reach the cloud's API: `@{cloud-endpoint:nodes}`.
     CloudEndpoint,
     /// The token that nodes use for the cloud's API: `@{cloud-token:nodes}`.
@@ -56,7 +59,7 @@ pub enum RefKind {
 
 impl RefKind {
     /// All kinds, with their names in references.
-    pub const ALL: [(Self, &'static str); 18] = [
+    pub const ALL: [(Self, &'static str); 19] = [
         (Self::Secret, "secret"),
         (Self::OtherSecret, "other-secret"),
         (Self::Scram, "scram"),
@@ -71,6 +74,7 @@ impl RefKind {
         (Self::OperatorPublicKey, "operator-public-key"),
         (Self::PublicIp, "public-ip"),
         (Self::ServerId, "server-id"),
+        (Self::Installation, "installation"),
         (Self::CloudEndpoint, "cloud-endpoint"),
         (Self::CloudToken, "cloud-token"),
         (Self::FloatingIp, "floating-ip"),
@@ -79,7 +83,7 @@ impl RefKind {
 
     /// Returns whether the value is known only after a node's server has been created.
     pub fn is_of_server(self) -> bool {
-        matches!(self, Self::PublicIp | Self::ServerId)
+        matches!(self, Self::PublicIp | Self::ServerId | Self::Installation)
     }
 
     /// Returns whether the value is known only after a server or floating IP has been created.

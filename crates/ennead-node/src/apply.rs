@@ -1,7 +1,9 @@
 //! Carries out an order.
 
-use ennead_host::Host;
+use std::time::Duration;
+
 use ennead_host::clock::Stopwatch;
+use ennead_host::{Command, Host};
 use ennead_model::order::ORDER_FORMAT_VERSION;
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{ActionReport, NodeAction, NodeOrder, NodeReport, Outcome};
@@ -10,6 +12,9 @@ use crate::action::{Done, Place, carry_out};
 use crate::problem::Problem;
 use crate::record::Record;
 use crate::state::StateDirectory;
+
+/// Timeout for writing what is in the page cache. A busy database may have gigabytes there.
+const SYNC_MAX: Duration = Duration::from_mins(10);
 
 /// Carries out an order's actions one after the other, and stops at the first failure.
 ///
@@ -30,7 +35,9 @@ pub async fn apply(order: &NodeOrder, host: &dyn Host, state: &StateDirectory) -
     };
     let mut record = Record::begun(order);
     if order.once {
-        walk(order, &order.actions, host, state, &mut record, &mut report).await;
+        if walk(order, &order.actions, host, state, &mut record, &mut report).await {
+            sync(host, &mut report).await;
+        }
         return report;
     }
     if let Err(problem) = state.write_record(host, component, &record).await {
@@ -95,7 +102,7 @@ async fn store_record(
     mut record: Record,
     report: &mut NodeReport,
 ) {
-    if whole {
+    if whole && sync(host, report).await {
         record.applied.clone_from(&order.digest);
     }
     let watch = Stopwatch::start();
@@ -135,6 +142,18 @@ async fn walk(
         }
     }
     true
+}
+
+/// Writes everything to the disk; false if that fails. Few of the programs that an order runs do it
+/// themselves, so a power cut would undo work that the node has recorded and reported as done.
+async fn sync(host: &dyn Host, report: &mut NodeReport) -> bool {
+    let watch = Stopwatch::start();
+    let sync = Command::new("sync").args(["--file-system", "/"]).deadline(SYNC_MAX);
+    let Err(error) = host.run_ok(&sync).await else { return true };
+
+    let outcome = Problem::from(error).into_outcome();
+    report.actions.push(entry("write the changes to the disk", &watch, outcome));
+    false
 }
 
 fn entry(action: &str, watch: &Stopwatch, outcome: Outcome) -> ActionReport {

@@ -25,6 +25,10 @@ fn order(generation: u64, actions: Vec<NodeAction>) -> NodeOrder {
     order
 }
 
+fn machine() -> FakeHost {
+    FakeHost::new("n1").answer("sync", 0, "")
+}
+
 fn state() -> StateDirectory {
     StateDirectory::without_turns("/var/lib/ennead")
 }
@@ -43,7 +47,7 @@ fn refusal(report: &NodeReport) -> String {
 
 #[tokio::test]
 async fn the_second_time_nothing_changes() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     let order = order(1, vec![file("/etc/a", "one"), file("/etc/b", "two")]);
     assert_eq!(apply(&order, &host, &state()).await.changed(), 2);
     let again = apply(&order, &host, &state()).await;
@@ -54,8 +58,18 @@ async fn the_second_time_nothing_changes() {
 }
 
 #[tokio::test]
+async fn an_order_is_not_complete_before_it_is_on_the_disk() {
+    let host = FakeHost::new("n1").answer("sync", 1, "");
+
+    let report = apply(&order(1, vec![file("/etc/a", "one")]), &host, &state()).await;
+
+    assert_eq!(report.failed().unwrap().action, "write the changes to the disk");
+    assert_eq!(record(&host).await.applied, None);
+}
+
+#[tokio::test]
 async fn the_first_failure_ends_the_order_and_leaves_it_incomplete() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     host.break_path("/etc/b", std::io::ErrorKind::StorageFull);
     let order = order(1, vec![file("/etc/a", "1"), file("/etc/b", "2"), file("/etc/c", "3")]);
     let report = apply(&order, &host, &state()).await;
@@ -75,7 +89,7 @@ async fn an_order_interrupted_after_any_action_is_completed_by_the_next() {
     let paths = ["/etc/a", "/etc/b", "/etc/c", "/etc/d"];
     let actions = || paths.iter().map(|path| file(path, path)).collect::<Vec<_>>();
     for broken in paths {
-        let host = FakeHost::new("n1");
+        let host = machine();
         host.break_path(broken, std::io::ErrorKind::Interrupted);
         assert!(apply(&order(1, actions()), &host, &state()).await.failed().is_some());
         host.mend_path(broken);
@@ -86,7 +100,7 @@ async fn an_order_interrupted_after_any_action_is_completed_by_the_next() {
 
 #[tokio::test]
 async fn an_order_with_a_part_to_confirm_is_complete_only_after_that() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     let mut order = order(3, vec![file("/etc/a", "1")]);
     order.confirm = vec![file("/etc/b", "2")];
     assert!(
@@ -112,7 +126,7 @@ async fn an_order_with_a_part_to_confirm_is_complete_only_after_that() {
 
 #[tokio::test]
 async fn one_time_actions_do_not_change_the_components_expected_state() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     apply(&order(1, vec![file("/etc/a", "1")]), &host, &state()).await;
     let before = record(&host).await;
     let mut once = order(2, vec![file("/etc/b", "2"), file("/etc/c", "3")]);
@@ -123,7 +137,7 @@ async fn one_time_actions_do_not_change_the_components_expected_state() {
 
 #[tokio::test]
 async fn an_older_generation_is_refused_and_an_equal_one_is_not() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     apply(&order(7, Vec::new()), &host, &state()).await;
     assert!(apply(&order(7, Vec::new()), &host, &state()).await.failed().is_none());
     let report = apply(&order(6, vec![file("/etc/a", "x")]), &host, &state()).await;
@@ -133,7 +147,7 @@ async fn an_older_generation_is_refused_and_an_equal_one_is_not() {
 
 #[tokio::test]
 async fn the_order_of_another_node_or_platform_is_refused() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     apply(&order(1, Vec::new()), &host, &state()).await;
     let mut other = order(2, Vec::new());
     other.node = NodeName::new("n2").unwrap();
@@ -146,7 +160,7 @@ async fn the_order_of_another_node_or_platform_is_refused() {
 
 #[tokio::test]
 async fn another_format_is_refused_before_anything_is_touched() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     let mut order = order(1, Vec::new());
     order.format_version = 99;
     let error = refusal(&apply(&order, &host, &state()).await);
@@ -156,7 +170,7 @@ async fn another_format_is_refused_before_anything_is_touched() {
 
 #[tokio::test]
 async fn a_full_disk_for_our_own_state_is_reported_like_any_other() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     host.break_path("/var/lib/ennead/generation", std::io::ErrorKind::StorageFull);
     let error = refusal(&apply(&order(1, Vec::new()), &host, &state()).await);
     assert!(error.contains("/var/lib/ennead/generation"), "{error}");
@@ -164,7 +178,7 @@ async fn a_full_disk_for_our_own_state_is_reported_like_any_other() {
 
 #[tokio::test]
 async fn a_record_never_holds_a_secret() {
-    let host = FakeHost::new("n1");
+    let host = machine();
     apply(&order(1, vec![file("/etc/key", "top secret")]), &host, &state()).await;
     let text = host.text("/var/lib/ennead/components/etcd.json").unwrap();
     assert!(!text.contains("top secret") && text.contains("/etc/key"), "{text}");
@@ -189,7 +203,7 @@ async fn orders_of_one_component_take_turns_and_others_do_not_wait() {
 #[tokio::test]
 async fn a_component_leaves_with_its_files_and_units_but_not_with_those_of_others() {
     let unit = "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nNeedDaemonReload=no\n";
-    let host = FakeHost::new("n1").answer("systemctl", 0, "").answer("systemctl show", 0, unit);
+    let host = machine().answer("systemctl", 0, "").answer("systemctl show", 0, unit);
     let runs = NodeAction::Unit {
         name: "etcd.service".to_owned(),
         enabled: true,

@@ -86,6 +86,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
     }
     let exit = match cli.command {
         Command::Init(args) => commands::init::run(&global, &args)?,
+        Command::FirstRun(args) => Box::pin(commands::first_run::run(&global, &args)).await?,
         Command::Check(args) => commands::check::run(&global, &args).await?,
         Command::Plan(args) => commands::plan::run(&global, &args).await?,
         Command::Up(args) => commands::up::run(&global, &args).await?,
@@ -111,11 +112,11 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Database(command) => Box::pin(commands::database::run(&global, &command)).await?,
         Command::Update(args) => commands::operate::update(&global, &args).await?,
         Command::Replace(args)
-            if commands::operate::delete_for_replacement(&global, &args).await? =>
+            if commands::operate::clear_for_replacement(&global, &args).await? =>
         {
             let args = cli::UpArgs { is_replacement: true, ..cli::UpArgs::default() };
             commands::up::run(&global, &args).await.map_err(|error| {
-                error.hint("the old server is gone: continue with `ennead up`, not `replace`")
+                error.hint("the old disk is gone: continue with `ennead up`, not `replace`")
             })?
         }
         Command::Replace(_) => Exit::Done,

@@ -12,6 +12,7 @@ mod lab {
     mod buckets;
     mod builds;
     mod faults;
+    mod first_run;
     mod image;
     mod limits;
     mod remembering;

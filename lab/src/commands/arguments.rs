@@ -57,7 +57,7 @@ pub struct ServeArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", conflicts_with = "remember_only")]
     pub egress: Option<bool>,
-    /// Limit the disks of new servers to the size of their type
+    /// Give new servers their own disks, which can fill up and lose unsynced data; default: true
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
           default_missing_value = "true", conflicts_with = "remember_only")]
     pub own_disks: Option<bool>,

@@ -39,7 +39,7 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
             "apt install util-linux; run as root with CAP_SYS_NICE",
         ),
         (
-            ("loop devices, ext4", "volumes"),
+            ("loop devices, ext4", "volumes, and `up` without --own-disks=false"),
             works(try_loop(state).await),
             "apt install e2fsprogs util-linux; modprobe loop; in a container, pass in \
              /dev/loop-control and /dev/loop*",

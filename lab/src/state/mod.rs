@@ -28,7 +28,7 @@ pub mod subnet;
 pub mod volume;
 pub mod zone;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ennead_hcloud::types::{Action, Network, PlacementGroup, SshKey};
@@ -79,6 +79,9 @@ pub struct State {
     /// Recent resource usage of servers; not stored.
     #[serde(skip)]
     pub samples: Arc<metrics::Samples>,
+    /// The servers that a fault is migrating; not stored.
+    #[serde(skip)]
+    pub migrating: BTreeSet<u64>,
 }
 
 impl State {
@@ -102,7 +105,8 @@ impl State {
 
     /// Returns whether an action is running on the object. Jobs without an action do not lock it.
     pub fn is_locked(&self, lane: Lane) -> bool {
-        self.jobs.iter().any(|job| job.action.is_some() && job.exclusive().contains(&lane))
+        matches!(lane, Lane::Server(id) if self.migrating.contains(&id))
+            || self.jobs.iter().any(|job| job.action.is_some() && job.exclusive().contains(&lane))
     }
 }
 

@@ -24,6 +24,7 @@ pub(crate) mod network;
 pub(crate) mod nspawn;
 mod own_disk;
 pub mod place;
+mod power_cut;
 pub(crate) mod process;
 pub mod public_side;
 pub mod real;
@@ -152,8 +153,9 @@ pub trait World: PublicSide + Disks + Harmful + Measured {
     /// Creates a server's links and boots it. Returns once its init is running.
     async fn start(&self, server: u64) -> Result<(), WorldError>;
 
-    /// Cuts power to a server: deletes its links, then kills all its processes. Returns once none of them is running
-    /// and the server can no longer send packets.
+    /// Cuts power to a server: deletes its links, then kills all its processes. Its own disk and
+    /// its volumes lose what was not synced. Returns once no process is running and the server can
+    /// no longer send packets.
     async fn power_off(&self, server: u64) -> Result<(), WorldError>;
 
     /// Requests a shutdown from a server's init, and returns immediately. [`WorldEvent::Stopped`] follows when the

@@ -36,6 +36,7 @@ struct CloudConfig {
     ssh_keys: Option<HostKeys>,
     #[serde(default)]
     ssh_authorized_keys: Vec<String>,
+    allow_public_ssh_keys: Option<bool>,
     disable_root: Option<bool>,
     ssh_pwauth: Option<bool>,
     ssh_deletekeys: Option<bool>,
@@ -128,6 +129,7 @@ fn files(name: &str, ssh_keys: &[String], config: &CloudConfig) -> Option<Vec<Ro
         files.push(text_file(path, keys.ed25519_private.clone(), 0o600));
         files.push(text_file(&format!("{path}.pub"), keys.ed25519_public.clone(), 0o644));
     }
+    let ssh_keys = if config.allow_public_ssh_keys == Some(false) { &[] } else { ssh_keys };
     let keys = authorized_keys(ssh_keys.iter().chain(&config.ssh_authorized_keys));
     files.push(text_file("/root/.ssh/authorized_keys", keys, 0o600));
     if config.ssh_pwauth == Some(false) {

@@ -43,7 +43,7 @@ fn record_path(place: &LabPlace, id: u64) -> Utf8PathBuf {
     place.volumes().join(format!("{id}.json"))
 }
 
-fn file_path(place: &LabPlace, id: u64) -> Utf8PathBuf {
+pub(super) fn file_path(place: &LabPlace, id: u64) -> Utf8PathBuf {
     place.volumes().join(format!("{id}.img"))
 }
 

@@ -100,3 +100,26 @@ async fn impossible_faults_are_refused_and_not_listed() {
     assert_eq!(lab.get("/_lab/faults").await.ok()["faults"].as_array().unwrap().len(), 1);
     assert_eq!(lab.lab.world.harm().len(), 2);
 }
+
+#[tokio::test]
+async fn a_dead_host_finishes_no_action_until_it_is_back() {
+    let lab = lab().await;
+    let dead = lab.make("dead", json!({})).await;
+    let other = lab.make("other", json!({})).await;
+    let id = order(&lab, json!({ "kind": "dead_host", "servers": ["dead"] })).await;
+    let status = async |server: u64| {
+        lab.get(&format!("/servers/{server}")).await.ok()["server"]["status"].clone()
+    };
+
+    for server in [dead, other] {
+        lab.post(&format!("/servers/{server}/actions/poweroff"), json!({})).await.ok();
+    }
+    let is_off =
+        || async { if status(other).await == "off" { Ok(()) } else { Err(String::new()) } };
+    wait_until(Duration::from_secs(10), Duration::from_millis(1), is_off).await.unwrap();
+    assert_eq!(status(dead).await, "stopping");
+
+    lab.delete(&format!("/_lab/faults/{id}")).await;
+    lab.lab.quiet().await.unwrap();
+    assert_eq!(status(dead).await, "off");
+}

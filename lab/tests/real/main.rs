@@ -4,6 +4,7 @@ mod disks;
 mod faults;
 mod names;
 mod own_disks;
+mod power_cuts;
 mod reboot;
 mod s3;
 mod storage_api;

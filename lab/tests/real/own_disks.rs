@@ -51,7 +51,7 @@ async fn a_disk_has_the_size_of_its_type_and_exists_as_long_as_its_server() {
         assert_eq!(mounts_and_loops(&lab).await, (3, 1));
         let size = size_gb(&lab, &one).await;
         assert!((38..40).contains(&size), "{size} GB");
-        let write = "echo kept > /root/file && echo pods > /var/lib/kubelet/file && rm /etc/motd";
+        let write = "echo kept > /root/file && echo pods > /var/lib/kubelet/file && rm /etc/motd && sync -f /";
         lab.ssh_ok(&one, write).await;
         let before = world.usage(1).await.unwrap().unwrap();
         lab.ssh_ok(&one, "dd if=/dev/zero of=/root/x bs=1M count=8 oflag=direct").await;
@@ -59,7 +59,7 @@ async fn a_disk_has_the_size_of_its_type_and_exists_as_long_as_its_server() {
         let written = after.disk_write_bytes - before.disk_write_bytes;
         assert!((8 << 20..12 << 20).contains(&written), "{written} bytes");
 
-        // A daemon without the option finds the disk too, and a power cut loses nothing.
+        // A daemon without the option finds the disk too, and a power cut keeps what was synced.
         drop(world);
         let world = lab.open().await;
         assert_eq!(world.running().await.unwrap(), [1]);

@@ -42,7 +42,8 @@ async fn a_volume_keeps_its_files_over_power_cycles_and_moves() {
         lab.wait_for_ssh(1).await;
         let size = lab.ssh_ok(&one, &format!("blockdev --getsize64 {LINK}")).await;
         assert_eq!(size.trim(), (10_u64 << 30).to_string());
-        lab.ssh_ok(&one, "mountpoint /mnt/HC_Volume_7 && echo kept > /mnt/HC_Volume_7/file").await;
+        lab.ssh_ok(&one, "cd /mnt/HC_Volume_7 && mountpoint . && echo kept > file && sync -f .")
+            .await;
 
         // A power cut frees the device. The next start creates it again, and so does another daemon.
         world.power_off(1).await.unwrap();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host};
+use ennead_host::{Command, Host, HostError};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -89,11 +89,16 @@ pub(super) async fn register(
     subcommand: &str,
 ) -> Result<(), ComponentError> {
     let command = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, subcommand]);
-    wait_until(DEADLINE, PAUSE, || async {
-        host.run_ok(&command).await.map(drop).map_err(|error| error.to_string())
-    })
-    .await
-    .map_err(|error| failure(format!("the repository could not be set up: {error}")))
+    let registered = wait_until(DEADLINE, PAUSE, || async {
+        match host.run_ok(&command).await {
+            // A connection that a power cut has ended does not come back.
+            ended @ (Ok(_) | Err(HostError::Unreachable { .. })) => Ok(ended),
+            Err(error) => Err(error.to_string()),
+        }
+    });
+    let failed = |error| failure(format!("the repository could not be set up: {error}"));
+    registered.await.map_err(failed)??;
+    Ok(())
 }
 
 /// Starts full backups of a restored database and returns at once.

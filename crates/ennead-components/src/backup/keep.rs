@@ -4,10 +4,10 @@
 //! every few minutes, root hard-links new files into a separate folder and takes ownership of them. That takes no
 //! space. pgBackRest never writes to a complete file: it replaces or removes it, and the link stays.
 
-use ennead_host::{Command, Host};
-use jiff::Timestamp;
+use ennead_host::{Command, Host, clock};
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::failure;
@@ -23,6 +23,8 @@ pub(super) const REPOSITORY_DIRECTORY: &str = "/var/lib/pgbackrest";
 const FOLDER: &str = "/var/lib/pgbackrest/.kept";
 /// The unit that links new files into the newest state.
 pub(super) const SERVICE: &str = "ennead-backup-keep.service";
+/// The age of the newest backup from which the daily one is missing, and not just slow.
+const OVERDUE: SignedDuration = SignedDuration::from_hours(26);
 /// Format of a state's name: the time (UTC) when the state began.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
@@ -66,24 +68,46 @@ fn without_links(script: &str, repository: &str) -> Command {
     ])
 }
 
-/// Keeps the new files of the node's repository (see [`KEEP`]). For each store in which WAL has been missing since the
-/// newest backup, starts a new backup.
+/// Keeps the new files of the node's repository (see [`KEEP`]). Starts a backup into each store that
+/// needs one now.
 pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentError> {
     let keep = without_links(KEEP, &order.repository);
     let keep = keep.args([&order.stanza, &order.days.to_string()]);
     host.run_ok(&keep.deadline(LONG)).await?;
+
     for store in &order.stores {
-        let open =
-            contents(host, &order.stanza, *store).await?.gaps.iter().any(|gap| gap.until.is_none());
-        let mark = ["-c", MARK, "sh", store.gap_path(), if open { "1" } else { "0" }];
+        let contents = contents(host, &order.stanza, *store).await?;
+        let has_gap = contents.gaps.iter().any(|gap| gap.until.is_none());
+        let mark = ["-c", MARK, "sh", store.gap_path(), if has_gap { "1" } else { "0" }];
         host.run_ok(&Command::new("sh").args(mark)).await?;
-        if open {
-            // A differential backup is enough to restore to later times.
-            let start = ["start", "--no-block", &store.service("diff")];
+
+        let newest = contents.backups.last().map(|backup| backup.finished);
+        if newest.is_none() && *store == Store::Disk && has_kept_a_backup(host).await? {
+            // Somebody has removed them. A new one would become the state that `revert` chooses.
+            continue;
+        }
+        if let Some(kind) = needed_backup(newest, has_gap, clock::now()) {
+            let start = ["start", "--no-block", &store.service(kind)];
             host.run_ok(&Command::new("systemctl").args(start)).await?;
         }
     }
     Ok(())
+}
+
+async fn has_kept_a_backup(host: &dyn Host) -> Result<bool, ComponentError> {
+    let find = [FOLDER, "-maxdepth", "5", "-name", "backup.manifest", "-print", "-quit"];
+    // It fails if nothing was kept yet.
+    Ok(!host.run(&Command::new("find").args(find)).await?.stdout.is_empty())
+}
+
+/// Returns the kind of backup that cannot wait for its timer. Neither `up` nor a timer starts one
+/// again that a reboot has ended.
+fn needed_backup(newest: Option<Timestamp>, has_gap: bool, now: Timestamp) -> Option<&'static str> {
+    match newest {
+        None => Some("full"),
+        // A differential backup is enough to restore to later times.
+        Some(newest) => (has_gap || now.duration_since(newest) > OVERDUE).then_some("diff"),
+    }
 }
 
 /// Returns the times when the kept states of the node's repository began, oldest first. A state contains everything
@@ -113,6 +137,10 @@ pub async fn revert(
     before: Option<Timestamp>,
 ) -> Result<Timestamp, ComponentError> {
     host.run_ok(&Command::new("systemctl").args(["start", SERVICE]).deadline(LONG)).await?;
+    // That may have started a backup, which must not write into the reverted repository.
+    let backups = ["full", "diff"].map(|kind| Store::Disk.service(kind));
+    host.run_ok(&Command::new("systemctl").arg("stop").args(backups)).await?;
+
     let states = kept_states(host).await?;
     for state in states.iter().rev().filter(|state| before.is_none_or(|time| **state <= time)) {
         let name = state.strftime(TIME).to_string();
@@ -128,4 +156,19 @@ pub async fn revert(
         |oldest| format!("the oldest state is from {oldest}"),
     );
     Err(failure(format!("no earlier state of the repository has a readable backup; {oldest}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_that_a_reboot_has_ended_is_made_up_for() {
+        let now = Timestamp::UNIX_EPOCH + SignedDuration::from_hours(100);
+        let after =
+            |hours| needed_backup(Some(now - SignedDuration::from_hours(hours)), false, now);
+
+        assert_eq!(needed_backup(None, false, now), Some("full"));
+        assert_eq!([after(25), after(27)], [None, Some("diff")]);
+    }
 }

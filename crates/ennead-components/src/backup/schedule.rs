@@ -72,7 +72,7 @@ pub(super) fn add_schedule(store: Store, stanza: &str, hour: usize, declaration:
 }
 
 /// Adds the units that keep copies of a repository's files where database nodes cannot change them, and that start a
-/// backup if WAL is missing.
+/// backup if WAL or a backup is missing.
 pub(super) fn add_keeping(
     context: &Context<'_>,
     node: &Node,

@@ -76,7 +76,7 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     let stores = context.fleet.running(logs::NAME);
     let stores =
-        stores.map(|store| (store, Ref::new(RefKind::ServerId, store.name.as_str()))).collect();
+        stores.map(|store| (store, Ref::new(RefKind::Installation, store.name.as_str()))).collect();
     let script = render(&Send { stores, port: logs::PORT, certificate: CLIENT, ca: CA_PATH });
     let service = render(&Sender { script: SEND_PATH, user: USER });
     declaration.files.push(owned_file(SEND_PATH, script, "root", "root", 0o755));

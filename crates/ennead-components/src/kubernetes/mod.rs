@@ -18,6 +18,7 @@ pub mod variables;
 pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
 pub use apply::{drain, uncordon};
+pub use observe::short_of_replicas;
 pub use plan::{API_PORT, NODE_PORTS};
 pub use spec::{Distribution, Options};
 

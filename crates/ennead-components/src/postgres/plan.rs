@@ -250,18 +250,21 @@ pub(crate) fn add_software(to: &mut Declaration, context: &Context<'_>) {
     for locale in &context.options.postgres.locales {
         let language = locale.trim_end_matches(".UTF-8");
         // Not in the archive of locales, which a running PostgreSQL does not read again.
-        let path = format!("/usr/lib/locale/{language}.utf8/LC_COLLATE").into();
+        let path = format!("/usr/lib/locale/{language}.utf8");
         to.prepare.push(NodeAction::Command {
             argv: ["localedef", "--no-archive", "-i", language, "-f", "UTF-8", locale]
                 .map(str::to_owned)
                 .to_vec(),
             stdin: None,
             user: "root".to_owned(),
-            unless: Some(Condition::PathExists { path }),
+            unless: Some(succeeds(&["sh", "-c", IS_WHOLE_LOCALE, &path])),
             deadline_s: HEALTH_DEADLINE_S,
         });
     }
 }
+
+/// Succeeds if the directory `$0` has a locale, and no power cut has left a file of it empty.
+const IS_WHOLE_LOCALE: &str = r#"[ -e "$0/LC_COLLATE" ] && [ -z "$(find "$0" -type f -empty)" ]"#;
 
 /// Fails if PostgreSQL does not accept the spec's settings. Patroni would ignore those.
 fn try_settings(context: &Context<'_>) -> Option<NodeAction> {
@@ -293,7 +296,7 @@ fn keep_old_password() -> NodeAction {
             .to_vec(),
         stdin: None,
         user: USER.to_owned(),
-        unless: Some(succeeds(&["test", "!", "-s", old, "-o", "-e", new])),
+        unless: Some(succeeds(&["test", "!", "-s", old, "-o", "-s", new])),
         deadline_s: HEALTH_DEADLINE_S,
     }
 }

@@ -133,7 +133,7 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
 fn fetch_key() -> NodeAction {
     let fetch = format!(
         "curl --silent --show-error --fail --max-time 30 --output {KEY_PATH}.new \
-         https://apt.grafana.com/gpg.key && mv {KEY_PATH}.new {KEY_PATH}"
+         https://apt.grafana.com/gpg.key && sync {KEY_PATH}.new && mv {KEY_PATH}.new {KEY_PATH}"
     );
     NodeAction::Command {
         argv: vec!["sh".to_owned(), "-c".to_owned(), fetch],

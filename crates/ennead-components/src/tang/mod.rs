@@ -24,10 +24,10 @@ pub static COMPONENT: Component = Component {
     ..Component::new(NAME, &declare)
 };
 
-/// Returns a text that changes whenever the node gets new keys: with a new server, and with `secrets rotate --all`.
+/// Returns a text that changes whenever the node gets new keys: with an empty disk, and with `secrets rotate --all`.
 pub(crate) fn generation(node: &Node) -> String {
     let of_node = |kind| Ref::new(kind, &node.name);
-    format!("{} {}", of_node(RefKind::ServerId), of_node(RefKind::HostPublicKey))
+    format!("{} {}", of_node(RefKind::Installation), of_node(RefKind::HostPublicKey))
 }
 
 fn declare(_: &Context<'_>, node: &Node) -> Declaration {

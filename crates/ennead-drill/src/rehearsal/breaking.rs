@@ -170,7 +170,7 @@ impl Rehearsal<'_> {
         for id in std::mem::take(&mut self.fault_ids) {
             failed.extend(self.clear(id).await.err());
         }
-        if matches!(fault, LabFault::Freeze { .. }) {
+        if matches!(fault, LabFault::Freeze { .. } | LabFault::DeadHost { .. }) {
             // A guard may have switched servers off in the meantime.
             failed.extend(self.power_on(&plan.touched).await);
         }

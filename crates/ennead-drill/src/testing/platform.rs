@@ -245,7 +245,7 @@ impl Platform for FakePlatform {
         world.faults.insert(id, fault.clone());
         let primary = world.primary.to_string();
         let gone = match fault {
-            LabFault::Freeze { servers } => {
+            LabFault::Freeze { servers } | LabFault::DeadHost { servers } => {
                 world.frozen.extend(servers.iter().map(|server| name(server)));
                 servers.contains(&primary)
             }
@@ -262,7 +262,7 @@ impl Platform for FakePlatform {
         let mut world = self.world.lock().unwrap();
         world.calls.push(format!("clear {id}"));
         let fault = world.faults.remove(&id);
-        if matches!(fault, Some(LabFault::Freeze { .. })) {
+        if matches!(fault, Some(LabFault::Freeze { .. } | LabFault::DeadHost { .. })) {
             world.frozen.clear();
         }
         if world.forget_after_repair && fault.is_some() {

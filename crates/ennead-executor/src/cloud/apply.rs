@@ -10,6 +10,7 @@ use ennead_hcloud::types::{
 use ennead_hcloud::{Client, CloudError, Owner};
 use ennead_model::cloud::CloudRule;
 use ennead_model::reference::resolve_text;
+use ennead_model::user_data::resolve_user_data;
 use ennead_model::{CloudAction, Outcome, RefResolver, ResolveError};
 
 use super::create_server::create_server;
@@ -18,6 +19,9 @@ use super::{owner, shared_key_mark};
 
 /// Timeout for cutting power to a server.
 const POWER_OFF_MAX: Duration = Duration::from_mins(2);
+
+/// Timeout for writing an image to a server's disk.
+const REBUILD_MAX: Duration = Duration::from_mins(10);
 
 /// Why an action failed. The caller adds which action.
 pub(super) enum Cause {
@@ -110,6 +114,10 @@ impl Scope<'_> {
             }
             CloudAction::DeleteFirewall { name } => client.ensure_no_firewall(name, owner).await?,
             CloudAction::CreateServer { .. } => create_server(self, action, resolver).await?,
+            CloudAction::RebuildServer { name, image, labels, user_data } => {
+                let user_data = resolve_user_data(user_data, resolver)?;
+                self.rebuild(name, image, labels, &user_data).await?
+            }
             CloudAction::AttachNetwork { server, network, ip } => {
                 self.attach(server, network, *ip).await?
             }
@@ -131,6 +139,24 @@ impl Scope<'_> {
             }
             other => self.apply_beside(other).await?,
         })
+    }
+
+    async fn rebuild(
+        &self,
+        name: &str,
+        image: &str,
+        labels: &Labels,
+        user_data: &str,
+    ) -> Result<bool, Cause> {
+        let id = self.server_id(name).await?;
+        self.client.wait_until_settled(id).await?;
+
+        // The labels tell other nodes that the disk is new. If this is interrupted, they had better
+        // believe it too early than never.
+        self.client.label_server(id, labels).await?;
+        let action = self.client.rebuild(id, image, user_data).await?;
+        self.client.wait_until_succeeded(&[action], REBUILD_MAX).await?;
+        Ok(true)
     }
 
     async fn attach(&self, server: &str, network: &str, ip: Ipv4Addr) -> Result<bool, Cause> {

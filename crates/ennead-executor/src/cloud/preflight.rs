@@ -68,6 +68,18 @@ pub async fn before_buying(
     Ok(findings)
 }
 
+/// Returns a finding for each type of these nodes that is sold out in their location.
+///
+/// # Errors
+/// [`CloudError`] if the server types cannot be read.
+pub async fn check_stock(
+    client: &Client,
+    fleet: &Fleet,
+    nodes: &[&Node],
+) -> Result<Vec<Finding>, CloudError> {
+    Ok(sold_out(fleet, nodes, &client.server_types().await?))
+}
+
 fn sold_out(fleet: &Fleet, new: &[&Node], types: &[ServerType]) -> Vec<Finding> {
     let in_stock = |kind: &ServerType, location: &str| {
         kind.locations.iter().any(|at| at.name == location && at.available)

@@ -46,10 +46,11 @@ impl Operator<'_> {
         }
         let server = self.client.server_named(node.as_str()).await;
         let server = server.map_err(|error| effect_error(&error))?;
-        let found = server.and_then(|it| Some((it.id, it.public_net.ipv4?.ip.parse().ok()?)));
-        let (id, address) =
+        let found =
+            server.and_then(|it| Some((it.id, it.labels, it.public_net.ipv4?.ip.parse().ok()?)));
+        let (id, labels, address) =
             found.ok_or_else(|| EffectError::new(format!("{node}: its server has no address")))?;
-        self.resolver.learn_server(node, id, address);
+        self.resolver.learn_server(node, id, &labels, address);
         Ok(())
     }
 

@@ -103,7 +103,7 @@ impl<'a> Operator<'a> {
         for (name, server) in &cloud.servers {
             let node = NodeName::new(name.as_str()).unwrap();
             if let Some(address) = server.public_ip {
-                self.resolver.learn_server(&node, server.id, address);
+                self.resolver.learn_server(&node, server.id, &server.labels, address);
             }
             let facts = if server.status == "running" {
                 observed.remove(&node).unwrap_or_else(|| Known::unknown("no answer"))
@@ -132,7 +132,8 @@ impl<'a> Operator<'a> {
     /// one only once its server exists.
     fn fingerprints(&self, inventory: &Inventory) -> Fingerprints {
         let facts = inventory.cloud.servers.keys().flat_map(|name| {
-            [RefKind::PublicIp, RefKind::ServerId].map(|kind| Ref::new(kind, name))
+            [RefKind::PublicIp, RefKind::ServerId, RefKind::Installation]
+                .map(|kind| Ref::new(kind, name))
         });
         let places = self
             .bench

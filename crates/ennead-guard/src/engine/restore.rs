@@ -133,7 +133,9 @@ impl Guard {
                     it.ordered = Some(pending);
                 }
             }
-            Some(ServerStatus::Changing) => "changing".clone_into(&mut it.last),
+            Some(ServerStatus::Changing | ServerStatus::Migrating) => {
+                "changing".clone_into(&mut it.last);
+            }
             None => "the cloud did not answer".clone_into(&mut it.last),
         }
     }

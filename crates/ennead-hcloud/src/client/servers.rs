@@ -60,6 +60,18 @@ impl Client {
         self.change_with(id, "change_type", Resend::Harmless, &body).await
     }
 
+    /// Erases a server's disk, and installs an image with new user data. A server that runs loses
+    /// power first.
+    pub async fn rebuild(
+        &self,
+        id: u64,
+        image: &str,
+        user_data: &str,
+    ) -> Result<Action, CloudError> {
+        let body = serde_json::json!({ "image": image, "user_data": user_data });
+        self.change_with(id, "rebuild", Resend::Harmless, &body).await
+    }
+
     /// Enables or disables the cloud's backups of a server's disk. Disabling deletes the existing ones.
     pub async fn set_backups(&self, id: u64, enabled: bool) -> Result<Action, CloudError> {
         let verb = if enabled { "enable_backup" } else { "disable_backup" };

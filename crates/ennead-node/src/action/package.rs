@@ -38,16 +38,17 @@ pub(super) async fn install(host: &dyn Host, names: &[String]) -> Result<Done, P
     if missing.is_empty() {
         return Ok(Done::Unchanged);
     }
+
     let mut output = host.run(&apt_install(&missing)).await?;
     if !output.success() && lists_are_old(&output) {
-        // Debian's own update after the first boot locks the lists, and `apt` does not wait for that lock.
-        let update = apt(&["update", "--error-on=any"]);
-        let watch = Stopwatch::start();
-        while !host.run(&update).await?.success() && watch.elapsed() < LISTS_MAX {
-            pause_for(LISTS_PAUSE).await;
-        }
+        update_lists(host).await?;
         output = host.run(&apt_install(&missing)).await?;
     }
+    if !output.success() {
+        clear_up_after_power_cut(host).await?;
+        output = host.run(&apt_install(&missing)).await?;
+    }
+
     if output.success() {
         return Ok(Done::Changed);
     }
@@ -62,6 +63,30 @@ pub(super) async fn install(host: &dyn Host, names: &[String]) -> Result<Done, P
         format!("try `apt-get install {names}` on the node")
     };
     Err(Problem::new(error).hint(hint))
+}
+
+async fn update_lists(host: &dyn Host) -> Result<(), HostError> {
+    // Debian's own update after the first boot locks the lists, and `apt` does not wait for that lock.
+    let update = apt(&["update", "--error-on=any"]);
+    let watch = Stopwatch::start();
+    while !host.run(&update).await?.success() && watch.elapsed() < LISTS_MAX {
+        pause_for(LISTS_PAUSE).await;
+    }
+    Ok(())
+}
+
+/// Finishes an installation that was interrupted, and fetches package lists that were never written.
+/// `apt` does neither. Whatever fails here fails the next installation too, with a better message.
+async fn clear_up_after_power_cut(host: &dyn Host) -> Result<(), HostError> {
+    let empty = ["/var/lib/apt/lists", "-type", "f", "-empty", "!", "-name", "lock", "-delete"];
+    host.run(&Command::new("find").args(empty)).await?;
+    host.run(&apt(&["update"])).await?;
+
+    let finish = Command::new("dpkg").args(["--force-confold", "--configure", "--pending"]);
+    host.run(&finish.env("DEBIAN_FRONTEND", "noninteractive").while_it_advances(SILENCE_MAX))
+        .await?;
+    host.run(&apt(&["install", "--fix-broken", "--no-remove"])).await?;
+    Ok(())
 }
 
 fn lists_are_old(output: &Output) -> bool {

@@ -3,6 +3,7 @@
 //! The token is read from its file for each request, so it can be replaced at any time. The client, with its open
 //! connections, is kept until the token changes.
 
+use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -23,12 +24,29 @@ use crate::problem::chain;
 /// Estimate: ten round trips to another continent.
 const CONNECT_MAX: Duration = Duration::from_secs(1);
 
-/// Maximum time by which a check of the server may delay its power-off.
-const CHECK_MAX: Duration = Duration::from_millis(500);
+/// Maximum time by which a check of the server may delay its power-off: a new connection and a request
+/// from another continent.
+const CHECK_MAX: Duration = Duration::from_secs(1);
+
+/// Time that a check leaves over, besides that for connecting.
+const CHECK_MARGIN: Duration = Duration::from_millis(50);
+
+/// How long an unanswered check counts as part of the same fence.
+const SAME_FENCE: Duration = Duration::from_secs(15);
+
+/// How long a server stays unfenced after it was last seen migrating: the guards need that long to
+/// hear from it again.
+const AFTER_MIGRATION: Duration = Duration::from_secs(3);
+
+/// Interval between requests that keep a connection open. Servers commonly close one after a minute.
+const KEEP_WARM_EVERY: Duration = Duration::from_secs(50);
 
 /// Time that must be left for another attempt: [`CONNECT_MAX`] and a margin, so that the guard still learns that the
 /// cloud could not be reached, and can retry.
 const RETRY_ROOM: Duration = Duration::from_millis(1_200);
+
+/// Why the first attempt of a fence ends if the cloud does not show the server.
+const UNANSWERED: &str = "the cloud did not show the server";
 
 /// Permission bits of all users except the owner and the group.
 const OTHERS: u32 = 0o007;
@@ -42,6 +60,23 @@ pub(crate) struct Cloud {
     servers: Vec<(ServerId, NodeName)>,
     policy: RetryPolicy,
     kept: Mutex<Option<(SecretString, Client)>>,
+    migrating: LastTime,
+    unanswered: LastTime,
+}
+
+/// When something was last seen of a server.
+#[derive(Debug, Default)]
+struct LastTime(Mutex<Option<(ServerId, Stopwatch)>>);
+
+impl LastTime {
+    fn note(&self, server: ServerId) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((server, Stopwatch::start()));
+    }
+
+    fn is_within(&self, server: ServerId, time: Duration) -> bool {
+        let last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        last.as_ref().is_some_and(|(id, since)| *id == server && since.elapsed() < time)
+    }
 }
 
 impl Cloud {
@@ -59,35 +94,49 @@ impl Cloud {
             is_urgent: true,
             ..RetryPolicy::default()
         };
-        Self { endpoint, token, servers, policy, kept: Mutex::new(None) }
+        let (migrating, unanswered) = Default::default();
+        Self { endpoint, token, servers, policy, kept: Mutex::new(None), migrating, unanswered }
+    }
+
+    /// Keeps a connection to the cloud open, which saves a fence two round trips. Never returns.
+    pub(crate) async fn keep_warm(&self) {
+        let Some((server, _)) = self.servers.first() else { return std::future::pending().await };
+        loop {
+            if let Ok(client) = self.client().await
+                && let Err(error) = client.server(server.0).await
+            {
+                tracing::debug!(%error, "the connection to the cloud was not kept open");
+            }
+            clock::pause_for(KEEP_WARM_EVERY).await;
+        }
     }
 
     /// Cuts power to a server. Retries after a temporary refusal, such as that of a locked server, for at most the
-    /// timeout of one request. The power-off is not sent if `left` returns less time than connecting may take.
+    /// timeout of one request. The power-off is not sent if `left` returns less time than connecting may take,
+    /// or if the cloud is migrating the server.
     pub(crate) async fn power_off(
         &self,
         server: ServerId,
         left: impl Fn() -> Duration,
     ) -> ApiAnswer {
-        let client = match self.client().await {
-            Ok(client) => client,
-            Err(why) => return ApiAnswer::Refused(why),
-        };
         let watch = Stopwatch::start();
-        if left() < self.policy.connect_max {
-            return ApiAnswer::Refused("too little time was left to send the request".to_owned());
-        }
-        let was_off = match tokio::time::timeout(CHECK_MAX, self.server(server)).await {
-            Ok(Some(ServerStatus::Gone)) => return ApiAnswer::Gone,
-            seen => seen == Ok(Some(ServerStatus::Off)),
-        };
+        // The request is sent when the connection is open, which may take this long.
+        let spare = || left().checked_sub(self.policy.connect_max);
+        let late = || ApiAnswer::Refused("too little time was left to send the request".to_owned());
         loop {
-            // The request is sent when the connection is open, which may take this long.
-            if left() < self.policy.connect_max {
-                return ApiAnswer::Refused(
-                    "too little time was left to send the request".to_owned(),
-                );
+            let client = match self.client().await {
+                Ok(client) => client,
+                Err(why) => return ApiAnswer::Refused(why),
+            };
+            let Some(time) = spare() else { return late() };
+            let was_off = match self.check(server, time.saturating_sub(CHECK_MARGIN)).await {
+                ControlFlow::Continue(was_off) => was_off,
+                ControlFlow::Break(answer) => return answer,
+            };
+            if spare().is_none() {
+                return late();
             }
+
             let error = match client.power_off(server.0).await {
                 Ok(action) if was_off => return ApiAnswer::WasOff(ActionId(action.id)),
                 Err(error) if !error.may_have_happened() => error,
@@ -103,6 +152,31 @@ impl Cloud {
                 _ => return answer(Err(error)),
             }
         }
+    }
+
+    /// Looks at a server before its power-off. Continues with whether it may have been off already.
+    async fn check(&self, server: ServerId, time: Duration) -> ControlFlow<ApiAnswer, bool> {
+        let refuse = |why: &str| ControlFlow::Break(ApiAnswer::Refused(why.to_owned()));
+        let seen = tokio::time::timeout(time.min(CHECK_MAX), self.server(server)).await;
+        let seen = seen.ok().flatten();
+
+        match seen {
+            Some(ServerStatus::Gone) => return ControlFlow::Break(ApiAnswer::Gone),
+            Some(ServerStatus::Migrating) => self.migrating.note(server),
+            None if !self.unanswered.is_within(server, SAME_FENCE) => {
+                // The guard tries again at once, and not over a connection that may be dead.
+                self.unanswered.note(server);
+                *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = None;
+                return refuse(UNANSWERED);
+            }
+            _ => {}
+        }
+
+        if self.migrating.is_within(server, AFTER_MIGRATION) {
+            return refuse("the cloud is migrating the server");
+        }
+        // Without an answer, an operator may have switched it off, and nothing may undo that.
+        ControlFlow::Continue(matches!(seen, None | Some(ServerStatus::Off)))
     }
 
     /// Switches a server on.
@@ -143,6 +217,7 @@ impl Cloud {
             Ok(seen) if seen.id == server.0 => Some(match seen.status.as_str() {
                 "running" => ServerStatus::Running,
                 "off" => ServerStatus::Off,
+                "migrating" => ServerStatus::Migrating,
                 _ => ServerStatus::Changing,
             }),
             Ok(_) => None,

@@ -74,6 +74,8 @@ pub async fn run(
     let workers = tokio::spawn(workers::watch(Arc::clone(&tasks)));
     let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
     let following = tokio::spawn(follow::follow(Arc::clone(&tasks)));
+    let warming = Arc::clone(&tasks);
+    let warming = tokio::spawn(async move { warming.cloud.keep_warm().await });
     let mut daemon = Daemon::new(Arc::clone(&tasks), guard);
     notify(NotifyState::Ready);
 
@@ -84,6 +86,7 @@ pub async fn run(
     workers.abort();
     leader.abort();
     following.abort();
+    warming.abort();
     if let Some(lease) = daemon.lease() {
         let revoked = timeout(REVOKE_MAX, tasks.store.etcd.revoke(lease)).await;
         if !matches!(revoked, Ok(Ok(()))) {

@@ -25,8 +25,10 @@ const PORT: u16 = 10256;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Failed checks before the cloud is queried.
 const MISSES: u32 = 2;
-/// After this many failed checks, the cloud is queried only at every tenth one.
+/// After this many failed checks, Kubernetes has moved the pods itself. The cloud is then queried only
+/// every [`SELDOM`] checks, so that a partition does not use up the project's requests.
 const PATIENCE: u32 = 40;
+const SELDOM: u32 = 60;
 /// Additional pause after Kubernetes could not be updated.
 const RETRY: Duration = Duration::from_secs(2);
 /// Timeout for `kubectl`.
@@ -53,7 +55,7 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
             Err(_) => false,
         };
         missed = if answers { 0 } else { missed.saturating_add(1) };
-        let asks = missed >= MISSES && (missed < PATIENCE || missed.is_multiple_of(10));
+        let asks = missed >= MISSES && (missed < PATIENCE || missed.is_multiple_of(SELDOM));
         let wanted = if answers {
             Some(false)
         } else if asks && is_tainted != Some(true) {

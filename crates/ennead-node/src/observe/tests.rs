@@ -37,6 +37,7 @@ fn order() -> NodeOrder {
 
 fn machine() -> FakeHost {
     FakeHost::new("n1")
+        .answer("sync", 0, "")
         .answer("dpkg-query", 0, "etcd-server installed\n")
         .answer("systemctl", 0, "")
         .answer("systemctl show", 0, RUNS)

@@ -60,7 +60,7 @@ pub use recover::{
     promote_plan, recover_etcd_plan, restore_plan, restores, switchover_plan, until_it_leads,
 };
 pub use render::render_plan;
-pub use retire::{RETIREMENT, replace_plan, with_departing};
+pub use retire::{RETIREMENT, needs_stock, replace_plan, with_departing};
 pub use user_data::user_data;
 
 #[derive(Debug, Clone, Copy)]

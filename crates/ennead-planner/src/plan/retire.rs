@@ -5,13 +5,15 @@
 //! its components are removed. The next plan shuts the empty node out and deletes its server: see `dropped.rs`.
 //!
 //! If its successor needs its name, address or volume, it hands over and is deleted before the successor is created.
+//! A successor of the same name and type gets the same server, rebuilt: that needs no stock.
 
 use std::collections::BTreeSet;
 
 use ennead_components::{ALL, Component, Context, find, order_for};
+use ennead_model::inventory::{LABEL_REBUILDS, with_maintenance};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, Fleet, Health, Inventory, Known, Node, NodeName, Observation,
-    Plan, ServerFacts, Site, StepAction,
+    Plan, ServerFacts, Site, Step, StepAction,
 };
 use serde_json::json;
 
@@ -19,6 +21,7 @@ use super::PlanInput;
 use super::objects::{floating_ip_name, is_ours, network_name, volume_name};
 use super::operate::{HEALTHY_S, SHORT_S, Steps, as_it_is};
 use super::price::order_lost;
+use super::user_data::user_data_for_rebuild;
 
 /// Value of the maintenance label of a node that hands over for good.
 pub const RETIREMENT: &str = "retirement";
@@ -26,6 +29,8 @@ pub const RETIREMENT: &str = "retirement";
 const IRREPLACEABLE: [&str; 2] = ["etcd", "postgres"];
 /// Timeout in seconds for deleting a server.
 const DELETE_S: u32 = 120;
+/// Timeout in seconds for rebuilding a server.
+const REBUILD_S: u32 = 900;
 /// How long the node's alerts are silenced. Nothing ends the silence earlier, because the node is gone by then.
 const SILENCE_MINUTES: u32 = 20;
 
@@ -138,12 +143,12 @@ pub(super) fn heir<'a>(input: &PlanInput<'a>, server: &ServerFacts) -> Option<&'
     fleet.nodes.values().find(|node| has_address(node) || has_volume(node))
 }
 
-/// Gives a node a fresh server: plans the end of the old one. `up` does the rest.
+/// Gives a node a fresh server: plans the end of the old one, or its rebuild. `up` does the rest.
 pub fn replace_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     retire_plan(input, ALL, node)
 }
 
-/// Plans how a node hands over. If it has an heir, also the deletion of its server.
+/// Plans how a node hands over. If it has an heir, also the deletion or rebuild of its server.
 pub(super) fn retire_plan(
     input: &PlanInput<'_>,
     components: &[&'static Component],
@@ -165,7 +170,12 @@ pub(super) fn retire_plan(
         steps.blocked.extend(
             is_silent(input.inventory, name.as_str(), server).then(|| refuse_silent(name.as_str())),
         );
-        steps.why = why_first(&mut steps, node, &order_lost(server, &heir.server_type));
+        let cost = if can_rebuild(heir, name, server) {
+            "the server stays, with its addresses and its price".to_owned()
+        } else {
+            order_lost(server, &heir.server_type)
+        };
+        steps.why = why_first(&mut steps, node, &cost);
     }
     steps.gates = (steps.partners_are_healthy(node, components), HEALTHY_S);
     if steps.answers(name) {
@@ -183,12 +193,51 @@ pub(super) fn retire_plan(
             steps.remove(component, node, &BTreeSet::new());
         }
     }
-    if heir.is_some() {
+    if let Some(heir) = heir {
         forget_worker(&mut steps, node);
-        let action = CloudAction::DeleteServer { name: name.to_string() };
-        steps.push(node, "delete-server", StepAction::Cloud { action }, DELETE_S);
+        if can_rebuild(heir, name, server) {
+            let action = rebuild(input, heir, server);
+            steps.push(node, "rebuild-server", StepAction::Cloud { action }, REBUILD_S);
+        } else {
+            let action = CloudAction::DeleteServer { name: name.to_string() };
+            steps.push(node, "delete-server", StepAction::Cloud { action }, DELETE_S);
+        }
     }
     steps.plan()
+}
+
+/// Returns whether the server with this name suits its heir. Another location blocks `up` anyway.
+fn can_rebuild(heir: &Node, name: &NodeName, server: &ServerFacts) -> bool {
+    heir.name == *name && heir.server_type == server.server_type
+}
+
+fn rebuild(input: &PlanInput<'_>, node: &Node, server: &ServerFacts) -> CloudAction {
+    let mut labels = with_maintenance(&server.labels, None);
+    let before: u64 = labels.get(LABEL_REBUILDS).and_then(|it| it.parse().ok()).unwrap_or(0);
+    labels.insert(LABEL_REBUILDS.to_owned(), before.saturating_add(1).to_string());
+
+    CloudAction::RebuildServer {
+        name: node.name.to_string(),
+        image: input.image.to_owned(),
+        labels,
+        user_data: user_data_for_rebuild(node),
+    }
+}
+
+/// Returns the nodes for which a plan gives up a server, or its type, and relies on the cloud's
+/// stock afterwards.
+pub fn needs_stock<'a>(input: &PlanInput<'a>, plan: &Plan) -> Vec<&'a Node> {
+    let node = |step: &Step| match &step.action {
+        StepAction::Cloud { action: CloudAction::DeleteServer { name } } => {
+            heir(input, input.inventory.cloud.servers.get(name)?)
+        }
+        StepAction::Cloud { action: CloudAction::SetServerType { server, .. } } => {
+            let now = &input.inventory.cloud.servers.get(server)?.server_type;
+            input.fleet.node(server).filter(|node| node.server_type != *now)
+        }
+        _ => None,
+    };
+    plan.steps.iter().filter_map(node).collect()
 }
 
 /// Says what pauses because a node goes before its successor comes, and refuses if the database would be lost.

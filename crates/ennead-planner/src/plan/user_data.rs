@@ -8,12 +8,28 @@
 
 use ennead_model::user_data::render_user_data;
 use ennead_model::{Node, Ref, RefKind};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// Returns the user data of a node's server. The host key in it is a reference; see
 /// [`ennead_model::user_data::resolve_user_data`].
 pub fn user_data(node: &Node) -> String {
-    render_user_data(&json!({
+    render_user_data(&settings(node))
+}
+
+/// Returns the user data for a rebuild. The cloud would let in the key that the server was created
+/// with, which `secrets rotate --all` may have retired since.
+pub(super) fn user_data_for_rebuild(node: &Node) -> String {
+    let operator = Ref::new(RefKind::OperatorPublicKey, "platform").to_string();
+    let mut settings = settings(node);
+    if let Value::Object(settings) = &mut settings {
+        settings.insert("allow_public_ssh_keys".to_owned(), json!(false));
+        settings.insert("ssh_authorized_keys".to_owned(), json!([operator]));
+    }
+    render_user_data(&settings)
+}
+
+fn settings(node: &Node) -> Value {
+    json!({
         "hostname": node.name,
         "manage_etc_hosts": false,
         "disable_root": false,
@@ -23,7 +39,7 @@ pub fn user_data(node: &Node) -> String {
             "ed25519_private": Ref::new(RefKind::HostKey, &node.name).to_string(),
             "ed25519_public": Ref::new(RefKind::HostPublicKey, &node.name).to_string(),
         },
-    }))
+    })
 }
 
 #[cfg(test)]

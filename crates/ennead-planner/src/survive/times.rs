@@ -1,5 +1,6 @@
 //! Computes how long services take to recover, as sums of terms that are derived from the settings.
 
+use ennead_model::entry::DNS_DELAY_S;
 use serde::Serialize;
 
 use super::layout::Settings;
@@ -242,13 +243,19 @@ pub(super) fn rename(ttl_s: u32) -> Formula {
         least_ms: seconds(NAME_CHECK_S * (NAME_FALL - 1)),
         most_ms: seconds(NAME_CHECK_S * NAME_FALL),
     };
+    let published = Term {
+        what: "the cloud's name servers get the change",
+        from: "an estimate".to_owned(),
+        least_ms: 0,
+        most_ms: seconds(DNS_DELAY_S),
+    };
     let kept = Term {
         what: "resolvers forget the old addresses",
         from: format!("ttl_s {ttl_s}"),
         least_ms: 0,
         most_ms: seconds(ttl_s),
     };
-    let terms = vec![checks, cloud("the cloud changes the record"), kept];
+    let terms = vec![checks, cloud("the cloud changes the record"), published, kept];
     Formula { of: "users of a lost site reach another one by name", terms }
 }
 
@@ -344,8 +351,8 @@ mod tests {
         // Keepalived takes 1.5 to 2 s, the cloud 1 to 5 s.
         assert_eq!(range(hold()), (2, 7));
         // Three checks at intervals of 10 s, 5 s for the cloud, and the TTL.
-        assert_eq!(range(rename(60)), (21, 95));
-        assert_eq!(range(rename(300)), (21, 335));
+        assert_eq!(range(rename(60)), (21, 125));
+        assert_eq!(range(rename(300)), (21, 365));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use ennead_components::pgbouncer;
 use ennead_components::supabase::KEY_ROLES;
+use ennead_model::inventory::installation;
 use ennead_model::{Fingerprints, NodeName, Ref, RefKind, RefResolver, ResolveError, sha256_hex};
 
 use super::contents::Vault;
@@ -39,6 +40,7 @@ impl Vault {
             RefKind::OperatorPublicKey
             | RefKind::PublicIp
             | RefKind::ServerId
+            | RefKind::Installation
             | RefKind::CloudEndpoint
             | RefKind::CloudToken
             | RefKind::FloatingIp
@@ -73,6 +75,7 @@ impl Vault {
             }
             RefKind::PublicIp
             | RefKind::ServerId
+            | RefKind::Installation
             | RefKind::CloudEndpoint
             | RefKind::CloudToken
             | RefKind::FloatingIp
@@ -143,8 +146,15 @@ impl Resolver {
         self.write().insert(reference, value.to_string());
     }
 
-    /// Records the ID and the address of a node's server.
-    pub fn learn_server(&self, node: &NodeName, id: u64, address: Ipv4Addr) {
+    /// Records the ID, the address and the installation of a node's server.
+    pub fn learn_server(
+        &self,
+        node: &NodeName,
+        id: u64,
+        labels: &BTreeMap<String, String>,
+        address: Ipv4Addr,
+    ) {
+        self.learn(Ref::new(RefKind::Installation, node), installation(id, labels));
         self.learn(Ref::new(RefKind::PublicIp, node), address);
         self.learn(Ref::new(RefKind::ServerId, node), id);
     }
@@ -233,7 +243,12 @@ mod tests {
                     @{host-public-key:a} @{server-id:a} @{public-ip:a}";
         let error = resolve_text(text, &resolver).unwrap_err().to_string();
         assert_eq!(error, "@{server-id:a} is not known: its server does not exist yet");
-        resolver.learn_server(&"a".parse().unwrap(), 42, "192.0.2.7".parse().unwrap());
+        resolver.learn_server(
+            &"a".parse().unwrap(),
+            42,
+            &BTreeMap::new(),
+            "192.0.2.7".parse().unwrap(),
+        );
         let resolved = resolve_text(text, &resolver).unwrap();
         assert!(resolved.contains("BEGIN CERTIFICATE") && resolved.ends_with(" 42 192.0.2.7"));
         resolver.forget_the_cloud();

@@ -26,6 +26,8 @@ pub(crate) enum DrillCommand {
     ProcessKill(ProcessKillArgs),
     /// Freeze the primary's server until a replica takes over; lab only
     Freeze(RunOptions),
+    /// Let the primary's host die, so that no power-off is confirmed; lab only
+    DeadHost(RunOptions),
     /// Move the primary to a replica, as for maintenance
     Switchover(RunOptions),
     /// Cut the network between two sites; lab only
@@ -246,6 +248,7 @@ impl DrillCommand {
                 asked(Fault::ProcessKill { process: *process }, options)
             }
             Self::Freeze(options) => asked(Fault::Freeze, options),
+            Self::DeadHost(options) => asked(Fault::DeadHost, options),
             Self::Switchover(options) => asked(Fault::Switchover, options),
             Self::Partition(PartitionArgs { from, to, options }) => {
                 let sites = from.clone().zip(to.clone());
@@ -297,6 +300,7 @@ mod tests {
             "process-kill --process patroni --runs 1",
             "process-kill --process postgres --runs 1",
             "freeze --runs 1",
+            "dead-host --runs 1",
             "switchover --runs 20",
             "partition --from west --to east --runs 1",
             "partition --runs 1",

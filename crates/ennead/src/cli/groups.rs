@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 /// Each task with its commands, in the order in which an operator meets them.
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("Build a platform", &["init", "check", "plan", "up", "down", "lab"]),
+    ("Build a platform", &["init", "check", "plan", "up", "down", "lab", "first-run"]),
     (
         "Run applications",
         &["deploy", "apps", "rollback", "scale", "exec", "run", "import-compose", "deploy-keys"],

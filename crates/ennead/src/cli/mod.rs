@@ -6,6 +6,7 @@ pub(crate) mod backup;
 pub(crate) mod database;
 mod disks;
 pub(crate) mod drill;
+pub(crate) mod first_run;
 pub(crate) mod groups;
 pub(crate) mod logs;
 pub(crate) mod secrets;
@@ -87,6 +88,11 @@ pub(crate) struct Global {
 pub(crate) enum Command {
     /// Write a commented example spec
     Init(InitArgs),
+    /// Try a cloud project: build a platform, test it, delete it, and write a report
+    ///
+    /// Give the cloud with --endpoint, and the project's token in `HCLOUD_TOKEN`. Without --endpoint,
+    /// it runs in the lab.
+    FirstRun(first_run::FirstRunArgs),
     /// Find mistakes in the spec
     Check(CheckArgs),
     /// Show what `up` would do now
@@ -161,7 +167,7 @@ pub(crate) enum Command {
     Update(UpdateArgs),
     /// Take a node out of use, or put it back
     Maintenance(MaintenanceArgs),
-    /// Give a node a fresh server: the old one hands over and is deleted first
+    /// Give a node a fresh server: it hands over, and its server is rebuilt
     Replace(ReplaceArgs),
     /// Delete the platform and all its data
     Down(DownArgs),

@@ -88,7 +88,14 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         }
         Ok(())
     });
-    deployed.await?;
+    // A server that fails in the middle is in no message of the steps.
+    deployed.await.map_err(|error| match (error.exit, error.hints.is_empty()) {
+        (Exit::ApplyFailed, true) => {
+            error.hint("run the same command again when `ennead status` shows no problem")
+        }
+        _ => error,
+    })?;
+
     for app in apps {
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }

@@ -8,18 +8,9 @@ use crate::artifacts;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::session::check_spec;
 
-pub(crate) async fn run(global: &Global, mut command: LabCommand) -> Result<Exit, CommandError> {
+pub(crate) async fn run(global: &Global, command: LabCommand) -> Result<Exit, CommandError> {
     let lab = Lab::new(&global.lab, global.lab_state.as_deref()).or_exit(Exit::Internal)?;
-    if let LabCommand::Up(args) = &mut command
-        && !args.remember_only
-        && check_spec(&global.spec)
-            .is_ok_and(|checked| checked.spec().is_some_and(|spec| spec.options.disks.encrypted))
-    {
-        // Only those can encrypt.
-        args.own_disks.get_or_insert(true);
-    }
     let programs = async {
         if matches!(command, LabCommand::Image { .. }) {
             for artifact in [artifact::KUBE, artifact::LOGS] {

@@ -13,6 +13,7 @@ pub(crate) mod diagnose;
 pub(crate) mod down;
 pub(crate) mod drill;
 pub(crate) mod etcd;
+pub(crate) mod first_run;
 pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod kubernetes;

@@ -61,8 +61,8 @@ fn require_node(session: &Session, node: &NodeName) -> Result<(), CommandError> 
     Err(CommandError::usage(message).hint("see `ennead status`"))
 }
 
-/// Lets a node hand over, and deletes its server. Returns whether `up` is to create the new one.
-pub(crate) async fn delete_for_replacement(
+/// Lets a node hand over, and rebuilds or deletes its server. Returns whether `up` is to do the rest.
+pub(crate) async fn clear_for_replacement(
     global: &Global,
     args: &ReplaceArgs,
 ) -> Result<bool, CommandError> {
@@ -80,6 +80,8 @@ pub(crate) async fn delete_for_replacement(
     };
     session.require_newest().await?;
     routes::require_all_apps(&session, &seen, &next).await?;
+    purchase::require_stock(&session, &seen, &plan).await?;
+
     let differs = |wanted: &ennead_model::Node| {
         let server = seen.cloud.servers.get(wanted.name.as_str());
         server.is_none_or(|server| server.server_type != wanted.server_type)

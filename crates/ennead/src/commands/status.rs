@@ -147,6 +147,11 @@ fn print(status: &Status) {
             }
         }
     }
+    if let Some(apps) = &status.short_of_replicas {
+        let word = ui::paint("short of replicas", Tone::Bad);
+        ui::line(format!("{word}: {apps}; `ennead apps` and `ennead logs` show why"));
+    }
+
     print_updates(&status.nodes);
     print_warnings(status);
     supabase::warnings(&status.open_objects).for_each(ui::line);

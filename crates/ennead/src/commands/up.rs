@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
+use ennead_components::kubernetes::short_of_replicas;
+use ennead_drill::waiting::observe_until;
 use ennead_host::LocalHost;
 use ennead_host::clock::{Stopwatch, patiently, wait_sparingly};
-use ennead_model::{Catalogue, Inventory, NodeName, Plan};
+use ennead_model::{Catalogue, Inventory, Node, NodeName, Plan};
 use ennead_planner::cost::{PriceList, bill, buys, cents};
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_planner::plan::{
@@ -20,7 +22,7 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::operation::{failed, show};
 use crate::platform::{leaders, purchase, restore, status};
-use crate::progress::say_with_time;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
 
@@ -30,6 +32,10 @@ const DOUBT_MAX: Duration = Duration::from_secs(40);
 
 /// First pause between observations of unhealthy instances; later ones are longer.
 const DOUBT_PAUSE: Duration = Duration::from_millis(500);
+
+/// How long applications get for their replicas after a change. One that is broken must not hold up
+/// every run for long.
+const REPLICAS_MAX: Duration = Duration::from_secs(90);
 
 /// The output of `--json`.
 #[derive(Debug, Default, Serialize)]
@@ -118,6 +124,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         if !is_done {
             return show(&seen.plan, args.json);
         }
+        seen.inventory = wait_for_replicas(&session, seen.inventory, &cancel).await;
     }
     let inventory = seen.inventory;
     session.confirm_rolled_out(&inventory)?;
@@ -224,6 +231,8 @@ impl Rounds<'_> {
             if summary.rounds == rounds_max {
                 return Err(unsettled(&next));
             }
+            purchase::require_stock(session, &seen.inventory, &next).await?;
+
             if summary.rounds == 0 && !args.json {
                 ui::say(format!("{} steps, generation {}.", next.steps.len(), next.generation));
             } else if summary.rounds > 0 {
@@ -274,6 +283,27 @@ async fn running_costs(session: &Session) -> Option<String> {
             names.join(", ")
         )
     })
+}
+
+/// Gives applications time to start the replicas that the run has moved or restarted, and returns
+/// what was seen last.
+async fn wait_for_replicas(
+    session: &Session,
+    seen: Inventory,
+    cancel: &CancellationToken,
+) -> Inventory {
+    if short_of_replicas(&seen).is_none() {
+        return seen;
+    }
+
+    let nodes: Vec<&Node> = session.spec().fleet.nodes.values().collect();
+    let judge = |now: &Inventory| match short_of_replicas(now) {
+        Some(apps) => Err(apps.to_owned()),
+        None => Ok(now.clone()),
+    };
+    let waiting = Box::pin(observe_until(session, &nodes, REPLICAS_MAX, DOUBT_PAUSE, judge));
+    let waited = tell_while("waiting for replicas to become ready", waiting);
+    cancel.run_until_cancelled(waited).await.and_then(Result::ok).unwrap_or(seen)
 }
 
 /// Observes and plans. If the only reason to send orders is that instances seem unhealthy, it observes again first: a

@@ -54,6 +54,9 @@ pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> 
 pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
     let judge = |inventory: &Inventory| {
         let status = status_of(session.spec(), session.endpoint(), inventory);
+        if let Some(apps) = &status.short_of_replicas {
+            return Err(format!("short of replicas: {apps}"));
+        }
         if !status.healthy {
             return Err("not everything is healthy".to_owned());
         }

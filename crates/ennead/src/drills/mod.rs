@@ -6,4 +6,5 @@ pub(crate) mod cost;
 pub(crate) mod database;
 pub(crate) mod frame;
 pub(crate) mod load;
+pub(crate) mod operator;
 pub(crate) mod users;

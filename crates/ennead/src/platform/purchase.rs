@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ennead_model::{Catalogue, CloudInventory, Fleet, Severity};
+use ennead_model::{Catalogue, CloudInventory, Fleet, Inventory, Node, Plan, Severity};
 use ennead_planner::check::{check_spec, has_errors};
 use ennead_planner::cost::{Bill, Item, PriceList, bill_of, cents, items, items_in};
+use ennead_planner::plan::needs_stock;
 use ennead_spec::Places;
 
 use super::operation::confirm;
@@ -38,6 +39,28 @@ pub(crate) async fn approve(
     let prices = prices.unwrap_or_else(|_| PriceList::from_table(Catalogue::embedded()));
     change_of_bill(cloud, &spec.fleet, &prices).iter().for_each(ui::say);
     if yes { Ok(()) } else { confirm(&spec.platform) }
+}
+
+/// Fails if a plan gives up a server whose successor is sold out. Also in the lab.
+pub(crate) async fn require_stock(
+    session: &Session,
+    seen: &Inventory,
+    plan: &Plan,
+) -> Result<(), CommandError> {
+    let nodes: Vec<Node> =
+        session.decide(seen, &[], |input| needs_stock(input, plan).into_iter().cloned().collect());
+    if nodes.is_empty() {
+        return Ok(());
+    }
+
+    let found = tell_while("asking the cloud", session.check_stock(&nodes)).await?;
+    if found.is_empty() {
+        return Ok(());
+    }
+    findings::say(&found, Severity::Warning);
+    Err(CommandError::new(Exit::Findings, "no server was deleted or switched off").hint(
+        "run the same command again when the type is in stock, or choose another in the spec",
+    ))
 }
 
 /// Describes how the monthly bill changes: a line for each item whose quantity changes, and the totals.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_components::base::Updates;
+use ennead_components::kubernetes;
 use ennead_model::{Finding, Health, Inventory, Known, NodeFacts, Observation, ServerFacts};
 use ennead_spec::Spec;
 use serde::Serialize;
@@ -18,9 +19,12 @@ pub(crate) const ABSENT: &str = "absent";
 pub(crate) struct Status {
     pub(crate) platform: String,
     pub(crate) endpoint: String,
-    /// Whether every node answers, every component is healthy, nothing has drifted, and no disk is full.
+    /// Whether every node answers, every component is healthy, nothing has drifted, no disk is
+    /// full, and every application has its replicas.
     pub(crate) healthy: bool,
     pub(crate) nodes: Vec<NodeStatus>,
+    /// The applications that lack replicas, for example `web (1 of 2 ready)`; null if none does.
+    pub(crate) short_of_replicas: Option<String>,
     /// A sentence for each primary outside the home site.
     pub(crate) away_from_home: Vec<String>,
     /// What anyone with Supabase's public key can use, past row-level security.
@@ -98,12 +102,15 @@ pub(crate) fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> S
             && node.disk_used_percent.is_none_or(|used| used < DISK_FULL)
             && node.components.iter().all(|one| one.healthy == Some(true) && one.drift.is_empty())
     });
+    let short_of_replicas = kubernetes::short_of_replicas(inventory).map(str::to_owned);
+
     let (platform, endpoint) = (spec.platform.clone(), endpoint.to_owned());
     Status {
         platform,
         endpoint,
-        healthy,
+        healthy: healthy && short_of_replicas.is_none(),
         nodes,
+        short_of_replicas,
         away_from_home: away_from_home(spec, inventory),
         open_objects: Vec::new(),
         certificates: Vec::new(),

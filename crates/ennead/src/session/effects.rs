@@ -97,11 +97,11 @@ impl<'a> RealEffects<'a> {
         let server = self.client.server_named(node.as_str()).await.map_err(effect_error)?;
         let found = server.and_then(|server| {
             let address = server.public_net.ipv4?.ip.parse().ok()?;
-            Some((server.id, address))
+            Some((server.id, server.labels, address))
         });
-        let (id, address) = found
+        let (id, labels, address) = found
             .ok_or_else(|| EffectError::new(format!("{node}: its server has no IPv4 address")))?;
-        self.session.introduce(node, id, address);
+        self.session.introduce(node, id, &labels, address);
         Ok(())
     }
 

@@ -295,7 +295,7 @@ impl Session {
         self.resolver.forget_the_cloud();
         for (name, server) in &cloud.servers {
             if let (Ok(node), Some(address)) = (NodeName::new(name.clone()), server.public_ip) {
-                self.introduce(&node, server.id, address);
+                self.introduce(&node, server.id, &server.labels, address);
             }
         }
         // Also those of sites that are no longer in the spec, whose nodes have yet to hand over.
@@ -468,8 +468,14 @@ impl Session {
         self.pool.close().await;
     }
 
-    fn introduce(&self, node: &NodeName, server: u64, public_ip: Ipv4Addr) {
-        self.resolver.learn_server(node, server, public_ip);
+    fn introduce(
+        &self,
+        node: &NodeName,
+        server: u64,
+        labels: &BTreeMap<String, String>,
+        public_ip: Ipv4Addr,
+    ) {
+        self.resolver.learn_server(node, server, labels, public_ip);
         self.pool.put(NodeAccess {
             node: node.clone(),
             public_ip,

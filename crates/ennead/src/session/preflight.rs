@@ -1,10 +1,10 @@
 //! Finds what would stop `up`, without buying anything.
 
-use ennead_executor::cloud::{before_buying, preflight};
+use ennead_executor::cloud::{before_buying, check_stock, preflight};
 use ennead_executor::nodes::check_program;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{dns, environment};
-use ennead_model::{CloudInventory, Finding};
+use ennead_model::{CloudInventory, Finding, Node};
 use ennead_spec::Spec;
 
 use super::{Session, cloud_access, cloud_error};
@@ -29,6 +29,13 @@ pub(crate) async fn check_cloud(
 }
 
 impl Session {
+    /// Returns a finding for each type of these nodes that is sold out.
+    pub(crate) async fn check_stock(&self, nodes: &[Node]) -> Result<Vec<Finding>, CommandError> {
+        let nodes: Vec<&Node> = nodes.iter().collect();
+        let found = check_stock(&self.client, &self.spec.fleet, &nodes).await;
+        found.map_err(|error| cloud_error(&self.spec, &error))
+    }
+
     /// Like [`check_cloud`], without what a plan already reports as blocked.
     pub(crate) async fn check_purchase(
         &self,

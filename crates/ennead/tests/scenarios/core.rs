@@ -7,7 +7,7 @@ use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::recover::wait_for_a_backup;
 use crate::support::{Answer, Place, command_output};
 
-const DOCKERFILE: &str =
+pub(super) const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
 
 /// The application that [`deploy`] deploys, as in `core.toml`.

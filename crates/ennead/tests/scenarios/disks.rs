@@ -5,7 +5,6 @@ use std::process::Command;
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
-use crate::support::command_output;
 
 const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 const ENCRYPTED: &str = "[components.disks]\nencrypted = true\n\n[components.guard]";
@@ -13,7 +12,7 @@ const VOLUMES: &str = "[components.postgres]\nvolume_gb = 10\n\n[components.guar
 
 pub(super) fn checks() -> Checks {
     let spec = include_str!("core.toml");
-    let mut checks = Checks::on(Platform::with_options("disks", spec, &["--own-disks"]));
+    let mut checks = Checks::on(Platform::new("disks", spec));
     checks.require("the platform comes up", |lab| {
         lab.expect_up();
         deploy(lab);
@@ -54,15 +53,23 @@ pub(super) fn checks() -> Checks {
     });
     checks.drill("a power loss of the primary loses no write", "power-loss --rto-limit 300");
     checks.run("after all servers were off, everything comes back", |lab| {
-        power(lab, &NODES, "poweroff", "off");
-        power(lab, &NODES, "poweron", "running");
+        lab.cut_power(&NODES);
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
         wait_until("visitors are counted", || visit_at(&lab.address(), 10).ends_with(" visits\n"));
     });
     checks.run("a node that cannot unlock says so, and the recovery key opens it", stay_locked);
-    checks.run("a new server takes over the volume", |lab| {
+    checks.run("a rebuilt server takes over the volume, and helps others to unlock", |lab| {
+        // The operator's key is no longer the one that the server was created with.
         lab.place.ennead(&["replace", "core-2", "--yes"]).expect_code(0);
         assert_eq!(lab.status()["healthy"], true);
+
+        // Only the rebuilt server can help core-4 to unlock now.
+        for node in ["core-1", "core-3"] {
+            lab.on_ok(node, "systemctl stop ennead-tang.socket");
+        }
+        lab.cut_power(&["core-4"]);
+        wait_until("core-4 is unlocked", || lab.on("core-4", "pgrep -x containerd").code == 0);
+        lab.expect_up();
     });
     checks.run("encryption cannot be switched off", |lab| {
         lab.place.edit_spec("encrypted = true", "encrypted = false");
@@ -103,21 +110,11 @@ fn stay_locked(lab: &TestLab) {
     let node = NODES.into_iter().find(|node| *node != lab.primary()).unwrap();
     let others = || NODES.into_iter().filter(|other| *other != node);
     others().for_each(|it| drop(lab.on_ok(it, "systemctl stop ennead-tang.socket")));
-    power(lab, &[node], "poweroff", "off");
-    power(lab, &[node], "poweron", "running");
+    lab.cut_power(&[node]);
     wait_until("`status` says so", || lab.place.ennead(&["status"]).out.contains("is locked"));
     wait_until("an alert says so", || lab.place.ennead(&["alerts"]).out.contains("cannot unlock"));
     assert_eq!(lab.on_ok(node, "ls -A /var/lib/postgresql; pgrep -x postgres || true"), "");
     // With its seals lost, only the recovery key is left.
     lab.on_ok(node, "rm /var/lib/ennead-disk/seals/10.* /mnt/ennead-postgres/seals/10.*");
     lab.expect_up();
-}
-
-fn power(lab: &TestLab, nodes: &[&str], action: &str, state: &str) {
-    let servers = || lab.place.servers().into_iter().filter(|it| nodes.contains(&it.1.as_str()));
-    for (id, ..) in servers() {
-        let url = format!("{}/servers/{id}/actions/{action}", lab.place.endpoint());
-        command_output("curl", &["-sfX", "POST", "--oauth2-bearer", &lab.place.token(), &url]);
-    }
-    wait_until(action, || servers().all(|it| it.2 == state));
 }

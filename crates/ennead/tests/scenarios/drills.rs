@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::checks::Checks;
 use super::core::{deploy, expect_a_fence};
 use super::home::{AWAY, begin};
+use super::lab::{TestLab, wait_until};
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
@@ -16,6 +17,9 @@ pub(super) fn checks() -> Checks {
     checks.drill("a deploy and draining fail no request", "deploy-under-load --app visits");
     checks.drill("PostgreSQL is killed", "process-kill --process postgres --rto-limit 300");
     checks.around_drill("a frozen primary is fenced", "freeze --rto-limit 300", expect_a_fence);
+    checks.drill("the primary's host dies", "dead-host --rto-limit 300");
+    checks.run("a primary that migrates is not fenced", survive_a_migration);
+    checks.run("a primary that an operator has switched off stays off", stay_off);
     checks.drill("the cache's primary is lost", "cache-node-loss --rto-limit 300");
     checks.drill("a load balancer is lost", "lb-loss --site ash --rto-limit 300");
     checks.drill("a control plane node is lost", "control-node-loss --rto-limit 300");
@@ -35,4 +39,44 @@ pub(super) fn checks() -> Checks {
     );
     checks.drill("faults follow each other", "soak --for 1m --seed 1228 --app visits");
     checks
+}
+
+/// Returns what all guards that run have logged since a moment.
+fn evidence(lab: &TestLab, since: jiff::Timestamp) -> String {
+    let journal = format!("journalctl --unit ennead-guard --since @{} -o cat", since.as_second());
+    let running = lab.place.servers().into_iter().filter(|(.., state)| state == "running");
+    running.map(|(_, node, _)| lab.on(&node, &journal).out).collect()
+}
+
+fn survive_a_migration(lab: &TestLab) {
+    let primary = lab.primary();
+    let started = || lab.on_ok(&primary, "cut -d' ' -f22 /proc/1/stat");
+    let (before, since) = (started(), jiff::Timestamp::now());
+
+    lab.place
+        .ennead(&["lab", "fault", "migrate", "--servers", &primary, "--for", "6s"])
+        .expect_code(0);
+    wait_until("the guard gives up", || evidence(lab, since).contains("is migrating the server"));
+
+    assert_eq!(started(), before, "{primary} has lost power");
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+}
+
+/// The guard that leads is in the other site, a continent and an ocean away from the cloud's API.
+fn stay_off(lab: &TestLab) {
+    let leads_far_away = |(node, role): &(String, String)| role == "leader" && node.contains("hil");
+    wait_until("a far guard leads", || lab.roles("guard").iter().any(leads_far_away));
+    lab.on_ok(AWAY, "ennead node guard --forget-acts");
+    let (primary, since) = (lab.primary(), jiff::Timestamp::now());
+
+    lab.power(&[&primary], "poweroff", "off");
+    let mut log = String::new();
+    wait_until("the guard decides", || {
+        log = evidence(lab, since);
+        log.contains("stays off") || log.contains("switching it on")
+    });
+    lab.power(&[&primary], "poweron", "running");
+
+    assert!(!log.contains("switching it on"), "{log}");
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
 }

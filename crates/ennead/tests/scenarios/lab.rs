@@ -170,6 +170,30 @@ impl TestLab {
         self.place.lab_folder().join(format!("servers/{id}/root/root/mended"))
     }
 
+    /// Cuts power to these nodes, and switches them on again when all are off.
+    #[track_caller]
+    pub(super) fn cut_power(&self, nodes: &[&str]) {
+        self.power(nodes, "poweroff", "off");
+        self.power(nodes, "poweron", "running");
+    }
+
+    /// Asks the cloud for an action until the servers are in this state. A guard may lock them.
+    #[track_caller]
+    pub(super) fn power(&self, nodes: &[&str], action: &str, state: &str) {
+        wait_until(action, || {
+            let mut left = self.place.servers();
+            left.retain(|(_, name, now)| nodes.contains(&name.as_str()) && now != state);
+            for (id, ..) in &left {
+                let url = format!("{}/servers/{id}/actions/{action}", self.place.endpoint());
+                command_output(
+                    "curl",
+                    &["-sX", "POST", "--oauth2-bearer", &self.place.token(), &url],
+                );
+            }
+            left.is_empty()
+        });
+    }
+
     /// Returns the node and the reported role of every instance of a component.
     #[track_caller]
     pub(super) fn roles(&self, component: &str) -> Vec<(String, String)> {

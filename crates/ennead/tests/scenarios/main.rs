@@ -24,6 +24,7 @@ mod doors;
 mod drills;
 mod drivers;
 mod examples;
+mod first_run;
 mod harm;
 mod home;
 mod intruder;
@@ -32,6 +33,7 @@ mod logs;
 mod maintenance;
 mod migrations;
 mod move_in;
+mod power;
 mod privileges;
 mod quiet;
 mod recover;
@@ -46,6 +48,7 @@ mod system;
 mod team;
 mod tutorial;
 mod update;
+mod visitor;
 
 use std::process::ExitCode;
 
@@ -66,8 +69,10 @@ const SCENARIOS: &[Scenario] = &[
     ("changes", changes::checks),
     ("backups", backups::checks),
     ("disks", disks::checks),
+    ("power", power::checks),
     ("drivers", drivers::checks),
     ("examples", examples::checks),
+    ("first-run", first_run::checks),
     ("harm", harm::checks),
     ("move-in", move_in::checks),
     ("supabase", supabase::checks),

@@ -1,15 +1,11 @@
 //! Replaces every node of the compact example while a visitor writes.
 
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
-
 use super::checks::Checks;
-use super::core::{deploy, sql, visit_at};
-use super::lab::{TestLab, wait_until};
+use super::core::deploy;
+use super::lab::TestLab;
 use super::quiet::begin;
 use super::recover::wait_for_a_backup;
-use crate::support::command_output;
+use super::visitor::while_writing;
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
@@ -32,16 +28,19 @@ pub(super) fn checks() -> Checks {
             lab.place.ennead(&["replace", "crm-app-ash-1", "--yes"]).expect_code(0);
         });
     });
+    checks.run("no server is deleted whose successor is sold out", refuse_sold_out);
     checks.require("the only control plane is replaced", |lab| {
         rename(lab, ["crm-ctrl-ash-2", "crm-ctrl-ash-4"], ["10.2.0.12", "10.2.0.14"]);
         while_writing(lab, || {
             lab.place.ennead(&["up", "--allow-destroy", "crm-ctrl-ash-2"]).expect_code(0);
         });
     });
-    checks.require("a database node and load balancer gets a fresh server", |lab| {
+    checks.require("a database node and load balancer gets a fresh server, out of stock", |lab| {
+        sell_out(lab, "ccx23");
         while_writing(lab, || {
             lab.place.ennead(&["replace", "crm-ctrl-hil-1", "--yes"]).expect_code(0);
         });
+        lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
     });
     checks.require("the last of the first backup repositories is replaced", |lab| {
         rename(lab, ["crm-app-hil-1", "crm-app-hil-2"], ["10.1.0.21", "10.1.0.22"]);
@@ -58,6 +57,32 @@ pub(super) fn checks() -> Checks {
     checks
 }
 
+fn sell_out(lab: &TestLab, server_type: &str) {
+    let fault = ["lab", "fault", "api", "sold-out", "--location", "hil", "--server-type"];
+    lab.place.ennead(&[&fault[..], &[server_type]].concat()).expect_code(0);
+}
+
+/// Tries both ways to a successor that needs the old server's address: another name, another type.
+fn refuse_sold_out(lab: &TestLab) {
+    let (spec, servers) = (lab.place.spec(), lab.place.servers());
+    sell_out(lab, "ccx23");
+    sell_out(lab, "ccx33");
+
+    lab.place
+        .edit_spec("[nodes.crm-ctrl-hil-1]", "[nodes.crm-ctrl-hil-1]\nserver_type = \"ccx33\"");
+    let replaced = lab.place.ennead(&["replace", "crm-ctrl-hil-1", "--yes"]);
+    lab.place.put("ennead.toml", &spec.replace("crm-ctrl-hil-1", "crm-ctrl-hil-2"));
+    let renamed = lab.place.ennead(&["up", "--allow-destroy", "crm-ctrl-hil-1"]);
+    lab.place.put("ennead.toml", &spec);
+    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+
+    for refused in [replaced, renamed] {
+        assert!(refused.code == 3 && refused.err.contains("is sold out in hil"), "{refused:?}");
+    }
+    assert_eq!(lab.place.servers(), servers);
+    lab.expect_up();
+}
+
 fn make_primary(lab: &TestLab, node: &str) {
     if lab.primary() != node {
         lab.on_ok(
@@ -70,67 +95,4 @@ fn make_primary(lab: &TestLab, node: &str) {
 
 fn rename(lab: &TestLab, [old, new]: [&str; 2], [from, to]: [&str; 2]) {
     lab.place.put("ennead.toml", &lab.place.spec().replace(old, new).replace(from, to));
-}
-
-/// Makes a change while a visitor writes through each site in turn, without retries. Fails if an acknowledged row is
-/// lost, or if a site does not write afterwards. Pauses depend on this machine, so they are only printed.
-fn while_writing(lab: &TestLab, change: impl FnOnce()) {
-    struct Stop<'a>(&'a AtomicBool);
-    impl Drop for Stop<'_> {
-        fn drop(&mut self) {
-            self.0.store(true, Ordering::Relaxed);
-        }
-    }
-    let (addresses, stop) = (lab.addresses(), AtomicBool::new(false));
-    let write_at = |address: &str| {
-        let (mut acknowledged, mut failed, mut longest) = (Vec::new(), 0, Duration::ZERO);
-        let (begun, mut last) = (Instant::now(), Instant::now());
-        while !stop.load(Ordering::Relaxed) {
-            match write(address) {
-                Ok(id) => {
-                    acknowledged.push(id);
-                    (longest, last) = (longest.max(last.elapsed()), Instant::now());
-                }
-                Err(answer) => {
-                    failed += 1;
-                    println!("{address} after {} s: {answer:.140}", begun.elapsed().as_secs());
-                }
-            }
-            std::thread::sleep(Duration::from_millis(500));
-        }
-        let writes = acknowledged.len();
-        println!("{address}: {writes} writes, {failed} failed, longest pause {longest:.1?}");
-        acknowledged
-    };
-
-    let acknowledged: Vec<Vec<String>> = std::thread::scope(|scope| {
-        let writers: Vec<_> = addresses.iter().map(|it| scope.spawn(|| write_at(it))).collect();
-        let stop = Stop(&stop);
-        change();
-        drop(stop);
-        writers.into_iter().map(|writer| writer.join().unwrap()).collect()
-    });
-
-    let stored = sql(lab, "SELECT extract(epoch FROM at) FROM visits");
-    let stored: BTreeSet<&str> = stored.lines().collect();
-    for (address, ids) in addresses.iter().zip(acknowledged) {
-        assert!(!ids.is_empty(), "{address} has acknowledged no write");
-        let lost: Vec<_> = ids.iter().filter(|id| !stored.contains(id.as_str())).collect();
-        assert!(lost.is_empty(), "writes that {address} has acknowledged are lost: {lost:?}");
-        wait_until("each site writes", || visit_at(address, 60).ends_with(" visits\n"));
-    }
-}
-
-/// Adds a visit. Returns its ID, or the answer if the write was not acknowledged.
-///
-/// The ID is the row's time in microseconds. A sequence could give a lost row's number to another.
-fn write(address: &str) -> Result<String, String> {
-    let resolve = format!("app.example.com:443:{address}");
-    let options = ["-sk", "--noproxy", "*", "--max-time", "5", "--resolve", &resolve];
-    let request = ["--write-out", "%header{visit-id}%{errormsg}", "https://app.example.com/visits"];
-    let answer = command_output("curl", &[&options[..], &request].concat());
-    match answer.split_once(" visits\n") {
-        Some((_, id)) => Ok(id.to_owned()),
-        None => Err(answer.trim().to_owned()),
-    }
 }

@@ -5,7 +5,7 @@ use super::lab::{Platform, TestLab, wait_until};
 
 /// Installs a small package, and offers a newer version that requires a reboot, from a repository on the node's own
 /// disk.
-const PUBLISH: &str = r#"set -e
+pub(super) const PUBLISH: &str = r#"set -e
 mkdir -p /srv/apt/package/DEBIAN; cd /srv/apt; rm -f /etc/apt/sources.list.d/*
 build() {
     printf 'Package: small\nVersion: %s\nArchitecture: all\nMaintainer: a <a@b.c>\nDescription: x\n' "$1" > package/DEBIAN/control

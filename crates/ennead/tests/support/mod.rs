@@ -272,6 +272,13 @@ impl Place {
     pub(crate) fn start(&self, arguments: &[&str]) -> Running {
         Running::start(self.command(arguments))
     }
+
+    /// Like [`Place::start`], but uses the lab as if it were the real cloud.
+    pub(crate) fn start_as_in_the_cloud(&self, arguments: &[&str]) -> Running {
+        let mut command = self.command(arguments);
+        command.env("HCLOUD_ENDPOINT", self.endpoint()).env("HCLOUD_TOKEN", self.token());
+        Running::start(command)
+    }
 }
 
 impl Drop for Place {

@@ -114,10 +114,11 @@ impl State {
         let server_type =
             catalogue::server_type(&record.server_type, moment.rules).ok_or_else(missing)?;
         let traffic = server_type.prices.iter().find(|price| price.location == record.location);
+        let status = if self.migrating.contains(&id) { Status::Migrating } else { record.status };
         Ok(Server {
             id,
             name: record.name.clone(),
-            status: record.status.word().into(),
+            status: status.word().into(),
             created: record.created.clone(),
             public_net: self.public_net(record),
             private_net: record
@@ -146,6 +147,12 @@ impl State {
             placement_group: record.placement_group.and_then(|id| self.placement_group(id).ok()),
             server_type,
         })
+    }
+
+    /// Returns the location of the server with this public address.
+    pub(crate) fn location_of(&self, address: Ipv4Addr) -> Option<String> {
+        let has_it = |server: &&ServerRecord| server.ipv4.is_some_and(|(_, own)| own == address);
+        self.servers.values().find(has_it).map(|server| server.location.clone())
     }
 
     /// Returns a server's record.

@@ -1,5 +1,7 @@
 //! Disks, images and volumes.
 
+use std::sync::atomic::Ordering;
+
 use async_trait::async_trait;
 use camino::Utf8PathBuf;
 use ennead_host::{Host as _, LocalHost, files};
@@ -47,6 +49,7 @@ impl Inner {
         self.check_off(seed.id)?;
         let mut record = load_server(&self.place, seed.id)?;
         mounts::unmount_below(&self.place.server(seed.id).root())?;
+        record.own_disk |= self.own_disks.load(Ordering::Relaxed);
         record.image = self.fresh_disk(seed, record.own_disk).await?;
         record.seed = seed.clone();
         save_server(&self.place, &record)

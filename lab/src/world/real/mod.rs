@@ -24,7 +24,8 @@ use super::cause::Cause;
 use super::limits::Limits;
 use super::nspawn::{self, Container};
 use super::place::{LabPlace, ids};
-use super::process::Process;
+use super::power_cut::{self, FileSystem};
+use super::process::{Process, container_init};
 use super::record::{
     ServerRecord, find_server, load_server, remove_network, save_network, save_server,
 };
@@ -119,8 +120,8 @@ impl RealWorld {
         Ok(Self { inner: Arc::new(inner), events: TurnMutex::new(events) })
     }
 
-    /// Sets whether new servers have separate disks with file systems of their type's size. Existing servers do not
-    /// change.
+    /// Sets whether new servers have separate disks with file systems of their type's size. Existing servers get
+    /// one when they are rebuilt.
     pub fn set_own_disks(&self, own: bool) {
         self.inner.own_disks.store(own, Ordering::Relaxed);
     }
@@ -195,6 +196,11 @@ impl Inner {
         let prepared = first_start::prepare(&place, &name, record);
         let connected = network::connect(&self.place, record);
         let ((), private_networks) = tokio::try_join!(prepared, connected)?;
+        if record.own_disk {
+            // The first start is prepared only once, so a power cut must not undo it.
+            power_cut::sync(&place.own_mount())?;
+        }
+
         let services = self.place.name_server().ip();
         // A full disk must not keep a server from starting.
         if let Err(why) =
@@ -236,6 +242,9 @@ impl Inner {
         if throttle::is_set(&group)? {
             self.throttle(record.seed.id, None)?;
         }
+
+        // The server goes off in any case.
+        let lost = self.lose_unsynced_data(record);
         if freezer::is_frozen(&group)? {
             cgroup::kill_all(&group).await?;
         }
@@ -245,7 +254,26 @@ impl Inner {
         self.clear(record.seed.id).await?;
         // The server is off now, so a recorded request for a reboot no longer counts.
         files::remove(&self.place.server(record.seed.id).exit())?;
-        volume::release_all(&self.place, record.seed.id).await
+        volume::release_all(&self.place, record.seed.id).await.and(lost)
+    }
+
+    /// Stops the file systems of a running server. One that has shut down keeps all its data.
+    fn lose_unsynced_data(&self, record: &ServerRecord) -> Result<(), Cause> {
+        let Some(container) = self.running(record.seed.id)? else { return Ok(()) };
+        let place = self.place.server(record.seed.id);
+
+        let mut all = Vec::new();
+        if record.own_disk {
+            all.push(FileSystem::open(&place.own_mount(), &place.own_disk())?);
+        }
+        if let Some(init) = container_init(container.id()) {
+            for usage in volume::of_server(&self.place, record.seed.id)? {
+                let image = volume::file_path(&self.place, usage.volume);
+                all.extend(FileSystem::mounted_by(&init, &image)?);
+            }
+        }
+
+        all.into_iter().try_for_each(FileSystem::lose_power)
     }
 
     async fn attach(&self, server: u64, attachment: &Attachment) -> Result<(), Cause> {

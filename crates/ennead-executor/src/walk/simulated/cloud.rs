@@ -51,6 +51,7 @@ impl State {
                 Ok(false)
             }
             CloudAction::CreateServer { .. } => self.create_server(action),
+            CloudAction::RebuildServer { name, labels, .. } => self.rebuild_server(name, labels),
             CloudAction::AttachNetwork { server, network, ip } => self.attach(server, network, *ip),
             CloudAction::PowerOn { server } | CloudAction::AwaitMigration { server } => {
                 let server = self.server(server)?;
@@ -185,17 +186,34 @@ impl State {
         Ok(self.server(server)?.private_ips.insert(id, ip) != Some(ip))
     }
 
+    fn rebuild_server(
+        &mut self,
+        name: &str,
+        labels: &BTreeMap<String, String>,
+    ) -> Result<bool, EffectError> {
+        let server = self.server(name)?;
+        server.labels.clone_from(labels);
+        "running".clone_into(&mut server.status);
+
+        if let Ok(node) = NodeName::new(name) {
+            self.lose_disk(&node);
+            self.nodes.insert(node, Machine::default());
+        }
+        Ok(true)
+    }
+
+    fn lose_disk(&mut self, node: &NodeName) {
+        let runs: Vec<_> =
+            self.nodes.get(node).map(|m| m.instances.keys().cloned().collect()).unwrap_or_default();
+        for component in runs {
+            self.note_disturbance(&component, node);
+        }
+        self.nodes.remove(node);
+    }
+
     fn delete_server(&mut self, name: &str) -> bool {
         let Ok(node) = NodeName::new(name) else { return false };
-        let runs: Vec<_> = self
-            .nodes
-            .get(&node)
-            .map(|m| m.instances.keys().cloned().collect())
-            .unwrap_or_default();
-        for component in runs {
-            self.note_disturbance(&component, &node);
-        }
-        self.nodes.remove(&node);
+        self.lose_disk(&node);
         let gone = self.cloud.servers.remove(name);
         self.detach_all_from(gone.as_ref().map(|server| server.id));
         for firewall in self.cloud.firewalls.values_mut() {

@@ -20,6 +20,7 @@ use ennead_components::declaration::Disruption;
 use ennead_components::orders::{component_name, runs_on};
 use ennead_components::{Component, Context};
 use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
+use ennead_model::inventory::installation;
 use ennead_model::{
     CloudAction, CloudInventory, ComponentName, Condition, Digest, Fingerprints, Inventory, Node,
     NodeName, NodeOrder, NodeReport, Ref, RefKind, sha256_hex,
@@ -275,10 +276,10 @@ impl State {
         }
         let server = self.cloud.servers.get(&reference.name)?;
         let address = server.public_ip?;
-        let fact = if reference.kind == RefKind::ServerId {
-            server.id.to_string()
-        } else {
-            address.to_string()
+        let fact = match reference.kind {
+            RefKind::ServerId => server.id.to_string(),
+            RefKind::Installation => installation(server.id, &server.labels),
+            _ => address.to_string(),
         };
         Some(sha256_hex(fact))
     }

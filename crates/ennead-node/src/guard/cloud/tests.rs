@@ -68,6 +68,14 @@ impl Api {
     }
 }
 
+/// Like the guard, tries again after a refusal. The scripted APIs never show the server.
+async fn fence(cloud: &Cloud, server: ServerId) -> ApiAnswer {
+    match cloud.power_off(server, || LEFT).await {
+        ApiAnswer::Refused(why) if why == UNANSWERED => cloud.power_off(server, || LEFT).await,
+        answer => answer,
+    }
+}
+
 fn action(status: &str) -> Value {
     let error = (status == "error").then(|| json!({ "code": "failed", "message": "no power" }));
     json!({ "id": 9, "command": "stop_server", "status": status, "progress": 1,
@@ -77,8 +85,9 @@ fn action(status: &str) -> Value {
 #[tokio::test]
 async fn a_power_off_is_accepted_refused_or_unknown_and_sent_once() {
     let accepted = Api::new(Some(201), true, json!({ "action": action("running") })).await;
-    let answer = accepted.cloud.power_off(SERVER, || LEFT).await;
-    assert_eq!(answer, ApiAnswer::Accepted(ActionId(9)));
+    let answer = fence(&accepted.cloud, SERVER).await;
+    // This API does not show the server, so an operator may have switched it off.
+    assert_eq!(answer, ApiAnswer::WasOff(ActionId(9)));
     let refusals = [
         (401, "unauthorized"),
         (403, "token_readonly"),
@@ -88,7 +97,7 @@ async fn a_power_off_is_accepted_refused_or_unknown_and_sent_once() {
     ];
     for (status, code) in refusals {
         let api = Api::refusing(status, code).await;
-        let answer = api.cloud.power_off(SERVER, || LEFT).await;
+        let answer = fence(&api.cloud, SERVER).await;
         assert!(matches!(&answer, ApiAnswer::Refused(_)), "{code}: {answer:?}");
         assert_eq!(api.asked(), 1, "{code}");
     }
@@ -101,7 +110,7 @@ async fn a_power_off_is_accepted_refused_or_unknown_and_sent_once() {
         odd,
     ];
     for api in unknown {
-        let answer = api.cloud.power_off(SERVER, || LEFT).await;
+        let answer = fence(&api.cloud, SERVER).await;
         assert!(matches!(&answer, ApiAnswer::Unknown(_)), "{answer:?}");
         assert_eq!(api.asked(), 1);
     }
@@ -134,7 +143,7 @@ async fn a_server_is_gone_only_for_a_token_that_sees_another_of_the_platform() {
     assert_eq!(replaced.server(gone).await, None, "another server has its name");
     let of_another_project = cloud(&[gone, ServerId(gone.0 + 1)]);
     assert_eq!(of_another_project.server(gone).await, None);
-    let answer = of_another_project.power_off(gone, left).await;
+    let answer = fence(&of_another_project, gone).await;
     assert!(matches!(answer, ApiAnswer::Refused(_)), "{answer:?}");
 
     // An error page from a proxy does not count, even if the other server is visible through the proxy.
@@ -173,8 +182,50 @@ async fn a_request_for_a_locked_server_is_retried() {
     let token = Utf8PathBuf::from_path_buf(folder.path().join("token")).unwrap();
     files::write_private(&token, "the-token\n").unwrap();
     let cloud = Cloud::new(endpoint, token, named(&[SERVER]), Duration::from_secs(10));
-    let answer = cloud.power_off(SERVER, || Duration::from_secs(20)).await;
-    assert_eq!(answer, ApiAnswer::Accepted(ActionId(9)));
+    let answer = fence(&cloud, SERVER).await;
+    assert_eq!(answer, ApiAnswer::WasOff(ActionId(9)));
+}
+
+#[tokio::test]
+async fn a_server_is_not_fenced_while_it_migrates_nor_right_afterwards() {
+    let lab = ennead_lab::lab_in_memory().await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let path = Utf8PathBuf::from_path_buf(folder.path().join("token")).unwrap();
+    files::write_private(&path, lab.token.text()).unwrap();
+    let token = SecretString::from(lab.token.text().to_owned());
+    let client = Client::new(&lab.endpoint, &token, RetryPolicy::default()).unwrap();
+    let body = json!({ "name": "p", "server_type": "cx23", "image": "debian-13", "location": "fsn1",
+        "start_after_create": true, "labels": {} });
+    let created = client.create_server(&serde_json::from_value(body).unwrap()).await.unwrap();
+    let server = ServerId(client.ensure_running(created.server.id).await.unwrap().object.id);
+    let cloud = || Cloud::new(lab.endpoint.clone(), path.clone(), named(&[server]), LEFT * 5);
+    let (guard, left) = (cloud(), || Duration::from_secs(20));
+    let migrating = ApiAnswer::Refused("the cloud is migrating the server".to_owned());
+
+    let faults = ennead_lab::ask::LabClient::new(&lab.endpoint, lab.token.text());
+    let fault = json!({ "kind": "migrate", "servers": ["p"] });
+    faults.ask(Method::POST, "/faults", Some(&fault)).await.unwrap();
+    assert_eq!(guard.power_off(server, left).await, migrating);
+
+    faults.ask(Method::DELETE, "/faults", None).await.unwrap();
+    assert_eq!(guard.power_off(server, left).await, migrating);
+    assert!(matches!(cloud().power_off(server, left).await, ApiAnswer::Accepted(_)));
+}
+
+#[tokio::test]
+async fn a_check_that_hangs_delays_the_power_off_by_one_attempt() {
+    let answer = async |method: Method| {
+        if method == Method::GET {
+            std::future::pending::<()>().await;
+        }
+        (StatusCode::CREATED, json!({ "action": action("running") }).to_string())
+    };
+    let api = Api::refusing(500, "x").await;
+    let endpoint = serve(Router::new().fallback(answer)).await;
+    let cloud = Cloud::new(endpoint, api.cloud.token.clone(), named(&[SERVER]), LEFT * 5);
+
+    assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::Refused(UNANSWERED.to_owned()));
+    assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::WasOff(ActionId(9)));
 }
 
 #[tokio::test]
@@ -190,7 +241,7 @@ async fn an_unreachable_cloud_switches_nothing_off_and_reports_nothing() {
     let api = Api::refusing(500, "x").await;
     let nobody = format!("http://127.0.0.1:{}/v1", super::super::testing::closed_port());
     let cloud = Cloud::new(nobody, api.cloud.token.clone(), named(&[SERVER]), LIMIT);
-    assert!(matches!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::Refused(_)));
+    assert!(matches!(fence(&cloud, SERVER).await, ApiAnswer::Refused(_)));
     assert_eq!(cloud.server(SERVER).await, None);
     assert_eq!(cloud.action(ActionId(9)).await, ActionState::Unknown);
 }
@@ -204,14 +255,14 @@ async fn a_token_that_others_can_read_is_not_used() {
         std::fs::set_permissions(api.folder.path().join("token"), permissions).unwrap();
     };
     mode(0o644);
-    let ApiAnswer::Refused(why) = api.cloud.power_off(SERVER, || LEFT).await else { panic!() };
+    let ApiAnswer::Refused(why) = fence(&api.cloud, SERVER).await else { panic!() };
     assert!(why.contains("chmod 0600") && !why.contains("the-token"), "{why}");
     assert_eq!(api.cloud.server(SERVER).await, None);
     assert_eq!(api.asked(), 0);
     mode(0o640);
-    assert!(matches!(api.cloud.power_off(SERVER, || LEFT).await, ApiAnswer::Accepted(_)));
+    assert!(matches!(fence(&api.cloud, SERVER).await, ApiAnswer::WasOff(_)));
     files::remove(&api.cloud.token).unwrap();
-    assert!(matches!(api.cloud.power_off(SERVER, || LEFT).await, ApiAnswer::Refused(_)));
+    assert!(matches!(fence(&api.cloud, SERVER).await, ApiAnswer::Refused(_)));
 }
 
 #[tokio::test]

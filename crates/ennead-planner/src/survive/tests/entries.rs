@@ -68,7 +68,7 @@ fn an_address_moves_only_within_its_site() {
 fn dns_directs_users_of_a_lost_site_to_another_while_etcd_has_a_majority() {
     let layout = with("[entries.public]\ncomponent = \"haproxy\"\ndns = \"app.example.com\"\n");
     let (outcome, reason) = without(&layout, &["west-1"]);
-    assert_eq!(outcome, Outcome::UpAfter { seconds: 95 });
+    assert_eq!(outcome, Outcome::UpAfter { seconds: 125 });
     assert!(reason.ends_with("; DNS directs its users to another site"), "{reason}");
     assert!(judge(&layout, &Promise::AnyOneServer).kept);
     // With the larger site, two of three voters are lost, so the guard may not change the name.
@@ -78,7 +78,7 @@ fn dns_directs_users_of_a_lost_site_to_another_while_etcd_has_a_majority() {
     assert!(reason.contains("without a majority in etcd, nothing changes DNS"), "{reason}");
     let longer =
         with("[entries.public]\ncomponent = \"haproxy\"\ndns = \"app.example.com\"\nttl_s = 300\n");
-    assert_eq!(without(&longer, &["west-1"]).0, Outcome::UpAfter { seconds: 335 });
+    assert_eq!(without(&longer, &["west-1"]).0, Outcome::UpAfter { seconds: 365 });
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn the_matrix_and_the_times_include_each_entry() {
     assert!(row.promised);
     let cells: Vec<String> = row.cells.iter().map(|cell| cell.outcome.to_string()).collect();
     // Any server, any two, east, west, the partition, maintenance.
-    let late = "up after 95 s";
+    let late = "up after 125 s";
     assert_eq!(cells, [late, "by hand", "by hand", late, late, late]);
     let formulas =
         survival.times.iter().filter(|it| it.of.contains("address") || it.of.contains("name"));

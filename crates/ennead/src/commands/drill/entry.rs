@@ -7,6 +7,7 @@ use std::time::Duration;
 use ennead_drill::plan::survives;
 use ennead_drill::{Drill, SITE_ENTRY_LOSS};
 use ennead_host::clock::wait_until;
+use ennead_model::entry::DNS_DELAY_S;
 use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
 use ennead_planner::plan::objects::floating_ip_name;
 
@@ -159,9 +160,10 @@ async fn in_record(
     tell_while("waiting for the DNS record", waiting).await.or_exit(Exit::DrillFailed)
 }
 
-/// Returns whether the drill passes. Resolvers cache a record for its TTL.
+/// Returns whether the drill passes. Name servers get a change late, and resolvers then cache
+/// the old record for its TTL.
 fn judge(loss: &Loss<'_>, impact: &Impact, removed_after: Duration) -> bool {
     let Some((_, dns)) = loss.leaves else { return impact.is_within(&loss.drill) };
-    let forgotten = removed_after + Duration::from_secs(dns.ttl_s.into());
+    let forgotten = removed_after + Duration::from_secs((DNS_DELAY_S + dns.ttl_s).into());
     impact.errors.is_zero() && forgotten <= Duration::from_secs(loss.drill.rto_limit_s.into())
 }

@@ -5,18 +5,19 @@ use std::time::Duration;
 use ennead_drill::steady::primaries;
 use ennead_drill::{LabFault, Platform as _};
 use ennead_host::clock::{pause_for, wait_until};
-use ennead_host::{Command, Host as _, LocalHost, environment};
 use ennead_model::NodeName;
 use ennead_planner::survive::Servers;
 
 use super::draw::{Kind, Step};
 use super::{Soak, failed};
+use crate::drills::frame::healthy;
+use crate::drills::operator;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
 
 /// What to draw from. Power fails twice as often as the rest.
-pub(super) const KINDS: [Kind; 8] = [
+pub(super) const KINDS: [Kind; 10] = [
     Kind::PowerLoss,
     Kind::PowerLoss,
     Kind::Freeze,
@@ -25,10 +26,13 @@ pub(super) const KINDS: [Kind; 8] = [
     Kind::Switchover,
     Kind::Deploy,
     Kind::Backup,
+    Kind::CutInDeploy,
+    Kind::CutInBackup,
 ];
 /// Timeout for a repair. The lab also ends its faults after this time, in case this program dies.
 const REPAIR_MAX: Duration = Duration::from_mins(5);
-const COMMAND_MAX: Duration = Duration::from_mins(30);
+/// Power is cut after this part of a step's time, so within the first 8 seconds of a command.
+const CUT_AFTER_PART: u32 = 5;
 const PAUSE: Duration = Duration::from_secs(1);
 
 impl Soak<'_> {
@@ -42,6 +46,8 @@ impl Soak<'_> {
             Kind::Switchover => "moving the primary".to_owned(),
             Kind::Deploy => format!("deploying {}", self.app.name),
             Kind::Backup => "backing up the database".to_owned(),
+            Kind::CutInDeploy => format!("cutting power to {nodes} during a deploy"),
+            Kind::CutInBackup => format!("cutting power to {nodes} during a backup"),
         }
     }
 
@@ -86,8 +92,34 @@ impl Soak<'_> {
             (Kind::Switchover, _) => operate(&["database", "switchover"]).await,
             (Kind::Deploy, _) => operate(&["deploy", self.app.name.as_str()]).await,
             (Kind::Backup, _) => operate(&["backup"]).await,
-            (Kind::PowerLoss | Kind::Freeze | Kind::Maintenance, None) => Ok(()),
+            (Kind::CutInDeploy, Some(node)) => {
+                self.cut_during(&["deploy", self.app.name.as_str()], node, step).await
+            }
+            (Kind::CutInBackup, Some(node)) => self.cut_during(&["backup"], node, step).await,
+            (_, None) => Ok(()),
         }
+    }
+
+    /// Cuts power to a node while a command runs. The command may fail, but once the platform has
+    /// healed, it must succeed.
+    async fn cut_during(
+        &self,
+        words: &[&str],
+        node: &NodeName,
+        step: Step,
+    ) -> Result<(), CommandError> {
+        let outage = async {
+            pause_for(step.lasts / CUT_AFTER_PART).await;
+            let cut = self.session.power_off(node).await.or_exit(Exit::DrillFailed);
+            self.power_on(node).await.and(cut)
+        };
+        let (ended, outage) = tokio::join!(self.ennead(words), outage);
+        outage?;
+
+        let Err(why) = ended else { return Ok(()) };
+        say_with_time(&why);
+        healthy(self.session).await?;
+        self.ennead(words).await.map_err(failed)
     }
 
     async fn hold_fault(&self, step: Step, fault: &LabFault) -> Result<(), CommandError> {
@@ -122,22 +154,10 @@ impl Soak<'_> {
 
     /// Runs a command as an operator would. Its error is the command's own.
     async fn ennead(&self, words: &[&str]) -> Result<(), String> {
-        let (global, name) = (self.global, format!("`ennead {}`", words.join(" ")));
-        let program = environment::executable().map_err(|error| error.to_string())?;
-        let command = Command::new(program)
-            .args(["--spec", global.spec.as_str(), "--lab", &global.lab])
-            .args(global.lab_state.iter().flat_map(|it| ["--lab-state", it.as_str()]))
-            .args(global.endpoint.iter().flat_map(|it| ["--endpoint", it]))
-            .args(words.iter().copied())
-            .deadline(COMMAND_MAX);
-        let ran =
-            tell_while(&format!("running {name}"), LocalHost::new("this machine").run(&command))
-                .await;
-        let output = ran.map_err(|error| format!("{name} failed: {error}"))?;
+        let output = operator::ennead(self.global, words).await?;
         if output.success() {
-            Ok(())
-        } else {
-            Err(format!("{name} failed: {}", output.stderr_tail()))
+            return Ok(());
         }
+        Err(format!("{} failed: {}", operator::name(words), output.stderr_tail()))
     }
 }

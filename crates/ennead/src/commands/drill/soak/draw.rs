@@ -19,6 +19,8 @@ pub(super) enum Kind {
     Switchover,
     Deploy,
     Backup,
+    CutInDeploy,
+    CutInBackup,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

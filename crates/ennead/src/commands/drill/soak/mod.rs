@@ -121,8 +121,8 @@ impl Soak<'_> {
         let is_possible = |kind: &Kind| match kind {
             Kind::Freeze | Kind::Partition => self.session.is_lab(),
             Kind::Switchover => layout.members.len() > 1,
-            Kind::Backup => fleet.running("backup").next().is_some(),
-            Kind::PowerLoss | Kind::Maintenance | Kind::Deploy => true,
+            Kind::Backup | Kind::CutInBackup => fleet.running("backup").next().is_some(),
+            Kind::PowerLoss | Kind::Maintenance | Kind::Deploy | Kind::CutInDeploy => true,
         };
         let kinds: Vec<Kind> = act::KINDS.into_iter().filter(is_possible).collect();
         self.heal(watch).await?;

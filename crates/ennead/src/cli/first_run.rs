@@ -1,0 +1,31 @@
+//! The command line of `first-run`.
+
+use clap::Args;
+
+/// Arguments of `first-run`.
+#[derive(Debug, Args)]
+pub(crate) struct FirstRunArgs {
+    /// Spare domain whose name servers are Hetzner's; the platform gets a random name in it
+    #[arg(long, value_parser = plain)]
+    pub(crate) domain: String,
+    /// Location of the servers; default: that of the preset `starter`
+    #[arg(long, value_parser = plain)]
+    pub(crate) location: Option<String>,
+    /// Type of the servers; default: that of the preset `starter`
+    #[arg(long, value_name = "TYPE", value_parser = plain)]
+    pub(crate) server_type: Option<String>,
+    /// ACME directory of the CA; default: Let's Encrypt, or none in the lab
+    #[arg(long, value_name = "URL")]
+    pub(crate) acme_directory: Option<String>,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(crate) yes: bool,
+}
+
+fn plain(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |it: char| it.is_ascii_alphanumeric() || "-.".contains(it);
+    if text.is_empty() || !text.chars().all(is_allowed) {
+        return Err("use only letters, digits, - and .");
+    }
+    Ok(text.trim_end_matches('.').to_ascii_lowercase())
+}

@@ -1,0 +1,169 @@
+//! `ennead first-run`: tries a cloud with a platform that exists for one run, and writes a report.
+//!
+//! Every step runs the commands that an operator would type, so the run tests exactly those.
+
+mod platform;
+mod report;
+mod steps;
+mod visitor;
+
+use std::time::Duration;
+
+use ennead_host::clock::{Stopwatch, wait_until};
+use ennead_model::Severity;
+use ennead_planner::check::has_errors;
+use ennead_planner::cost::{bill, cents};
+use ennead_planner::plan::down_plan;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use self::platform::Platform;
+use self::report::{Ending, Report};
+use self::steps::{STEPS, Step};
+use crate::cli::Global;
+use crate::cli::first_run::FirstRunArgs;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::operation::confirm;
+use crate::platform::prices;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::{Session, check_cloud, check_spec_live};
+use crate::{findings, ui};
+
+/// How long `down` is repeated before the operator is told what is left. What has failed the run,
+/// such as the network of this machine, may need time to recover.
+const DELETE_MAX: Duration = Duration::from_mins(15);
+const DELETE_PAUSE: Duration = Duration::from_secs(20);
+
+/// Shows the price, asks, takes the steps, and deletes the platform whatever has happened.
+pub(crate) async fn run(global: &Global, args: &FirstRunArgs) -> Result<Exit, CommandError> {
+    let platform = Platform::prepare(global, args).await?;
+    let mut report = Report::new(&platform);
+    if let Err(error) = approve(&platform, &mut report, args.yes).await {
+        platform.discard()?;
+        return Err(error);
+    }
+
+    let interrupted = cancelled_by_any_signal()?;
+    let down = format!("ennead --spec {} down", platform.global.spec);
+    ui::say(format!("If this program is killed, `{down}` deletes the platform."));
+    for step in STEPS {
+        if !take(step, &platform, &mut report, &interrupted).await {
+            break;
+        }
+    }
+
+    // Failures are in the report, and must not keep the servers alive.
+    if report.has_failures() && !interrupted.is_cancelled() {
+        report.run(&["diagnose"]).await.ok();
+    }
+    report.learn_secrets().await;
+    let is_deleted = delete(&platform, &mut report).await;
+    let written = report.write();
+
+    if !is_deleted {
+        let message = format!("{} STILL EXISTS in the cloud, and costs money", platform.name);
+        return Err(CommandError::failed(message).hint(format!("run `{down}`")));
+    }
+    report.print();
+    ui::say(format!("Please send us {}. It has no secrets, but names and addresses.", written?));
+    Ok(if report.has_failures() { Exit::DrillFailed } else { Exit::Done })
+}
+
+/// Fails unless the cloud and this machine are fit for the run, and the operator agrees to its price.
+async fn approve(
+    platform: &Platform,
+    report: &mut Report<'_>,
+    yes: bool,
+) -> Result<(), CommandError> {
+    let (spec, _) = check_spec_live(&platform.global).await?.accepted()?;
+    let found = tell_while("asking the cloud", check_cloud(&platform.global, &spec)).await?;
+    findings::say(&found, Severity::Warning);
+    if has_errors(&found) {
+        return Err(CommandError::new(Exit::Findings, "nothing was bought")
+            .hint("fix the errors above; --location and --server-type choose other servers"));
+    }
+
+    // This machine may lack the programs for that, which is cheaper to learn now.
+    report.run_ok(&["deploy", "--build-only"]).await.map_err(|why| {
+        CommandError::failed(why).hint("nothing was bought; see docs/guide/install.md")
+    })?;
+
+    let bill = bill(&spec.fleet, &prices::current(&platform.global, &spec).await?);
+    bill.lines.iter().for_each(|line| ui::say(format!("{:5} {}", line.count, line.item)));
+    ui::say(format!(
+        "A whole month would cost {}{} {} without VAT. The cloud bills by the hour, and the run \
+         deletes everything at its end.",
+        if bill.at_least { "at least " } else { "" },
+        cents(bill.monthly),
+        bill.currency
+    ));
+
+    if yes { Ok(()) } else { confirm(&platform.name) }
+}
+
+/// Takes a step. Returns whether the run can go on.
+async fn take(
+    step: Step,
+    platform: &Platform,
+    report: &mut Report<'_>,
+    interrupted: &CancellationToken,
+) -> bool {
+    say_with_time(step.title());
+    let watch = Stopwatch::start();
+    let taken = interrupted.run_until_cancelled(Box::pin(step.take(platform, report))).await;
+
+    let ending = taken.unwrap_or_else(|| Ending::Failed("interrupted".to_owned()));
+    let can_go_on = !(matches!(ending, Ending::Failed(_)) && step.is_needed());
+    report.end_step(step.title(), ending, watch.elapsed());
+    can_go_on && !interrupted.is_cancelled()
+}
+
+/// Deletes the platform. Returns whether the cloud has nothing of it any more.
+async fn delete(platform: &Platform, report: &mut Report<'_>) -> bool {
+    const TITLE: &str = "delete everything";
+    say_with_time(TITLE);
+    let watch = Stopwatch::start();
+
+    let shared = Mutex::new(&mut *report);
+    let deleted = wait_until(DELETE_MAX, DELETE_PAUSE, || async {
+        // What is left decides, not the exit code.
+        shared.lock().await.run(&["down", "--wait", "--yes", &platform.name]).await.ok();
+        let left = match count_objects(platform).await {
+            Ok(0) => return Ok(()),
+            Ok(count) => format!("{count} objects are left"),
+            Err(error) => error.message,
+        };
+        say_with_time(&format!("{left}; trying again"));
+        Err(left)
+    });
+    let deleted = deleted.await;
+
+    let is_deleted = deleted.is_ok();
+    let ending = deleted
+        .map_or_else(|late| Ending::Failed(late.to_string()), |()| Ending::Passed(String::new()));
+    report.end_step(TITLE, ending, watch.elapsed());
+    is_deleted
+}
+
+async fn count_objects(platform: &Platform) -> Result<usize, CommandError> {
+    let session = Session::open_to_delete(&platform.global).await?;
+    Ok(down_plan(&platform.name, &session.observe_cloud().await?).steps.len())
+}
+
+/// Returns a token that Ctrl-C, a closed terminal and `kill` cancel. None of them ends this program
+/// any more, because it has servers to delete.
+fn cancelled_by_any_signal() -> Result<CancellationToken, CommandError> {
+    let token = CancellationToken::new();
+    for kind in [SignalKind::interrupt(), SignalKind::hangup(), SignalKind::terminate()] {
+        let (mut signals, token) = (signal(kind).or_exit(Exit::Internal)?, token.clone());
+        tokio::spawn(async move {
+            while signals.recv().await.is_some() {
+                ui::say("Stopping; the platform is deleted first.");
+                token.cancel();
+            }
+        });
+    }
+    Ok(token)
+}

@@ -1,0 +1,109 @@
+//! The steps of a first run. Each checks the state that it was meant to reach.
+
+use serde_json::Value;
+
+use super::platform::{APP, Authority, Platform};
+use super::report::{Ending, Report};
+use super::visitor::{expect_the_page, wait_for_certificate};
+
+const ROWS: &str = "1000";
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Step {
+    Build,
+    Deploy,
+    Certificate,
+    PowerLoss,
+    Restore,
+    Replace,
+}
+
+pub(super) const STEPS: [Step; 6] =
+    [Step::Build, Step::Deploy, Step::Certificate, Step::PowerLoss, Step::Restore, Step::Replace];
+
+impl Step {
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Self::Build => "build the platform",
+            Self::Deploy => "deploy an application",
+            Self::Certificate => "get its certificate",
+            Self::PowerLoss => "cut power to the primary",
+            Self::Restore => "restore a dropped table",
+            Self::Replace => "replace a database node",
+        }
+    }
+
+    /// Returns whether the later steps would only repeat its failure.
+    pub(super) fn is_needed(self) -> bool {
+        matches!(self, Self::Build)
+    }
+
+    pub(super) async fn take(self, platform: &Platform, report: &mut Report<'_>) -> Ending {
+        let taken = match self {
+            Self::Build => build(report).await,
+            Self::Deploy => deploy(platform, report).await,
+            Self::Certificate if platform.authority == Authority::None => {
+                return Ending::Skipped("no public CA reaches the lab");
+            }
+            Self::Certificate => wait_for_certificate(platform, report).await,
+            Self::PowerLoss => power_loss(report).await,
+            Self::Restore => restore(platform, report).await,
+            Self::Replace => replace(platform, report).await,
+        };
+        taken.map_or_else(Ending::Failed, Ending::Passed)
+    }
+}
+
+/// What a step has found; or why it failed.
+type Found = Result<String, String>;
+
+async fn build(report: &mut Report<'_>) -> Found {
+    report.run_ok(&["up", "--yes"]).await?;
+
+    let again = report.run_ok(&["up", "--json"]).await?;
+    let again: Value = serde_json::from_str(&again).map_err(|error| error.to_string())?;
+    if again["changed"] != 0 || again["healthy"] != true {
+        return Err("a second `ennead up` found the platform changed or unhealthy".to_owned());
+    }
+    Ok("a second `ennead up` changes nothing".to_owned())
+}
+
+async fn deploy(platform: &Platform, report: &mut Report<'_>) -> Found {
+    report.run_ok(&["deploy"]).await?;
+    expect_the_page(platform).await?;
+    Ok(String::new())
+}
+
+async fn power_loss(report: &mut Report<'_>) -> Found {
+    // The figure is the result here, so the limit only catches a failover that never comes.
+    let drill = report.run_ok(&["drill", "power-loss", "--rto-limit", "120", "--json"]).await?;
+    let drill: Value = serde_json::from_str(&drill).map_err(|error| error.to_string())?;
+    let stopped_s = drill["rto_s"]["max"].as_f64().unwrap_or(f64::NAN);
+    Ok(format!("writes stopped for {stopped_s:.1} s, and none was lost"))
+}
+
+async fn restore(platform: &Platform, report: &mut Report<'_>) -> Found {
+    report.run_ok(&["backup"]).await?;
+    sql(report, &format!("CREATE TABLE kept AS SELECT generate_series(1, {ROWS})")).await?;
+    let time = sql(report, "SELECT clock_timestamp() AT TIME ZONE 'UTC'").await?;
+    sql(report, "DROP TABLE kept").await?;
+
+    report.run_ok(&["restore", "--to", &time, "--yes", &platform.name]).await?;
+    match sql(report, "SELECT count(*) FROM kept").await? {
+        rows if rows == ROWS => Ok(String::new()),
+        rows => Err(format!("the table has {rows} of {ROWS} rows")),
+    }
+}
+
+async fn replace(platform: &Platform, report: &mut Report<'_>) -> Found {
+    report.run_ok(&["replace", &platform.database_node, "--yes"]).await?;
+
+    report.run_ok(&["status"]).await?;
+    expect_the_page(platform).await?;
+    Ok(String::new())
+}
+
+async fn sql(report: &mut Report<'_>, text: &str) -> Result<String, String> {
+    let rows = report.run_ok(&["psql", "-d", APP, "--", "-qAtc", text]).await?;
+    Ok(rows.trim().to_owned())
+}

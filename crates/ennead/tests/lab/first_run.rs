@@ -1,0 +1,91 @@
+//! Tests what `first-run` buys and leaves behind, against a cloud that boots no servers.
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::support::{Place, command_output, preset};
+
+const KINDS: [&str; 8] = [
+    "servers",
+    "primary_ips",
+    "floating_ips",
+    "networks",
+    "firewalls",
+    "placement_groups",
+    "ssh_keys",
+    "zones",
+];
+
+/// Returns a project that is in use: it has a server, and a zone with a record.
+fn project(name: &str) -> Place {
+    let place = Place::with_lab(name, preset("seed"), &["--remember-only"]);
+    let server = json!({ "name": "old", "server_type": "cx23", "image": "debian-13" });
+    request(&place, "/servers", Some(&server));
+    request(&place, "/zones", Some(&json!({ "name": "example.com", "mode": "primary" })));
+    place
+}
+
+fn request(place: &Place, path: &str, body: Option<&Value>) -> Value {
+    let (url, token) = (format!("{}{path}", place.endpoint()), place.token());
+    let body = body.map(Value::to_string);
+    let mut words = vec!["-s", "--noproxy", "*", "--oauth2-bearer", &token, &url];
+    words.extend(body.iter().flat_map(|body| ["--json", body]));
+    let answer: Value = serde_json::from_str(&command_output("curl", &words)).unwrap();
+    assert!(answer["error"].is_null(), "{path}: {answer}");
+    answer
+}
+
+/// Returns the IDs of all objects, and the names of the zone's records.
+fn contents(place: &Place) -> Vec<String> {
+    let list = |path: &str, kind: &str| {
+        let listed = request(place, path, None);
+        listed[kind].as_array().unwrap().iter().map(|it| format!("{kind} {}", it["id"])).collect()
+    };
+    let objects = KINDS.iter().flat_map(|kind| -> Vec<String> { list(&format!("/{kind}"), kind) });
+    objects.chain(list("/zones/example.com/rrsets", "rrsets")).collect()
+}
+
+fn trials(place: &Place) -> Vec<std::path::PathBuf> {
+    let all = std::fs::read_dir(place.path()).unwrap().map(|entry| entry.unwrap().path());
+    all.filter(|path| path.file_name().unwrap().to_str().unwrap().starts_with("trial-")).collect()
+}
+
+#[test]
+fn it_shows_the_price_and_buys_nothing_without_consent() {
+    let place = project("trial-asks");
+    let before = contents(&place);
+
+    let asked = place.ennead(&["first-run", "--domain", "example.com"]).expect_code(2);
+
+    assert!(asked.err.contains("A whole month would cost"), "{asked:?}");
+    assert_eq!((contents(&place), trials(&place)), (before, Vec::new()));
+}
+
+#[test]
+fn ctrl_c_deletes_what_it_made_and_nothing_else() {
+    let place = project("trial-stops");
+    let before = contents(&place);
+
+    // A name in a zone that exists, and a domain that needs a zone.
+    for domain in ["example.com", "example.org"] {
+        let mut running = place.start_as_in_the_cloud(&["first-run", "--domain", domain, "--yes"]);
+        running.wait_for("build the platform");
+        // The servers never answer, so it waits for them now.
+        let until = Instant::now() + Duration::from_mins(5);
+        while place.servers().iter().filter(|(.., state)| state == "running").count() < 6 {
+            assert!(Instant::now() < until, "no servers were created");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        running.interrupt();
+
+        running.end().expect_code(6);
+        assert_eq!(contents(&place), before);
+    }
+
+    for trial in trials(&place) {
+        let report = std::fs::read_to_string(trial.join("report.md")).unwrap();
+        assert!(report.contains("| build the platform | FAILED |"), "{report}");
+        assert!(!report.contains(&place.token()));
+    }
+}

@@ -1,0 +1,103 @@
+//! `ennead first-run` in a lab that is as slow as the cloud, and has a new account's limits.
+
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::checks::Checks;
+use super::lab::{Platform, TestLab, require_packages};
+use crate::support::preset;
+
+const LIKE_THE_CLOUD: &[&str] = &["--pace", "real", "--limits", "new-account"];
+const TRUSTED: &str = "etc/ssl/certs/ca-certificates.crt";
+
+pub(super) fn checks() -> Checks {
+    // The command writes its own spec.
+    let platform = Platform::with_options("first-run", preset("starter"), LIKE_THE_CLOUD);
+    let mut checks = Checks::on(platform);
+    checks.run("every step passes, and nothing is left", |lab| {
+        let authority = Authority::start(lab);
+        let words = ["first-run", "--domain", "example.org", "--yes", "--acme-directory"];
+        let words = [&words[..], &[&authority.directory]].concat();
+
+        let answer = while_servers_trust(lab, &authority.certificate, || lab.place.ennead(&words));
+        print!("{}{}", answer.err, answer.out);
+
+        let answer = answer.expect_code(0);
+        assert_eq!(answer.out.matches("passed").count(), 7);
+        assert!(answer.out.contains("from CN=Pebble"));
+        assert_eq!(lab.place.servers(), []);
+    });
+    checks
+}
+
+/// An ACME CA on this machine, which looks names up at the lab's name server. It ends when dropped.
+struct Authority {
+    process: Child,
+    directory: String,
+    /// That of its own HTTPS, in PEM.
+    certificate: String,
+}
+
+impl Authority {
+    fn start(lab: &TestLab) -> Self {
+        require_packages(&["pebble"]);
+        let status = lab.place.ennead(&["lab", "status", "--json"]).expect_code(0).json();
+        let names = status["name_server"].as_str().unwrap();
+        // This machine has the address before the name server's.
+        let address = format!("{}.1", names.rsplit_once('.').unwrap().0);
+
+        let make = format!(
+            "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout acme.key \
+             -out acme.pem -subj /CN=acme -addext basicConstraints=CA:false \
+             -addext subjectAltName=IP:{address}"
+        );
+        let make: Vec<&str> = make.split(' ').collect();
+        assert!(lab.place.program("openssl", &make).output().unwrap().status.success());
+        let settings = json!({ "pebble": {
+            "listenAddress": format!("{address}:14000"), "httpPort": 80, "tlsPort": 443,
+            "certificate": "acme.pem", "privateKey": "acme.key",
+        }});
+        lab.place.put("pebble.json", &settings.to_string());
+
+        let mut pebble: Command =
+            lab.place.program("pebble", &["-config", "pebble.json", "-dnsserver", names]);
+        let process = pebble.stdout(Stdio::null()).spawn().unwrap();
+        let directory = format!("https://{address}:14000/dir");
+        Self { process, directory, certificate: lab.place.get("acme.pem") }
+    }
+}
+
+impl Drop for Authority {
+    fn drop(&mut self) {
+        self.process.kill().unwrap();
+        self.process.wait().unwrap();
+    }
+}
+
+/// Adds a certificate to those that each server trusts, as soon as the server has a disk.
+fn while_servers_trust<T>(lab: &TestLab, certificate: &str, work: impl FnOnce() -> T) -> T {
+    let (servers, is_done) = (lab.place.lab_folder().join("servers"), AtomicBool::new(false));
+    let add = || {
+        while !is_done.load(Ordering::Relaxed) {
+            for server in std::fs::read_dir(&servers).unwrap().flatten() {
+                let path = server.path().join("root").join(TRUSTED);
+                let trusted = std::fs::read_to_string(&path).ok();
+                if let Some(trusted) = trusted.filter(|it| !it.contains(certificate)) {
+                    // It fails if the server loses power just now, and is then tried again.
+                    std::fs::write(&path, trusted + certificate).ok();
+                }
+            }
+            std::thread::sleep(Duration::from_secs(1));
+        }
+    };
+
+    std::thread::scope(|scope| {
+        scope.spawn(add);
+        let result = work();
+        is_done.store(true, Ordering::Relaxed);
+        result
+    })
+}

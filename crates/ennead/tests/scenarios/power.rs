@@ -1,0 +1,181 @@
+//! Power fails in the middle of commands, on one server and on all, and takes unsynced data along.
+//!
+//! Each time, the platform heals by itself or with the same command again, and keeps what it has
+//! acknowledged. The platform is encrypted, and its database is on volumes.
+
+use super::checks::Checks;
+use super::core::{DOCKERFILE, build, sql, visit_at};
+use super::lab::{Platform, TestLab, wait_until};
+use super::recover::wait_for_a_backup;
+use super::update::PUBLISH;
+use super::visitor::while_writing;
+
+const ALL: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
+/// Has Kubernetes, the applications, their images and the backups.
+const WORKER: &str = "core-4";
+const STORAGE: &str =
+    "\n[components.disks]\nencrypted = true\n\n[components.postgres]\nvolume_gb = 10\n";
+
+pub(super) fn checks() -> Checks {
+    let spec = [include_str!("core.toml"), STORAGE].concat();
+    let mut checks = Checks::on(Platform::new("power", &spec));
+    checks.require("the first `up` loses power four times", first_up);
+    checks.require("an application comes back after a cut right after its deploy", |lab| {
+        build(&lab.place);
+        lab.place.ennead(&["deploy"]).expect_code(0);
+        lab.cut_power(&ALL);
+        expect_healing(lab);
+    });
+    checks.run("the first backup is made although its server lost power", |lab| {
+        // Its timer would do that within five minutes.
+        lab.on_ok(WORKER, "systemctl start ennead-backup-keep");
+        wait_for_a_backup(lab);
+    });
+    checks.run("an application that is short of replicas is not healthy", short_of_replicas);
+
+    checks.run("deploy: the worker loses power", |lab| deploy(lab, "pushed to", &[WORKER]));
+    checks.run("deploy: all lose power", |lab| deploy(lab, "visits: starting", &ALL));
+    checks.run("backup: the primary loses power", |lab| back_up(lab, &[&lab.primary()]));
+    checks.run("backup: all lose power", |lab| back_up(lab, &ALL));
+    checks.run("rotation: the primary loses power", |lab| rotate(lab, "etcd", &[&lab.primary()]));
+    checks.run("rotation: all lose power", |lab| rotate(lab, "postgres", &ALL));
+    checks.run("update: its node loses power", |lab| update(lab, "core-1", &["core-1"]));
+    checks.run("update: all lose power", |lab| update(lab, "core-2", &ALL));
+    checks.run("restore: the primary loses power", |lab| {
+        restore(lab, ": finish restore (", &[&lab.primary()]);
+    });
+    checks.run("restore: all lose power", |lab| restore(lab, ": stop database (", &ALL));
+    checks
+}
+
+/// Runs a command, and cuts power when it prints `line`. Returns once the nodes answer again.
+fn interrupt(lab: &TestLab, command: &[&str], line: &str, nodes: &[&str]) {
+    let mut running = lab.place.start(command);
+    running.wait_for(line);
+    lab.cut_power(nodes);
+
+    let ended = running.end();
+    let lines: Vec<&str> = ended.err.lines().rev().take(3).collect();
+    println!("`{}` ended with {}: {lines:?}", command.join(" "), ended.code);
+    wait_until("the nodes answer", || nodes.iter().all(|node| lab.on(node, "true").code == 0));
+}
+
+/// Waits, without changing anything, until all is healthy and the application writes.
+fn expect_healing(lab: &TestLab) {
+    wait_until("visits are counted", || visit_at(&lab.address(), 10).ends_with(" visits\n"));
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+}
+
+fn first_up(lab: &TestLab) {
+    interrupt(lab, &["up"], "done converge disks", &ALL);
+    interrupt(lab, &["up"], "done converge etcd", &["core-1"]);
+    interrupt(lab, &["up"], "done converge postgres", &ALL);
+    interrupt(lab, &["up"], "done converge haproxy", &[WORKER]);
+
+    lab.expect_up();
+    lab.expect_settled();
+}
+
+fn short_of_replicas(lab: &TestLab) {
+    lab.place.ennead(&["kubectl", "cordon", WORKER]).expect_code(0);
+    lab.place.ennead(&["kubectl", "delete", "pods", "--all", "--now"]).expect_code(0);
+    let status = lab.place.ennead(&["status"]);
+    lab.place.ennead(&["kubectl", "uncordon", WORKER]).expect_code(0);
+
+    assert!(status.code == 3 && status.out.contains("visits (0 of 2 ready)"), "{status:?}");
+    expect_healing(lab);
+}
+
+/// Deploys a version with a new layer. Afterwards, the worker must be able to pull it afresh.
+fn deploy(lab: &TestLab, line: &str, nodes: &[&str]) {
+    let edition = jiff::Timestamp::now().to_string();
+    lab.place.put("visits/edition", &edition);
+    lab.place.put("visits/Dockerfile", &format!("{DOCKERFILE}COPY edition /edition\n"));
+
+    while_writing(lab, || {
+        interrupt(lab, &["deploy"], line, nodes);
+        expect_healing(lab);
+        lab.place.ennead(&["deploy"]).expect_code(0);
+    });
+
+    let read = ["kubectl", "exec", "deployment/visits", "--", "/ennead/busybox", "cat", "/edition"];
+    assert_eq!(lab.place.ennead(&read).expect_code(0).out, edition);
+    let blobs = r#"cd /var/lib/docker-registry/docker/registry/v2/blobs/sha256
+                   for blob in */*; do echo "${blob#*/}  $blob/data"; done | sha256sum --check"#;
+    lab.on_ok(WORKER, blobs);
+}
+
+/// Interrupts a backup. The next one is acknowledged, and must survive a cut right after it.
+fn back_up(lab: &TestLab, nodes: &[&str]) {
+    let count = || {
+        let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+        listed[0]["backups"].as_array().unwrap().last().unwrap()["finished"].clone()
+    };
+    wait_for_a_backup(lab);
+
+    while_writing(lab, || {
+        interrupt(lab, &["backup", "--full"], "backing up to", nodes);
+        expect_healing(lab);
+        lab.place.ennead(&["backup", "--full"]).expect_code(0);
+
+        let newest = count();
+        lab.cut_power(&[WORKER]);
+        expect_healing(lab);
+        assert_eq!(count(), newest);
+    });
+
+    lab.place.ennead(&["backup", "verify"]).expect_code(0);
+    lab.place.ennead(&["backup", "prove"]).expect_code(0);
+}
+
+/// Renews all secrets, and cuts power when the first node has those of a component.
+fn rotate(lab: &TestLab, component: &str, nodes: &[&str]) {
+    lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+
+    while_writing(lab, || {
+        interrupt(lab, &["up"], &format!("done converge {component}"), nodes);
+        lab.expect_up();
+        lab.place.ennead(&["deploy"]).expect_code(0);
+    });
+    lab.expect_settled();
+}
+
+/// Cuts power while `dpkg` sets a package up on a node.
+fn update(lab: &TestLab, node: &str, nodes: &[&str]) {
+    for node in ALL {
+        lab.on_ok(node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list; sync -f /");
+    }
+    let stall = "[ -e /root/go-on ] || { touch /run/stalls; sleep 600; }";
+    let publish = PUBLISH.replace("touch /run/reboot-required", stall);
+    lab.on_ok(node, &format!("{publish}; sync -f /"));
+
+    while_writing(lab, || {
+        let running = lab.place.start(&["update"]);
+        wait_until("dpkg runs", || lab.on(node, "test -e /run/stalls").code == 0);
+        lab.on_ok(node, "touch /root/go-on; sync /root");
+        lab.cut_power(nodes);
+        println!("`update` ended with {}", running.end().code);
+
+        lab.place.ennead(&["update"]).expect_code(0);
+        expect_healing(lab);
+    });
+
+    let installed = lab.on_ok(node, "dpkg --audit; dpkg-query -W -f '${Version} ${Status}' small");
+    assert_eq!(installed, "2 install ok installed");
+    lab.expect_settled();
+}
+
+fn restore(lab: &TestLab, line: &str, nodes: &[&str]) {
+    wait_for_a_backup(lab);
+    let rows = sql(lab, "INSERT INTO visits DEFAULT VALUES; SELECT count(*) FROM visits");
+    let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+    sql(lab, "DROP TABLE visits");
+
+    let restore = ["restore", "--to", time.trim(), "--yes", "core"];
+    interrupt(lab, &restore, line, nodes);
+    lab.place.ennead(&restore).expect_code(0);
+
+    assert_eq!(sql(lab, "SELECT count(*) FROM visits"), rows);
+    expect_healing(lab);
+    lab.expect_settled();
+}

@@ -1,0 +1,108 @@
+//! Makes a server's file systems lose what was not synced, as a power cut does.
+//!
+//! The call that does this stops a whole file system for good. On the wrong one, it would stop this
+//! machine. So it is only made on an open directory that is known to be on the expected loop device.
+
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_host::files;
+use rustix::fd::OwnedFd;
+use rustix::fs::{Mode, OFlags};
+use rustix::ioctl::{Opcode, Setter, opcode};
+
+use super::cause::Cause;
+use super::loops;
+use super::process::Process;
+
+/// `EXT4_IOC_SHUTDOWN`, which is also `XFS_IOC_GOINGDOWN`. Source: Linux, `uapi/linux/ext4.h`.
+const SHUTDOWN: Opcode = opcode::read::<u32>(b'X', 125);
+
+/// `EXT4_GOING_FLAGS_NOLOGFLUSH`: write neither the journal nor the data. XFS has the same number.
+const WITHOUT_FLUSH: u32 = 2;
+
+/// An open directory of the file system that is stored in a file of the lab.
+///
+/// While it is open, the file system stays mounted, so its loop device cannot get another file.
+#[derive(Debug)]
+pub(crate) struct FileSystem {
+    directory: OwnedFd,
+    image: Utf8PathBuf,
+}
+
+impl FileSystem {
+    /// Opens `directory`, if it is on a loop device of the file `image`.
+    ///
+    /// # Errors
+    /// If it cannot be opened, or is on any other device.
+    pub(crate) fn open(directory: &Utf8Path, image: &Utf8Path) -> Result<Self, Cause> {
+        let failed = |error| Cause(format!("open {directory}: {error}"));
+        let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let opened = rustix::fs::open(directory.as_str(), flags, Mode::empty()).map_err(failed)?;
+
+        let device = rustix::fs::fstat(&opened).map_err(failed)?.st_dev;
+        let device = format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device));
+        if !devices_of(image)?.contains(&device) {
+            return Err(Cause(format!("{directory} is on device {device}, not on {image}")));
+        }
+
+        Ok(Self { directory: opened, image: image.to_owned() })
+    }
+
+    /// Opens the file system in `image` where a running server has mounted it; `None` if it has not.
+    pub(crate) fn mounted_by(init: &Process, image: &Utf8Path) -> Result<Option<Self>, Cause> {
+        let process = Utf8PathBuf::from(format!("/proc/{}", init.id()));
+        let table = files::read_text(&process.join("mountinfo"))?.unwrap_or_default();
+        let devices = devices_of(image)?;
+
+        // The server decides what its paths lead to. Another mount or a link may hide this one.
+        let open = |line: &str| {
+            let fields: Vec<&str> = line.split(' ').collect();
+            let (device, point) = (fields.get(2)?, fields.get(4)?);
+            devices.iter().find(|it| it == device)?;
+            let point = point.replace("\\040", " ");
+            Self::open(Utf8Path::new(&format!("{process}/root{point}")), image).ok()
+        };
+        Ok(table.lines().find_map(open))
+    }
+
+    /// Stops all writing to the file. The next mount finds what a power cut would have left.
+    #[expect(unsafe_code, reason = "no library wraps this ioctl")]
+    pub(crate) fn lose_power(self) -> Result<(), Cause> {
+        // SAFETY: the request reads one 32-bit number, although its code says that it writes one.
+        let stopped = unsafe {
+            rustix::ioctl::ioctl(&self.directory, Setter::<SHUTDOWN, u32>::new(WITHOUT_FLUSH))
+        };
+        stopped.map_err(|error| Cause(format!("stop the file system in {}: {error}", self.image)))
+    }
+}
+
+/// Returns the numbers of the loop devices of exactly this file, for example `7:3`.
+fn devices_of(image: &Utf8Path) -> Result<Vec<String>, Cause> {
+    let Ok(image) = image.canonicalize_utf8() else { return Ok(Vec::new()) };
+    let devices = loops::below(&image)?;
+    devices.iter().filter(|device| device.file == image).map(loops::Loop::numbers).collect()
+}
+
+/// Writes everything to the file system that a directory is on.
+pub(crate) fn sync(directory: &Utf8Path) -> Result<(), Cause> {
+    let opened = rustix::fs::open(directory.as_str(), OFlags::DIRECTORY, Mode::empty());
+    opened.and_then(rustix::fs::syncfs).map_err(|error| Cause(format!("sync {directory}: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A server's mount point is a directory of this machine whenever its disk is not mounted.
+    #[test]
+    fn a_directory_of_this_machine_is_never_taken_for_a_disk() {
+        let temporary = tempfile::tempdir().unwrap();
+        let directory: &Utf8Path = temporary.path().try_into().unwrap();
+        let image = directory.join("disk.img");
+        files::write(&image, "").unwrap();
+
+        for image in [&image, &directory.join("missing.img"), directory, Utf8Path::new("/")] {
+            let refused = FileSystem::open(directory, image).unwrap_err();
+            assert!(refused.0.ends_with(&format!("not on {image}")), "{refused}");
+        }
+    }
+}
