@@ -127,6 +127,7 @@ struct SentinelUnit<'a> {
 #[derive(Template)]
 #[template(path = "valkey/templates/drop-in.conf", escape = "none")]
 struct DropIn {
+    data_directory: &'static str,
     restart_s: u32,
 }
 
@@ -242,7 +243,10 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         secret_file(CONFIG_PATH, render(&config), "root", NAME),
         secret_file(USERS_PATH, render(&users), "root", NAME),
         secret_file(SENTINEL_PATH, render(&sentinel), "root", "root"),
-        file(DROP_IN_PATH, render(&DropIn { restart_s: RESTART_S })),
+        file(
+            DROP_IN_PATH,
+            render(&DropIn { data_directory: DATA_DIRECTORY, restart_s: RESTART_S }),
+        ),
         file(SENTINEL_UNIT_PATH, render(&SentinelUnit { state: STATE_PATH })),
         script(USAGE_PATH, include_str!("templates/usage")),
         file(

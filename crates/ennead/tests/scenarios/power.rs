@@ -31,6 +31,7 @@ pub(super) fn checks() -> Checks {
         lab.on_ok(WORKER, "systemctl start ennead-backup-keep");
         wait_for_a_backup(lab);
     });
+    checks.run("the cache starts with a torn log", tear_the_log_of_the_cache);
     checks.run("an application that is short of replicas is not healthy", short_of_replicas);
 
     checks.run("deploy: the worker loses power", |lab| deploy(lab, "pushed to", &[WORKER]));
@@ -67,13 +68,33 @@ fn expect_healing(lab: &TestLab) {
 }
 
 fn first_up(lab: &TestLab) {
-    interrupt(lab, &["up"], "done converge disks", &ALL);
-    interrupt(lab, &["up"], "done converge etcd", &["core-1"]);
-    interrupt(lab, &["up"], "done converge postgres", &ALL);
-    interrupt(lab, &["up"], "done converge haproxy", &[WORKER]);
+    let cuts: [(&str, &[&str]); 4] =
+        [("disks", &ALL), ("etcd", &["core-1"]), ("postgres", &ALL), ("haproxy", &[WORKER])];
+    for (component, nodes) in cuts {
+        let mut running = lab.place.start(&["up"]);
+        running.wait_for(&format!("done converge {component}"));
+        lab.power(nodes, "poweroff", "off");
+
+        // It might get over the cut by itself, and leave no work for the next one.
+        running.kill();
+        lab.power(nodes, "poweron", "running");
+    }
 
     lab.expect_up();
     lab.expect_settled();
+}
+
+/// Leaves zeros at the end of the log, as a cut does that comes between its new size and its data.
+fn tear_the_log_of_the_cache(lab: &TestLab) {
+    lab.place.ennead(&["redis-cli", "--", "set", "kept", "yes"]).expect_code(0);
+    let tear = "head -c 100 /dev/zero >> $(ls /var/lib/valkey/data/appendonlydir/*.incr.aof)";
+    lab.on_ok(WORKER, &format!("pkill -STOP -x valkey-server; {tear}; sync -f /var/lib/valkey"));
+
+    lab.cut_power(&[WORKER]);
+
+    expect_healing(lab);
+    let kept = lab.place.ennead(&["redis-cli", "--", "get", "kept"]).expect_code(0);
+    assert_eq!(kept.out.trim(), "yes");
 }
 
 fn short_of_replicas(lab: &TestLab) {
