@@ -37,7 +37,7 @@ pub(super) fn checks() -> Checks {
             assert_eq!(report["runs"][0]["primary_before"], AWAY);
         },
     );
-    checks.drill("faults follow each other", "soak --for 1m --seed 1228 --app visits");
+    checks.drill("faults follow each other", "soak --for 1m --seed 345 --app visits");
     checks
 }
 
