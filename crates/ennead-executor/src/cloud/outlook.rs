@@ -102,7 +102,7 @@ mod tests {
     #[tokio::test]
     async fn blocked_addresses_are_reported() {
         let lab = Bench::open().await;
-        let (name, home_location) = ("entry".to_owned(), "hil".to_owned());
+        let (name, home_location) = ("entry".to_owned(), "fsn1".to_owned());
         let labels = platform_labels(PLATFORM);
         lab.apply_all(&up("a")).await;
         lab.apply_all(&[CloudAction::CreateFloatingIp { name, home_location, labels }]).await;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::IntoResponse as _;
+use ennead_hcloud::types::Server;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -116,18 +117,24 @@ async fn a_power_off_is_accepted_refused_or_unknown_and_sent_once() {
     }
 }
 
+/// Starts a server named `p` in a lab. Returns it, with the directory and the path of a token file.
+async fn one_server(endpoint: &str, token: &str) -> (tempfile::TempDir, Utf8PathBuf, Server) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = Utf8PathBuf::from_path_buf(folder.path().join("token")).unwrap();
+    files::write_private(&path, token).unwrap();
+
+    let token = SecretString::from(token.to_owned());
+    let client = Client::new(endpoint, &token, RetryPolicy::default()).unwrap();
+    let body = json!({ "name": "p", "server_type": "cx23", "image": "debian-13", "location": "fsn1",
+        "start_after_create": true, "labels": {} });
+    let created = client.create_server(&serde_json::from_value(body).unwrap()).await.unwrap();
+    (folder, path, client.ensure_running(created.server.id).await.unwrap().object)
+}
+
 #[tokio::test]
 async fn a_server_is_gone_only_for_a_token_that_sees_another_of_the_platform() {
     let lab = ennead_lab::lab_in_memory().await.unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let path = Utf8PathBuf::from_path_buf(folder.path().join("token")).unwrap();
-    files::write_private(&path, lab.token.text()).unwrap();
-    let token = SecretString::from(lab.token.text().to_owned());
-    let client = Client::new(&lab.endpoint, &token, RetryPolicy::default()).unwrap();
-    let body = json!({ "name": "p", "server_type": "cx23", "image": "debian-13", "location": "fsn1",
-        "start_after_create": true, "labels": {} });
-    let body = serde_json::from_value(body).unwrap();
-    let server = client.create_server(&body).await.unwrap().server;
+    let (_folder, path, server) = one_server(&lab.endpoint, lab.token.text()).await;
     let existing = ServerId(server.id);
     let gone = ServerId(existing.0 + 1_000);
     let cloud = |servers: &[ServerId]| {
@@ -189,15 +196,8 @@ async fn a_request_for_a_locked_server_is_retried() {
 #[tokio::test]
 async fn a_server_is_not_fenced_while_it_migrates_nor_right_afterwards() {
     let lab = ennead_lab::lab_in_memory().await.unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let path = Utf8PathBuf::from_path_buf(folder.path().join("token")).unwrap();
-    files::write_private(&path, lab.token.text()).unwrap();
-    let token = SecretString::from(lab.token.text().to_owned());
-    let client = Client::new(&lab.endpoint, &token, RetryPolicy::default()).unwrap();
-    let body = json!({ "name": "p", "server_type": "cx23", "image": "debian-13", "location": "fsn1",
-        "start_after_create": true, "labels": {} });
-    let created = client.create_server(&serde_json::from_value(body).unwrap()).await.unwrap();
-    let server = ServerId(client.ensure_running(created.server.id).await.unwrap().object.id);
+    let (_folder, path, server) = one_server(&lab.endpoint, lab.token.text()).await;
+    let server = ServerId(server.id);
     let cloud = || Cloud::new(lab.endpoint.clone(), path.clone(), named(&[server]), LEFT * 5);
     let (guard, left) = (cloud(), || Duration::from_secs(20));
     let migrating = ApiAnswer::Refused("the cloud is migrating the server".to_owned());

@@ -120,7 +120,7 @@ async fn take(
     can_go_on && !interrupted.is_cancelled()
 }
 
-/// Deletes the platform. Returns whether the cloud has nothing of it any more.
+/// Deletes the platform. Returns whether all its cloud resources are gone.
 async fn delete(platform: &Platform, report: &mut Report<'_>) -> bool {
     const TITLE: &str = "delete everything";
     say_with_time(TITLE);
@@ -152,8 +152,8 @@ async fn count_objects(platform: &Platform) -> Result<usize, CommandError> {
     Ok(down_plan(&platform.name, &session.observe_cloud().await?).steps.len())
 }
 
-/// Returns a token that Ctrl-C, a closed terminal and `kill` cancel. None of them ends this program
-/// any more, because it has servers to delete.
+/// Returns a token that Ctrl-C, a closed terminal and `kill` cancel. The program keeps running
+/// after these signals, so that it can delete its servers.
 fn cancelled_by_any_signal() -> Result<CancellationToken, CommandError> {
     let token = CancellationToken::new();
     for kind in [SignalKind::interrupt(), SignalKind::hangup(), SignalKind::terminate()] {
