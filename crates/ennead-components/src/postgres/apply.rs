@@ -38,6 +38,7 @@ pub(super) async fn apply(
         "return-home" => super::home::return_home(host, arguments).await,
         "take-over" => super::home::take_over(host, arguments).await,
         "promote" => promote(host, arguments).await,
+        "discard-unstarted-copy" => super::unstarted::discard(host, arguments).await,
         "bootstrap-database" => bootstrap_database(host, arguments).await,
         _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     }

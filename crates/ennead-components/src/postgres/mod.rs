@@ -16,6 +16,7 @@ mod settings;
 mod shares;
 mod spec;
 mod storage;
+mod unstarted;
 
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;

@@ -135,6 +135,12 @@ struct RolesSql<'a> {
 }
 
 #[derive(Template)]
+#[template(path = "postgres/templates/drop-in.conf", escape = "none")]
+struct DropIn {
+    data_directory: String,
+}
+
+#[derive(Template)]
 #[template(path = "postgres/templates/hold-clients", escape = "none")]
 struct HoldClients {
     workers: Vec<String>,
@@ -165,6 +171,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let app_password = format!("*:*:*:{APP}:{}\n", secret(APP_SECRET));
     let role_changed =
         RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pgbouncer::PORT };
+    let drop_in = DropIn { data_directory: data_directory(context.options.postgres.version) };
     let mut declaration = Declaration {
         packages: vec!["patroni".to_owned(), "python3-etcd".to_owned(), "etcd-client".to_owned()],
         directories: vec![
@@ -177,7 +184,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             secret_file(CONFIG_PATH, render(&config(context, node)), "root", USER),
             secret_file(APP_PASSFILE, app_password, USER, "root"),
-            file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
+            file(DROP_IN_PATH, render(&drop_in)),
             owned_file(ROLE_CHANGED_PATH, render(&role_changed), "root", "root", 0o755),
             psql(context),
             script(

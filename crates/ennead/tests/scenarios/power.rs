@@ -32,6 +32,7 @@ pub(super) fn checks() -> Checks {
         wait_for_a_backup(lab);
     });
     checks.run("the cache starts with a torn log", tear_the_log_of_the_cache);
+    checks.run("a replica follows although its first start was cut off", cut_off_copies);
     checks.run("an application that is short of replicas is not healthy", short_of_replicas);
 
     checks.run("deploy: the worker loses power", |lab| deploy(lab, "pushed to", &[WORKER]));
@@ -95,6 +96,25 @@ fn tear_the_log_of_the_cache(lab: &TestLab) {
     expect_healing(lab);
     let kept = lab.place.ennead(&["redis-cli", "--", "get", "kept"]).expect_code(0);
     assert_eq!(kept.out.trim(), "yes");
+}
+
+/// Leaves what a cut leaves right after a replica's copy, and then what one leaves in the middle.
+fn cut_off_copies(lab: &TestLab) {
+    let primary = lab.primary();
+    let replica = ALL.into_iter().find(|node| *node != primary).unwrap();
+    let copy = "cd /var/lib/postgresql/*/ennead/..
+                from=$(runuser -u postgres -- psql -Atc 'SHOW primary_conninfo')
+                systemctl stop patroni; rm -r ennead
+                runuser -u postgres -- pg_basebackup -d \"$from\" -c fast -D ennead";
+
+    for damage in ["true", ": > ennead/backup_label; rm ennead/global/pg_control"] {
+        lab.on_ok(replica, &format!("set -e; {copy}; {damage}; systemctl start patroni"));
+
+        let row = sql(lab, "INSERT INTO visits DEFAULT VALUES; SELECT count(*) FROM visits");
+        let count = "runuser -u postgres -- psql visits -Atc 'SELECT count(*) FROM public.visits'";
+        wait_until("the replica has the new row", || lab.on(replica, count).out == row);
+    }
+    expect_healing(lab);
 }
 
 fn short_of_replicas(lab: &TestLab) {

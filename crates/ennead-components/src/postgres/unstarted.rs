@@ -1,0 +1,40 @@
+//! Removes a copy of the primary that PostgreSQL has never started, before Patroni sees it.
+//!
+//! A power cut can leave one behind. Patroni 4.0 takes a complete copy for a crashed primary and
+//! recovers it in single-user mode, after which it can never follow. With half a copy, it waits for
+//! an operator. Neither has acknowledged a commit, so nothing is lost.
+
+use std::time::Duration;
+
+use ennead_host::{Command, Host};
+use serde_json::Value;
+
+use super::apply::failure;
+use super::plan::USER;
+use crate::component::ComponentError;
+
+/// How `pg_rewind` marks its label. Patroni can start what that has left.
+const REWOUND: &str = "BACKUP METHOD: pg_rewind";
+const REMOVAL_DEADLINE: Duration = Duration::from_mins(10);
+
+/// Takes the data directory as a string, and returns whether it was removed.
+pub(super) async fn discard(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
+    let data = arguments.as_str().ok_or_else(|| failure("no data directory given".to_owned()))?;
+    let aside = format!("{data}.discarded");
+
+    // `pg_basebackup` writes this file first, and PostgreSQL renames it when it starts.
+    let read = Command::new("cat").arg(format!("{data}/backup_label"));
+    let label = host.run(&read.user(USER)).await?;
+    let is_unstarted = label.success() && !label.stdout_text().contains(REWOUND);
+
+    let remove = Command::new("rm").args(["--recursive", "--force", "--", &aside]);
+    let remove = remove.user(USER).deadline(REMOVAL_DEADLINE);
+    host.run_ok(&remove).await?;
+    if is_unstarted {
+        // In one step: an interrupted removal could take the label and leave the rest.
+        let rename = Command::new("mv").args(["--no-target-directory", "--", data, &aside]);
+        host.run_ok(&rename.user(USER)).await?;
+        host.run_ok(&remove).await?;
+    }
+    Ok(is_unstarted)
+}
