@@ -8,7 +8,7 @@ use ennead_host::clock::wait_until;
 use ennead_host::{FileWrite, Host};
 use ennead_model::sha256_hex;
 
-use super::plan::{ACCESS_PATH, ACCOUNTS_PATH, ENCRYPTION_PATH, SECRET_PATH};
+use super::plan::{ACCESS_PATH, ACCOUNTS_PATH, ADMISSION_PATH, ENCRYPTION_PATH, SECRET_PATH};
 use super::{NAME, kubectl};
 use crate::component::ComponentError;
 
@@ -109,19 +109,19 @@ async fn write(host: &dyn Host, path: &str, content: String) -> Result<bool, Com
     Ok(true)
 }
 
-/// Grants the platform's programs their rights. Every node of the control plane does this, although one would be
-/// enough: they share one store.
+/// Grants the platform's programs their rights, and applies the admission policies. Every node of
+/// the control plane does this, although one would be enough: they share one store.
 async fn access(host: &dyn Host) -> Result<bool, ComponentError> {
-    let options =
-        ["--server-side", "--force-conflicts", "--validate=false", "--filename", ACCESS_PATH];
-    let apply = kubectl().arg("apply").args(options);
+    let options = ["--server-side", "--force-conflicts", "--validate=false"];
+    let files = ["--filename", ACCESS_PATH, "--filename", ADMISSION_PATH];
+    let apply = kubectl().arg("apply").args(options).args(files);
     // An API server that has just started does not answer yet.
     let applied = wait_until(ACCESS_MAX, PAUSE, || async {
         host.run_ok(&apply).await.map(drop).map_err(|error| error.to_string())
     });
     applied.await.map(|()| false).map_err(|error| ComponentError::Answer {
         component: NAME,
-        what: format!("the rights of the platform's programs could not be applied: {error}"),
+        what: format!("{ACCESS_PATH} and {ADMISSION_PATH} could not be applied: {error}"),
     })
 }
 

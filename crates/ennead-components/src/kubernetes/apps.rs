@@ -7,6 +7,7 @@ use ennead_model::{App, Backends, DatabaseName, Home, Pooling, Ref, RefKind, sha
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::container::{self, Resources, pod};
 use super::variables::{self, Piece};
 use super::{placement, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
@@ -30,6 +31,15 @@ const INTERNAL: &str = "ennead/internal";
 const RUN_MAX_S: [u32; 2] = [3_600, 86_400];
 /// Timeout for pulling an image ahead of its use, in seconds.
 const PULL_MAX_S: u32 = 600;
+/// Label of the pods that pull an application's image. With `app`, they would count as replicas.
+const PULL: &str = "ennead/pull";
+/// Nothing is reserved for a pull, so that it fits on a full worker and keeps no replica out.
+const PULL_RESOURCES: Resources = Resources {
+    cpu_request_millis: 0,
+    memory_request_mib: 0,
+    memory_limit_mib: 32,
+    disk_limit_gib: 1,
+};
 /// URL of the application's database.
 pub const DATABASE_URL: &str = "DATABASE_URL";
 /// URL of the same database through the load balancers, without a pooler.
@@ -242,7 +252,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
     let Release { app, version, .. } = release;
     let name = app.name.as_str();
     let labels = json!({ "app": name });
-    let mut container = container(release);
+    let mut container = release_container(release);
     let seconds = json!({ "sleep": { "seconds": DRAIN_S } });
     container["lifecycle"] = json!({ "preStop": seconds });
     if let Some(port) = app.port {
@@ -282,7 +292,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
 /// Returns the `CronJob` that runs a release on its schedule, never twice at the same time.
 fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
     let labels = mark(release.app, json!({ "app": release.app.name }));
-    let mut pod = release_pod(release, &container(release));
+    let mut pod = release_pod(release, &release_container(release));
     pod["restartPolicy"] = "Never".into();
     let annotations = release.annotations();
     let metadata = json!({ "labels": labels, "annotations": annotations });
@@ -348,7 +358,7 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
             .extend(parts.into_iter().filter(is_ours).map(|(key, value)| (key.to_owned(), value)));
     }
     let release = &release;
-    let mut container = container(release);
+    let mut container = release_container(release);
     container["command"] = json!(shell::run(&verbatim(command)));
     let mut pod = release_pod(release, &container);
     pod["restartPolicy"] = "Never".into();
@@ -365,10 +375,12 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
 
 /// Returns jobs that make workers pull a release's image, and then remove themselves.
 pub fn pull_jobs(release: &Release<'_>, workers: &[&str]) -> Value {
-    let container = json!({
-        "name": "pull", "image": release.image, "command": [shell::IN_CONTAINER, "true"],
-        "volumeMounts": [shell::mount()], "securityContext": { "allowPrivilegeEscalation": false },
-    });
+    let mut container = container::new("pull", release.image, &PULL_RESOURCES, Vec::new());
+    // With links, an image can put its own program at any path, even where ours is mounted. But `/`
+    // is always a directory, so the container fails to start, and none of the image's code runs.
+    container["command"] = json!(["/"]);
+    let labels = mark(release.app, json!({ PULL: release.app.name }));
+
     let job = |worker: &&str| {
         let mut pod = pod(&container);
         pod["restartPolicy"] = "Never".into();
@@ -377,7 +389,7 @@ pub fn pull_jobs(release: &Release<'_>, workers: &[&str]) -> Value {
             "apiVersion": "batch/v1", "kind": "Job", "metadata": { "generateName": "pull-" },
             "spec": {
                 "backoffLimit": 0, "activeDeadlineSeconds": PULL_MAX_S, "ttlSecondsAfterFinished": 0,
-                "template": { "spec": pod },
+                "template": { "metadata": { "labels": labels }, "spec": pod },
             },
         })
     };
@@ -407,7 +419,7 @@ fn secret(release: &Release<'_>) -> Value {
     })
 }
 
-fn container(release: &Release<'_>) -> Value {
+fn release_container(release: &Release<'_>) -> Value {
     let variable =
         |name: &str, value: &str| json!({ "name": name, "value": for_kubernetes(release, value) });
     // Values that refer to secrets are in the release's Secret instead.
@@ -427,22 +439,18 @@ fn container(release: &Release<'_>) -> Value {
     let files = release.app.files.keys().enumerate().map(|(index, path)| {
         json!({ "name": FILES_VOLUME, "mountPath": path, "subPath": file_key(index), "readOnly": true })
     });
-    let platform = json!({ "name": "platform", "mountPath": "/etc/ennead", "readOnly": true });
-    let mounts: Vec<Value> = [platform, shell::mount()].into_iter().chain(files).collect();
-    let memory = format!("{}Mi", release.app.memory_mib);
-    let cpu = format!("{}m", release.app.cpu_millis);
-    let mut container = json!({
-        "name": release.app.name, "image": release.image, "env": variables,
-        "envFrom": [{ "secretRef": { "name": secret_object_name(release) } }],
-        "resources": {
-            // Most replicas write next to nothing, so no disk is set aside for them.
-            "requests": { "memory": memory, "cpu": cpu, "ephemeral-storage": "0" },
-            "limits": { "memory": memory, "ephemeral-storage": format!("{}Gi", release.app.disk_gib) },
-        },
-        "volumeMounts": mounts,
-        // With raw sockets, a pod could use its neighbours' addresses, and so get round the limits for each pod.
-        "securityContext": { "allowPrivilegeEscalation": false, "capabilities": { "drop": ["NET_RAW"] } },
-    });
+
+    let app = release.app;
+    let resources = Resources {
+        cpu_request_millis: app.cpu_millis,
+        memory_request_mib: app.memory_mib,
+        memory_limit_mib: app.memory_mib,
+        disk_limit_gib: app.disk_gib,
+    };
+    let mut container =
+        container::new(app.name.as_str(), release.image, &resources, files.collect());
+    container["env"] = variables.into();
+    container["envFrom"] = json!([{ "secretRef": { "name": secret_object_name(release) } }]);
     if let Some(command) = &release.app.command {
         container["command"] = json!(shell::run(&verbatim(&stoppable(command))));
     }
@@ -492,20 +500,6 @@ fn stoppable(command: &str) -> String {
 /// Escapes `$`, because Kubernetes replaces `$(NAME)` and `$$`.
 pub fn verbatim(text: &str) -> String {
     text.replace('$', "$$")
-}
-
-/// Returns the spec of a pod. Its volume `platform` has the platform's certificate authority.
-fn pod(container: &Value) -> Value {
-    let authority = CA_PATH.rsplit('/').next();
-    let items = json!([{ "key": "ca.crt", "path": authority }]);
-    json!({
-        "automountServiceAccountToken": false, "enableServiceLinks": false,
-        "containers": [container],
-        "volumes": [
-            { "name": "platform", "configMap": { "name": "kube-root-ca.crt", "items": items } },
-            shell::volume(),
-        ],
-    })
 }
 
 /// Returns the service of an application. Other applications reach the service by name, and load balancers through a

@@ -4,6 +4,7 @@ mod access;
 mod apply;
 pub mod apps;
 mod check;
+mod container;
 pub mod deploy_keys;
 pub(crate) mod k3s;
 mod observe;

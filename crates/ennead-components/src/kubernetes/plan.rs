@@ -29,6 +29,8 @@ pub(super) const ACCOUNTS_PATH: &str = "/etc/kubernetes/accounts.pem";
 pub(super) const ENCRYPTION_PATH: &str = "/etc/kubernetes/encryption.yaml";
 /// Rights of the platform's own programs.
 pub(super) const ACCESS_PATH: &str = "/etc/kubernetes/access.yaml";
+/// What the cluster demands of the pods of applications.
+pub(super) const ADMISSION_PATH: &str = "/etc/kubernetes/admission.yaml";
 
 /// How clients authenticate to the API.
 pub(super) const AUTHENTICATION_PATH: &str = "/etc/kubernetes/authentication.yaml";
@@ -171,6 +173,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             login(node, admin_path(), ADMIN),
             file(ACCESS_PATH, include_str!("templates/access.yaml")),
+            file(ADMISSION_PATH, super::container::admission_policies()),
             file(AUTHENTICATION_PATH, include_str!("templates/authentication.yaml")),
             file(APPS_METRICS_PATH, include_str!("templates/apps-metrics.tmpl")),
         ],

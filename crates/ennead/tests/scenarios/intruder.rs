@@ -9,7 +9,7 @@ use super::checks::Checks;
 use super::deploy::REDIS;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use super::{doors, privileges};
+use super::{doors, pods, privileges};
 use crate::support::{Answer, command_output};
 
 const DOCKERFILE: &str = r#"FROM scratch
@@ -60,6 +60,8 @@ pub(super) fn checks() -> Checks {
         "a pod writes to no file that escapes its limit",
         privileges::write_to_files_of_the_node,
     );
+    checks.run("the cluster refuses pods without limits", pods::create_pods_without_limits);
+    checks.run("an image runs no code in the job that pulls it", pods::pull_a_hostile_image);
     checks.run("a certificate opens only the ports that name it", doors::offer_every_certificate);
     checks.run(
         "a worker can neither push images nor command Sentinels",

@@ -33,6 +33,7 @@ mod logs;
 mod maintenance;
 mod migrations;
 mod move_in;
+mod pods;
 mod power;
 mod privileges;
 mod quiet;
