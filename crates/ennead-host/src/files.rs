@@ -3,7 +3,7 @@
 //!
 //! These functions block the calling thread. [`crate::Host`] does not block, and also accesses files of other machines.
 
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
 
 pub use crate::disk::FileLock;
 use crate::disk::{self, failed};
@@ -111,4 +111,15 @@ pub fn lock(path: &Utf8Path) -> Result<FileLock, HostError> {
 /// Like [`lock`], but returns `None` immediately if another process holds the lock.
 pub fn try_lock(path: &Utf8Path) -> Result<Option<FileLock>, HostError> {
     disk::try_lock(path).map_err(failed(THIS_MACHINE, "lock", path))
+}
+
+/// Returns the first symbolic link on the way from a directory along a path. The directory itself
+/// may be behind links.
+pub fn first_link(directory: &Utf8Path, path: &Utf8Path) -> Option<Utf8PathBuf> {
+    // By components, because a trailing `/` or `/.` would make the kernel follow the last link.
+    let mut walked = directory.to_owned();
+    path.components().find_map(|component| {
+        walked.push(component);
+        walked.is_symlink().then(|| walked.clone())
+    })
 }

@@ -29,31 +29,31 @@ impl Project {
         let Some(name) = lookup(&spec, "supabase.project").and_then(toml::Value::as_str) else {
             return Self::default();
         };
-        Self::read_folder(&folder.join(name)).unwrap_or_else(|message| {
+        Self::read_folder(folder, name.into()).unwrap_or_else(|message| {
             let hint = "`project` names the folder that `supabase init` made, relative to the spec";
             let problem = Finding::error("supabase-project", PLACE, message).hint(hint);
             Self { problem: Some(problem), ..Self::default() }
         })
     }
 
-    fn read_folder(folder: &Utf8Path) -> Result<Self, String> {
+    fn read_folder(beside_spec: &Utf8Path, name: &Utf8Path) -> Result<Self, String> {
+        // A link could lead to any file of the operator.
+        let find_link = |inside| files::first_link(beside_spec, &name.join(inside));
+        if let Some(link) = ["config.toml", "functions"].into_iter().find_map(find_link) {
+            return Err(format!("{link} is a link"));
+        }
+
+        let folder = beside_spec.join(name);
         if !folder.is_dir() {
             return Err(format!("there is no folder {folder}"));
         }
         let path = folder.join("config.toml");
-        // A link could lead to any file of the operator.
-        if path.is_symlink() {
-            return Err(format!("{path} is a link"));
-        }
         let text = files::read_text(&path).map_err(|error| error.to_string())?.unwrap_or_default();
         let config = text.parse().map_err(|error: toml::de::Error| {
             let before = text.get(..error.span().unwrap_or(0..0).start).unwrap_or_default();
             format!("{path}:{}: {}", before.split('\n').count(), error.message())
         })?;
         let folder = folder.join("functions");
-        if folder.is_symlink() {
-            return Err(format!("{folder} is a link"));
-        }
         let mut functions = if folder.is_dir() {
             files::list(&folder).map_err(|error| error.to_string())?
         } else {

@@ -31,7 +31,12 @@ impl VaultFiles {
         let stem = spec.file_stem().unwrap_or("ennead");
         let vault = spec.with_file_name(format!("{stem}.secrets.age"));
         let recipients = spec.with_file_name(format!("{stem}.recipients.txt"));
-        Self { vault, recipients, identity: config_home.join("ennead/identity.txt"), seen: None }
+        Self { vault, recipients, identity: Self::identity_in(config_home), seen: None }
+    }
+
+    /// Returns the path of the operator's identity, which is the same for all specs.
+    pub fn identity_in(config_home: &Utf8Path) -> Utf8PathBuf {
+        config_home.join("ennead/identity.txt")
     }
 
     /// Returns the path of the encrypted file.

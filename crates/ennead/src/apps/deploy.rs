@@ -101,8 +101,8 @@ fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
         environment.insert(name.clone(), expanded);
     }
     let project = session.spec_path().parent().unwrap_or(".".into());
-    let tokens = super::tokens::TokenFiles::of(&session.spec().cloud, project);
-    secrets.extend(super::files::read(project, &tokens, app, &environment)?);
+    let credentials = super::credentials::Credentials::of(Some(&session.spec().cloud), project);
+    secrets.extend(super::files::read(project, &credentials, app, &environment)?);
     let authorities = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
     let authorities = sha256_hex(authorities.or_exit(Exit::Internal)?);
     let home = ennead_components::kubernetes::placement::home(context.fleet, app).cloned();

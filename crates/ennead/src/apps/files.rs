@@ -7,7 +7,7 @@ use ennead_components::kubernetes::apps::file_key;
 use ennead_host::files;
 use ennead_model::App;
 
-use super::tokens::TokenFiles;
+use super::credentials::Credentials;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 
@@ -19,7 +19,7 @@ const PLACEHOLDER: &str = "@{env:";
 /// the vault, so it can contain only `variables`, which the application gets anyway.
 pub(super) fn read(
     project: &Utf8Path,
-    tokens: &TokenFiles,
+    credentials: &Credentials,
     app: &App,
     variables: &BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, CommandError> {
@@ -32,13 +32,12 @@ pub(super) fn read(
                 .hint("`files` names single files, relative to the folder of the spec"));
         }
         // The spec may name any file, but the application's author makes the links.
-        let parts = Utf8Path::new(source).ancestors().filter(|part| !part.as_str().is_empty());
-        if let Some(link) = parts.map(|part| project.join(part)).find(|part| part.is_symlink()) {
+        if let Some(link) = files::first_link(project, Utf8Path::new(source)) {
             return Err(refuse(format!("is behind the link {link}"))
                 .hint("name the file itself in `files`"));
         }
         let real = path.canonicalize_utf8().or_exit(Exit::Usage)?;
-        tokens.refuse(app, &real)?;
+        credentials.refuse(app, &real)?;
         let text = files::read_text(&real).ok().flatten().filter(|text| !text.contains('\0'));
         let text = text.ok_or_else(|| {
             refuse("is not readable text".to_owned()).hint("put other files into the image")
@@ -90,7 +89,7 @@ mod tests {
                 ennead_spec::parse_spec(&text, ennead_model::Catalogue::embedded()).spec.unwrap();
             read(
                 project,
-                &TokenFiles::of(&spec.cloud, project),
+                &Credentials::of(Some(&spec.cloud), project),
                 &spec.fleet.apps["a"],
                 &BTreeMap::new(),
             )

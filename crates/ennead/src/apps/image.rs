@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use camino::{Utf8Component, Utf8Path, Utf8PathBuf};
+use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, MemoryFolder, environment, files};
 use ennead_model::AppSource;
 use ennead_model::{App, Build};
@@ -11,11 +11,10 @@ use ennead_spec::Spec;
 use ennead_spec::vault::Vault;
 use serde_json::Value;
 
+use super::build_paths::read_dockerfile;
 use super::build_secrets::BuildSecrets;
 use super::built_in;
 use super::dockerfile::{FILES, bases, rewrite};
-use super::functions;
-use super::tokens::TokenFiles;
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -153,33 +152,6 @@ async fn build(
     Err(failed(app, &secrets.hide(&output.stdout_text()), output.status))
 }
 
-/// Returns the real paths of a build's context and Dockerfile, and the Dockerfile's text.
-fn read_dockerfile(
-    spec: &Spec,
-    app: &App,
-    source: &Build,
-    project: &Utf8Path,
-) -> Result<(Utf8PathBuf, Utf8PathBuf, String), CommandError> {
-    let folder = &project.join(&source.folder);
-    let built_in = functions::dockerfile(&spec.fleet, app, source);
-    let names =
-        source.dockerfile.as_deref().map_or(vec!["Dockerfile", "Containerfile"], |it| vec![it]);
-    let own = || names.iter().map(|name| folder.join(name)).find(|path| path.is_file());
-    let Some(path) = built_in.as_ref().map(|_| folder.clone()).or_else(own) else {
-        let message = format!("{}: {folder} has no {}", app.name, names.join(" or "));
-        return Err(CommandError::usage(message)
-            .hint("`source` is relative to the folder of the spec, `dockerfile` to `source`"));
-    };
-    let (context, path) = follow_links(project, folder, &path)?;
-    let tokens = TokenFiles::of(&spec.cloud, project);
-    tokens.refuse(app, &context).and(tokens.refuse(app, &path))?;
-    let text = match built_in {
-        Some(text) => text,
-        None => files::read_text(&path).or_exit(Exit::Usage)?.unwrap_or_default(),
-    };
-    Ok((context, path, text))
-}
-
 /// Prints the last lines of a failed build, and returns its error.
 fn failed(app: &App, log: &str, status: i32) -> CommandError {
     let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
@@ -193,37 +165,6 @@ fn failed(app: &App, log: &str, status: i32) -> CommandError {
     // A failed step can end with the same status.
     let is_missing = status == MISSING && !log.contains("STEP ");
     if is_missing { error.hint(PACKAGES) } else { error }
-}
-
-/// Returns the real paths of a build's context and Dockerfile. The spec may name any place, but the application's author
-/// makes the links: they must stay in the project, or in the context.
-fn follow_links(
-    project: &Utf8Path,
-    context: &Utf8Path,
-    dockerfile: &Utf8Path,
-) -> Result<(Utf8PathBuf, Utf8PathBuf), CommandError> {
-    let real =
-        |path: &Utf8Path| Utf8Path::new(".").join(path).canonicalize_utf8().or_exit(Exit::Usage);
-    let real_project = real(project)?;
-    let follow = |path: &Utf8Path, context: &Utf8Path| {
-        let mut named = real_project.clone();
-        for part in path.strip_prefix(project).unwrap_or(path).components() {
-            if part == Utf8Component::ParentDir {
-                named.pop();
-            } else {
-                named.push(part);
-            }
-        }
-        let found = real(path)?;
-        if found == named || found.starts_with(&real_project) || found.starts_with(context) {
-            return Ok(found);
-        }
-        Err(CommandError::usage(format!("a link leads {path} out of the project, to {found}"))
-            .hint("if you mean that place, name it in the spec"))
-    };
-    let context = follow(context, &real_project)?;
-    let dockerfile = follow(dockerfile, &context)?;
-    Ok((context, dockerfile))
 }
 
 /// Returns whether this machine trusts additional certificate authorities, for example that of a company's proxy.

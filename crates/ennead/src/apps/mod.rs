@@ -1,9 +1,11 @@
 //! Applications: builds their images, runs them on Kubernetes, and rolls them back. `deploy.rs` has the steps.
 
 pub(crate) mod bucket;
+mod build_paths;
 pub(crate) mod build_secrets;
 mod built_in;
 pub(crate) mod cluster;
+pub(crate) mod credentials;
 pub(crate) mod deploy;
 mod dockerfile;
 pub(crate) mod export;
@@ -24,7 +26,6 @@ pub(crate) mod routes;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
-pub(crate) mod tokens;
 pub(crate) mod traffic;
 mod upload;
 pub(crate) mod versions;

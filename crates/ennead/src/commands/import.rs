@@ -6,7 +6,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 use ennead_spec::import::{self, Project};
 
-use crate::apps::tokens::TokenFiles;
+use crate::apps::credentials::Credentials;
 use crate::cli::Global;
 use crate::cli::apps::ImportArgs;
 use crate::error::{CommandError, OrExit as _};
@@ -27,13 +27,13 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
     let root = args.folder.as_deref().map_or(Ok(base.clone()), real)?;
     let spec = files::read_text(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
     let parsed = ennead_spec::parse_spec(&spec, ennead_model::Catalogue::embedded()).spec;
-    let tokens = parsed.map(|spec| TokenFiles::of(&spec.cloud, &of_spec)).unwrap_or_default();
+    let credentials = Credentials::of(parsed.as_ref().map(|spec| &spec.cloud), &of_spec);
     // The project's author must not choose which of the operator's files end up in an application.
     let inside = |path: &str| {
         base.join(path)
             .canonicalize_utf8()
             .ok()
-            .filter(|real| real.starts_with(&root) && !tokens.include(real))
+            .filter(|real| real.starts_with(&root) && !credentials.include(real))
     };
     let read = |path: &str| files::read_text(&inside(path).filter(|real| real.is_file())?).ok()?;
     let name = project_name(args, &root)?;

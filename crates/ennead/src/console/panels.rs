@@ -1,5 +1,6 @@
 //! Reads Grafana's dashboards, and fills their panels from Prometheus.
 
+use camino::Utf8Path;
 use ennead_components::prometheus;
 use ennead_console::board::{Board, Panel, Series};
 use ennead_console::view::Tone;
@@ -27,8 +28,13 @@ pub(super) fn dashboards(session: &Session) -> Vec<Value> {
     texts.sort_by_key(|(name, _)| *name != prometheus::NAME);
     let of_apps = spec.fleet.apps.values().filter_map(|app| {
         let AppSource::Build(source) = &app.source else { return None };
-        let folder = session.spec_path().with_file_name(&source.folder);
-        files::read_text(&folder.join("dashboard.json")).ok()?
+        let project = session.spec_path().parent()?;
+        let path = Utf8Path::new(&source.folder).join("dashboard.json");
+        // A link could lead to any file of the operator, or to one without an end.
+        if files::first_link(project, &path).is_some() {
+            return None;
+        }
+        files::read_text(&project.join(path)).ok()?
     });
     let mut all: Vec<Value> = Vec::new();
     for text in texts.into_iter().map(|(_, text)| text).chain(of_apps) {

@@ -4,6 +4,7 @@
 mod support;
 
 mod audit;
+mod builds;
 mod check;
 mod general;
 mod import;

@@ -90,7 +90,7 @@ pub(super) fn link_out_of_the_project(lab: &TestLab) {
     };
     build(&format!("source = \"{}\"", outside.path().display())).expect_code(0);
     for source in ["source = \"away\"", "source = \"pages\"\ndockerfile = \"Away\""] {
-        build(source).expect_code(2).expect_error("out of the project");
+        build(source).expect_code(2).expect_error("has the symbolic link");
     }
 
     for link in ["away", "pages/Away"] {
