@@ -125,6 +125,11 @@ impl App {
         }
     }
 
+    /// Returns whether one image serves both. A build with secrets gets each application's own.
+    pub fn shares_image_with(&self, other: &Self) -> bool {
+        self.source == other.source && self.build_secrets().is_empty()
+    }
+
     /// Returns its secret variables, and the secrets for its build that are not among them.
     pub fn all_secrets(&self) -> impl Iterator<Item = &String> {
         let for_build = self.build_secrets().iter().filter(|id| !self.secrets.contains(id));

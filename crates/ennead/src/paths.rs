@@ -4,7 +4,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::artifact::PACKAGE_FOLDER;
 use ennead_host::environment::{self, home_directory, state_directory};
 use ennead_lab::image::ARTIFACT_CACHE;
-use ennead_model::sha256_hex;
+use ennead_model::{App, sha256_hex};
 use ennead_spec::Spec;
 
 use crate::cli::Global;
@@ -24,10 +24,12 @@ pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
     beside.into_iter().chain([PACKAGE_FOLDER.into(), ARTIFACT_CACHE.into()]).collect()
 }
 
-/// Returns the folder with the image store for a build context. Dockerfiles can change their store, so each context has
-/// its own.
-pub(crate) fn builder(context: &Utf8Path) -> Utf8PathBuf {
-    cache().join(format!("builders/{:.16}", sha256_hex(context.as_str())))
+/// Returns the directory with the image store for an application's builds. A Dockerfile can read
+/// and change its whole store, so only applications that get the same image share one.
+pub(crate) fn builder(spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
+    let owner = spec.fleet.apps.values().find(|other| app.shares_image_with(other)).unwrap_or(app);
+    let key = format!("{} {} {context}", spec.platform, owner.name);
+    cache().join(format!("builders/{:.16}", sha256_hex(key)))
 }
 
 /// Returns the directory for images on their way to registries, and for notes of their digests.

@@ -47,10 +47,7 @@ pub(crate) async fn make_all(
 ) -> Result<Vec<String>, CommandError> {
     let mut images: Vec<String> = Vec::new();
     for app in apps {
-        let same = apps
-            .iter()
-            .zip(&images)
-            .find(|(other, _)| other.source == app.source && app.build_secrets().is_empty());
+        let same = apps.iter().zip(&images).find(|(other, _)| app.shares_image_with(other));
         let image = match same {
             Some((_, image)) => image.clone(),
             None => make(global, spec, app, vault).await?,
@@ -130,7 +127,7 @@ async fn build(
     // Return the ID, because a concurrent build may take over the name.
     let (image, id) = (format!("localhost/{}/{}", spec.platform, app.name), work.path().join("id"));
     let build = Command::new("sh")
-        .args(["-c", START, "sh", script.as_str(), paths::builder(&context).as_str()])
+        .args(["-c", START, "sh", script.as_str(), paths::builder(spec, app, &context).as_str()])
         .args([work.path().as_str(), context.as_str(), &image])
         .args(bases)
         // The OCI format does not support `SHELL`. The "host" is the sandbox.

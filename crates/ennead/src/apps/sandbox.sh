@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Runs `buildah build` where the operator's secrets are not. A Dockerfile can make the builder read and write every file
-# that it sees, so the builder has a root folder, a network and user IDs of its own, and an image store for this context
-# alone. Base images are copied in, and the result is copied out.
+# that it sees, so the builder has a root folder, a network and user IDs of its own, and an image store for this
+# application alone. Base images are copied in, and the result is copied out.
 #
 #   sandbox.sh STORE WORK CONTEXT IMAGE [BASE...] -- OPTION...
 #

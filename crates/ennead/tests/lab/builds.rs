@@ -69,3 +69,21 @@ fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
         .expect_code(0);
     shell(&place, "buildah rmi localhost/crm/secretive").expect_code(0);
 }
+
+#[test]
+fn a_build_finds_no_image_of_another_application_with_its_context() {
+    require_a_machine_for_servers();
+    let apps = "[apps.keeper]\nsource = \"app\"\nbuild_args = { KEY = \"private\" }\n\
+                [apps.thief]\nsource = \"app\"\ndockerfile = \"Thief\"\n";
+    let place =
+        Place::new("stores", &[include_str!("../../../../examples/compact.toml"), apps].concat());
+    shell(&place, "mkdir app").expect_code(0);
+    place.put("app/Dockerfile", "FROM scratch\nARG KEY\nENV KEY=$KEY\nCOPY Thief /\n");
+    place.put("app/Thief", "FROM localhost/built\nENV STOLEN=$KEY\n");
+
+    place.ennead(&["deploy", "--build-only", "keeper"]).expect_code(0);
+    let stolen = place.ennead(&["deploy", "--build-only", "thief"]);
+    shell(&place, "buildah rmi localhost/crm/thief; buildah rmi localhost/crm/keeper");
+
+    stolen.expect_error("localhost/built");
+}

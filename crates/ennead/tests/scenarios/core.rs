@@ -86,15 +86,18 @@ fn push_again(lab: &TestLab) {
     let spec = lab.place.spec();
     std::fs::remove_dir_all(lab.place.path().join(".cache/ennead/exports")).unwrap();
     lab.place.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=second\n"));
-    lab.place
-        .put("ennead.toml", &format!("{spec}[apps.twin]\nsource = \"visits\"\nreplicas = 0\n"));
+    // Both use the build cache of the one whose name comes first.
+    lab.place.put(
+        "ennead.toml",
+        &format!("{spec}[apps.visits-twin]\nsource = \"visits\"\nreplicas = 0\n"),
+    );
 
-    let pushed = lab.place.ennead(&["deploy", "twin"]).expect_code(0).err;
-    lab.place.ennead(&["kubectl", "delete", "deployment", "twin"]).expect_code(0);
+    let pushed = lab.place.ennead(&["deploy", "visits-twin"]).expect_code(0).err;
+    lab.place.ennead(&["kubectl", "delete", "deployment", "visits-twin"]).expect_code(0);
     lab.place.put("ennead.toml", &spec);
 
     // The layer has several MiB, and the image's new configuration is rounded up.
-    assert!(pushed.contains("twin: pushed to core-4 (1 MiB sent)"), "{pushed}");
+    assert!(pushed.contains("visits-twin: pushed to core-4 (1 MiB sent)"), "{pushed}");
 }
 
 fn visit(lab: &TestLab) -> String {
