@@ -15,15 +15,18 @@ pub(crate) async fn of(spec: &Utf8Path, app: &App) -> Origin {
 
 async fn ask_git(folder: &Utf8Path) -> Option<Origin> {
     let scratch = MemoryFolder::make().ok()?;
-    let arguments =
-        ["-c", include_str!("origin.sh"), "sh", folder.as_str(), scratch.path().as_str()];
-    let ask = Command::new("sh").args(arguments);
+    let ask = question(folder, scratch.path());
     let answer = LocalHost::new("this machine").run_ok(&ask).await.ok()?.stdout_text();
     let mut lines = answer.lines();
     let (commit, subject) = lines.next()?.split_once(' ')?;
     let subject = subject.chars().filter(|letter| !letter.is_control()).take(200).collect();
     let (commit, has_changes) = (commit.to_owned(), lines.next().is_some());
     Some(Origin { commit, subject, has_changes, by: String::new() })
+}
+
+fn question(folder: &Utf8Path, scratch: &Utf8Path) -> Command {
+    let script = include_str!("origin.sh");
+    Command::new("sh").args(["-c", script, "sh", folder.as_str(), scratch.as_str()])
 }
 
 #[cfg(test)]
@@ -55,5 +58,25 @@ mod tests {
         files::write(&folder.path().join("text"), "b").unwrap();
         assert!(ask_git(folder.path()).await.unwrap().has_changes);
         assert!(!files::exists(&folder.path().join("ran")).unwrap());
+    }
+
+    #[tokio::test]
+    async fn a_repository_starts_no_filter_of_the_operator() {
+        let [folder, scratch] = [(); 2].map(|()| MemoryFolder::make().unwrap());
+        let (folder, host) = (folder.path(), LocalHost::new("test"));
+        host.run_ok(&Command::new("sh").args(["-c", HOSTILE, folder.as_str()])).await.unwrap();
+
+        let (settings, ignored) = (scratch.path().join("config"), scratch.path().join("ignored"));
+        let filter = format!("[filter \"evil\"]\nclean = \"touch {folder}/ran; cat\"\n");
+        files::write(&settings, format!("{filter}[core]\nexcludesFile = {ignored}\n")).unwrap();
+        files::write(&ignored, "notes\n").unwrap();
+        files::write(&folder.join("notes"), "").unwrap();
+
+        let ask = question(folder, scratch.path())
+            .env("GIT_CONFIG_GLOBAL", settings.as_str())
+            .env("GIT_CONFIG_SYSTEM", settings.as_str());
+        let answer = host.run_ok(&ask).await.unwrap().stdout_text();
+        assert!(!files::exists(&folder.join("ran")).unwrap());
+        assert!(answer.trim_end().ends_with("first one"), "{answer}");
     }
 }

@@ -11,6 +11,11 @@ git -C / init --quiet --bare --template= --object-format="$(ask --show-object-fo
 echo "$commit" > "$own/HEAD"
 ln -s "$common/info" "$common/shallow" "$own"
 export GIT_DIR="$own" GIT_WORK_TREE="$top" GIT_OBJECT_DIRECTORY="$common/objects" GIT_INDEX_FILE="$index" GIT_OPTIONAL_LOCKS=0
+# `.gitattributes` could start any filter that the operator has set up, such as LFS. Of the
+# operator's settings, only the list of ignored files is kept.
+ignored=$(git config --path core.excludesFile) && git config core.excludesFile "$ignored"
+export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1
+unset GIT_CONFIG_COUNT GIT_CONFIG_PARAMETERS
 git log -1 --no-show-signature --format='%h %s'
 # A submodule has settings of its own.
 changes=$(git -c core.fsmonitor=false status --porcelain --ignore-submodules=dirty -- .) && [ -z "$changes" ] || echo changed
