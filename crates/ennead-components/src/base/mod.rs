@@ -1,6 +1,7 @@
 //! The basics of every node. See `README.md`.
 
 mod apply;
+mod locks;
 mod plan;
 mod spec;
 

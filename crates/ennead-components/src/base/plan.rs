@@ -130,6 +130,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         watches.push(deploy_keys::SSHD_PATH.into());
     }
     declaration.finish.push(unit("ssh.service", OnChange::Reload, &watches));
+    super::locks::declare(&mut declaration);
     boot_script(&mut declaration, "huge-pages", include_str!("templates/huge-pages"), None);
     declaration
 }

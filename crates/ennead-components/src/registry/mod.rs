@@ -32,7 +32,7 @@ const TLS_DIRECTORY: &str = "/etc/docker/registry/tls";
 const FILL_SERVICE_PATH: &str = "/etc/systemd/system/ennead-registry.service";
 const FILL_TIMER_PATH: &str = "/etc/systemd/system/ennead-registry.timer";
 /// Lock for copying images and for deleting old ones: doing both at the same time would lose images.
-const LOCK_PATH: &str = "/run/lock/ennead-registry";
+pub(crate) const LOCK_PATH: &str = "/run/lock/ennead-registry";
 /// Command that succeeds unless the last attempt to copy missing images failed.
 const FILLS: &str = "! systemctl --quiet is-failed ennead-registry.service";
 /// How long a registry may take to become healthy, in seconds. Longer than the interval of the timer, which repeats a

@@ -68,6 +68,7 @@ pub(super) fn checks() -> Checks {
         doors::use_a_workers_certificates,
     );
     checks.run("a backup node reads only the database's files", doors::read_the_database_node);
+    checks.run("a dump cannot take the platform's locks", privileges::take_the_locks);
     checks.run("no role of somebody else is adopted", |lab| {
         sql(lab, "CREATE ROLE auditor IN ROLE pg_read_all_data");
         let answer = lab.place.ennead(&["database", "create", "auditor"]);

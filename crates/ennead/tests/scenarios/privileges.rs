@@ -44,6 +44,21 @@ pub(super) fn pipe_a_dump(lab: &TestLab) {
     assert_eq!(attempts.map(in_a_dump), [true, false, false, false, false]);
 }
 
+pub(super) fn take_the_locks(lab: &TestLab) {
+    let locks = "/run/lock/ennead-change /var/lib/ennead-stay /run/lock/ennead-registry";
+    // Whoever can open a file can lock it. Unlike `flock`, this does not depend on other holders.
+    let dump =
+        format!("\\! for lock in {locks}; do cat $lock > /dev/null && echo $lock; done; true\n");
+    let opened = || lab.place.ennead_with_input(&["psql", "-d", "evil"], &dump).expect_code(0).out;
+    assert_eq!(opened(), "");
+
+    // Like a node that an earlier ennead has set up.
+    lab.on_ok("data", &format!("chmod 644 {locks}; rm /etc/tmpfiles.d/ennead-locks.conf"));
+    assert_eq!(opened().lines().count(), 3);
+    lab.expect_up();
+    assert_eq!(opened(), "");
+}
+
 pub(super) fn begin_many_logins(lab: &TestLab) {
     let flood = |replication: &str| {
         let is_quiet = || {

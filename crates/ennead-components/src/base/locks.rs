@@ -1,0 +1,30 @@
+//! Keeps the platform's locks from other accounts: whoever can open a file, even to read it, can
+//! lock it and block `up` or `restore`.
+
+use ennead_model::NodeAction;
+
+use crate::action::{file, succeeds};
+use crate::{Declaration, home, registry};
+
+/// The files that scripts lock. Other locks are created with mode 0600, or in a directory of root.
+const LOCKS: [&str; 3] = [home::CHANGE_LOCK[0], home::STAY_PATH, registry::LOCK_PATH];
+/// systemd creates the files at boot, before another account could: anybody may write to
+/// `/run/lock`.
+const SETTINGS_PATH: &str = "/etc/tmpfiles.d/ennead-locks.conf";
+/// Succeeds if all files in its arguments exist, and only root can open them.
+const ARE_PRIVATE: &str = r#"test "$(stat -c %a:%U "$@" 2>&1 | sort -u)" = 600:root"#;
+const DEADLINE_S: u32 = 30;
+
+pub(super) fn declare(declaration: &mut Declaration) {
+    let lines = LOCKS.map(|path| format!("f {path} 0600 root root -\n")).concat();
+    declaration.files.push(file(SETTINGS_PATH, format!("# Written by ennead.\n{lines}")));
+
+    // This changes existing files in place. Replacing one would release the lock that `up` holds.
+    declaration.prepare.push(NodeAction::Command {
+        argv: ["systemd-tmpfiles", "--create", SETTINGS_PATH].map(str::to_owned).to_vec(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: Some(succeeds(&[&["sh", "-c", ARE_PRIVATE, "sh"], &LOCKS[..]].concat())),
+        deadline_s: DEADLINE_S,
+    });
+}
