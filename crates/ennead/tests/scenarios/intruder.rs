@@ -46,6 +46,7 @@ pub(super) fn checks() -> Checks {
     let copied = checks.run("nor does the restore of a table", restore_the_table);
     checks.run("the superuser takes no search path from an owner", privileges::set_a_search_path);
     checks.run("a dump runs programs without privileges", privileges::pipe_a_dump);
+    checks.run("a dump has limits for memory and tasks", privileges::expect_a_limited_sandbox);
     checks.after(
         &copied,
         "the copy has neither a network nor the repositories' keys",

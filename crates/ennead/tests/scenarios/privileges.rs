@@ -44,6 +44,13 @@ pub(super) fn pipe_a_dump(lab: &TestLab) {
     assert_eq!(attempts.map(in_a_dump), [true, false, false, false, false]);
 }
 
+pub(super) fn expect_a_limited_sandbox(lab: &TestLab) {
+    // Reaching the limits would need controllers that the lab does not have on every machine.
+    let dump = "\\! cat /run/systemd/transient/run-*.service\n";
+    let unit = lab.place.ennead_with_input(&["psql", "-d", "evil"], dump).expect_code(0).out;
+    assert!(unit.contains("\nMemoryMax=25") && unit.contains("\nTasksMax=64"), "{unit}");
+}
+
 pub(super) fn take_the_locks(lab: &TestLab) {
     let locks = "/run/lock/ennead-change /var/lib/ennead-stay /run/lock/ennead-registry";
     // Whoever can open a file can lock it. Unlike `flock`, this does not depend on other holders.
