@@ -16,7 +16,7 @@ pub struct Command {
     pub program: String,
     /// Its arguments.
     pub args: Vec<String>,
-    /// Additional environment variables; must not contain secrets.
+    /// Additional environment variables. Over SSH they are arguments, and must not contain secrets.
     pub env: Vec<(String, String)>,
     /// Standard input; empty if `None`.
     pub stdin: Option<SecretString>,

@@ -1,6 +1,7 @@
 //! This machine as a [`Host`]. The program on a node uses it.
 
 use std::io;
+use std::ops::ControlFlow;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{Child, Command as Process};
 
 use crate::command::{Command, Output};
@@ -100,6 +101,37 @@ pub async fn follow(
         report(&String::from_utf8_lossy(&line));
     }
     Ok(exit_status(child.wait().await?))
+}
+
+/// A longer line is passed on in parts.
+pub const LINE_BYTES_MAX: u64 = 1 << 26;
+
+/// Runs a program without input or a deadline, and passes on each line that it prints, with its
+/// line break. `Break` ends the program, which counts as a success. The result has no `stdout`.
+pub async fn read_lines(
+    command: &Command,
+    mut report: impl FnMut(&[u8]) -> ControlFlow<()>,
+) -> Result<Output, HostError> {
+    let host = LocalHost::new("this machine");
+    let failed =
+        |source| HostError::Start { host: host.name.clone(), command: command.to_string(), source };
+    let mut child = host.process(command)?.spawn().map_err(failed)?;
+    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+
+    let read = async {
+        let mut lines = BufReader::with_capacity(1 << 16, stdout.ok_or(io::ErrorKind::BrokenPipe)?);
+        let mut line = Vec::new();
+        while (&mut lines).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await? > 0 {
+            if report(&line).is_break() {
+                return child.kill().await.map(|()| 0);
+            }
+            line.clear();
+        }
+        child.wait().await.map(exit_status)
+    };
+    let (pipes, mut errors) = (Streams::default(), Vec::new());
+    let (status, ()) = tokio::join!(read, pipes.drain(stderr, &mut errors));
+    Ok(Output { status: status.map_err(failed)?, stdout: Vec::new(), stderr: errors })
 }
 
 /// Kills a program's process group when dropped, unless `leader` is `None`.

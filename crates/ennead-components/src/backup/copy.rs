@@ -1,5 +1,7 @@
 //! A copy of the database for inspection, on a node that keeps backups.
 
+use ennead_database::superuser::Request;
+use ennead_database::{Identifier, sql};
 use ennead_host::{Command, Host};
 
 use super::prove::DATABASES;
@@ -23,19 +25,15 @@ pub struct Copy(Scratch);
 /// A table of one database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
-    pub schema: String,
-    pub name: String,
+    pub schema: Identifier,
+    pub name: Identifier,
 }
 
 impl Table {
-    /// Returns the name in SQL.
-    pub fn quoted(&self) -> String {
-        format!("\"{}\".\"{}\"", self.schema, self.name)
-    }
-
-    /// Returns an SQL query with the result `t` if a database has the table.
-    pub fn exists(&self) -> String {
-        format!("SELECT to_regclass('{}') IS NOT NULL", self.quoted())
+    /// Returns the request for its owner in a database.
+    pub fn owner_in(&self, database: &Identifier) -> Request {
+        let (schema, table) = (self.schema.clone(), self.name.clone());
+        Request::TableOwner { database: database.clone(), schema, table }
     }
 }
 
@@ -90,63 +88,37 @@ impl Copy {
     }
 
     /// Returns `psql` for a database of the copy, as a role or else as the superuser.
-    pub fn psql(&self, database: &str, role: Option<&str>) -> Command {
-        let role = role.unwrap_or(postgres::USER);
-        let psql = self.0.program("psql").args(["--host", FOLDER, "--dbname", database]);
+    pub fn psql(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
+        let role = role.map_or(postgres::USER, Identifier::as_str);
+        let psql = self.0.program("psql").args(["--host", FOLDER, "--dbname", database.as_str()]);
         let search_path = (role == postgres::USER).then_some("PGOPTIONS=-c search_path=public");
         let psql = Command::new("env").args(search_path).arg(psql.program).args(psql.args);
         postgres::confined(psql.args(["--username", role]), ACCOUNT)
     }
 
-    /// Like [`postgres::stand_in`], for the owner of a database in the copy.
-    pub fn stand_in(&self, database: &str) -> Command {
-        postgres::with_stand_in(self.0.query("postgres", ""), database, "")
+    /// Like [`postgres::request`], for the copy.
+    pub fn request(&self, request: &Request) -> Command {
+        self.0.request(request)
     }
 
-    /// Returns the command that prints the owner of a table.
-    pub fn owner(&self, database: &str, table: &Table) -> Command {
-        let table = format!("to_regclass('{}')", table.quoted());
-        let owner = format!("SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = {table}");
-        self.0.query(database, &owner)
-    }
-
-    /// Returns the databases of the copy that have a table.
-    ///
-    /// # Errors
-    /// The copy does not answer.
-    pub async fn databases_with(
-        &self,
-        host: &dyn Host,
-        table: &Table,
-    ) -> Result<Vec<String>, ComponentError> {
-        let mut found = Vec::new();
-        let all = host.run_ok(&self.0.query("postgres", DATABASES)).await?.stdout_text();
-        for database in all.lines() {
-            let has_table = self.0.query(database, &table.exists());
-            if host.run_ok(&has_table).await?.stdout_text().trim() == "t" {
-                found.push(database.to_owned());
-            }
-        }
-        Ok(found)
+    /// Returns the command that lists the copy's databases, one on each line.
+    pub fn databases(&self) -> Command {
+        self.0.query("postgres", DATABASES)
     }
 
     /// Returns the command that dumps a table with its partitions, for [`Copy::load`].
-    pub fn dump(&self, database: &str, table: &Table) -> Command {
-        let dump = self.0.program("pg_dump").args(["--host", FOLDER, "--dbname", database]);
-        dump.args([
-            "--username",
-            READER,
-            "--format=custom",
-            "--table-and-children",
-            &table.quoted(),
-        ])
+    pub fn dump(&self, database: &Identifier, table: &Table) -> Command {
+        let dump =
+            self.0.program("pg_dump").args(["--host", FOLDER, "--dbname", database.as_str()]);
+        let table = sql!("{}.{}", table.schema, table.name);
+        dump.args(["--username", READER, "--format=custom", "--table-and-children", table.as_str()])
     }
 
     /// Returns the command that loads the output of [`Copy::dump`] on the primary's node, in one transaction. `role`
-    /// is from [`postgres::stand_in`].
-    pub fn load(&self, database: &str, role: Option<&str>) -> Command {
+    /// is from [`Request::StandIn`].
+    pub fn load(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
         let load = Command::new(self.0.program("pg_restore").program);
-        let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database]);
+        let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database.as_str()]);
         let load = load.arg("--single-transaction").args(role.map(|_| "--no-owner"));
         postgres::log_in(load, role)
     }

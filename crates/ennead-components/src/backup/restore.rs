@@ -10,6 +10,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use ennead_database::Identifier;
 use ennead_host::clock::{now, wait_until};
 use ennead_host::{Command, FileWrite, Host, environment};
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,7 @@ use super::repository::{Source, TRIES, Target, known_databases, newest_wal};
 use super::scratch::{LONG, Scratch};
 use super::{NAME, failure};
 use crate::component::ComponentError;
-use crate::postgres::{PATRONI, USER, data_directory, psql, query};
+use crate::postgres::{PATRONI, data_directory, query, query_in};
 use crate::{Context, etcd};
 
 /// The unit that creates the restored database.
@@ -148,13 +149,9 @@ pub async fn archive_last_changes(primary: &dyn Host, stanza: &str) -> Result<()
 /// # Errors
 /// The primary does not answer.
 pub async fn in_use(primary: &dyn Host) -> Result<Option<String>, ComponentError> {
-    let ask = |database: &str, sql: &str| {
-        let ask = psql(database).args(["--no-psqlrc", "--tuples-only", "--no-align"]);
-        ask.args(["--command", sql]).user(USER)
-    };
-    let databases = primary.run_ok(&ask("postgres", DATABASES)).await?.stdout_text();
-    for database in databases.lines() {
-        if primary.run_ok(&ask(database, HAS_TABLES)).await?.stdout_text().trim() == "t" {
+    for database in primary.run_ok(&query(DATABASES)).await?.stdout_text().lines() {
+        let name = Identifier::new(database).map_err(|error| failure(error.to_string()))?;
+        if primary.run_ok(&query_in(&name, HAS_TABLES)).await?.stdout_text().trim() == "t" {
             return Ok(Some(database.to_owned()));
         }
     }

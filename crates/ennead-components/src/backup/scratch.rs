@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use ennead_database::superuser::Request;
 use ennead_host::clock::{Stopwatch, wait_until};
 use ennead_host::{Command, Host};
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,7 @@ const START: &str = include_str!("scripts/start-scratch.sh");
 pub(super) const ACCOUNT: &str = "ennead-scratch";
 /// Their folders are below this one, which belongs to root.
 pub(super) const HOME: &str = "/var/lib/ennead-scratch";
-/// The role that reads them. It may read everything, and nothing else.
+/// The role that reads them. It may read everything, and nothing else. `reader.sql` creates it.
 pub(super) const READER: &str = "ennead-reader";
 
 /// PostgreSQL's message if no transaction was committed after the requested time.
@@ -102,12 +103,18 @@ impl Scratch {
         self.program("pg_ctl").args(["-D", &self.folder]).args(arguments.iter().copied())
     }
 
-    /// Returns the command that runs SQL in one of its databases.
-    pub(super) fn query(&self, database: &str, sql: &str) -> Command {
+    /// Returns the command that runs fixed SQL in one of its databases.
+    pub(super) fn query(&self, database: &str, sql: &'static str) -> Command {
         let command = self.program("psql").args(["--no-psqlrc", "--quiet", "--tuples-only"]);
         let command = command.args(["--no-align", "--set", "ON_ERROR_STOP=1", "--host"]);
-        let command = command.args([&self.folder, "--dbname", database]).stdin(sql);
-        command.env("PGOPTIONS", OWN_FUNCTIONS_ONLY)
+        let command = command.arg(&self.folder).stdin(sql);
+        // In `--dbname`, a name with `=` would be taken for options.
+        command.env("PGDATABASE", database).env("PGOPTIONS", OWN_FUNCTIONS_ONLY)
+    }
+
+    /// Returns the command that has its superuser carry out a request.
+    pub(super) fn request(&self, request: &Request) -> Command {
+        request.command(&self.folder).user(self.account())
     }
 
     /// Restores a backup and recovers to a time, or to the end of the repository's WAL. Returns `None` if no backup is
@@ -134,8 +141,7 @@ impl Scratch {
         if !host.run(&confine.deadline(LONG)).await?.success() {
             return Err(self.why_it_ended(host).await?);
         }
-        let reader = self.query("postgres", include_str!("scripts/reader.sql"));
-        host.run_ok(&reader.arg(format!("--set=reader={READER}"))).await?;
+        host.run_ok(&self.query("postgres", include_str!("scripts/reader.sql"))).await?;
         Ok(())
     }
 

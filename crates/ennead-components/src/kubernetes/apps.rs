@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub(crate) use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::reference::references;
 use ennead_model::{App, Backends, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
@@ -316,9 +317,6 @@ fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
 pub fn migration_name(app: &App) -> String {
     format!("{}-migrate", app.name)
 }
-
-/// Number of digits of the password's hash in the name of a login role.
-pub const LOGIN_DIGITS: usize = 7;
 
 /// Returns the role with which applications log in. After the login, the session acts as the database's owner. Each
 /// password has its own role, so that a new password does not lock out replicas that still use the old one.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
+use ennead_database::superuser::Request;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::{NAME, Options, PORT};
@@ -79,11 +80,10 @@ pub(crate) fn memory_mib(context: &Context<'_>) -> u32 {
 
 /// Limits each database's logins to its share. This is not in PostgreSQL's order, because a deploy changes it.
 fn limit_logins(context: &Context<'_>) -> NodeAction {
-    // An instance that is down gets the limits from the primary.
-    let run = "psql -Xqc '' 2> /dev/null || exit 0; exec psql -Xq -v ON_ERROR_STOP=1";
+    let limit = postgres::request(&Request::LimitLogins(postgres::shares(context)));
     NodeAction::Command {
-        argv: ["sh", "-c", run].map(str::to_owned).to_vec(),
-        stdin: Some(postgres::shares_sql(context)),
+        stdin: limit.stdin_text().map(str::to_owned),
+        argv: limit.into_argv(),
         user: postgres::USER.to_owned(),
         unless: None,
         deadline_s: HEALTH_DEADLINE_S,

@@ -4,15 +4,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use ennead_database::Password;
+use ennead_database::superuser::Request;
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
+use ennead_model::DatabaseName;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::client::{query, request, script};
 use super::copy::while_copying;
 use super::plan::{CONFIG_PATH, Configure, PATRONI, USER};
 use super::restart::{hand_over, promote, restart_pending};
-use super::{NAME, RECEIVES, SOCKET_DIRECTORY};
+use super::{NAME, SETTLED_ROLE};
 use crate::component::ComponentError;
 use crate::etcd;
 
@@ -46,68 +50,6 @@ pub(super) async fn apply(
 
 pub(super) fn failure(what: String) -> ComponentError {
     ComponentError::Answer { component: NAME, what }
-}
-
-/// Returns the command that runs SQL on the local instance as the superuser, over the socket and without a password.
-pub(crate) fn query(sql: &str) -> Command {
-    local().args(["--tuples-only", "--no-align", "--command", sql]).user(USER)
-}
-
-fn local() -> Command {
-    Command::new("psql").args(["--no-psqlrc", "--quiet", "--host", SOCKET_DIRECTORY])
-}
-
-/// Option that makes queries ignore functions in a database's own schemas. The owner of a schema could define one that
-/// runs instead of PostgreSQL's, with the privileges of the superuser.
-pub(crate) const OWN_FUNCTIONS_ONLY: &str = "-c search_path=pg_catalog";
-
-/// Returns `psql` for a database of the instance on the same node. The system's user `postgres` connects as the
-/// superuser and needs no password. Failed statements are shown in `psql` but not logged, because they may set a
-/// password.
-pub fn psql(database: &str) -> Command {
-    with_options(database, OWN_FUNCTIONS_ONLY)
-}
-
-/// Returns `psql` for people, as a role from [`stand_in`] or else as the superuser, with the schema `public`.
-pub fn interactive_psql(database: &str, role: Option<&str>) -> Command {
-    let plain = || Command::new("psql").args(["--host", SOCKET_DIRECTORY, "--dbname", database]);
-    log_in(
-        if role.is_some() { plain() } else { with_options(database, "-c search_path=public") },
-        role,
-    )
-}
-
-/// Returns the command that prints the role with which ennead touches the objects of an application: reading or writing
-/// them may run its functions, and `SET ROLE` could be undone. The role acts as `preferred`, or else as the owner of the
-/// database, and is created if necessary. Prints nothing if both are superusers.
-pub fn stand_in(database: &str, preferred: &str) -> Command {
-    with_stand_in(psql("postgres").user(USER), database, preferred)
-}
-
-pub(crate) fn with_stand_in(psql: Command, database: &str, preferred: &str) -> Command {
-    let variables = [format!("--set=database={database}"), format!("--set=preferred={preferred}")];
-    let psql = psql.args(["--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1"]).args(variables);
-    psql.stdin(include_str!("stand-in.sql"))
-}
-
-/// Makes a client on the instance's node log in as a role from [`stand_in`], or else as the superuser. It runs under the
-/// account of the same name, [`confined`].
-pub fn log_in(client: Command, role: Option<&str>) -> Command {
-    let account = role.unwrap_or(USER);
-    confined(client.args(["--username", account]), account)
-}
-
-/// Returns a command for root that runs a client under an account: without a network, a history, or files that outlast it.
-/// Its input may be a stranger's dump, which can run programs through `psql`. The account is created if necessary.
-pub(crate) fn confined(client: Command, account: &str) -> Command {
-    let sandbox = Command::new("sh").args(["-ec", include_str!("client.sh"), "sh", account]);
-    sandbox.arg(client.program).args(client.args)
-}
-
-fn with_options(database: &str, options: &str) -> Command {
-    let options = format!("PGOPTIONS=-c log_min_error_statement=panic {options}");
-    let psql = ["psql", "--host", SOCKET_DIRECTORY, "--dbname", database];
-    Command::new("env").arg(options.trim_end()).args(psql)
 }
 
 /// Merges the wanted settings into the cluster's settings. Retries while the cluster does not exist yet, and when
@@ -169,7 +111,7 @@ async fn current_settings(host: &dyn Host, wanted: &Configure) -> Result<Value, 
 }
 
 /// Returns whether merging `part` into `whole` would change nothing.
-fn contains(whole: &Value, part: &Value) -> bool {
+pub(super) fn contains(whole: &Value, part: &Value) -> bool {
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => {
             part.iter().all(|(key, part)| contains(whole.get(key).unwrap_or(&json!({})), part))
@@ -181,14 +123,10 @@ fn contains(whole: &Value, part: &Value) -> bool {
 /// Arguments of `bootstrap-database`.
 #[derive(Debug, Deserialize)]
 struct Database {
-    role: String,
+    role: DatabaseName,
     /// File with the role's password, as libpq reads it.
     passfile: String,
-    /// Statements that create or update the role and its database.
-    sql: String,
-    /// The name of the role and of the schema with which the pooler looks up passwords.
-    pooler: String,
-    /// Statements that create this role and schema.
+    /// Statements that create the role and the schema with which the pooler looks up passwords.
     pooler_sql: String,
     /// Statements for other roles, which print something only if they change something.
     roles_sql: String,
@@ -238,15 +176,26 @@ async fn bootstrap_database(host: &dyn Host, arguments: &Value) -> Result<bool, 
 }
 
 async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, ComponentError> {
-    let lookup = format!("SELECT to_regproc('{}.lookup') IS NOT NULL", database.pooler);
-    let has_lookup = host.run_ok(&query(&lookup)).await?.stdout_text().trim() == "t";
-    let missing =
-        [(!has_lookup, &database.pooler_sql), (!can_log_in(host, database).await?, &database.sql)];
-    for (_, sql) in missing.iter().filter(|(is_missing, _)| *is_missing) {
-        host.run_ok(&local().user(USER).stdin(&***sql)).await?;
+    let lookup = host.run_ok(&query("SELECT to_regproc('pooler.lookup') IS NULL")).await?;
+    let lacks_lookup = lookup.stdout_text().trim() == "t";
+    if lacks_lookup {
+        host.run_ok(&script(&database.pooler_sql)).await?;
     }
-    let roles = host.run_ok(&psql("postgres").user(USER).stdin(&*database.roles_sql)).await?;
-    Ok(missing.iter().any(|(is_missing, _)| *is_missing) || !roles.stdout.is_empty())
+
+    let lacks_login = !can_log_in(host, database).await?;
+    if lacks_login {
+        // HOST:PORT:DATABASE:ROLE:PASSWORD
+        let line = host.read(database.passfile.as_str().into()).await?.unwrap_or_default();
+        let line = String::from_utf8_lossy(&line);
+        let password = line.trim_end_matches('\n').splitn(5, ':').nth(4);
+        let password =
+            password.ok_or_else(|| failure(format!("{} has no password", database.passfile)))?;
+        let (database, password) = (database.role.clone(), Password::new(password));
+        host.run_ok(&request(&Request::EnsureOwn { database, password })).await?;
+    }
+
+    let roles = host.run_ok(&script(&database.roles_sql)).await?;
+    Ok(lacks_lookup || lacks_login || !roles.stdout.is_empty())
 }
 
 /// Returns whether the replica requests WAL that the primary no longer has: it would retry forever.
@@ -268,11 +217,10 @@ async fn copy_again(host: &dyn Host, database: &Database) -> Result<(), Componen
 
 /// Returns the instance's role once it is settled: the primary, or a replica that receives WAL.
 async fn settled_role(host: &dyn Host) -> Result<Role, String> {
-    let sql = format!("SELECT pg_is_in_recovery(), {RECEIVES}");
-    let output = host.run_ok(&query(&sql)).await.map_err(|error| error.to_string())?;
+    let output = host.run_ok(&query(SETTLED_ROLE)).await.map_err(|error| error.to_string())?;
     match output.stdout_text().trim() {
-        "f|f" | "f|t" => Ok(Role::Primary),
-        "t|t" => Ok(Role::Replica),
+        "settled primary" => Ok(Role::Primary),
+        "settled replica" => Ok(Role::Replica),
         _ => Err("the instance is a replica that receives nothing yet".to_owned()),
     }
 }
@@ -283,7 +231,13 @@ async fn can_log_in(host: &dyn Host, database: &Database) -> Result<bool, Compon
     let login = Command::new("psql")
         .args(["--no-psqlrc", "--quiet", "--host", "127.0.0.1"])
         .env("PGSSLMODE", "require")
-        .args(["--username", &database.role, "--dbname", &database.role, "--no-password"])
+        .args([
+            "--username",
+            database.role.as_str(),
+            "--dbname",
+            database.role.as_str(),
+            "--no-password",
+        ])
         // Fails while everybody may connect.
         .args([
             "--command",
@@ -296,7 +250,7 @@ async fn can_log_in(host: &dyn Host, database: &Database) -> Result<bool, Compon
 
 #[cfg(test)]
 mod tests {
-    use ennead_host::FakeHost;
+    use ennead_host::{FakeHost, FileWrite};
 
     use super::*;
 
@@ -307,21 +261,27 @@ mod tests {
         let login = "psql --no-psqlrc --quiet --host 127.0.0.1 --username app";
         let socket = "psql --no-psqlrc --quiet --host /var/run/postgresql";
         let arguments = json!({
-            "role": "app", "passfile": "/pass", "sql": "ALTER ROLE app",
-            "pooler": "pooler", "pooler_sql": "", "roles_sql": "", "scope": "shop", "member": "n1",
+            "role": "app", "passfile": "/pass",
+            "pooler_sql": "", "roles_sql": "", "scope": "shop", "member": "n1",
         });
         for (status, changes) in [(2, true), (0, false)] {
             let lookup = format!("{socket} --tuples-only --no-align --command SELECT to_regproc");
             let host = FakeHost::new("n1")
-                .answer(socket, 0, "f|f")
-                .answer(&lookup, 0, "t")
-                .answer("env", 0, "")
+                .answer(socket, 0, "")
+                .answer(&format!("{socket} --tuples-only"), 0, "settled primary")
+                .answer(&lookup, 0, "f")
+                .answer("/usr/local/bin/ennead node database", 0, "null")
                 .answer(login, status, "");
+            let (path, root) = ("/pass".into(), || "root".to_owned());
+            let content = "*:*:*:app:new:one\n".into();
+            let file = FileWrite { path, content, owner: root(), group: root(), mode: 0o600 };
+            host.write(&file).await.unwrap();
+
             let changed = bootstrap_database(&host, &arguments).await.unwrap();
             assert_eq!(changed, changes);
             assert_eq!(host.lines().iter().filter(|line| line.starts_with(login)).count(), 1);
             assert_eq!(
-                host.ran().iter().any(|ran| ran.stdin.as_deref() == Some("ALTER ROLE app")),
+                host.ran().iter().any(|ran| ran.stdin.iter().any(|it| it.contains(r#""new:one""#))),
                 changes
             );
         }

@@ -51,7 +51,8 @@ fn named_extensions(context: &Context<'_>) -> Vec<Finding> {
     let apps = || context.fleet.apps.values();
     let named = extensions::named(context);
     for (place, _) in named.iter().filter(|(_, name)| *name == extensions::HTTP) {
-        let message = "with `http`, SQL sends requests from the database's servers, which reach all nodes and the cloud's metadata service";
+        let message =
+            "with `http`, SQL sends requests from the database's servers, which reach all nodes";
         let finding = Finding::warning("http-extension", format!("{place}.extensions"), message);
         findings.push(finding.hint("keep it only if you trust whoever writes SQL, and users cannot choose a URL; see docs/reference/threats.md"));
     }

@@ -88,9 +88,12 @@ pub fn known() -> BTreeSet<&'static str> {
     PACKAGED.iter().map(|(name, ..)| *name).chain(BUILT_IN).collect()
 }
 
-/// Returns the extensions that can be created on the platform.
-pub fn installed(context: &Context<'_>) -> BTreeSet<&'static str> {
-    packaged(context).map(|(name, ..)| name).chain(BUILT_IN).collect()
+/// Returns the extensions that an import may create in a database: PostgreSQL's own, and those that
+/// the spec names for all databases or for this one. What another application has is not enough.
+pub fn allowed<'a>(context: &Context<'a>, database: &str) -> BTreeSet<&'a str> {
+    let apps = context.fleet.apps.values().filter(|app| app.database_name() == Some(database));
+    let named = apps.flat_map(|app| &app.extensions).chain(&context.options.postgres.extensions);
+    named.map(String::as_str).chain(BUILT_IN).collect()
 }
 
 fn packaged(context: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static str, bool)> {

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::NAME;
-use super::apply::{failure, query};
+use super::apply::failure;
+use super::client::query;
 use super::drill::{has_switched, switchover};
 use super::plan::CONFIG_PATH;
 use crate::component::ComponentError;

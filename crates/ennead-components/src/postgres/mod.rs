@@ -2,6 +2,7 @@
 
 mod apply;
 mod check;
+mod client;
 mod copy;
 pub mod drill;
 pub mod extensions;
@@ -23,7 +24,7 @@ pub(crate) use memory::connections_max;
 pub use observe::subscription_error;
 pub use plan::bootstrap;
 pub(crate) use shares::Shares;
-pub use shares::shares_sql;
+pub use shares::shares;
 pub use spec::Options;
 pub(crate) use storage::volume_of;
 pub use storage::volumes;
@@ -31,8 +32,8 @@ pub use storage::volumes;
 use crate::Component;
 use crate::kubernetes::apps::LOGIN_DIGITS;
 
-pub(crate) use apply::{OWN_FUNCTIONS_ONLY, confined, query, with_stand_in};
-pub use apply::{interactive_psql, log_in, psql, stand_in};
+pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, query_in};
+pub use client::{interactive_psql, log_in, query, request};
 pub(crate) use plan::{PATRONI, USER, add_software, data_directory};
 
 pub(crate) const NAME: &str = "postgres";
@@ -41,16 +42,16 @@ pub const PORT: u16 = 5432;
 pub(crate) const REST_PORT: u16 = 8008;
 /// The directory of PostgreSQL's Unix socket, for local clients.
 pub const SOCKET_DIRECTORY: &str = "/var/run/postgresql";
-/// SQL expression: whether a replica receives WAL. A replica that requests deleted WAL reconnects twice a second, so a
-/// connection counts only after a second.
-pub(crate) const RECEIVES: &str = "EXISTS (SELECT FROM pg_stat_wal_receiver JOIN pg_stat_activity USING (pid) \
-    WHERE status = 'streaming' AND backend_start < clock_timestamp() - interval '1 s')";
+/// Prints `settled primary`, `settled replica` if it receives WAL, or nothing. A replica that requests
+/// deleted WAL reconnects twice a second, so a connection counts only after a second.
+const SETTLED_ROLE: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN 'settled primary' \
+    WHEN EXISTS (SELECT FROM pg_stat_wal_receiver JOIN pg_stat_activity USING (pid) \
+    WHERE status = 'streaming' AND backend_start < clock_timestamp() - interval '1 s') \
+    THEN 'settled replica' END";
 /// The application's database and role.
 pub const APP: &str = "app";
 /// The role with which the pooler looks up the passwords of other roles. It has no other rights.
 pub(crate) const POOLER: &str = "pooler";
-/// The options of `CREATE DATABASE` with which text is sorted as people expect: Unicode's rules for all languages.
-pub const SORT_ORDER: &str = "LOCALE_PROVIDER icu ICU_LOCALE 'und'";
 /// The role, and the system's user, of pgBackRest's server on database nodes. No database can have this name.
 pub(crate) const BACKUP: &str = "ennead-backup";
 /// Roles that the platform itself uses. No application gets one, and the pooler does not look them up.

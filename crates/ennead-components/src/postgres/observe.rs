@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ennead_host::{Command, Host};
 use serde::Deserialize;
 
-use super::apply::query;
+use super::client::query;
 use super::copy::Copy;
 use super::{NAME, restart};
 use crate::component::{ComponentError, Facts, Observed};

@@ -10,7 +10,7 @@ use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::restart::Restart;
 use super::settings::{KEPT_WAL_GIB, cluster_settings, own_settings, text};
 use super::{
-    APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RECEIVES, RESERVED_ROLES, REST_PORT,
+    APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
     SOCKET_DIRECTORY, connections_max, extensions,
 };
 use crate::action::{
@@ -122,16 +122,16 @@ struct RoleChanged<'a> {
 
 #[derive(Template)]
 #[template(path = "postgres/templates/pooler.sql", escape = "none")]
-struct PoolerSql<'a> {
-    pooler: &'a str,
-    reserved: [&'a str; 6],
+struct PoolerSql {
+    pooler: &'static str,
+    reserved: [&'static str; 6],
 }
 
 #[derive(Template)]
 #[template(path = "postgres/templates/roles.sql", escape = "none")]
-struct RolesSql<'a> {
-    backup: &'a str,
-    worker: &'a str,
+struct RolesSql {
+    backup: &'static str,
+    worker: &'static str,
 }
 
 #[derive(Template)]
@@ -144,13 +144,6 @@ struct DropIn {
 #[template(path = "postgres/templates/hold-clients", escape = "none")]
 struct HoldClients {
     workers: Vec<String>,
-}
-
-#[derive(Template)]
-#[template(path = "postgres/templates/app.sql", escape = "none")]
-struct AppSql<'a> {
-    role: &'a str,
-    passfile: &'a str,
 }
 
 /// Returns the memory that the instance may use: its cache, one sort for each connection, and a vacuum.
@@ -329,15 +322,14 @@ fn psql(context: &Context<'_>) -> NodeAction {
 
 /// Returns the action that creates what the application and the pooler need in the database.
 pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
-    let app_sql = render(&AppSql { role: APP, passfile: APP_PASSFILE });
     let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
     // It prints something only if it changes something.
     let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooler::USER });
     verb(
         "bootstrap-database",
         &json!({
-            "role": APP, "passfile": APP_PASSFILE, "sql": app_sql,
-            "pooler": POOLER, "pooler_sql": pooler_sql, "roles_sql": roles_sql,
+            "role": APP, "passfile": APP_PASSFILE,
+            "pooler_sql": pooler_sql, "roles_sql": roles_sql,
             "scope": &context.fleet.platform, "member": node.name.as_str(),
         }),
         crate::COPY_DEADLINE_S,
@@ -423,15 +415,11 @@ fn secrets() -> Vec<SecretRequest> {
 
 /// Healthy if Patroni answers, and the instance either is the primary or receives the primary's WAL.
 fn health(node: &Node) -> Condition {
-    let settled = format!("SELECT 'settled' WHERE NOT pg_is_in_recovery() OR {RECEIVES}");
-    let psql = ["psql", "--no-psqlrc", "--host", SOCKET_DIRECTORY, "--tuples-only", "--no-align"];
-    let mut argv: Vec<String> = psql.map(str::to_owned).to_vec();
-    argv.extend(["--command".to_owned(), settled]);
     Condition::All {
         of: vec![
             https_ok(format!("https://{}:{REST_PORT}/readiness", node.address)),
             Condition::Command {
-                argv,
+                argv: super::query(SETTLED_ROLE).into_argv(),
                 user: USER.to_owned(),
                 stdout_contains: Some("settled".to_owned()),
             },

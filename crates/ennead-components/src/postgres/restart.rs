@@ -8,10 +8,11 @@ use ennead_host::{Command, Host};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::apply::{failure, query};
+use super::apply::{contains, failure};
+use super::client::query;
 use super::drill::{has_switched, patronictl_holding_clients, switchover};
 use super::plan::{CONFIG_PATH, HOLD_PATH};
-use super::{NAME, RECEIVES};
+use super::{NAME, SETTLED_ROLE};
 use crate::component::ComponentError;
 
 /// How long Patroni may take to hand new settings to PostgreSQL: a few iterations of its loop.
@@ -51,16 +52,13 @@ pub(super) async fn restart_pending(
     let wanted: Restart = serde_json::from_value(arguments.clone())
         .map_err(|error| failure(format!("arguments of \"restart-pending\": {error}")))?;
     // Patroni may not have read settings yet that were just changed in etcd.
-    let taken = format!(
-        "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)::jsonb \
-         #> '{{postgresql,parameters}}' @> '{}'",
-        wanted.parameters
-    );
+    let taken = "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)";
     let read = wait_until(TAKEN_DEADLINE, PAUSE, || async {
-        match fetch(host, &taken).await.map_err(|error| error.to_string())?.as_str() {
-            "t" => Ok(()),
-            _ => Err("Patroni has not read the cluster's settings yet".to_owned()),
-        }
+        let taken = fetch(host, taken).await.map_err(|error| error.to_string())?;
+        let taken: Value = serde_json::from_str(&taken).unwrap_or_default();
+        contains(&taken["postgresql"]["parameters"], &wanted.parameters)
+            .then_some(())
+            .ok_or_else(|| "Patroni has not read the cluster's settings yet".to_owned())
     });
     read.await.map_err(|late| failure(late.to_string()))?;
     if fetch(host, PENDING).await?.is_empty() {
@@ -157,15 +155,14 @@ async fn switch_over(
 
 async fn wait_until_back(host: &dyn Host) -> Result<(), ComponentError> {
     let back = wait_until(BACK_DEADLINE, PAUSE, || async {
-        let sql = format!("SELECT NOT pg_is_in_recovery() OR {RECEIVES}");
-        match fetch(host, &sql).await.map_err(|error| error.to_string())?.as_str() {
-            "t" => Ok(()),
-            _ => Err("the instance does not follow the primary yet".to_owned()),
+        match fetch(host, SETTLED_ROLE).await.map_err(|error| error.to_string())?.as_str() {
+            "" => Err("the instance does not follow the primary yet".to_owned()),
+            _ => Ok(()),
         }
     });
     back.await.map_err(|late| failure(late.to_string()))
 }
 
-async fn fetch(host: &dyn Host, sql: &str) -> Result<String, ComponentError> {
+async fn fetch(host: &dyn Host, sql: &'static str) -> Result<String, ComponentError> {
     Ok(host.run_ok(&query(sql)).await?.stdout_text().trim().to_owned())
 }

@@ -17,11 +17,11 @@ use crate::{Context, backup};
 const LAG_BYTES_MAX: u64 = 1 << 50;
 /// Seconds after which a primary that is demoted in synchronous mode is killed.
 const PRIMARY_STOP_TIMEOUT_S: u32 = 10;
-/// Settings that a spec may change, but that Patroni takes only from the cluster's; with PostgreSQL's defaults.
+/// Settings that a spec may change, but that Patroni takes only from the cluster's; with their defaults.
 const OF_CLUSTER: [(&str, &str); 4] = [
     ("max_locks_per_transaction", "64"),
     ("max_prepared_transactions", "0"),
-    ("max_worker_processes", "8"),
+    ("max_worker_processes", "16"),
     ("track_commit_timestamp", "off"),
 ];
 /// Limit for WAL that the primary keeps for a disconnected replica, in GiB. Without a limit, a replica that is down

@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use askama::Template;
+use ennead_database::superuser;
 use ennead_model::{App, DatabaseName, Finding, Pooling};
 
 use super::{APP, connections_max};
-use crate::kubernetes::apps::LOGIN_DIGITS;
-use crate::render::render;
 use crate::{Context, pooler, supabase};
 
 /// Fewer sessions for a replica are worth a warning: SQLAlchemy and Rails keep 5 open by default.
 const SESSIONS_LEAST: u32 = 5;
 
 /// How many connections the logins of each database may have.
-#[derive(Template)]
-#[template(path = "postgres/templates/shares.sql", escape = "none")]
 pub(crate) struct Shares<'a> {
     /// For the databases that the spec names.
     pub(crate) named: BTreeMap<&'a str, u32>,
@@ -67,9 +63,11 @@ impl<'a> Shares<'a> {
     }
 }
 
-/// Returns a script that sets the limit of each login. It does nothing on a replica.
-pub fn shares_sql(context: &Context<'_>) -> String {
-    render(&Shares::of(context))
+/// Returns the connection limits of each database's logins.
+pub fn shares(context: &Context<'_>) -> superuser::Shares {
+    let Shares { named, others } = Shares::of(context);
+    let named = named.into_iter().map(|(name, share)| (name.to_owned(), share)).collect();
+    superuser::Shares { named, others }
 }
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {

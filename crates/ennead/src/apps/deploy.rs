@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::apps;
 use ennead_components::kubernetes::variables::{self, Piece};
+use ennead_database::superuser::OldPassword;
 use ennead_model::reference::resolve_text;
 use ennead_model::{App, Ref, RefKind, RefResolver as _, sha256_hex};
 use futures::{StreamExt as _, stream};
@@ -15,7 +16,7 @@ use super::release::IfUnchanged;
 use super::settings::Settings;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::{self, OldPassword};
+use crate::platform::database;
 use crate::platform::import::refuse_unfinished;
 use crate::session::Session;
 use crate::ui;

@@ -129,7 +129,7 @@ pub(crate) enum SupabaseCommand {
     Keys,
     /// Test every service with Supabase's official client, in separate tables; needs Node.js
     Test,
-    /// Copy the rows, users and files of a project on Supabase's cloud; needs Node.js
+    /// Copy the rows, users and files of a project on Supabase's cloud
     #[command(
         after_help = "The variables SOURCE_DATABASE_URL, SOURCE_URL and SOURCE_SERVICE_ROLE_KEY name the project."
     )]

@@ -4,6 +4,7 @@ use std::str::FromStr as _;
 
 use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
+use ennead_database::Identifier;
 use ennead_model::{DatabaseName, NodeName};
 
 use super::SurvivorArgs;
@@ -61,7 +62,7 @@ pub(crate) struct ImportArgs {
     pub(crate) file: Option<Utf8PathBuf>,
     /// The role with which the application logs in at the source; its settings and policies then apply here
     #[arg(long, value_name = "ROLE", conflicts_with = "finish")]
-    pub(crate) app_role: Option<String>,
+    pub(crate) app_role: Option<Identifier>,
     /// Only say what would not fit
     #[arg(long, conflicts_with = "finish")]
     pub(crate) dry_run: bool,
@@ -71,6 +72,9 @@ pub(crate) struct ImportArgs {
     /// Stop writes in the source, copy the rest, and compare
     #[arg(long)]
     pub(crate) finish: bool,
+    /// Stop writes in the source although rows differ
+    #[arg(long, requires = "finish")]
+    pub(crate) allow_differences: bool,
     /// Do not ask for confirmation
     #[arg(long, requires = "finish")]
     pub(crate) yes: bool,

@@ -485,6 +485,13 @@ pub(crate) enum NodeCommand {
     Reach,
     /// Look after the database of a migration, as standard input asks
     Migration,
+    /// Carry out the request on standard input as PostgreSQL's superuser
+    Database {
+        /// The directory with the instance's socket
+        socket_directory: String,
+    },
+    /// Do the work of a database import, as standard input asks
+    Import,
     /// Run a userspace WireGuard interface in the foreground
     Tunnel {
         /// Interface, for example wg0

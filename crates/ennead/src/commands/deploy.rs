@@ -60,7 +60,9 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         let preparing = Box::pin(stages.prepare(&cluster, &kept, &left));
         let pushing = Box::pin(registries::push_each(&session, &apps, &images));
         let (routes_differ, images) = prepare_and_push(preparing, pushing, &cancel).await?;
-        let supabase = supabase::ensure(&session).await?;
+        // Its owner can make this fail, which must not stop other applications.
+        let uses_supabase = apps.iter().any(|app| supabase::uses_database(app));
+        let supabase = if uses_supabase { supabase::ensure(&session).await? } else { None };
         // The project's migrations need the services' schemas, and the other applications need the migrations.
         let built = apps.iter().copied().zip(images.iter().map(String::as_str));
         let (services, others): (Vec<_>, Vec<_>) =

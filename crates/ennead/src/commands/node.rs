@@ -3,11 +3,14 @@
 use std::process::ExitCode;
 
 use camino::Utf8Path;
+use ennead_database::superuser::Request;
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
+use ennead_import::{Event, job};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
 use ennead_node::{commands, disks, entry, probe};
 use secrecy::ExposeSecret as _;
+use serde::de::DeserializeOwned;
 use tokio::io::BufReader;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -46,6 +49,18 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
         NodeCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
         NodeCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
         NodeCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
+        NodeCommand::Database { socket_directory } => {
+            let request: Request = read_input()?;
+            ui::line(
+                request.carry_out(socket_directory).await.or_exit(Exit::ApplyFailed)?.to_string(),
+            );
+        }
+        NodeCommand::Import => {
+            let report = |event: Event| ui::line(serde_json::json!(event).to_string());
+            if !Box::pin(job::run(&read_input()?, &report)).await {
+                return Ok(Exit::ApplyFailed.into());
+            }
+        }
         NodeCommand::Tunnel { .. } => {
             return Err(CommandError::new(
                 Exit::Internal,
@@ -74,6 +89,12 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
         NodeCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+/// Reads JSON from standard input. An error quotes nothing, because the input has passwords.
+fn read_input<T: DeserializeOwned>() -> Result<T, CommandError> {
+    serde_json::from_reader(std::io::stdin().lock())
+        .map_err(|_| CommandError::usage("standard input is no request of this version of ennead"))
 }
 
 async fn run_disks(command: &NodeDisksCommand) -> Result<Exit, CommandError> {

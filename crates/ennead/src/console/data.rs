@@ -137,7 +137,7 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
 
 /// Returns the applications' slowest queries on the primary; `None` if it does not answer.
 async fn slow(session: &Session) -> Option<Vec<Query>> {
-    let rows = query(session, &primary(session).await.ok()?, "postgres", SLOW).await.ok()?;
+    let rows = query(session, &primary(session).await.ok()?, SLOW).await.ok()?;
     let read = |row: &str| {
         let (seconds, text, at) = serde_json::from_str(row).ok()?;
         Some(Query { seconds, text, at })

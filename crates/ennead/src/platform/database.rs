@@ -1,24 +1,27 @@
-//! Finds the primary, and runs SQL there.
+//! Finds the primary, and sends it the superuser's requests.
 
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::{LOGIN_DIGITS, login_role, migration_role};
-use ennead_components::postgres::{SORT_ORDER, psql, shares_sql};
-use ennead_components::supabase;
+use ennead_components::kubernetes::apps::{login_role, migration_role};
+use ennead_components::{postgres, supabase};
+use ennead_database::superuser::{Application, Extension, OldPassword, Request, Shares};
+use ennead_database::{Identifier, Password, Text};
+use ennead_host::Command;
 use ennead_model::{DatabaseName, NodeName};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use crate::error::CommandError;
-use crate::progress::say_with_time;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 
+/// How long a request may take. One can wait for another, which creates a large extension.
+const REQUEST_MAX: Duration = Duration::from_mins(3);
 /// How long to wait before naming the instances that have not answered.
 const SILENT: Duration = Duration::from_secs(5);
-
-/// A script that fails if the role or the database in the variable `name` was made for another purpose.
-pub(crate) const NO_ADOPTION: &str = include_str!("no-adoption.sql");
 
 /// Finds the primary by querying every instance.
 pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError> {
@@ -32,9 +35,7 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
     // A node that has left the spec may not have handed over yet.
     nodes.extend(servers.iter().filter(|name| !fleet.nodes.contains_key(*name)));
     let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'leads' END";
-    let asked = nodes
-        .iter()
-        .map(|node| async move { (*node, query(session, node, "postgres", sql).await) });
+    let asked = nodes.iter().map(|node| async move { (*node, query(session, node, sql).await) });
     let (mut asked, mut silent) = (asked.collect::<FuturesUnordered<_>>(), nodes.clone());
     loop {
         match timeout(SILENT, asked.next()).await {
@@ -52,15 +53,49 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
         .hint("see `ennead status`"))
 }
 
-/// Runs a query in a database of a node's instance.
+/// Runs a fixed query in the database `postgres` of a node's instance.
 pub(crate) async fn query(
     session: &Session,
     node: &NodeName,
-    database: &str,
-    sql: &str,
+    sql: &'static str,
 ) -> Result<String, CommandError> {
-    let query = psql(database).args(["--tuples-only", "--no-align", "--command", sql]);
-    session.run_on(node, query.user("postgres")).await
+    session.run_on(node, postgres::query(sql)).await
+}
+
+/// Has the superuser of a node's instance carry out a request, and returns the answer.
+pub(crate) async fn ask<T: DeserializeOwned>(
+    session: &Session,
+    node: &NodeName,
+    request: &Request,
+) -> Result<T, CommandError> {
+    answer(session, node, postgres::request(request)).await
+}
+
+/// Runs the command of a request, and returns the answer.
+pub(crate) async fn answer<T: DeserializeOwned>(
+    session: &Session,
+    node: &NodeName,
+    request: Command,
+) -> Result<T, CommandError> {
+    let request = request.deadline(REQUEST_MAX);
+    let waiting = format!("waiting for the database on {node}");
+    let output = tell_while(&waiting, session.pool().run(node, &request)).await;
+    let output = output.or_exit(Exit::ApplyFailed)?;
+
+    match serde_json::from_slice(&output.stdout) {
+        Ok(answer) if output.success() => Ok(answer),
+        _ if output.success() || output.status == Exit::Usage as i32 => Err(other_version(node)),
+        _ => {
+            let why = Text::lossy(output.stderr_tail().trim_start_matches("error: "));
+            Err(CommandError::failed(format!("the database on {node}: {why}")))
+        }
+    }
+}
+
+/// Returns the error for a node that has not understood what ennead has asked.
+pub(crate) fn other_version(node: &NodeName) -> CommandError {
+    CommandError::failed(format!("{node} runs another version of ennead"))
+        .hint("run `ennead up` first")
 }
 
 /// Returns whether a node's instance has a database.
@@ -69,26 +104,23 @@ pub(crate) async fn exists(
     node: &NodeName,
     name: &DatabaseName,
 ) -> Result<bool, CommandError> {
-    let sql = format!("SELECT 1 FROM pg_database WHERE datname = '{name}'");
-    Ok(!query(session, node, "postgres", &sql).await?.trim().is_empty())
+    ask(session, node, &Request::Exists(name.clone())).await
 }
 
-/// Runs the command of `postgres::stand_in`, and returns its role. `None` means the superuser.
-pub(crate) async fn role_of(
+/// Checks a name from the spec or the command line.
+pub(crate) fn identifier(name: &str) -> Result<Identifier, CommandError> {
+    Identifier::new(name).or_exit(Exit::Usage)
+}
+
+/// Returns the role that acts as the owner of a database.
+pub(crate) async fn owner(
     session: &Session,
     node: &NodeName,
-    stand_in: ennead_host::Command,
-) -> Result<Option<String>, CommandError> {
-    let role = session.run_on(node, stand_in).await?;
-    Ok(Some(role.trim().to_owned()).filter(|role| !role.is_empty()))
-}
-
-/// What becomes of an application's previous password.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OldPassword {
-    Revoke,
-    /// Old replicas use it until new ones are ready.
-    Keep,
+    name: &DatabaseName,
+) -> Result<Identifier, CommandError> {
+    let request = Request::StandIn { database: name.into(), preferred: None };
+    let role: Option<Identifier> = ask(session, node, &request).await?;
+    role.ok_or_else(|| CommandError::usage(format!("{name} belongs to a superuser")))
 }
 
 /// Creates the database of an application and the role that logs in with this password, unless they exist.
@@ -99,97 +131,42 @@ pub(crate) async fn ensure(
     password: &str,
     old_password: OldPassword,
 ) -> Result<(), CommandError> {
-    let variables = [
-        ("name", name.as_str()),
-        ("login", &login_role(name, password)),
-        ("migrates", &migration_role(name)),
-        ("password", password),
-        ("former", if old_password == OldPassword::Keep { "1" } else { "0" }),
-        ("order", SORT_ORDER),
-        ("logins", &format!("^{name}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$")),
-    ];
-    let script = [NO_ADOPTION, include_str!("application.sql"), &limits(session)].concat();
-    run_script(session, primary, &variables, &script).await?;
+    // PostgreSQL shortens long names in the same way.
+    let role = |role: String| identifier(&format!("{role:.63}"));
+    let application = Application {
+        database: name.clone(),
+        login: role(login_role(name, password))?,
+        migrator: role(migration_role(name))?,
+        password: Password::new(password),
+        old_password,
+    };
+    ask::<()>(session, primary, &Request::EnsureApplication(application, shares(session))).await?;
+
     let apps = session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
     let schema = if name.as_str() == supabase::DATABASE { "extensions" } else { "public" };
-    let extensions = apps.flat_map(|app| &app.extensions).map(|it| (it.as_str(), schema));
-    create_extensions(session, primary, name, extensions).await
-}
-
-/// Creates extensions in a database, each in its schema, unless they exist.
-pub(crate) async fn create_extensions(
-    session: &Session,
-    primary: &NodeName,
-    name: &DatabaseName,
-    extensions: impl Iterator<Item = (&str, &str)>,
-) -> Result<(), CommandError> {
-    let script = ["\\connect :name\n", include_str!("extension.sql")].concat();
-    for (extension, schema) in extensions {
-        let variables = [("name", name.as_str()), ("extension", extension), ("schema", schema)];
-        run_script(session, primary, &variables, &script).await.map_err(|error| {
-            error.hint(format!(
-                "{extension} could not be created; if it is new in the spec, run `ennead up` first"
-            ))
-        })?;
+    for extension in apps.flat_map(|app| &app.extensions) {
+        let extension = Extension { name: identifier(extension)?, schema: identifier(schema)? };
+        create_extension(session, primary, name, extension).await?;
     }
     Ok(())
 }
 
-/// Returns a script that divides the connections among the databases.
-pub(crate) fn limits(session: &Session) -> String {
-    shares_sql(&session.spec().context())
-}
-
-/// Runs a script with `psql`, which stops at the first error. Its variables may be secret: they are passed through
-/// standard input, and PostgreSQL does not log the statements.
-pub(crate) async fn run_script(
+/// Creates an extension in a database, unless it exists.
+pub(crate) async fn create_extension(
     session: &Session,
     primary: &NodeName,
-    variables: &[(&str, &str)],
-    script: &str,
+    database: &DatabaseName,
+    extension: Extension,
 ) -> Result<(), CommandError> {
-    let mut input = String::new();
-    for (name, value) in variables {
-        input += &assignment(name, value)?;
-    }
-    input.extend([NO_LOGS, ALONE, script]);
-
-    let run = psql("postgres").args(["--quiet", "--set", "ON_ERROR_STOP=1"]).user("postgres");
-    session.run_on(primary, run.stdin(input)).await.map(drop)
+    let hint = format!(
+        "{} could not be created; if it is new in the spec, run `ennead up` first",
+        extension.name
+    );
+    let request = Request::CreateExtension(database.clone(), extension);
+    ask(session, primary, &request).await.map_err(|error| error.hint(hint))
 }
 
-/// Returns the line that sets a variable of `psql`. Each byte of the value is an octal escape, so
-/// no value can end its quotes, however `psql` splits the line.
-///
-/// # Errors
-/// The value has a control character. The error does not show it, because it may be secret.
-fn assignment(name: &str, value: &str) -> Result<String, CommandError> {
-    if value.contains(char::is_control) {
-        let message = format!("the value of `{name}` for the database has a control character");
-        return Err(CommandError::usage(message).hint("remove it, and run the command again"));
-    }
-
-    let escaped: Vec<String> = value.bytes().map(|byte| format!("\\{byte:03o}")).collect();
-    Ok(format!("\\set {name} '{}'\n", escaped.concat()))
-}
-
-/// Makes scripts run one after another: PostgreSQL fails if two change the same role.
-const ALONE: &str = "SELECT pg_advisory_lock(1);\n";
-
-/// Keeps passwords out of PostgreSQL's log, also if their statement fails.
-const NO_LOGS: &str = "SET log_statement = 'none'; SET log_min_duration_statement = -1; \
-                       SET log_min_error_statement = 'panic';\n";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_value_is_part_of_a_script() {
-        let line = assignment("name", "'`é").unwrap();
-        assert_eq!(line, "\\set name '\\047\\140\\303\\251'\n");
-        for value in ["public\0'`id`", "a\nb"] {
-            assert!(assignment("name", value).is_err(), "{value:?}");
-        }
-    }
+/// Returns how the spec divides the connections among the databases.
+pub(crate) fn shares(session: &Session) -> Shares {
+    postgres::shares(&session.spec().context())
 }

@@ -17,3 +17,4 @@ pub(crate) mod restore_target;
 pub(crate) mod status;
 pub(crate) mod supabase;
 pub(crate) mod survival;
+pub(crate) mod tunnel;

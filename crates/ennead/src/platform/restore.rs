@@ -6,11 +6,11 @@ use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{Restore, goal, in_use, report};
 use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
 use ennead_components::postgres;
+use ennead_database::superuser::OldPassword;
 use ennead_model::{Plan, Step};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use tokio_util::sync::CancellationToken;
 
-use super::database::OldPassword;
 use super::operation::{self, Run};
 use super::{database, supabase};
 use crate::cli::Global;
@@ -112,7 +112,7 @@ async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     supabase::ensure(session).await?;
     let sql =
         "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL ORDER BY 1";
-    let roles = database::query(session, &primary, "postgres", sql).await?;
+    let roles = database::query(session, &primary, sql).await?;
     let is_other =
         |role: &&str| !known.iter().any(|it| it == role) && !postgres::is_platforms_role(role);
     let others: Vec<&str> = roles.lines().filter(is_other).collect();

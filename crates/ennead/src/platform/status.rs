@@ -28,7 +28,7 @@ pub(crate) struct Status {
     /// A sentence for each primary outside the home site.
     pub(crate) away_from_home: Vec<String>,
     /// What anyone with Supabase's public key can use, past row-level security.
-    pub(crate) open_objects: Vec<super::supabase::Open>,
+    pub(crate) open_objects: Vec<ennead_database::superuser::Open>,
     /// Certificates and authorities that expire soon.
     pub(crate) certificates: Vec<Finding>,
     /// The project's remaining requests to the cloud's API, as of the last response. `None` until `ennead status` sets it.

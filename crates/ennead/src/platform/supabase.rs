@@ -1,37 +1,26 @@
 //! Prepares Supabase's database, and finds what is unprotected there.
 
-use ennead_components::postgres::{SORT_ORDER, interactive_psql, stand_in};
-use ennead_components::supabase::{DATABASE, REST, login_secret};
-use ennead_model::{DatabaseName, NodeName};
-use serde::{Deserialize, Serialize};
+use ennead_components::postgres::interactive_psql;
+use ennead_components::supabase::{DATABASE, PREFIX, REST, login_secret};
+use ennead_database::superuser::{Extension, Open, Request};
+use ennead_database::{Identifier, Password, Text};
+use ennead_model::{App, DatabaseName, NodeName};
 
-use super::database::{create_extensions, exists, primary, query, role_of, run_script};
+use super::database::{ask, create_extension, identifier, owner, primary};
 use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::{self, Tone};
-
-const BOOTSTRAP: &str = include_str!("supabase.sql");
-
-/// Studio can read and change the whole database, as on Supabase's own platform.
-const FOR_STUDIO: &str = "ALTER ROLE supabase BYPASSRLS;\n";
 
 /// The roles with which services log in.
 const LOGINS: [&str; 4] =
     ["authenticator", "supabase_auth_admin", "supabase_storage_admin", "supabase_webhooks"];
 
-/// Something that anyone with the public key can use, past row-level security.
-#[derive(Debug, Deserialize, Serialize)]
-#[serde(tag = "kind", content = "name", rename_all = "snake_case")]
-pub(crate) enum Open {
-    Table(String),
-    View(String),
-    MaterializedView(String),
-    Function(String),
-    /// Why the database could not be asked.
-    Unknown(String),
+/// Returns whether an application uses Supabase's database.
+pub(crate) fn uses_database(app: &App) -> bool {
+    app.name.as_str().starts_with(PREFIX) || app.database_name() == Some(DATABASE)
 }
 
-fn database() -> DatabaseName {
+pub(crate) fn database() -> DatabaseName {
     DatabaseName::new(DATABASE).expect("the constant is a valid name")
 }
 
@@ -40,61 +29,50 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
     if !session.spec().fleet.apps.contains_key(REST) {
         return Ok(None);
     }
-    let login = |role: &str| {
+    let mut logins = Vec::new();
+    for role in LOGINS {
         // The vault has no password for a service that is not in the spec.
-        let password = session.secret(&login_secret(role)).ok()?;
-        Some(format!("ALTER ROLE {role} LOGIN PASSWORD '{password}';\n"))
-    };
-    let logins = LOGINS.into_iter().filter_map(login).collect::<Vec<_>>().concat();
+        if let Ok(password) = session.secret(&login_secret(role)) {
+            logins.push((identifier(role)?, Password::new(password)));
+        }
+    }
     let has_studio = session.spec().fleet.apps.contains_key("supabase-studio");
-    let studio = if has_studio { FOR_STUDIO } else { "" };
     let primary = primary(session).await?;
-    let script = format!("{BOOTSTRAP}{studio}{logins}");
-    run_script(session, &primary, &[("database", DATABASE), ("order", SORT_ORDER)], &script)
-        .await?;
-    let extensions = session.spec().fleet.supabase_extensions.iter();
-    let extensions = extensions.map(|name| (name.as_str(), "extensions"));
-    create_extensions(session, &primary, &database(), extensions).await?;
-    let role = owner(session, &primary).await?;
+    ask::<()>(session, &primary, &Request::EnsureSupabase { logins, has_studio }).await?;
+
+    for name in &session.spec().fleet.supabase_extensions {
+        let extension = Extension { name: identifier(name)?, schema: identifier("extensions")? };
+        create_extension(session, &primary, &database(), extension).await?;
+    }
+
+    let role = owner(session, &primary, &database()).await?;
     run_as_owner(session, &primary, &role, include_str!("supabase-net.sql")).await?;
     Ok(Some(primary))
-}
-
-/// Returns the role that acts as the owner of Supabase's database.
-pub(super) async fn owner(session: &Session, primary: &NodeName) -> Result<String, CommandError> {
-    let role = role_of(session, primary, stand_in(DATABASE, "")).await?;
-    role.ok_or_else(|| CommandError::usage(format!("{DATABASE} belongs to a superuser")))
 }
 
 /// Runs a script as the role from [`owner`], and returns its rows.
 pub(super) async fn run_as_owner(
     session: &Session,
     primary: &NodeName,
-    role: &str,
-    script: &str,
+    role: &Identifier,
+    script: &'static str,
 ) -> Result<String, CommandError> {
     let options =
         ["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set=ON_ERROR_STOP=1"];
-    let psql = interactive_psql(DATABASE, Some(role)).args(options);
+    let psql = interactive_psql(&(&database()).into(), Some(role)).args(options);
     session.run_on(primary, psql.stdin(script)).await
 }
 
 /// Returns what anyone with the public key can use.
 pub(crate) async fn open_objects(session: &Session, primary: &NodeName) -> Vec<Open> {
-    if !session.spec().fleet.apps.contains_key(REST) {
-        return Vec::new();
-    }
-    // The first deploy creates the database.
-    if matches!(exists(session, primary, &database()).await, Ok(false)) {
-        return Vec::new();
-    }
-    let read = |line: &str| {
-        serde_json::from_str(line).unwrap_or_else(|error| Open::Unknown(error.to_string()))
+    let Some(rest) = session.spec().fleet.apps.get(REST) else { return Vec::new() };
+    let exposed = rest.environment.get("PGRST_DB_SCHEMAS").map_or("public", String::as_str);
+
+    let open = async {
+        let schemas = exposed.split(',').map(|schema| identifier(schema.trim()));
+        ask(session, primary, &Request::OpenObjects(schemas.collect::<Result<_, _>>()?)).await
     };
-    match query(session, primary, DATABASE, include_str!("supabase-open.sql")).await {
-        Ok(found) => found.lines().map(read).collect(),
-        Err(error) => vec![Open::Unknown(error.message)],
-    }
+    open.await.unwrap_or_else(|error: CommandError| vec![Open::Unknown(Text::lossy(error.message))])
 }
 
 /// Returns a warning for each.

@@ -13,6 +13,7 @@ pub(super) fn image() -> Utf8PathBuf {
 }
 
 /// Creates a temporary root file system and runs a test in it. Arguments: the image, this program, the test, its files.
+/// `chroot /host` there runs this machine's programs, such as an older PostgreSQL.
 const SCRIPT: &str = r#"set -e
 mount --make-rprivate /; mount -t tmpfs tmpfs /mnt; mkdir /mnt/upper /mnt/work /mnt/root
 mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" overlay /mnt/root
@@ -21,7 +22,9 @@ cp -r tests/lab/*.py "$@" /mnt/root/srv; cd /mnt/root; chmod -R a+rX srv
 mount -t proc proc proc; mount -t tmpfs tmpfs dev; mkdir -m 1777 dev/shm; ln -s /proc/self/fd dev/fd
 touch dev/null dev/urandom usr/local/bin/ennead
 for device in null urandom; do mount --bind /dev/$device dev/$device; done; mount --bind "$program" usr/local/bin/ennead
-PATH=$PATH:/srv exec chroot . python3 "/srv/$test""#;
+mkdir -p host/usr host/etc host/dev host/tmp; for part in usr etc; do mount --bind -o ro /$part host/$part; done
+mount --rbind dev host/dev; mount --bind tmp host/tmp; ln -s usr/bin usr/lib usr/lib64 host
+PATH=$PATH:/srv exec chroot . python3 /srv/$test"#;
 
 /// Runs a Python program of this folder in the image, without a network. It finds `files` in `/srv`; their paths are
 /// relative to this crate.
@@ -39,18 +42,22 @@ pub(super) fn run_in_image(test: &str, files: &[&str]) {
 
 #[test]
 fn an_import_is_the_same_as_its_source_or_says_how_it_differs() {
-    run_in_image("import.py", &["src/platform/import", "tests/lab/shop.sql"]);
+    assert!(Path::new("/usr/lib/postgresql").exists(), "NOT RUN: install the package postgresql");
+    run_in_image("import.py", &["tests/lab/shop.sql"]);
+}
+
+#[test]
+fn the_superuser_takes_no_value_for_a_statement() {
+    run_in_image("superuser.py", &[]);
 }
 
 #[test]
 fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     let files = [
-        "src/platform/supabase.sql",
         "src/platform/supabase-net.sql",
         "src/platform/project/history.sql",
         "src/platform/project/migrate.sh",
         "src/apps/webhooks/send.py",
-        "../ennead-components/src/postgres/stand-in.sql",
         "../ennead-components/src/postgres/templates/extension.control",
         "../ennead-components/src/postgres/templates/extension.sql",
     ];

@@ -1,4 +1,6 @@
-"""Runs the scripts of `ennead database import` between two real instances of PostgreSQL. Arguments choose tests."""
+"""Runs the job of `ennead database import` between real instances of PostgreSQL. Arguments choose tests."""
+import glob
+import json
 import os
 import shutil
 import subprocess
@@ -7,10 +9,11 @@ import threading
 import time
 import unittest
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
-IMPORT = "/srv/import"
-PORTS = {"source": "5433", "target": "5432"}
+os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", HOME="/nonexistent")
+# "old" has the PostgreSQL of this machine, which is 15 on Debian 12.
+PORTS = {"source": "5433", "target": "5432", "old": "5434"}
 WORK = "/tmp/work"
+SHARES = {"named": {}, "others": 20}
 
 
 def run(*argv, user="postgres", stdin="", check=True, cwd="/tmp", **variables):
@@ -24,70 +27,103 @@ def sql(side, text, *options, database="shop", role="postgres", check=True):
     return run(*argv, stdin=text, check=check, PGCLIENTENCODING="UTF8").stdout.strip()
 
 
+def ask(request):
+    return json.loads(run("ennead", "node", "database", "/tmp", stdin=json.dumps(request)).stdout)
+
+
 def start_instances():
     run("ip", "link", "set", "lo", "up", user="root")
+    run("localedef", "--no-archive", "-i", "de_DE", "-f", "UTF-8", "de_DE.UTF-8", user="root")
+    for name in ["source", "stranger"]:
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
+            "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", f"/tmp/{name}.key", "-out", f"/tmp/{name}.pem")
+    old = sorted(glob.glob("/host/usr/lib/postgresql/*/bin"))[0].removeprefix("/host")
+
     for side, port in PORTS.items():
-        run("initdb", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256", f"/tmp/{side}")
+        def start(program, *arguments):
+            if side == "old":
+                return run("chroot", "--userspec=65534:65534", "/host", f"{old}/{program}", *arguments, user="root")
+            return run(program, *arguments)
+
+        start("initdb", "--no-sync", "--username=postgres", "--auth-local=trust", "--auth-host=scram-sha-256", f"/tmp/{side}")
         options = f"-p {port} -k /tmp -c wal_level=logical -c fsync=off -c wal_retrieve_retry_interval=200 -c wal_writer_delay=10"
-        run("pg_ctl", "-D", f"/tmp/{side}", "-l", f"/tmp/{side}.log", "-o", options, "start")
-    # As on a managed service, the user of the URL is no superuser.
-    sql("source", "CREATE ROLE admin LOGIN REPLICATION BYPASSRLS PASSWORD 'p' IN ROLE pg_signal_backend; CREATE ROLE web LOGIN", database="postgres")
-    sql("target", "CREATE ROLE web", database="postgres")
+        if side == "source":
+            options += " -c ssl=on -c ssl_cert_file=/tmp/source.pem -c ssl_key_file=/tmp/source.key"
+        start("pg_ctl", "-D", f"/tmp/{side}", "-l", f"/tmp/{side}.log", "-o", options, "start")
+        sql(side, "CREATE ROLE web LOGIN", database="postgres")
+        # As on a managed service, the user of the URL is no superuser.
+        sql(side, "CREATE ROLE admin LOGIN REPLICATION BYPASSRLS PASSWORD 'p' IN ROLE pg_signal_backend", database="postgres")
 
 
 class Import:
-    """What `job.rs` does on a node."""
+    """What `ennead database import` does on a node."""
 
-    def __init__(self, schema, options="", app_role=""):
-        self.app_role = app_role
-        with open(f"{IMPORT}/unsubscribe.sql") as script:
-            sql("target", script.read(), "-v", "name=shop", database="postgres")
-        while sql("source", "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active; SELECT 1 FROM pg_replication_slots", database="postgres"):
+    def __init__(self, schema, options="", app_role=None, side="source", name="shop"):
+        self.app_role, self.side, self.name, self.ca = app_role, side, name, None
+        if ask({"exists": name}):
+            ask({"drop": [name, SHARES]})
+        slots = f"FROM pg_replication_slots WHERE database = '{name}'"
+        while sql(side, f"SELECT pg_drop_replication_slot(slot_name) {slots} AND NOT active; SELECT 1 {slots}", database="postgres"):
             pass
-        sql("source", f"DROP DATABASE IF EXISTS shop (FORCE); CREATE DATABASE shop OWNER admin TEMPLATE template0 {options}; ALTER ROLE web RESET ALL", database="postgres")
-        sql("source", schema, role="admin")
-        self.begin("host=127.0.0.1\nport=5433\nuser=admin\npassword=p\ndbname=shop")
+        sql(side, f"DROP DATABASE IF EXISTS {name} (FORCE); CREATE DATABASE {name} OWNER admin TEMPLATE template0 {options}; ALTER ROLE web RESET ALL", database="postgres")
+        sql(side, schema, role="admin", database=name)
+        self.source = dict(host="127.0.0.1", port=PORTS[side], user="admin", password="p", dbname=name, sslmode="prefer")
+        self.clear()
 
-    def begin(self, source):
+    def clear(self):
         shutil.rmtree(WORK, ignore_errors=True)
         run("mkdir", WORK, user="nobody")
-        os.makedirs("/tmp/secrets", exist_ok=True)
-        with open("/tmp/secrets/services", "w") as file:
-            file.write(f"[source]\n{source}\n[target]\nhost=/tmp\ndbname=shop\nuser=import-shop\n")
-        with open("/tmp/secrets/source", "w") as file:
-            file.write(source)
 
-    def from_file(self, *options):
-        self.begin(f"host={WORK}\nuser=postgres")
-        run("pg_dump", "-h", "/tmp", "-p", "5433", "-U", "postgres", "-f", f"{WORK}/dump", *options, "shop", user="nobody")
-        self.script("inspect.sh", "file")
+    def from_file(self, *options, edit=None):
+        self.source = None
+        self.clear()
+        run("pg_dump", "-h", "/tmp", "-p", PORTS[self.side], "-U", "postgres", "-f", f"{WORK}/dump", *options, self.name, user="nobody")
+        if edit:
+            run("sed", "-i", edit, f"{WORK}/dump", user="nobody")
         return self
 
-    def script(self, name, mode, check=True):
-        done = run("bash", f"{IMPORT}/scripts/{name}", mode, user="nobody", cwd=WORK, check=check, NAME="shop",
-                   PGSERVICEFILE="/tmp/secrets/services", APP_ROLE=self.app_role, ORDER="", PUBLICATION="ennead_shop")
-        return done.stdout + done.stderr
+    def job(self, task, check=True):
+        """Returns the events of a task."""
+        target = dict(host="/tmp", dbname=self.name, user=f"import-{self.name}", sslmode="disable")
+        source = self.source and dict(parameters=self.source, ca=self.ca and run("cat", self.ca).stdout)
+        order = dict(task=task, database=self.name, app_role=self.app_role, source=source, ca_path=self.ca or "",
+                     target=dict(parameters=target, ca=None), publication=f"ennead_{self.name}")
+        printed = run("ennead", "node", "import", user="nobody", cwd=WORK, check=check, stdin=json.dumps(order)).stdout
+        return [event for line in printed.splitlines() for event in json.loads(line).values()]
 
-    def facts(self):
-        lines = self.script("inspect.sh", "scratch" if os.path.exists(f"{WORK}/dump") else "source").splitlines()
-        return [line.split("\t") for line in lines]
+    def facts(self, dry_run=False, check=True):
+        """Returns the facts, or why there are none."""
+        if not self.source and isinstance(refusal := self.job("skim", check)[-1], str):
+            return refusal
+        return self.job({"inspect": {"for_following": True, "rehearse": dry_run}}, check)[-1]
 
-    def start(self, mode):
+    def start(self, task):
         facts = self.facts()
-        variables = dict(name="shop", loader="import-shop", order="", follows=mode == "follow", app_role=self.app_role,
-                         settings=",".join(fact[1] for fact in facts if fact[0] == "setting"))
-        options = [f"--set={name}={value}" for name, value in variables.items()]
-        sql("target", f'\\i {IMPORT}/prepare.sql\nALTER ROLE "import-shop" LOGIN; ALTER ROLE shop LOGIN', *options, database="postgres")
-        for _, extension, schema in (fact for fact in facts if fact[0] == "extension"):
-            sql("target", f"CREATE SCHEMA IF NOT EXISTS {schema} AUTHORIZATION shop; CREATE EXTENSION {extension} SCHEMA {schema}")
-        said = self.script("import.sh", mode)
-        while mode == "follow" and sql("target", "SELECT 1 FROM pg_subscription_rel WHERE srsubstate <> 'r'"):
+        assert not facts["no_import"], facts
+        preparation = dict(database=self.name, seen=ask({"import-state": self.name}), follows=task == "follow", order=facts["order"] or "platform",
+                           settings=facts["settings"], app_role=self.app_role, source_ca=None)
+        ask({"prepare-import": [preparation, SHARES]})
+        ask({"admit-loader": [self.name, "p"]})
+        for extension in facts["extensions"]:
+            ask({"create-extension": [self.name, extension]})
+        sql("target", f"ALTER ROLE {self.name} LOGIN", database="postgres")
+
+        said = "\n".join(self.job(task))
+        while task == "follow" and sql("target", "SELECT 1 FROM pg_subscription_rel WHERE srsubstate <> 'r'", database=self.name):
             time.sleep(0.05)
         return said
 
-    def finish(self, check=True):
-        run("sh", "-c", f"rm -rf {WORK}/*", user="nobody")
-        return self.script("import.sh", "finish", check)
+    def finish(self, check=True, allow_differences=False):
+        self.clear()
+        return "\n".join(self.job({"cut-over": {"allow_differences": allow_differences}}, check))
+
+
+def set_on_server(side, **settings):
+    lines = [f"ALTER SYSTEM SET {name} = '{value}';" if value else f"ALTER SYSTEM RESET {name};" for name, value in settings.items()]
+    loaded = sql(side, "SELECT pg_conf_load_time()", database="postgres")
+    sql(side, "".join(lines) + "SELECT pg_reload_conf()", database="postgres")
+    while sql(side, "SELECT pg_conf_load_time()", database="postgres") == loaded:
+        time.sleep(0.05)
 
 
 def differences():
@@ -128,19 +164,14 @@ DAMAGES = [
     ("SELECT lo_put(4711, 0, 'H')", "different: contents of the large objects"),
     ("CREATE TABLE extra ()", "only here: table public.extra"),
 ]
-COMPARE = f""". {IMPORT}/scripts/common.sh
-    for side in source:expected: target:found:shop; do IFS=: read -r service file role <<< $side
-        cat $scripts/describe-{{schema,sequences,rows}}.sql | sql $service -v digests=true -v app_role=$role > $file
-    done
-    sql target -v fixable=false < $scripts/compare.sql"""
 
 
 class Tests(unittest.TestCase):
     def test_each_kind_of_source_gives_the_same_answers(self):
         dumps = [["--create", "--clean", "--column-inserts"], ["--format=custom"], ["--format=custom", "--column-inserts"]]
-        job = Import(SHOP, "ENCODING LATIN1 LOCALE 'C'")
-        for options in [None, *dumps]:
-            with self.subTest(options):
+        for side, options in [("old", None), ("source", None), *(("source", options) for options in dumps)]:
+            with self.subTest((side, options)):
+                job = Import(SHOP, "ENCODING LATIN1 LOCALE 'C'", side=side)
                 said = (job.from_file(*options) if options else job).start("load")
                 self.assertEqual(differences(), "0", said)
                 self.assertIn("not filled: the materialized view public.counts", said)
@@ -148,13 +179,15 @@ class Tests(unittest.TestCase):
                 self.assertIn("OWNER TO CURRENT_USER", as_application("SELECT prosrc FROM pg_proc WHERE proname = 'handover'"))
 
     def test_every_damage_is_found(self):
-        Import(SHOP).start("load")
+        job = Import(SHOP)
+        job.start("follow")
+        self.assertIn("the same as", job.finish())
         sql("target", "SET search_path = public; " + "; ".join(damage for damage, _ in DAMAGES) + "; ALTER TABLE extra OWNER TO shop")
-        said = run("bash", "-c", COMPARE, user="nobody", cwd=WORK, NAME="shop", APP_ROLE="", PUBLICATION="", PGSERVICEFILE="/tmp/secrets/services").stdout
+        said = "\n".join(job.job("compare-late", check=False))
         self.assertEqual([line for _, line in DAMAGES if line not in said], [], said)
 
     def test_what_cannot_be_imported_is_a_difference(self):
-        job = Import("CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'")
+        job = Import("CREATE TABLE t (); CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'")
         sql("source", """CREATE EVENT TRIGGER watch ON ddl_command_end EXECUTE FUNCTION f();
             ALTER DATABASE shop SET log_statement = 'none'; ALTER DATABASE shop SET auto_explain.log_min_duration = 0""")
         said = job.start("load")
@@ -163,17 +196,16 @@ class Tests(unittest.TestCase):
     def test_policies_and_settings_of_the_applications_role_apply(self):
         job = Import(TENANTS)
         sql("source", "ALTER ROLE web SET work_mem = '5MB'")
-        self.assertIn(["secured", "public.docs"], job.facts())
-        self.assertIn(["role-with-settings", "web"], job.facts())
-        ask = "SET app.tenant = 'a'; SELECT string_agg(body, ','), current_setting('work_mem') FROM docs"
+        self.assertEqual(job.facts()["depends_on_role"], "public.docs has row-level security")
+        seen_by_a = "SET app.tenant = 'a'; SELECT string_agg(body, ','), current_setting('work_mem') FROM docs"
         job.app_role = "web"
         job.start("follow")
         sql("source", "INSERT INTO docs (tenant, body) VALUES ('b', 'later')")
         self.assertIn("the same as", job.finish())
-        self.assertEqual(as_application(ask), "of a|5MB")
+        self.assertEqual(as_application(seen_by_a), "of a|5MB")
         for role, seen in [("web", "of a|4MB"), ("admin", "of a,of b|4MB")]:
             said = Import(TENANTS, app_role=role).from_file("--format=custom").start("load")
-            self.assertEqual((differences(), as_application(ask)), ("0", seen), said)
+            self.assertEqual((differences(), as_application(seen_by_a)), ("0", seen), said)
 
     def test_a_policy_that_reads_the_users_name_is_a_difference(self):
         said = Import(TENANTS + "; ALTER POLICY own ON docs USING (tenant = current_user)", app_role="web").start("load")
@@ -214,7 +246,7 @@ class Tests(unittest.TestCase):
         self.assertTrue(acknowledged and set(acknowledged) <= set(as_application("SELECT id FROM sales").split()))
         self.assertEqual(sql("source", "BEGIN READ WRITE; DELETE FROM notes RETURNING id", check=False), "")
         self.assertEqual(as_application("SELECT lo_get(4711), (TABLE scratch), (TABLE totals)"), "\\x6869|7|3")
-        self.assertIn(["closed"], job.facts())
+        self.assertIn("has closed the source", job.facts()["no_import"][0])
 
     def test_a_changed_schema_is_refused_before_writes_stop(self):
         job = Import("CREATE TABLE users (id serial PRIMARY KEY, mail text); CREATE FUNCTION vat() RETURNS int RETURN 19")
@@ -229,7 +261,7 @@ class Tests(unittest.TestCase):
 
     def test_a_subscription_that_fails_ends_the_command(self):
         job = Import("CREATE TABLE events (n int, payload json[]); ALTER TABLE events REPLICA IDENTITY FULL; INSERT INTO events VALUES (1, ARRAY['1'::json])")
-        self.assertIn(["incomparable", "public.events"], job.facts())
+        self.assertIn("public.events has no primary key, and a column", job.facts()["no_follow"][0])
         job.start("follow")
         sql("source", "UPDATE events SET n = 2")
         self.assertIn("changes do not arrive", job.finish(check=False))
@@ -237,9 +269,95 @@ class Tests(unittest.TestCase):
     def test_the_source_opens_again_after_a_failure(self):
         job = Import("CREATE TABLE kept (id int PRIMARY KEY); CREATE UNLOGGED TABLE scratch AS SELECT 7")
         job.start("follow")
-        sql("target", 'REVOKE TRUNCATE ON scratch FROM shop')
+        sql("target", "REVOKE DELETE ON scratch FROM shop")
         self.assertIn("The source takes writes again", job.finish(check=False))
         self.assertEqual(sql("source", "INSERT INTO kept VALUES (1) RETURNING id"), "1")
+
+    def test_a_users_schema_cron_keeps_its_rows(self):
+        schema = "CREATE SCHEMA cron; CREATE TABLE cron.job (id serial PRIMARY KEY); INSERT INTO cron.job VALUES (DEFAULT), (DEFAULT)"
+        kept = "SELECT count(*), nextval('cron.job_id_seq') FROM cron.job"
+        Import(schema).from_file("--format=custom").start("load")
+        self.assertEqual((differences(), as_application(kept)), ("0", "2|3"))
+
+        job = Import(schema)
+        job.start("follow")
+        job.finish()
+        self.assertEqual((differences(), as_application(kept)), ("0", "2|3"))
+
+    def test_a_dump_needs_no_comments(self):
+        job = Import("CREATE EXTENSION citext; CREATE TABLE orders AS SELECT 'Ann'::citext AS who")
+        job.from_file("--create", edit="/^-- .*Name: /d").start("load")
+        self.assertEqual((differences(), as_application("SELECT count(*) FROM orders WHERE who = 'ann'")), ("0", "1"))
+
+    def test_dumps_that_would_load_wrongly_are_refused(self):
+        job = Import("CREATE TABLE notes AS SELECT E'line 1\\nline 2' AS body")
+        for edit, refusal in [
+            ("s/$/\\r/", "CRLF"),
+            ("/^INSERT/,$d", "cut off"),
+            ("$a INSERT INTO public.notes VALUES ('of a second dump');", "cut off"),
+            ("s/^SET row_security.*/SELECT 'CREATE DATABASE other TEMPLATE template0' \\\\gexec\\n;/; /restrict/d", "also creates the database other"),
+        ]:
+            self.assertIn(refusal, job.from_file("--inserts", edit=edit).facts(check=False), edit)
+        self.assertIn("has no tables", Import("CREATE SEQUENCE alone").from_file("--create").facts()["no_import"][0])
+
+    def test_settings_of_the_server_give_the_same_results(self):
+        set_on_server("source", lc_numeric="de_DE.UTF-8", lc_monetary="de_DE.UTF-8", timezone="Europe/Berlin", statement_timeout="10min")
+        self.addCleanup(set_on_server, "source", lc_numeric=None, lc_monetary=None, timezone=None, statement_timeout=None)
+        job = Import("CREATE TABLE sales AS SELECT '1.234,50' AS amount, 1234.5::money AS price, timestamptz '2026-01-31 23:30Z' AS at")
+
+        facts = job.facts()
+        job.start("load")
+
+        self.assertEqual(facts["locales"], ["C", "de_DE.UTF-8"])
+        self.assertIn("statement_timeout = 600000ms", facts["notes"][0])
+        results = "SELECT to_number(amount, '9G999D99'), price::numeric, at::date FROM sales"
+        self.assertEqual((differences(), as_application(results)), ("0", "1234.50|1234.50|2026-02-01"))
+
+    def test_partitions_with_an_identity_are_followed_from_an_older_version(self):
+        job = Import(SHOP, side="old")
+        job.start("follow")
+        self.assertIn("the same as", job.finish())
+
+    def test_rows_are_compared_before_the_source_closes(self):
+        job = Import("CREATE TABLE users (id int PRIMARY KEY); INSERT INTO users SELECT generate_series(1, 100)")
+        job.start("follow")
+        for side, role in [("target", "shop"), ("source", "admin")]:
+            sql(side, "ALTER TABLE users ADD token uuid NOT NULL DEFAULT gen_random_uuid()", role=role)
+
+        said = job.finish(check=False)
+
+        self.assertRegex(said, "different: rows of public.users\n.*source stays open")
+        self.assertEqual(sql("source", "UPDATE users SET token = token; INSERT INTO users VALUES (0) RETURNING id"), "0")
+        self.assertIn("the same as", job.finish())
+
+    def test_a_dry_run_finds_what_would_fail(self):
+        job = Import("CREATE TABLE users (id int PRIMARY KEY, mail text); INSERT INTO users VALUES (1, NULL), (2, 'a'); "
+                     "ALTER TABLE users ADD CONSTRAINT known CHECK (mail IS NOT NULL) NOT VALID, ADD CHECK (id > 0) NOT VALID")
+        facts = job.facts(dry_run=True)
+        self.assertEqual((facts["no_import"], len(facts["no_follow"])), ([], 1))
+        self.assertIn("break the NOT VALID constraint known", facts["no_follow"][0])
+
+        sql("source", "CREATE FUNCTION length_of(text) RETURNS int LANGUAGE internal AS 'textlen'")
+        self.assertIn("permission denied for language internal", job.facts(dry_run=True)["no_import"][0])
+        self.assertIn("permission denied for language internal", job.from_file("--format=custom").facts(dry_run=True)["no_import"][0])
+
+        job = Import("CREATE TABLE people AS SELECT E'M\\xfcller' AS name", "ENCODING SQL_ASCII LOCALE 'C'")
+        self.assertRegex(job.facts(dry_run=True)["no_import"][0], "public.people: invalid byte sequence")
+        self.assertIn("invalid byte sequence", job.from_file("--format=custom").facts(dry_run=True, check=False))
+
+    def test_the_sources_certificate_is_verified(self):
+        job = Import("CREATE TABLE kept (id int PRIMARY KEY)")
+        job.source.update(sslmode="verify-full", channel_binding="require")
+        for job.ca, host in [(None, "127.0.0.1"), ("/tmp/stranger.pem", "127.0.0.1"), ("/tmp/source.pem", "localhost")]:
+            job.source["host"] = host
+            self.assertIn("certificate cannot be verified", job.facts(check=False), (job.ca, host))
+        job.source.update(host="127.0.0.1", port=PORTS["old"])
+        self.assertIn("TLS", job.facts(check=False))
+
+        job.source["port"] = PORTS["source"]
+        job.start("follow")
+        self.assertRegex(sql("target", "SELECT subconninfo FROM pg_subscription"), "(?s)binding='require'.*'verify-full'.*/tmp/source.pem")
+        self.assertIn("the same as", job.finish())
 
 
 start_instances()

@@ -43,8 +43,9 @@ def setUpModule():
     shutil.copy("/srv/extension.sql", "/usr/share/postgresql/17/extension/pg_net--1.sql")
     run("initdb", "--no-sync", "--auth=trust", "/tmp/data", user="postgres")
     run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", "-k /tmp -c fsync=off", "start", user="postgres")
-    sql("\\i /srv/supabase.sql\nALTER ROLE supabase_webhooks LOGIN;\n\\i /srv/stand-in.sql",
-        "-vdatabase=supabase", "-vorder=", "-vpreferred=", role="postgres", database="postgres")
+    for request in [{"ensure-supabase": {"logins": [["supabase_webhooks", "p"]], "has_studio": False}},
+                    {"stand-in": {"database": "supabase", "preferred": None}}]:
+        run("/usr/local/bin/ennead", "node", "database", "/tmp", stdin=json.dumps(request))
     sql("\\i /srv/supabase-net.sql\n\\i /srv/supabase-net.sql\n\\i /srv/history.sql")
 
 

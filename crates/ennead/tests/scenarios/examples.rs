@@ -1,6 +1,6 @@
 //! Deploys the applications in `examples/apps` as described in their README, and uses each like a user.
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
@@ -123,8 +123,50 @@ fn expect_supabase(place: &Place) {
     place.ennead(&["deploy", "supabase-rest"]).expect_code(0);
     let output = place.ennead(&["supabase", "test"]).expect_code(0).out;
     assert!(!output.contains("pass 0"), "{output}");
+    import_a_project(place);
     place.put("ennead.toml", &spec);
     place.ennead(&["deploy", "--prune"]).expect_code(0);
+}
+
+/// Imports a project's rows. Another database of the platform stands for the source.
+fn import_a_project(place: &Place) {
+    let psql = |database: &str, text: &str| {
+        place.ennead(&["psql", "-d", database, "--", "-qAtc", text]).expect_code(0).out
+    };
+    let tables = "CREATE SCHEMA IF NOT EXISTS auth; CREATE TABLE auth.users (id int PRIMARY KEY);
+        CREATE TABLE deals (id serial PRIMARY KEY, owner int REFERENCES auth.users, cents int,
+            euros int GENERATED ALWAYS AS (cents / 100) STORED);
+        INSERT INTO auth.users VALUES (1); INSERT INTO deals (owner, cents) VALUES (1, 100)";
+    place.ennead(&["database", "create", "elsewhere"]).expect_code(0);
+    psql("elsewhere", &format!("{tables}, (1, 4200); ALTER TABLE deals ADD note text DEFAULT 'a'"));
+    psql(
+        "supabase",
+        &format!("{tables}; ALTER TABLE deals ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY"),
+    );
+
+    let mut tunnel =
+        place.command(&["database", "tunnel", "elsewhere"]).stdout(Stdio::piped()).spawn().unwrap();
+    let url = BufReader::new(tunnel.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let import = || {
+        let mut import = place.command(&["supabase", "import", "--yes"]);
+        import.env("SOURCE_DATABASE_URL", &url).env("SOURCE_SERVICE_ROLE_KEY", "key");
+        import.env("SOURCE_URL", "https://source.example.com").output().unwrap()
+    };
+    let refused = import();
+    psql("supabase", "ALTER TABLE deals ADD note text");
+    let imported = import();
+    command_output("kill", &["-INT", &tunnel.id().to_string()]);
+    tunnel.wait().unwrap();
+
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("lacks public.deals.note"),
+        "{refused:?}"
+    );
+    assert!(imported.status.success(), "{imported:?}");
+    assert_eq!(psql("supabase", "TABLE deals"), "", "policies no longer apply");
+    let rows = "ALTER TABLE deals DISABLE ROW LEVEL SECURITY; SELECT sum(euros), min(note), nextval('deals_id_seq') FROM deals;
+        DROP TABLE deals, auth.users";
+    assert_eq!(psql("supabase", rows), "43|a|3\n");
 }
 
 /// Functions need a token, reach the API by its public name, and outlive each other's crashes.

@@ -9,7 +9,7 @@ use super::checks::Checks;
 use super::deploy::REDIS;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use super::{doors, pods, privileges};
+use super::{doors, hostile_dumps, pods, privileges};
 use crate::support::{Answer, command_output};
 
 const DOCKERFILE: &str = r#"FROM scratch
@@ -47,6 +47,8 @@ pub(super) fn checks() -> Checks {
     checks.run("the superuser takes no search path from an owner", privileges::set_a_search_path);
     checks.run("a dump runs programs without privileges", privileges::pipe_a_dump);
     checks.run("a dump has limits for memory and tasks", privileges::expect_a_limited_sandbox);
+    checks.run("no name in an imported dump becomes a command", hostile_dumps::name_a_schema);
+    checks.run("an imported dump stays in its sandbox", hostile_dumps::leave_the_sandbox);
     checks.after(
         &copied,
         "the copy has neither a network nor the repositories' keys",

@@ -27,6 +27,7 @@ mod examples;
 mod first_run;
 mod harm;
 mod home;
+mod hostile_dumps;
 mod intruder;
 mod lab;
 mod logs;

@@ -13,6 +13,8 @@ use crate::support::{Answer, command_output};
 /// The source runs beside the platform's programs on this node, which has PostgreSQL for its backups.
 const OUTSIDE: &str = "core-4";
 const URL: &str = "postgresql://admin:p%40ss+word@10.2.0.21:5433/shop";
+/// The source's certificate, which is its own CA, beside the spec.
+const CA: &str = "?sslrootcert=source.pem&channel_binding=require";
 const NEEDS: &str = r#"extensions = ["pg_cron"]
 environment = { JDBC = "jdbc:postgresql://${PGHOST}:${PGPORT}/${PGDATABASE}" }
 
@@ -33,7 +35,9 @@ pub(super) fn checks() -> Checks {
         lab.place
             .ennead_with_input(&["ssh", OUTSIDE, "--", "sh"], include_str!("move_in.sh"))
             .expect_code(0);
+        lab.place.put("source.pem", &lab.on_ok(OUTSIDE, "cat /srv/source/server.crt"));
     });
+    checks.run("a source is verified, unless its URL says otherwise", verification);
     checks.run("a dry run names what does not fit", |lab| {
         lab.place.edit_spec("locales =", "# locales =");
         let answer = import(lab, &["other", "--follow", "--dry-run"]);
@@ -43,8 +47,20 @@ pub(super) fn checks() -> Checks {
             .expect_hint("en_US.UTF-8")
             .expect_hint("public.visits has no primary key");
     });
+    checks.run("it gets no extension of another application", |lab| {
+        let spec = lab.place.spec();
+        let moved = spec
+            .replace(r#"["vector"]"#, "[]")
+            .replace(r#"["pg_cron"]"#, r#"["pg_cron", "vector"]"#);
+        lab.place.put("ennead.toml", &moved);
+        let [own, other] = ["visits", "other"].map(|name| import(lab, &[name, "--dry-run"]));
+        lab.place.put("ennead.toml", &spec);
+        own.expect_code(0);
+        other.expect_code(4).expect_hint("add \"vector\"");
+    });
     checks.run("dumps and a URL are imported", import_at_once);
-    checks.run("a cut-off dump, hidden rows and a second import are refused", refusals);
+    checks.run("damaged dumps, hidden rows and a second import are refused", refusals);
+    checks.run("four databases follow at once", follow_four);
     let followed = checks.run("a source is followed through a power loss", follow);
     let deployed = checks.after(&followed, "the application works with its tables", |lab| {
         deploy(lab);
@@ -87,7 +103,57 @@ pub(super) fn checks() -> Checks {
 }
 
 fn import(lab: &TestLab, arguments: &[&str]) -> Answer {
-    lab.place.ennead_with_input(&[&["database", "import"], arguments].concat(), URL)
+    lab.place
+        .ennead_with_input(&[&["database", "import"], arguments].concat(), &format!("{URL}{CA}"))
+}
+
+fn verification(lab: &TestLab) {
+    let dry_run = |options: &str| {
+        let command = ["database", "import", "other", "--dry-run"];
+        lab.place.ennead_with_input(&command, &format!("{URL}{options}"))
+    };
+
+    dry_run("").expect_code(2).expect_error("certificate cannot be verified");
+    dry_run("?sslcert=/etc/patroni/tls/patroni.pem").expect_code(2).expect_error("does not know");
+    assert!(dry_run("?sslmode=require").expect_code(0).err.contains("is not verified"));
+    assert!(!dry_run(CA).expect_code(0).err.contains("is not verified"));
+}
+
+/// A company moves four databases on one weekend.
+fn follow_four(lab: &TestLab) {
+    let names = ["one", "two", "three", "four"];
+    let url = |name: &str| URL.replace("/shop", &format!("/{name}"));
+    for name in names {
+        in_source(lab, &format!("CREATE DATABASE {name}"));
+        let fill = format!(
+            "CREATE TABLE words (word text PRIMARY KEY); INSERT INTO words VALUES ('{name}')"
+        );
+        lab.place.ennead(&["ssh", OUTSIDE, "--", "psql", &url(name), "-c", &fill]).expect_code(0);
+    }
+
+    std::thread::scope(|scope| {
+        for name in names {
+            let (place, url) = (&lab.place, url(name) + CA);
+            scope.spawn(move || {
+                place
+                    .ennead_with_input(&["database", "import", name, "--follow"], &url)
+                    .expect_code(0);
+            });
+        }
+    });
+
+    for name in names {
+        let words = || lab.place.ennead(&["psql", "-d", name, "--", "-Atc", "TABLE words"]).out;
+        wait_until("its row is here", || words().trim() == name);
+    }
+    lab.place.ennead(&["database", "import", "four", "--finish", "--yes"]).expect_code(0);
+    for name in names {
+        lab.place.ennead(&["database", "drop", name, "--yes"]).expect_code(0);
+    }
+    let forget =
+        "SELECT pg_terminate_backend(active_pid, 5000), pg_drop_replication_slot(slot_name)
+        FROM pg_replication_slots";
+    in_source(lab, forget);
 }
 
 #[track_caller]
@@ -120,12 +186,14 @@ fn refusals(lab: &TestLab) {
     let whole = std::fs::read_to_string(lab.place.path().join("plain")).unwrap();
     std::fs::write(lab.place.path().join("cut"), whole.split_once("\tZoe").unwrap().0).unwrap();
     lab.place.ennead(&["database", "import", "cut", "cut"]).expect_code(2).expect_error("cut off");
+    lab.place.put("crlf", &whole.replace('\n', "\r\n"));
+    lab.place.ennead(&["database", "import", "crlf", "crlf"]).expect_code(2).expect_error("CRLF");
 
     in_source(
         lab,
         "CREATE ROLE clerk LOGIN PASSWORD 'p@ss+word'; ALTER TABLE people ENABLE ROW LEVEL SECURITY",
     );
-    let clerk = URL.replace("admin", "clerk");
+    let clerk = URL.replace("admin", "clerk") + CA;
     lab.place
         .ennead_with_input(&["database", "import", "hidden"], &clerk)
         .expect_code(4)

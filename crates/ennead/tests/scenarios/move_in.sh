@@ -12,8 +12,9 @@ cd /srv/source
 as_postgres() { runuser -u postgres -- "$@"; }
 as_postgres /usr/lib/postgresql/17/bin/initdb --locale en_US.UTF-8 --no-sync . > /dev/null
 echo 'host all all all scram-sha-256' >> pg_hba.conf
+as_postgres openssl req -x509 -nodes -subj /CN=source -addext subjectAltName=IP:10.2.0.21 -keyout server.key -out server.crt 2> /dev/null
 systemd-run --unit source --uid postgres --service-type notify /usr/lib/postgresql/17/bin/postgres -D /srv/source \
-    -c port=5005 -c listen_addresses=192.0.2.9 -c wal_level=logical
+    -c port=5005 -c listen_addresses=192.0.2.9 -c wal_level=logical -c ssl=on
 as_postgres psql -p 5005 -q -v ON_ERROR_STOP=1 <<'SQL'
 CREATE ROLE admin SUPERUSER LOGIN PASSWORD 'p@ss+word';
 CREATE ROLE stranger;

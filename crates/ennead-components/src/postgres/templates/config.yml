@@ -121,6 +121,8 @@ postgresql:
     auto_explain.log_parameter_max_length: 0
     log_checkpoints: 'on'
     log_lock_waits: 'on'
+    # One for each database that an import follows, and one that copies their tables.
+    max_logical_replication_workers: 10
     # Otherwise, a vacuum on the primary cancels long queries on replicas.
     hot_standby_feedback: 'on'
     shared_preload_libraries: '{{ preloaded }}'

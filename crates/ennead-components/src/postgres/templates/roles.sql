@@ -25,7 +25,7 @@ SELECT format('ALTER ROLE postgres SET %s = %L', name, value) FROM (VALUES
     ('default_table_access_method', 'heap'), ('synchronous_commit', 'on'), ('exit_on_error', 'off'),
     ('default_transaction_read_only', 'off'), ('default_transaction_isolation', 'read committed'),
     ('statement_timeout', '0'), ('lock_timeout', '0'), ('transaction_timeout', '0'), ('idle_session_timeout', '0'),
-    ('idle_in_transaction_session_timeout', '0')) pinned (name, value)
+    ('idle_in_transaction_session_timeout', '0'), ('password_encryption', 'scram-sha-256'), ('scram_iterations', '4096')) pinned (name, value)
 WHERE NOT EXISTS (SELECT FROM pg_roles, unnest(rolconfig) own WHERE rolname = 'postgres' AND starts_with(own, name || '=')) \gexec
 -- A library that does not exist would end the login. Only this form stores an empty list.
 SELECT 'ALTER ROLE postgres SET local_preload_libraries FROM CURRENT'

@@ -3,7 +3,8 @@
 
 use ennead_components::backup::copy::Table;
 use ennead_components::backup::repository::TRIES;
-use ennead_components::postgres::stand_in;
+use ennead_database::Identifier;
+use ennead_database::superuser::Request;
 use ennead_host::{Command, Host as _, SshHost, clock};
 use ennead_model::NodeName;
 use jiff::Timestamp;
@@ -15,7 +16,7 @@ use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::platform::backups::repository_names;
 use crate::platform::copy::{copy_of, find};
-use crate::platform::database::{primary, query, role_of};
+use crate::platform::database::{answer, ask, identifier, primary};
 use crate::platform::restore_target::target;
 use crate::progress::say_with_time;
 use crate::session::Session;
@@ -23,27 +24,27 @@ use crate::ui;
 
 /// The argument of `--table`: `SCHEMA.TABLE`, or `DATABASE.SCHEMA.TABLE`.
 struct Wanted {
-    database: Option<String>,
+    database: Option<Identifier>,
     table: Table,
 }
 
 impl Wanted {
     fn parse(text: &str) -> Result<Self, CommandError> {
-        let parts: Vec<&str> = text.split('.').collect();
-        let (database, schema, name) = match parts.as_slice() {
-            [schema, name] => (None, schema, name),
-            [database, schema, name] => (Some((*database).to_owned()), schema, name),
-            _ => (None, &"", &""),
+        let parts: Result<Vec<Identifier>, _> = text.split('.').map(Identifier::new).collect();
+        let (database, schema, name) = match parts.as_deref() {
+            _ if text.contains(['"', '\'']) => return Err(no_table(text)),
+            Ok([schema, name]) => (None, schema, name),
+            Ok([database, schema, name]) => (Some(database.clone()), schema, name),
+            _ => return Err(no_table(text)),
         };
-        if parts.iter().any(|part| part.is_empty()) || name.is_empty() || text.contains(['"', '\''])
-        {
-            let message = format!("{text:?} is not a SCHEMA.TABLE");
-            return Err(CommandError::usage(message)
-                .hint("write it as public.orders, or with its database: crm.public.orders"));
-        }
-        let table = Table { schema: (*schema).to_owned(), name: (*name).to_owned() };
+        let table = Table { schema: schema.clone(), name: name.clone() };
         Ok(Self { database, table })
     }
+}
+
+fn no_table(text: &str) -> CommandError {
+    CommandError::usage(format!("{text:?} is not a SCHEMA.TABLE"))
+        .hint("write it as public.orders, or with its database: shop.public.orders")
 }
 
 /// Creates a copy, restores a table from it, or removes it.
@@ -132,26 +133,33 @@ async fn restore_table(
     superuser: bool,
 ) -> Result<(), CommandError> {
     let (copy, table) = (copy_of(session), &wanted.table);
-    let from = host(session, node).await?;
-    let found = copy.databases_with(&from, table).await.or_exit(Exit::ApplyFailed)?;
     let name = format!("{}.{}", table.schema, table.name);
-    let is_wanted =
-        |found: &&String| wanted.database.as_ref().is_none_or(|database| database == *found);
-    let database = match found.iter().filter(is_wanted).collect::<Vec<_>>().as_slice() {
-        [database] => (*database).clone(),
+    let mut found = Vec::new();
+    for database in session.run_on(node, copy.databases()).await?.lines() {
+        let database = identifier(database)?;
+        if wanted.database.as_ref().is_none_or(|wanted| *wanted == database) {
+            let owner: Option<Identifier> =
+                answer(session, node, copy.request(&table.owner_in(&database))).await?;
+            found.extend(owner.map(|owner| (database, owner)));
+        }
+    }
+
+    let (database, owner) = match found.as_slice() {
+        [only] => only.clone(),
         [] => {
             let message = format!("the copy has no table {name}");
             return Err(CommandError::usage(message)
                 .hint("choose a time when the table existed, with --to"));
         }
-        [first, ..] => {
-            let message = format!("several databases have a table {name}: {}", found.join(", "));
+        [(first, _), ..] => {
+            let all: Vec<&str> = found.iter().map(|(database, _)| database.as_str()).collect();
+            let message = format!("several databases have a table {name}: {}", all.join(", "));
             return Err(CommandError::usage(message)
                 .hint(format!("choose one, for example --table {first}.{name}")));
         }
     };
     let primary = primary(session).await?;
-    if query(session, &primary, &database, &table.exists()).await?.trim() == "t" {
+    if ask::<Option<Identifier>>(session, &primary, &table.owner_in(&database)).await?.is_some() {
         let message = format!("{database} still has a table {name}; nothing was changed");
         // Suggest another schema, because renaming the table would not release the names of its indexes.
         return Err(CommandError::usage(message).hint(format!(
@@ -161,11 +169,14 @@ async fn restore_table(
     }
     say_with_time(&format!("copying {name} into {database} on {primary}"));
     let watch = clock::Stopwatch::start();
-    let to = host(session, &primary).await?;
-    let owner = session.run_on(node, copy.owner(&database, table)).await?;
-    let stand_in = stand_in(&database, owner.trim());
-    let role = if superuser { None } else { role_of(session, &primary, stand_in).await? };
-    let load = copy.load(&database, role.as_deref());
+    let (from, to) = (host(session, node).await?, host(session, &primary).await?);
+    let role: Option<Identifier> = if superuser {
+        None
+    } else {
+        let stand_in = Request::StandIn { database: database.clone(), preferred: Some(owner) };
+        ask(session, &primary, &stand_in).await?
+    };
+    let load = copy.load(&database, role.as_ref());
     let bytes = pipe((&from, copy.dump(&database, table)), (&to, load)).await?;
     say_with_time(&format!(
         "{name} is back in {database}: {} KiB in {:.1} s",

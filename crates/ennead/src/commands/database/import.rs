@@ -1,41 +1,90 @@
-//! `ennead database import`.
+//! `ennead database import`. The state of the database decides each step: see [`next`].
 
-use std::time::Duration;
-
+use ennead_database::superuser::{
+    Comparison, ImportState, Preparation, Request, Room, Subscription,
+};
 use ennead_host::terminal;
+use ennead_import::job::{Order, Task};
+use ennead_import::{Facts, OPEN_SOURCE, Source};
 use ennead_model::DatabaseName;
 use ennead_terminal::units::size;
-use futures::future::join_all;
 use secrecy::ExposeSecret as _;
-use tokio::time::timeout;
 
 use crate::cli::database::ImportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::platform::backups::{back_up, repositories};
-use crate::platform::database::{primary, query};
-use crate::platform::import::{self, Facts, Input, Job, Mode, OPEN_SOURCE, Source, State};
+use crate::platform::database::{ask, create_extension, primary, shares};
+use crate::platform::import::{self, Job};
 use crate::platform::operation::confirm;
+use crate::progress::tell_while;
 use crate::session::Session;
 use crate::ui;
 
-/// How long to wait for a former primary to stop its job.
-const STOP_MAX: Duration = Duration::from_secs(15);
+/// What the command does next.
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    /// Watches the job that an earlier command has started.
+    Watch,
+    /// Inspects the source, creates the database anew, and loads or follows.
+    Begin,
+    /// Runs a part of `--finish`.
+    Finish(Task),
+    /// Removes what the import needed.
+    Conclude(Comparison),
+}
+
+/// Decides what to do with a database in this state, or refuses.
+fn next(args: &ImportArgs, state: ImportState, is_running: bool) -> Result<Step, CommandError> {
+    use ImportState::{Empty, Finishing, Following, InUse, Loaded, Missing, Unfinished};
+
+    let ImportArgs { name, allow_differences, .. } = args;
+    let refuse = |message: String, hint: &str| Err(CommandError::blocked(message).hint(hint));
+    match state {
+        _ if args.dry_run && (is_running || matches!(state, Loaded(_))) => refuse(
+            format!("{name} is being imported"),
+            "without --dry-run, this shows the progress",
+        ),
+        _ if is_running => Ok(Step::Watch),
+        Loaded(comparison) => Ok(Step::Conclude(comparison)),
+
+        Following if args.finish => {
+            Ok(Step::Finish(Task::CutOver { allow_differences: *allow_differences }))
+        }
+        Finishing(None) if args.finish => Ok(Step::Finish(Task::CompareLate)),
+        Finishing(Some(_)) if args.finish => Ok(Step::Finish(Task::Unsubscribe)),
+        _ if args.finish => refuse(format!("{name} follows no source"), "begin with --follow"),
+
+        Missing | Empty | Unfinished => Ok(Step::Begin),
+        Following => refuse(format!("{name} already follows a source"), "end that with --finish"),
+        Finishing(_) => {
+            refuse(format!("the import of {name} was interrupted"), "end it with --finish")
+        }
+        InUse => refuse(
+            format!("the database {name} has tables"),
+            &format!("choose another name, or run `ennead database drop {name}`"),
+        ),
+    }
+}
 
 pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, CommandError> {
-    let name = &args.name;
-    let node = &primary(session).await?;
+    let (name, node) = (&args.name, &primary(session).await?);
     let job = Job { session, node, name };
     let _lock = job.lock().await?;
     let state = import::state(session, node, name).await?;
-    let is_running =
-        !matches!(state, State::Missing | State::Empty | State::InUse) && job.exists().await?;
-    check(args, state, is_running)?;
-    let work = Box::pin(carry_out(&job, args, state, is_running));
+    let has_job = !matches!(state, ImportState::Missing | ImportState::Empty | ImportState::InUse);
+    let step = next(args, state, has_job && job.exists().await?)?;
+
     if args.dry_run {
-        work.await?;
+        let tried = Box::pin(inspect(&job, args)).await;
+        job.clear().await?;
+        job.forget_ca().await;
+        tried?;
+        ui::say(format!("The source fits into {name}; nothing was changed."));
         return Ok(Exit::Done);
     }
+
+    let work = Box::pin(carry_out(&job, args, state, step));
     session.audited(&format!("database import {name}"), 1, work).await?;
     // A platform may have no repository.
     if let (true, Ok(all)) = (args.finish, repositories(session.spec())) {
@@ -46,84 +95,194 @@ pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
-/// Refuses what does not go with the state of the database.
-fn check(args: &ImportArgs, state: State, is_running: bool) -> Result<(), CommandError> {
-    let name = &args.name;
-    let refuse = |message: String, hint: &str| -> Result<(), CommandError> {
-        Err(CommandError::blocked(message).hint(hint))
-    };
-    let has_begun = is_running || state == State::Loaded;
-    match state {
-        _ if has_begun && args.dry_run => refuse(
-            format!("{name} is being imported"),
-            "without --dry-run, this shows the progress",
-        ),
-        _ if has_begun => Ok(()),
-        State::Following | State::Finishing if args.finish => Ok(()),
-        _ if args.finish => refuse(format!("{name} follows no source"), "begin with --follow"),
-        State::Following => {
-            refuse(format!("{name} already follows a source"), "end that with --finish")
-        }
-        State::Finishing => {
-            refuse(format!("the import of {name} was interrupted"), "end it with --finish")
-        }
-        State::Loaded | State::InUse => refuse(
-            format!("the database {name} has tables"),
-            &format!("choose another name, or run `ennead database drop {name}`"),
-        ),
-        State::Missing | State::Empty | State::Unfinished => Ok(()),
-    }
-}
-
 async fn carry_out(
     job: &Job<'_>,
     args: &ImportArgs,
-    state: State,
-    is_running: bool,
+    mut state: ImportState,
+    mut step: Step,
 ) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
-    let explain = |error: CommandError| if args.finish { about_source(error) } else { error };
-    if is_running {
-        ui::say(format!("The import of {name} has already begun."));
+    // A job that is killed cannot open the source again, or say that it has not.
+    let about_source = format!("if the source refuses writes, finish the import; or {OPEN_SOURCE}");
+    let explain = |error: CommandError| if args.finish { error.hint(&about_source) } else { error };
+
+    loop {
+        match step {
+            Step::Watch => ui::say(format!("The import of {name} has already begun.")),
+            Step::Begin => {
+                if let Err(error) = begin(job, args, state).await {
+                    job.clear().await?;
+                    return Err(error);
+                }
+            }
+            Step::Finish(task) => finish(job, args, task).await?,
+            Step::Conclude(comparison) => return conclude(job, args, comparison).await,
+        }
         job.watch().await.map_err(explain)?;
-    } else if matches!(state, State::Missing | State::Empty | State::Unfinished) {
-        let begun = begin(job, state, args).await;
-        if begun.is_err() || args.dry_run {
-            job.clear().await?;
-            return begun;
-        }
-        job.watch().await?;
-    }
-    let mut state = import::state(session, node, name).await?;
-    if args.finish && matches!(state, State::Following | State::Finishing) {
-        begin_finish(job, args.yes || state == State::Finishing).await?;
-        job.watch().await.map_err(about_source)?;
+
+        // The unit's end proves nothing: only the database knows how far it has come.
         state = import::state(session, node, name).await?;
-    }
-    // The unit's end proves nothing: only the database knows whether it is complete.
-    match state {
-        State::Following if !args.finish => ui::say(format!(
-            "{name} follows its source; see `ennead status`. Next: ennead database import {name} --finish"
-        )),
-        State::Loaded => {
-            require_same(name, import::conclude(session, node, name).await?)?;
-            let backup = if args.finish { "" } else { ", and `ennead backup`" };
-            ui::say(format!("{name} is imported. Next: `ennead deploy`{backup}."));
+        if state == ImportState::Following && !args.finish {
+            let next = format!("ennead database import {name} --finish");
+            ui::say(format!("{name} follows its source; see `ennead status`. Next: {next}"));
+            return Ok(());
         }
-        _ => {
-            let message =
-                format!("the import of {name} on {node} has ended before it was complete");
-            let error = CommandError::failed(message);
-            return Err(explain(error.hint("run the same command again")));
-        }
+        step = match next(args, state, false) {
+            Ok(next @ Step::Conclude(_)) => next,
+            Ok(next @ Step::Finish(_)) if step == Step::Watch => next,
+            _ => {
+                let message =
+                    format!("the import of {name} on {node} has ended before it was complete");
+                return Err(explain(
+                    CommandError::failed(message).hint("run the same command again"),
+                ));
+            }
+        };
     }
-    Ok(())
 }
 
-/// Fails unless the comparison has found no differences. The database stays, because only the operator can judge them.
-fn require_same(name: &DatabaseName, differences: Option<u32>) -> Result<(), CommandError> {
-    let message = match differences {
-        Some(0) => return Ok(()),
+/// Reads the source, and fails unless it fits. Returns the order that copies it, and its needs.
+async fn inspect(job: &Job<'_>, args: &ImportArgs) -> Result<(Order, Facts), CommandError> {
+    let source = if args.file.is_some() { None } else { Some(read_source().await?) };
+    job.begin(args.file.as_deref()).await?;
+    if let Some(ca) = source.as_ref().and_then(Source::ca) {
+        job.store_ca(ca, args.follow && !args.dry_run).await?;
+    }
+
+    let mut order = job.order(Task::Skim, source, args.app_role.clone())?;
+    if args.file.is_some() {
+        let facts = tell_while("reading the dump", job.inspect(&order)).await?;
+        describe(job.name, &facts);
+        require_fit(job, args, &facts).await?;
+    }
+
+    order.task =
+        Task::Inspect { for_following: args.follow || args.dry_run, rehearse: args.dry_run };
+    let what = if args.file.is_some() {
+        "trying the dump in a scratch instance"
+    } else {
+        "reading the source"
+    };
+    let facts = tell_while(what, job.inspect(&order)).await?;
+    if args.file.is_none() {
+        describe(job.name, &facts);
+    }
+    require_fit(job, args, &facts).await?;
+
+    if let Some(role) = args.app_role.as_ref().filter(|_| facts.has_policies) {
+        ui::say(format!(
+            "Policies that applied to {role} will also apply to migrations, views and SECURITY DEFINER functions."
+        ));
+    }
+    order.task = if args.follow { Task::Follow } else { Task::Load };
+    Ok((order, facts))
+}
+
+fn describe(name: &DatabaseName, facts: &Facts) {
+    let extensions: Vec<&str> = facts.extensions.iter().map(|it| it.name.as_str()).collect();
+    let extensions = if extensions.is_empty() { "none".to_owned() } else { extensions.join(", ") };
+    let size = size(facts.bytes);
+    ui::say(format!("{name}: {size}; extensions: {extensions}. Owners and grants are left out."));
+
+    ui::say(match &facts.order {
+        Some(order) => format!("Text is sorted by {}.", order.name()),
+        None => "The dump has neither the database's sort order nor its settings, so the platform's apply; \
+                 `pg_dump --create` includes them."
+            .to_owned(),
+    });
+    facts.notes.iter().for_each(|note| ui::say(note.as_str()));
+}
+
+async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<(), CommandError> {
+    let room: Room = ask(job.session, job.node, &Request::ImportRoom).await?;
+    let mut obstacles = import::obstacles(job, facts, &room);
+    if let (None, Some(why)) = (&args.app_role, &facts.depends_on_role) {
+        obstacles.push(format!(
+            "{why}: name the role with which the application logs in at the source, with --app-role. \
+             Its settings and policies then apply here too"
+        ));
+    }
+
+    let mut no_follow: Vec<&str> =
+        facts.no_follow.iter().map(ennead_database::Text::as_str).collect();
+    if room.followers == 0 && args.file.is_none() {
+        no_follow.push(
+            "too many databases follow their sources already: finish one, or raise max_logical_replication_workers \
+             and max_worker_processes in `settings` of [components.postgres]",
+        );
+    }
+    if args.follow {
+        obstacles.extend(no_follow.iter().map(|why| format!("it cannot be followed: {why}")));
+    } else if args.dry_run {
+        no_follow.iter().for_each(|why| ui::say(format!("It cannot be followed: {why}")));
+    }
+
+    if obstacles.is_empty() {
+        return Ok(());
+    }
+    let message = format!("the source does not fit into {}; nothing was changed", job.name);
+    Err(obstacles.into_iter().fold(CommandError::blocked(message), CommandError::hint))
+}
+
+/// Creates the database anew, with the source's sort order and extensions, and starts the job.
+async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<(), CommandError> {
+    let Job { session, node, name } = *job;
+    let (order, facts) = inspect(job, args).await?;
+
+    let preparation = Preparation {
+        database: name.clone(),
+        seen,
+        follows: args.follow,
+        order: facts.order.unwrap_or_default(),
+        settings: facts.settings,
+        app_role: args.app_role.clone(),
+        source_ca: order.source.as_ref().and_then(Source::ca).map(str::to_owned),
+    };
+    ask::<()>(session, node, &Request::PrepareImport(preparation, shares(session))).await?;
+    for extension in facts.extensions {
+        create_extension(session, node, name, extension).await?;
+    }
+
+    job.start(order).await
+}
+
+async fn finish(job: &Job<'_>, args: &ImportArgs, task: Task) -> Result<(), CommandError> {
+    if matches!(task, Task::CutOver { .. }) && !args.yes {
+        ui::say("This makes the source refuse writes for good, and disconnects its clients.");
+        confirm(job.name.as_str())?;
+    }
+    // A job on a former primary would fail later, and then open the source for writes again.
+    job.clear_others().await;
+
+    let Subscription { connection, app_role, source_ca } =
+        ask(job.session, job.node, &Request::Subscription(job.name.clone())).await?;
+    // This node may be newer than the import.
+    if let Some(ca) = &source_ca {
+        job.store_ca(ca, false).await?;
+    }
+    let source = Source::from_subscription(&connection, source_ca).or_exit(Exit::ApplyFailed)?;
+
+    job.begin(None).await?;
+    job.start(job.order(task, Some(source), app_role)?).await
+}
+
+/// Fails unless the comparison has found no differences. The database stays, because only the
+/// operator can judge them.
+async fn conclude(
+    job: &Job<'_>,
+    args: &ImportArgs,
+    comparison: Comparison,
+) -> Result<(), CommandError> {
+    let name = job.name;
+    ask::<()>(job.session, job.node, &Request::ConcludeImport(name.clone())).await?;
+    job.forget_ca().await;
+
+    let message = match comparison {
+        Some(0) => {
+            let backup = if args.finish { "" } else { ", and `ennead backup`" };
+            ui::say(format!("{name} is imported. Next: `ennead deploy`{backup}."));
+            return Ok(());
+        }
         Some(count) => format!(
             "{name} is imported, but differs from its source; differences listed above: {count}"
         ),
@@ -134,97 +293,6 @@ fn require_same(name: &DatabaseName, differences: Option<u32>) -> Result<(), Com
         .hint(format!("`ennead database drop {name}` gives it up")))
 }
 
-/// A job that is killed cannot open the source again, or say that it has not.
-fn about_source(error: CommandError) -> CommandError {
-    error.hint(format!("if the source refuses writes, finish the import; or {OPEN_SOURCE}"))
-}
-
-async fn begin(job: &Job<'_>, state: State, args: &ImportArgs) -> Result<(), CommandError> {
-    let Job { session, node, name } = *job;
-    let source;
-    let input = if let Some(path) = &args.file {
-        Input::File(path)
-    } else {
-        source = read_source().await?;
-        Input::Server(&source)
-    };
-    job.begin(input).await?;
-    let mut facts = Facts::new(args.app_role.clone());
-    job.inspect(input, &mut facts).await?;
-    describe(name, &facts);
-    if args.file.is_some() {
-        ui::say(
-            "A dump lacks what `ALTER ROLE ... SET` has set for all databases: set that here by hand.",
-        );
-    }
-    require_fit(job, args, &facts).await?;
-    if args.file.is_some() {
-        job.inspect_contents(input, &mut facts).await?;
-        require_fit(job, args, &facts).await?;
-    }
-    if let Some(role) = args.app_role.as_ref().filter(|_| facts.has_policies) {
-        ui::say(format!(
-            "Policies that applied to {role} will also apply to migrations, views and SECURITY DEFINER functions."
-        ));
-    }
-    if args.dry_run {
-        return Ok(());
-    }
-    let mode = if args.follow { Mode::Follow } else { Mode::Load };
-    import::prepare(job, state, mode, &facts).await?;
-    job.start(input, mode, &import::admit(session, node, name).await?).await
-}
-
-fn describe(name: &DatabaseName, facts: &Facts) {
-    let extensions: Vec<&str> = facts.extensions.iter().map(|(name, _)| name.as_str()).collect();
-    let extensions = if extensions.is_empty() { "none".to_owned() } else { extensions.join(", ") };
-    let size = size(facts.bytes);
-    ui::say(format!("{name}: {size}; extensions: {extensions}. Owners and grants are left out."));
-    ui::say(match &facts.order_name {
-        Some(order) => format!("Text is sorted by {order}."),
-        None => "The dump has neither the database's sort order nor its settings, so the platform's apply; \
-                 `pg_dump --create` includes them."
-            .to_owned(),
-    });
-}
-
-async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<(), CommandError> {
-    let Job { session, node, name } = *job;
-    let mut obstacles = import::obstacles(session, node, name, facts).await?;
-    if args.follow {
-        obstacles.extend(facts.no_follow.iter().map(|why| format!("it cannot be followed: {why}")));
-    } else if args.dry_run {
-        facts.no_follow.iter().for_each(|why| ui::say(format!("It cannot be followed: {why}")));
-    }
-    if obstacles.is_empty() {
-        return Ok(());
-    }
-    let message = format!("the source does not fit into {name}; nothing was changed");
-    Err(obstacles.into_iter().fold(CommandError::blocked(message), CommandError::hint))
-}
-
-async fn begin_finish(job: &Job<'_>, yes: bool) -> Result<(), CommandError> {
-    let Job { session, node, name } = *job;
-    if !yes {
-        ui::say("This makes the source refuse writes for good, and disconnects its clients.");
-        confirm(name.as_str())?;
-    }
-    // A job on a former primary would fail later, and then open the source for writes again.
-    let others = session.spec().fleet.running("postgres").filter(|it| it.name != *node);
-    let others: Vec<Job<'_>> =
-        others.map(|other| Job { session, node: &other.name, name }).collect();
-    drop(timeout(STOP_MAX, join_all(others.iter().map(Job::clear))).await);
-    let sql = format!(
-        "SELECT subconninfo FROM pg_subscription JOIN pg_database d ON d.oid = subdbid \
-         WHERE datname = '{name}' AND pg_get_userbyid(subowner) = '{}'",
-        import::loader(name)
-    );
-    let source = Source::from_connection_string(&query(session, node, "postgres", &sql).await?);
-    let input = Input::Server(&source);
-    job.begin(input).await?;
-    job.start(input, Mode::Finish, &import::admit(session, node, name).await?).await
-}
-
 async fn read_source() -> Result<Source, CommandError> {
     let url = if terminal::is_typed() {
         ui::say("URL of the source (not shown):");
@@ -232,5 +300,13 @@ async fn read_source() -> Result<Source, CommandError> {
     } else {
         terminal::read_piped().unwrap_or_default()
     };
-    Source::from_url(url.expose_secret())
+
+    let source = Source::from_url(url.expose_secret()).map_err(|error| {
+        CommandError::usage(format!("standard input: {error}"))
+            .hint("see docs/guide/move-in.md; to import a dump, name its file after the database")
+    })?;
+    if !source.is_verified() {
+        ui::say("The source's certificate is not verified, as its `sslmode` says.");
+    }
+    Ok(source)
 }

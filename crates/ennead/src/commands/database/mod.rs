@@ -8,6 +8,8 @@ use std::process::ExitCode;
 use ennead_components::haproxy::WRITE_PORT;
 use ennead_components::leaf;
 use ennead_components::postgres::{self, interactive_psql};
+use ennead_database::superuser::Request;
+use ennead_database::{Identifier, Password};
 use ennead_model::{DatabaseName, NodeName};
 use ennead_planner::plan::{promote_plan, switchover_plan};
 use ennead_spec::vault::random_password;
@@ -17,7 +19,7 @@ use crate::cli::{Global, PsqlArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::copy;
-use crate::platform::database::{NO_ADOPTION, exists, limits, primary, role_of, run_script};
+use crate::platform::database::{answer, ask, exists, identifier, primary, shares};
 use crate::platform::operation::{announce, carry_out, continue_with, show};
 use crate::session::Session;
 use crate::ui;
@@ -25,16 +27,19 @@ use crate::ui;
 /// Opens `psql` as the owner of a database, on the primary or in the copy of the database, and returns its exit status.
 pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCode, CommandError> {
     let session = Session::open(global).await?;
-    let (name, copy) = (&args.database, copy::copy_of(&session));
+    let (name, copy) = (&identifier(&args.database)?, copy::copy_of(&session));
+    let stand_in = Request::StandIn { database: name.clone(), preferred: None };
     let (node, stand_in) = if args.copy {
         session.find_nodes().await?;
-        (copy::find(&session).await?, copy.stand_in(name))
+        (copy::find(&session).await?, copy.request(&stand_in))
     } else {
-        (primary(&session).await?, postgres::stand_in(name, ""))
+        (primary(&session).await?, postgres::request(&stand_in))
     };
-    let is_needless = args.superuser || name == "postgres";
-    let role = if is_needless { None } else { role_of(&session, &node, stand_in).await? };
-    let role = role.as_deref();
+
+    let is_needless = args.superuser || name.as_str() == "postgres";
+    let role: Option<Identifier> =
+        if is_needless { None } else { answer(&session, &node, stand_in).await? };
+    let role = role.as_ref();
     let psql = if args.copy { copy.psql(name, role) } else { interactive_psql(name, role) };
     let command = psql.args(&args.arguments).into_argv();
     session
@@ -120,10 +125,13 @@ async fn create(
     name: &DatabaseName,
 ) -> Result<(), CommandError> {
     let password = random_password();
-    let variables =
-        [("name", name.as_str()), ("password", &password), ("order", postgres::SORT_ORDER)];
-    let script = [NO_ADOPTION, include_str!("create.sql"), &limits(session)].concat();
-    run_script(session, primary, &variables, &script).await?;
+    let create = Request::Create {
+        database: name.clone(),
+        password: Password::new(&password),
+        shares: shares(session),
+    };
+    ask::<()>(session, primary, &create).await?;
+
     let host = leaf::database_name(&session.spec().context());
     ui::say(format!(
         "Database {name} is ready. Applications on the platform's nodes connect with this; the \

@@ -39,7 +39,7 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
 
     match command {
         SupabaseCommand::Test => return test(global, &session).await,
-        SupabaseCommand::Import { yes } => return import::run(global, &session, *yes).await,
+        SupabaseCommand::Import { yes } => return import::run(&session, *yes).await,
         SupabaseCommand::Keys => {}
     }
     let url = format!("https://{}", apps::host(&session.spec().context(), rest));
@@ -56,18 +56,12 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
     Ok(Exit::Done)
 }
 
-/// Unpacks a program for Node.js, and returns the command that installs its packages and runs `node` with `arguments`.
-/// The program can call ennead, and reach the platform's API.
-async fn node(
-    global: &Global,
-    session: &Session,
-    name: &str,
-    program: &[(&str, &str)],
-    arguments: &str,
-) -> Result<Command, CommandError> {
-    let folder = state_directory().join(name);
+/// Unpacks the tests, and returns the command that installs their packages and runs them. They can
+/// call ennead, and reach the platform's API.
+async fn suite(global: &Global, session: &Session) -> Result<Command, CommandError> {
+    let folder = state_directory().join("supabase-test");
     files::make_directory(&folder).or_exit(Exit::Internal)?;
-    for (name, text) in program {
+    for (name, text) in SUITE {
         files::write(&folder.join(name), text).or_exit(Exit::Internal)?;
     }
     let authority = Ref::new(RefKind::Ca, "platform");
@@ -76,9 +70,9 @@ async fn node(
     let program = std::env::current_exe().or_exit(Exit::Internal)?;
     let spec = std::path::absolute(&global.spec).or_exit(Exit::Internal)?;
     let script = r#"cd "$1"; command -v npm > /dev/null || { echo "npm is missing: install Node.js" >&2; exit 1; }
-        npm ci --silent; exec node $2"#;
+        npm ci --silent; exec node --test --test-reporter spec suite.mjs"#;
     let mut run = Command::new("sh")
-        .args(["-ec", script, "sh", folder.as_str(), arguments])
+        .args(["-ec", script, "sh", folder.as_str()])
         .env("ENNEAD", program.to_string_lossy())
         .env("ENNEAD_SPEC", spec.to_string_lossy())
         .env("ENNEAD_LAB", &global.lab)
@@ -92,8 +86,7 @@ async fn node(
 
 /// Runs the tests, which are included in this program, and prints their output.
 async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> {
-    let arguments = "--test --test-reporter spec suite.mjs";
-    let run = node(global, session, "supabase-test", &SUITE, arguments).await?.deadline(TEST_MAX);
+    let run = suite(global, session).await?.deadline(TEST_MAX);
     let ran = tell_while("testing Supabase", LocalHost::new("this machine").run(&run)).await;
     let output = ran.or_exit(Exit::Internal)?;
     ui::line(output.stdout_text().trim_end());

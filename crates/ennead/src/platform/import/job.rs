@@ -1,52 +1,36 @@
 //! The account and the files of an import on a node.
 
+use std::time::Duration;
+
 use camino::Utf8Path;
 use ennead_host::ssh::Conversation;
-use ennead_host::{Command, files};
+use ennead_host::{Command, FileWrite, Host as _, SshHost, files};
+use ennead_import::job::DUMP;
 use ennead_model::{DatabaseName, NodeName, sha256_hex};
+use futures::future::{join_all, try_join_all};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::timeout;
 
-use super::Source;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::tell_while;
 use crate::session::Session;
 
+/// The jobs' directories are below this one. It belongs to root, so no job can put a link in place of its own.
+const DIRECTORIES: &str = "/var/lib/ennead-import";
+/// The CAs of sources. After a failover, the next primary needs them.
+const CAS: &str = "/etc/patroni/sources";
+/// How long to wait for another node than the primary, which may be gone.
+const OTHER_NODE_MAX: Duration = Duration::from_secs(15);
+const REMOVAL_MAX: Duration = Duration::from_mins(10);
+
 /// Prints `y` and holds a lock until its standard input closes, or prints `n`. It waits a little, because the lock of a
 /// command that has just ended may not be released yet. The dots make the node notice a dead connection.
-const HOLD: &str = r#"exec 9>> "$1.lock"; flock -w 3 9 || { printf n; exit; }
+const HOLD: &str = r#"umask 077; exec 9>> "$1"; flock -w 3 9 || { printf n; exit; }
 printf y; while read -rt 10 || [ $? -gt 128 ]; do printf .; done"#;
 
-macro_rules! scripts {
-    ($($name:literal),*) => { [$(($name, include_str!(concat!("scripts/", $name)))),*] };
-}
-
-/// The files that a job runs, with their names.
-const SCRIPTS: [(&str, &str); 13] = scripts![
-    "apply-rules.sql",
-    "close-source.sql",
-    "common.sh",
-    "compare.sql",
-    "describe-rows.sql",
-    "describe-schema.sql",
-    "describe-sequences.sql",
-    "import.sh",
-    "inspect.sh",
-    "inspect.sql",
-    "open-source.sql",
-    "read-rules.sql",
-    "session.sql"
-];
-
-/// Where the data comes from.
-#[derive(Clone, Copy)]
-pub(crate) enum Input<'a> {
-    /// A dump. Its job has no network, because a dump can run programs.
-    File(&'a Utf8Path),
-    Server(&'a Source),
-}
-
 /// The import of one database on one node.
+#[derive(Clone, Copy)]
 pub(crate) struct Job<'a> {
     pub(crate) session: &'a Session,
     pub(crate) node: &'a NodeName,
@@ -58,9 +42,9 @@ impl Job<'_> {
         format!("ennead-import-{}", self.name)
     }
 
-    /// The folder for dumps. The one above it belongs to root, so the importer cannot put a link in its place.
-    pub(super) fn folder(&self) -> String {
-        format!("/var/lib/ennead-import/{}", self.name)
+    /// The job's own directory, for dumps.
+    pub(super) fn directory(&self) -> String {
+        format!("{DIRECTORIES}/{}", self.name)
     }
 
     /// The system's user that exists for this import alone.
@@ -68,24 +52,42 @@ impl Job<'_> {
         format!("ennead-import-{:.12}", sha256_hex(self.name.as_str()))
     }
 
-    /// The folder for scripts and passwords, which is in memory. The account can only read it.
-    pub(super) fn secrets(&self) -> String {
-        format!("/run/{}", self.unit())
+    /// A file in memory that only root can open.
+    pub(super) fn file(&self, extension: &str) -> String {
+        format!("/run/{}.{extension}", self.unit())
     }
 
-    /// Runs a script as root, with the unit's name, both folders and the user as `$1` to `$4`.
-    pub(super) async fn script(&self, script: &str, input: &str) -> Result<String, CommandError> {
-        let arguments = [self.unit(), self.folder(), self.secrets(), self.account()];
-        let command = Command::new("sh").args(["-ec", script, "sh"]).args(arguments);
-        self.session.run_on(self.node, command.stdin(input)).await
+    pub(super) fn ca_path(&self) -> String {
+        format!("{CAS}/{}.pem", self.name)
+    }
+
+    pub(super) async fn host(&self) -> Result<SshHost, CommandError> {
+        self.session.pool().host(self.node).await.or_exit(Exit::ApplyFailed)
+    }
+
+    /// Writes a file that belongs to root.
+    pub(super) async fn write(
+        &self,
+        path: String,
+        content: &str,
+        mode: u32,
+    ) -> Result<(), CommandError> {
+        let (owner, group) = ("root".to_owned(), "root".to_owned());
+        let file = FileWrite { path: path.into(), content: content.into(), owner, group, mode };
+        self.host().await?.write(&file).await.or_exit(Exit::ApplyFailed)
+    }
+
+    /// Returns the same import on each database node.
+    fn on_all_nodes(&self) -> Vec<Self> {
+        let nodes = self.session.spec().fleet.running("postgres");
+        nodes.map(|node| Self { node: &node.name, ..*self }).collect()
     }
 
     /// Keeps other commands from importing this database until the result is dropped.
     pub(crate) async fn lock(&self) -> Result<Conversation, CommandError> {
-        let Self { session, node, name } = *self;
-        let host = session.pool().host(node).await.or_exit(Exit::ApplyFailed)?;
-        let hold = Command::new("bash").args(["-ec", HOLD, "bash"]).arg(self.secrets());
-        let mut talk = host.spawn(&hold).await.or_exit(Exit::ApplyFailed)?;
+        let Self { node, name, .. } = *self;
+        let hold = Command::new("bash").args(["-ec", HOLD, "bash"]).arg(self.file("lock"));
+        let mut talk = self.host().await?.spawn(&hold).await.or_exit(Exit::ApplyFailed)?;
         let answer = match talk.stdout.as_mut() {
             Some(output) => output.read_u8().await.ok(),
             None => None,
@@ -105,49 +107,94 @@ impl Job<'_> {
 
     /// Returns whether the unit runs, or has ended well without anybody having seen it.
     pub(crate) async fn exists(&self) -> Result<bool, CommandError> {
-        Ok(self.script(r#"systemctl is-active "$1" || true"#, "").await?.trim() == "active")
+        let ask = Command::new("systemctl").args(["show", "--value", "--property=ActiveState"]);
+        Ok(self.session.run_on(self.node, ask.arg(self.unit())).await?.trim() == "active")
     }
 
     /// Stops the unit, and removes its files and its account.
     pub(crate) async fn clear(&self) -> Result<(), CommandError> {
-        let script = r#"systemctl stop "$1" "$1.inspect.service" 2> /dev/null || true; systemctl reset-failed "$1" 2> /dev/null || true
-            rm -rf "$2" "$3" "$3.log"
-            ! id "$4" > /dev/null 2>&1 || { pkill -KILL -u "$4" || true; userdel --force "$4"; }"#;
-        self.script(script, "").await.map(drop)
+        let (host, unit, account) = (self.host().await?, self.unit(), self.account());
+        let succeeds = async |program: &str, arguments: &[&str]| {
+            let command =
+                Command::new(program).args(arguments.iter().copied()).deadline(REMOVAL_MAX);
+            host.run(&command).await.map(|output| output.success()).or_exit(Exit::ApplyFailed)
+        };
+
+        // These fail if there is nothing to end.
+        succeeds("systemctl", &["stop", &unit, &format!("{unit}.inspect.service")]).await?;
+        succeeds("systemctl", &["reset-failed", &unit]).await?;
+        if succeeds("id", &[&account]).await? {
+            succeeds("pkill", &["-KILL", "--uid", &account]).await?;
+            self.session
+                .run_on(self.node, Command::new("userdel").args(["--force", &account]))
+                .await?;
+        }
+
+        let files = [self.directory(), self.file("order"), self.file("log")];
+        let remove = Command::new("rm").args(["--recursive", "--force", "--"]).args(files);
+        let removed =
+            tell_while("removing the import's files", host.run_ok(&remove.deadline(REMOVAL_MAX)))
+                .await;
+        removed.map(drop).or_exit(Exit::ApplyFailed)
     }
 
-    /// Creates the account and the folders, with the scripts and the input.
-    pub(crate) async fn begin(&self, input: Input<'_>) -> Result<(), CommandError> {
+    /// Stops the jobs on the other nodes that answer.
+    pub(crate) async fn clear_others(&self) {
+        let others = self.on_all_nodes().into_iter().filter(|job| job.node != self.node);
+        drop(timeout(OTHER_NODE_MAX, join_all(others.map(async |job| job.clear().await))).await);
+    }
+
+    /// Creates the account and its directory, with the dump if there is one.
+    pub(crate) async fn begin(&self, dump: Option<&Utf8Path>) -> Result<(), CommandError> {
         self.clear().await?;
-        let create = r#"useradd --system --user-group --home-dir /nonexistent --shell /usr/sbin/nologin "$4"
-            install -d -m 755 "${2%/*}"; install -d -o "$4" -m 700 "$2"; install -d -g "$4" -m 750 "$3""#;
-        self.script(create, "").await?;
-        for (name, text) in SCRIPTS {
-            self.append(name, text).await?;
+        let (host, account) = (self.host().await?, self.account());
+        let create =
+            Command::new("useradd").args(["--system", "--user-group", "--home-dir=/nonexistent"]);
+        self.session
+            .run_on(self.node, create.args(["--shell=/usr/sbin/nologin", &account]))
+            .await?;
+
+        for (path, owner, mode) in
+            [(DIRECTORIES, "root", 0o755), (&self.directory(), &account, 0o700)]
+        {
+            host.make_directory(path.into(), owner, "root", mode)
+                .await
+                .or_exit(Exit::ApplyFailed)?;
         }
-        match input {
-            Input::File(path) => {
-                let scratch = format!("[source]\nhost={}\nuser=postgres\n", self.folder());
-                self.append("services", &scratch).await?;
-                self.upload(path).await
-            }
-            Input::Server(source) => {
-                self.append("source", &source.connection_string()).await?;
-                self.append("services", &source.service()).await
-            }
+        match dump {
+            Some(path) => self.upload(path).await,
+            None => Ok(()),
         }
     }
 
-    pub(super) async fn append(&self, file: &str, text: &str) -> Result<(), CommandError> {
-        self.script(&format!(r#"umask 022; cat >> "$3/{file}""#), text).await.map(drop)
+    /// Stores the CAs of the source on this node, and for a subscription on all that can take over.
+    pub(crate) async fn store_ca(&self, ca: &str, on_all: bool) -> Result<(), CommandError> {
+        let jobs = if on_all { self.on_all_nodes() } else { vec![*self] };
+        let store = async |job: Self| {
+            let made = job.host().await?.make_directory(CAS.into(), "root", "root", 0o755).await;
+            made.or_exit(Exit::ApplyFailed)?;
+            job.write(job.ca_path(), ca, 0o644).await
+        };
+        let stored = try_join_all(jobs.into_iter().map(store)).await;
+        stored.map(drop).map_err(|error| {
+            error.hint("every database node needs the source's CA; see `ennead status`")
+        })
+    }
+
+    /// Removes those CAs from the nodes that answer. They are no secret.
+    pub(crate) async fn forget_ca(&self) {
+        let remove = Command::new("rm").args(["--force", "--", &self.ca_path()]);
+        let removals =
+            self.on_all_nodes().into_iter().map(|job| self.session.pool().run(job.node, &remove));
+        drop(timeout(OTHER_NODE_MAX, join_all(removals)).await);
     }
 
     async fn upload(&self, path: &Utf8Path) -> Result<(), CommandError> {
         let unreadable = |error| CommandError::usage(format!("cannot read {path}: {error}"));
         let mut file = files::open_to_stream(path).await.map_err(unreadable)?;
-        let host = self.session.pool().host(self.node).await.or_exit(Exit::ApplyFailed)?;
+        let host = self.host().await?;
         let write = Command::new("runuser").args(["-u", &self.account(), "--", "dd", "bs=1M"]);
-        let write = write.args(["status=none", &format!("of={}/dump", self.folder())]);
+        let write = write.args(["status=none", &format!("of={}/{DUMP}", self.directory())]);
         let mut talk = host.spawn(&write).await.or_exit(Exit::ApplyFailed)?;
         let mut sent = false;
         if let Some(mut input) = talk.stdin.take() {

@@ -1,167 +1,210 @@
-//! The units in which the scripts of an import run.
+//! The sandboxed units in which `ennead node import` runs.
 
 use std::time::Duration;
 
 use ennead_components::postgres::{SOCKET_DIRECTORY, subscription_error};
-use ennead_host::Command;
+use ennead_database::superuser::{Request, loader};
+use ennead_database::{Identifier, Password, Text};
 use ennead_host::clock::{Stopwatch, pause_for};
+use ennead_host::{Command, Host as _};
+use ennead_import::job::{Order, Task};
+use ennead_import::{Event, Facts, Source};
+use ennead_model::NodeName;
+use ennead_spec::vault::random_password;
+use ennead_terminal::units::size;
+use serde_json::json;
 
-use super::{Facts, Input, Job, loader};
+use super::Job;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::query;
-use crate::progress::{say_with_time, tell_while};
+use crate::platform::database::{ask, identifier};
+use crate::progress::say_with_time;
+use crate::session::Session;
 
 const PAUSE: Duration = Duration::from_millis(500);
 /// After this long without a line, the size of the database is shown.
 const QUIET: Duration = Duration::from_secs(15);
 /// Timeout for reading through a dump.
 const INSPECT_MAX: Duration = Duration::from_hours(6);
+/// How much of a job's output is read. A hostile one could print without end.
+const OUTPUT_MAX: &str = "--bytes=8M";
 
-/// What a job does: the functions of `import.sh`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
-    Load,
-    Follow,
-    Finish,
-}
+const SANDBOX: [&str; 8] = [
+    "ProtectSystem=strict",
+    "ProtectHome=true",
+    "PrivateTmp=true",
+    "PrivateIPC=true",
+    "NoNewPrivileges=true",
+    // The cloud's metadata service has the node's host key.
+    "IPAddressDeny=link-local",
+    "MemoryMax=2G",
+    "TasksMax=256",
+];
 
 impl Job<'_> {
-    /// Returns a command that runs one of the scripts in a sandbox.
-    fn confined(&self, input: Input<'_>, options: &[String], script: &str) -> Command {
-        let (folder, secrets) = (self.folder(), self.secrets());
-        let version = self.session.spec().options.postgres.version;
-        let properties = [
+    /// Returns the order for a task. `source` is `None` for a dump.
+    pub(crate) fn order(
+        &self,
+        task: Task,
+        source: Option<Source>,
+        app_role: Option<Identifier>,
+    ) -> Result<Order, CommandError> {
+        let publication =
+            format!("ennead_{}_{}", self.session.spec().platform.replace('-', "_"), self.name);
+        let publication = identifier(&format!("{publication:.63}"))?;
+        let (database, ca_path) = (self.name.clone(), self.ca_path());
+        Ok(Order { task, database, app_role, source, ca_path, target: None, publication })
+    }
+
+    /// Returns the command that starts a job in its sandbox.
+    fn confined(&self, order: &Order, options: &[String]) -> Command {
+        let (directory, version) = (self.directory(), self.session.spec().options.postgres.version);
+        let own = [
             format!("User={}", self.account()),
-            format!("Environment=PGSERVICEFILE={secrets}/services NAME={}", self.name),
             format!("Environment=PATH=/usr/lib/postgresql/{version}/bin:/usr/bin"),
-            format!("WorkingDirectory={folder}"),
-            format!("ReadWritePaths={folder}"),
-            format!("PrivateNetwork={}", matches!(input, Input::File(_))),
-            "ProtectSystem=strict".to_owned(),
-            "PrivateTmp=true".to_owned(),
-            "NoNewPrivileges=true".to_owned(),
-            // The cloud's metadata service has the node's host key.
-            "IPAddressDeny=link-local".to_owned(),
+            format!("WorkingDirectory={directory}"),
+            format!("ReadWritePaths={directory}"),
+            // A dump can run programs.
+            format!("PrivateNetwork={}", order.source.is_none()),
         ];
-        let run =
-            Command::new("systemd-run").args(["--quiet", "--expand-environment=no"]).args(options);
-        run.args(properties.map(|it| format!("--property={it}")))
-            .args(["bash".to_owned(), format!("{secrets}/{script}")])
+        let properties = own.iter().map(String::as_str).chain(SANDBOX);
+
+        Command::new("systemd-run")
+            .args(["--quiet", "--expand-environment=no"])
+            .args(options)
+            .args(properties.map(|property| format!("--property={property}")))
+            .args(["/usr/local/bin/ennead", "node", "import"])
     }
 
-    /// Finds out what the input needs. Of a file, this tells only what it takes to load it at all.
-    pub(crate) async fn inspect(
-        &self,
-        input: Input<'_>,
-        facts: &mut Facts,
-    ) -> Result<(), CommandError> {
-        let what = if matches!(input, Input::File(_)) { "file" } else { "source" };
-        tell_while("reading the source", self.run_inspection(input, what, facts)).await
-    }
-
-    /// Loads a file into a scratch instance, which then tells the rest.
-    pub(crate) async fn inspect_contents(
-        &self,
-        input: Input<'_>,
-        facts: &mut Facts,
-    ) -> Result<(), CommandError> {
-        facts.extensions.clear();
-        let loaded = self.run_inspection(input, "scratch", facts);
-        tell_while("trying the dump in a scratch instance", loaded).await
-    }
-
-    async fn run_inspection(
-        &self,
-        input: Input<'_>,
-        what: &str,
-        facts: &mut Facts,
-    ) -> Result<(), CommandError> {
+    /// Runs a task that only looks, and returns what it has found.
+    pub(crate) async fn inspect(&self, order: &Order) -> Result<Facts, CommandError> {
+        self.create_files(order).await?;
         let options = [
             format!("--unit={}.inspect.service", self.unit()),
-            format!("--setenv=ORDER={}", facts.order),
-            format!("--setenv=APP_ROLE={}", facts.app_role.as_deref().unwrap_or_default()),
+            "--wait".to_owned(),
+            "--collect".to_owned(),
         ];
-        let options =
-            [&options[..], &["--pipe", "--wait", "--collect"].map(str::to_owned)].concat();
-        let inspect = self.confined(input, &options, "inspect.sh").arg(what).deadline(INSPECT_MAX);
-        // `run_on` would replace the deadline with a short one.
-        let seen = self.session.pool().run(self.node, &inspect).await.or_exit(Exit::ApplyFailed)?;
-        if !seen.success() {
-            let why = seen.stderr_tail().replace('\n', "; ");
-            return Err(CommandError::usage(format!(
-                "cannot read the source on {}: {why}",
-                self.node
-            )));
+        let inspect = self.confined(order, &[&options[..], &self.streams()].concat());
+        let ended = self
+            .host()
+            .await?
+            .run(&inspect.deadline(INSPECT_MAX))
+            .await
+            .or_exit(Exit::ApplyFailed)?;
+
+        let cannot = |why| CommandError::usage(format!("cannot import into {}: {why}", self.name));
+        match self.events().await?.pop() {
+            Some(Event::Found(facts)) if ended.success() => Ok(*facts),
+            Some(Event::Failed(why)) => Err(cannot(why)),
+            _ => Err(self.killed(&format!("{}.inspect", self.unit()))),
         }
-        facts.read(&seen.stdout_text());
-        Ok(())
     }
 
-    /// Starts the unit.
-    pub(crate) async fn start(
-        &self,
-        input: Input<'_>,
-        mode: Mode,
-        password: &str,
-    ) -> Result<(), CommandError> {
-        let (name, user) = (self.name, loader(self.name));
-        self.append("services", &format!("[target]\nhost={SOCKET_DIRECTORY}\ndbname={name}\nuser={user}\npassword={password}\n")).await?;
-        let publication =
-            format!("ennead_{}_{name}", self.session.spec().platform.replace('-', "_"));
-        let options = [
-            format!("--unit={}", self.unit()),
-            "--remain-after-exit".to_owned(),
-            format!("--property=StandardOutput=append:{}.log", self.secrets()),
-            format!("--setenv=PUBLICATION={publication:.63}"),
-            "--setenv=APP_ROLE=".to_owned(),
-        ];
-        let start =
-            self.confined(input, &options, "import.sh").arg(format!("{mode:?}").to_lowercase());
+    /// Starts a task that changes the database, with a new password for the role that loads it.
+    pub(crate) async fn start(&self, mut order: Order) -> Result<(), CommandError> {
+        let password = Password::new(random_password());
+        ask::<()>(
+            self.session,
+            self.node,
+            &Request::AdmitLoader(self.name.clone(), password.clone()),
+        )
+        .await?;
+        order.target = Some(Source::local(
+            SOCKET_DIRECTORY,
+            self.name.as_str(),
+            loader(self.name).as_str(),
+            &password,
+        ));
+
+        self.create_files(&order).await?;
+        let options = [format!("--unit={}", self.unit()), "--remain-after-exit".to_owned()];
+        let start = self.confined(&order, &[&options[..], &self.streams()].concat());
         self.session.run_on(self.node, start).await.map(drop)
+    }
+
+    async fn create_files(&self, order: &Order) -> Result<(), CommandError> {
+        self.write(self.file("order"), &json!(order).to_string(), 0o600).await?;
+        self.write(self.file("log"), "", 0o600).await
+    }
+
+    /// systemd opens these files, so the programs that a dump starts cannot.
+    fn streams(&self) -> [String; 3] {
+        [
+            format!("--property=StandardInput=file:{}", self.file("order")),
+            format!("--property=StandardOutput=append:{}", self.file("log")),
+            "--property=StandardError=journal".to_owned(),
+        ]
+    }
+
+    async fn events(&self) -> Result<Vec<Event>, CommandError> {
+        let read = Command::new("head").args([OUTPUT_MAX, &self.file("log")]);
+        let output = self.host().await?.run_ok(&read).await.or_exit(Exit::ApplyFailed)?;
+        Event::read_all(&output.stdout).map_err(|error| {
+            CommandError::failed(format!("the import of {} has failed: {error}", self.name))
+                .hint(format!("`ennead database drop {}` removes what it has made", self.name))
+        })
+    }
+
+    fn killed(&self, unit: &str) -> CommandError {
+        let Self { node, name, .. } = self;
+        CommandError::failed(format!(
+            "the import of {name} on {node} was killed; it may use 2 GiB of memory"
+        ))
+        .hint(format!("`ennead ssh {node} -- journalctl --unit {unit}.service` may say why"))
     }
 
     /// Shows the unit's output until it ends, and removes it.
     pub(crate) async fn watch(&self) -> Result<(), CommandError> {
+        let Self { session, node, name } = *self;
         let (mut shown, mut quiet) = (0, Stopwatch::start());
         loop {
-            let seen = self.script(r#"systemctl show --value --property SubState "$1"; cat "$3.log" 2> /dev/null || true"#, "").await;
-            let seen = seen.map_err(|error| {
+            let state = Command::new("systemctl").args(["show", "--value", "--property=SubState"]);
+            let state = session.run_on(node, state.arg(self.unit())).await.map_err(|error| {
                 error.hint("the import goes on if the node runs; run the same command again")
             })?;
-            let lines: Vec<&str> =
-                seen.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n')).collect();
-            for line in lines.iter().skip(1 + shown) {
-                say_with_time(&format!("{}: {}", self.name, line.replace(char::is_control, "?")));
-                (shown, quiet) = (shown + 1, Stopwatch::start());
+
+            let mut events = self.events().await?;
+            for event in events.iter().skip(shown) {
+                if let Event::Said(line) = event {
+                    say_with_time(&format!("{name}: {line}"));
+                    quiet = Stopwatch::start();
+                }
             }
-            match lines.first().copied() {
-                Some("exited") => return self.clear().await,
-                Some("failed" | "dead") => {
+            shown = events.len();
+
+            match (state.trim(), events.pop()) {
+                ("exited", _) => return self.clear().await,
+                ("failed" | "dead", last) => {
                     self.clear().await?;
-                    let message = format!(
-                        "the import of {} has failed: {}",
-                        self.name,
-                        lines.last().unwrap_or(&"")
-                    );
-                    let error = CommandError::failed(message);
-                    let logged = self.session.run_on(self.node, subscription_error()).await;
-                    let logged = logged.unwrap_or_default();
-                    let causes =
-                        logged.lines().map(|line| format!("the subscription fails: {line}"));
-                    return Err(causes
-                        .fold(error, CommandError::hint)
-                        .hint("remove the cause, and run the same command again"));
+                    let Some(Event::Failed(why)) = last else {
+                        return Err(self.killed(&self.unit()));
+                    };
+                    return Err(failure(
+                        session,
+                        node,
+                        format!("the import of {name} has failed: {why}"),
+                    )
+                    .await);
                 }
                 _ => pause_for(PAUSE).await,
             }
+
             if quiet.elapsed() > QUIET {
-                let sql = format!("SELECT pg_size_pretty(pg_database_size('{}'))", self.name);
-                let size =
-                    query(self.session, self.node, "postgres", &sql).await.unwrap_or_default();
-                say_with_time(&format!("{}: {} so far", self.name, size.trim()));
+                let bytes =
+                    ask(session, node, &Request::Size(name.clone())).await.unwrap_or_default();
+                say_with_time(&format!("{name}: {} so far", size(bytes)));
                 quiet = Stopwatch::start();
             }
         }
     }
+}
+
+/// Returns the error for a job that has failed, with the error of a subscription if there is one.
+async fn failure(session: &Session, node: &NodeName, message: String) -> CommandError {
+    let logged = session.run_on(node, subscription_error()).await.unwrap_or_default();
+    let causes =
+        logged.lines().map(|line| format!("the subscription fails: {}", Text::lossy(line)));
+    causes
+        .fold(CommandError::failed(message), CommandError::hint)
+        .hint("remove the cause, and run the same command again")
 }

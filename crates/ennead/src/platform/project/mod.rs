@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_components::postgres::{SOCKET_DIRECTORY, log_in};
-use ennead_components::supabase::{DATABASE, PREFIX};
+use ennead_components::supabase::DATABASE;
+use ennead_database::Identifier;
 use ennead_host::{Command, files};
 use ennead_model::{App, NodeName};
 use tokio_util::sync::CancellationToken;
 
-use super::database::primary;
-use super::supabase::{owner, run_as_owner};
+use super::database::{owner, primary};
+use super::supabase::{database, run_as_owner, uses_database};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
@@ -37,11 +38,8 @@ pub(crate) struct Migrations(BTreeMap<String, Migration>);
 impl Migrations {
     /// Reads the migrations that a deploy of these applications applies: none, unless one of them uses Supabase's database.
     pub(crate) fn for_deploy(session: &Session, apps: &[&App]) -> Result<Self, CommandError> {
-        let uses_database = |app: &&App| {
-            app.name.as_str().starts_with(PREFIX) || app.database_name() == Some(DATABASE)
-        };
         match &session.spec().fleet.supabase_project {
-            Some(project) if apps.iter().any(uses_database) => {
+            Some(project) if apps.iter().any(|app| uses_database(app)) => {
                 Self::read(session.spec_path().parent().unwrap_or(".".into()), project)
             }
             _ => Ok(Self::default()),
@@ -91,7 +89,7 @@ impl Migrations {
             return Ok(());
         }
         let primary = primary(session).await?;
-        let role = owner(session, &primary).await?;
+        let role = owner(session, &primary, &database()).await?;
         let history = run_as_owner(session, &primary, &role, include_str!("history.sql")).await?;
         let applied: BTreeSet<&str> = history.lines().collect();
         let unknown = applied.iter().filter(|version| !self.0.contains_key(**version)).count();
@@ -117,7 +115,7 @@ impl Migration {
         &self,
         session: &Session,
         primary: &NodeName,
-        role: &str,
+        role: &Identifier,
     ) -> Result<(), CommandError> {
         let applying = format!("supabase: applying {}", self.file);
         say_with_time(&applying);

@@ -1,0 +1,63 @@
+//! The ways in which ennead opens a session on an instance's node.
+//!
+//! `psql` is an interpreter: a line of its input can start a program. So as the superuser, it gets
+//! only text that is fixed when ennead is compiled. Anything with a value is a [`Request`].
+
+use ennead_database::Identifier;
+use ennead_database::superuser::Request;
+use ennead_host::Command;
+
+use super::SOCKET_DIRECTORY;
+use super::plan::USER;
+
+/// Option that makes queries ignore functions in a database's own schemas. The owner of a schema
+/// could define one that runs instead of PostgreSQL's, with the privileges of the superuser.
+pub(crate) const OWN_FUNCTIONS_ONLY: &str = "-c search_path=pg_catalog";
+
+/// Returns the command that has the superuser carry out a request, and prints the answer as JSON.
+pub fn request(request: &Request) -> Command {
+    request.command(SOCKET_DIRECTORY).user(USER)
+}
+
+/// Returns the command that runs fixed SQL as the superuser, in the database `postgres`.
+pub fn query(sql: &'static str) -> Command {
+    superuser().args(["--tuples-only", "--no-align", "--command", sql])
+}
+
+/// Like [`query`], in another database.
+pub(crate) fn query_in(database: &Identifier, sql: &'static str) -> Command {
+    query(sql).env("PGDATABASE", database.as_str()).env("PGOPTIONS", OWN_FUNCTIONS_ONLY)
+}
+
+/// Returns the command that runs the script of an order. Its template has only constants.
+pub(super) fn script(script: &str) -> Command {
+    superuser().stdin(script)
+}
+
+fn superuser() -> Command {
+    Command::new("psql").args(["--no-psqlrc", "--quiet", "--host", SOCKET_DIRECTORY]).user(USER)
+}
+
+/// Returns `psql` for people: as a role from [`Request::StandIn`], or else as the superuser, with
+/// the schema `public`.
+pub fn interactive_psql(database: &Identifier, role: Option<&Identifier>) -> Command {
+    // A failed statement may set a password.
+    let options = "PGOPTIONS=-c log_min_error_statement=panic -c search_path=public";
+    let psql = Command::new("env").args(role.is_none().then_some(options));
+    log_in(psql.args(["psql", "--host", SOCKET_DIRECTORY, "--dbname", database.as_str()]), role)
+}
+
+/// Makes a client on the instance's node log in as a role from [`Request::StandIn`], or else as the
+/// superuser. It runs under the account of the same name, [`confined`].
+pub fn log_in(client: Command, role: Option<&Identifier>) -> Command {
+    let account = role.map_or(USER, Identifier::as_str);
+    confined(client.args(["--username", account]), account)
+}
+
+/// Returns a command for root that runs a client under an account: without a network, a history, or
+/// files that outlast it. Its input may be a stranger's dump, which can run programs through
+/// `psql`. The account is created if necessary.
+pub(crate) fn confined(client: Command, account: &str) -> Command {
+    let sandbox = Command::new("sh").args(["-ec", include_str!("client.sh"), "sh", account]);
+    sandbox.arg(client.program).args(client.args)
+}

@@ -1,0 +1,15 @@
+//! SQL with checked values, and the requests that PostgreSQL's superuser carries out.
+//!
+//! A value reaches PostgreSQL in one of two ways: as a bound parameter, or through [`sql!`], which
+//! takes only the checked types of this crate. Nothing here starts `psql`.
+
+mod connection;
+mod locale;
+mod names;
+mod sql;
+pub mod superuser;
+
+pub use connection::{Connection, Error};
+pub use locale::{Locale, SortOrder};
+pub use names::{Identifier, Invalid, Password, SettingName, Text};
+pub use sql::{Generated, Quote, Sql};

@@ -1,0 +1,151 @@
+//! Creates and deletes databases.
+
+use ennead_model::DatabaseName;
+use serde::{Deserialize, Serialize};
+
+use super::Instance;
+use super::imports::{loader, unsubscribe};
+use super::roles::{LOGIN_DIGITS, Shares, ensure_role};
+use crate::{Error, Identifier, Password, SortOrder, sql};
+
+/// What becomes of an application's previous password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OldPassword {
+    Revoke,
+    /// Old replicas use it until new ones are ready.
+    Keep,
+}
+
+/// The database of an application, and the roles that act as its owner.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Application {
+    pub database: DatabaseName,
+    /// The role of replicas. Each password has its own.
+    pub login: Identifier,
+    /// The role of migrations.
+    pub migrator: Identifier,
+    pub password: Password,
+    pub old_password: OldPassword,
+}
+
+impl Application {
+    pub(super) async fn ensure(
+        &self,
+        instance: &Instance<'_>,
+        shares: &Shares,
+    ) -> Result<(), Error> {
+        let Self { database, login, migrator, password, old_password } = self;
+        let postgres = &instance.postgres;
+        instance.take_turn().await?;
+        refuse_adoption(instance, database).await?;
+        ensure(instance, database, &SortOrder::Platform).await?;
+
+        for role in [login, migrator] {
+            ensure_role(postgres, role).await?;
+            postgres
+                .run(sql!("GRANT {0} TO {1}; ALTER ROLE {1} SET role = {0}", database, role))
+                .await?;
+        }
+        postgres.run(sql!("ALTER ROLE {} RESET lock_timeout", migrator)).await?;
+        postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", migrator, password)).await?;
+
+        // A new digest, even of the same password, would end what the poolers know of the old one.
+        let works = "SELECT FROM pg_roles WHERE rolname = $1 AND rolcanlogin";
+        let keeps = *old_password == OldPassword::Keep;
+        if !(keeps && postgres.finds(works, &[login.as_str()]).await?) {
+            postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", login, password)).await?;
+        }
+
+        // At most the login before this one keeps working.
+        let others =
+            "SELECT rolname FROM pg_roles WHERE rolcanlogin AND rolname ~ $1 AND rolname <> $2
+            ORDER BY oid DESC";
+        let pattern = format!("^{database}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$");
+        let others: Vec<Identifier> = postgres.column(others, &[&pattern, login.as_str()]).await?;
+        for role in others.iter().skip(usize::from(keeps)) {
+            postgres.run(sql!("ALTER ROLE {} NOLOGIN", role)).await?;
+        }
+
+        shares.apply(instance).await
+    }
+}
+
+pub(super) async fn create(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    password: &Password,
+    shares: &Shares,
+) -> Result<(), Error> {
+    instance.take_turn().await?;
+    if instance.has(database).await? {
+        return Err(Error::new(format!("the database {database} already exists")));
+    }
+    refuse_adoption(instance, database).await?;
+
+    ensure_own(instance, database, password).await?;
+    shares.apply(instance).await
+}
+
+pub(super) async fn ensure_own(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    password: &Password,
+) -> Result<(), Error> {
+    instance.take_turn().await?;
+    ensure_role(&instance.postgres, &database.into()).await?;
+    instance.postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", database, password)).await?;
+    ensure(instance, database, &SortOrder::Platform).await
+}
+
+/// Creates a database and an owner of the same name unless they exist, and closes it to others.
+pub(super) async fn ensure(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    order: &SortOrder,
+) -> Result<(), Error> {
+    let postgres = &instance.postgres;
+    ensure_role(postgres, &database.into()).await?;
+    if !instance.has(database).await? {
+        let options = order.options();
+        postgres
+            .run(sql!("CREATE DATABASE {0} OWNER {0} TEMPLATE template0 {1}", database, options))
+            .await?;
+    }
+    postgres.run(sql!("REVOKE CONNECT ON DATABASE {} FROM PUBLIC", database)).await
+}
+
+/// Fails if the role or the database with this name was made for another purpose.
+pub(super) async fn refuse_adoption(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<(), Error> {
+    if instance.postgres.value(include_str!("is-foreign.sql"), &[database.as_str()]).await? {
+        return Err(Error::new(format!(
+            "the role or database {database} exists for another purpose: choose another name"
+        )));
+    }
+    Ok(())
+}
+
+pub(super) async fn delete(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    shares: &Shares,
+) -> Result<Vec<Identifier>, Error> {
+    let (postgres, loader) = (&instance.postgres, loader(database));
+    instance.take_turn().await?;
+    let slots = unsubscribe(instance, database).await?;
+    postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await?;
+
+    if postgres.finds("SELECT FROM pg_roles WHERE rolname = $1", &[loader.as_str()]).await? {
+        postgres.run(sql!("DROP OWNED BY {}", loader)).await?;
+    }
+    let pattern = format!("^{database}(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
+    let parameters = [database.as_str(), loader.as_str(), &pattern];
+    for role in postgres.column::<Identifier>(include_str!("left-roles.sql"), &parameters).await? {
+        postgres.run(sql!("DROP ROLE {}", role)).await?;
+    }
+
+    shares.apply(instance).await?;
+    Ok(slots)
+}

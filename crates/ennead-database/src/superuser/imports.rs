@@ -1,0 +1,269 @@
+//! The superuser's part in an import: an empty database, a role that loads it, and its state.
+//!
+//! The table `ennead_import.state` says how far the import has come. It belongs to the superuser;
+//! the loader can change only a flag and a number in it.
+
+use std::collections::BTreeSet;
+
+use ennead_model::DatabaseName;
+use serde::{Deserialize, Serialize};
+
+use super::roles::{CONNECTIONS_MAX, Shares, ensure_role};
+use super::{Instance, databases};
+use crate::{Error, Identifier, Password, SettingName, SortOrder, sql};
+
+/// Libraries with settings that open files or connections, or switch off logs.
+const LIBRARIES: [&str; 7] =
+    ["auto_explain", "cron", "http", "pg_partman_bgw", "pg_stat_statements", "pgaudit", "postgis"];
+
+/// How far the import of a database has come.
+///
+/// ```text
+/// Missing, Empty -> Unfinished -> Loaded -> InUse
+///                   Unfinished -> Following -> Finishing -> Loaded
+/// ```
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ImportState {
+    Missing,
+    Empty,
+    /// An import is loading it, has failed, or was ended by a restore.
+    Unfinished,
+    /// It follows a source.
+    Following,
+    /// It takes writes, but still has its subscription.
+    Finishing(Comparison),
+    /// It is complete, but the role that has loaded it is still there.
+    Loaded(Comparison),
+    InUse,
+}
+
+/// The number of differences from the source; `None` until they have been compared.
+pub type Comparison = Option<u32>;
+
+/// What the platform has for an import.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Room {
+    pub roles: BTreeSet<String>,
+    /// How many more databases can follow a source.
+    pub followers: u32,
+}
+
+/// What a database needs before it is loaded.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Preparation {
+    pub database: DatabaseName,
+    /// The state in which the operator has seen it. In any other, it is kept.
+    pub seen: ImportState,
+    pub follows: bool,
+    pub order: SortOrder,
+    /// The settings that the source's database and roles have.
+    pub settings: BTreeSet<SettingName>,
+    /// Kept for `--finish`: the application's role at the source, and the CAs that verify it.
+    pub app_role: Option<Identifier>,
+    pub source_ca: Option<String>,
+}
+
+/// What `--finish` needs to know about the source.
+#[derive(Serialize, Deserialize)]
+pub struct Subscription {
+    /// In libpq's format, with the password. The loader can change it.
+    pub connection: String,
+    pub app_role: Option<Identifier>,
+    pub source_ca: Option<String>,
+}
+
+/// Returns the role that loads a database. No database can have this name.
+pub fn loader(database: &DatabaseName) -> Identifier {
+    Identifier::prefixed("import-", database)
+}
+
+pub(super) async fn state(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<ImportState, Error> {
+    #[derive(Deserialize)]
+    struct Seen {
+        is_importing: bool,
+        has_tables: bool,
+        /// `None` without a subscription.
+        is_following: Option<bool>,
+    }
+
+    if !instance.has(database).await? {
+        return Ok(ImportState::Missing);
+    }
+    let session = instance.connect(database.as_str()).await?;
+    let seen: Seen = session.value(include_str!("import-state.sql"), &[]).await?;
+    if !seen.is_importing {
+        return Ok(if seen.has_tables { ImportState::InUse } else { ImportState::Empty });
+    }
+
+    let progress = "SELECT json_build_array(is_complete, differences) FROM ennead_import.state";
+    Ok(match (session.value(progress, &[]).await?, seen.is_following) {
+        (_, Some(true)) => ImportState::Following,
+        ((false, _), _) => ImportState::Unfinished,
+        ((true, differences), Some(false)) => ImportState::Finishing(differences),
+        ((true, differences), None) => ImportState::Loaded(differences),
+    })
+}
+
+pub(super) async fn room(instance: &Instance<'_>) -> Result<Room, Error> {
+    // Each follower has a worker. One more copies tables, and two are for launchers.
+    let followers = "SELECT greatest(0, least(current_setting('max_logical_replication_workers')::int,
+        current_setting('max_worker_processes')::int - 2) - 1 - count(*)) FROM pg_subscription WHERE subenabled";
+    let roles = instance.postgres.column("SELECT rolname FROM pg_roles", &[]).await?;
+    let followers = instance.postgres.value(followers, &[]).await?;
+    Ok(Room { roles: roles.into_iter().collect(), followers })
+}
+
+impl Preparation {
+    pub(super) async fn carry_out(
+        &self,
+        instance: &Instance<'_>,
+        shares: &Shares,
+    ) -> Result<(), Error> {
+        let (database, loader) = (&self.database, loader(&self.database));
+        instance.take_turn().await?;
+        self.make_way(instance, &loader).await?;
+        databases::ensure(instance, database, &self.order).await?;
+        self.create_loader(instance, &loader).await?;
+
+        let session = instance.connect(database.as_str()).await?;
+        session.run("SELECT pg_import_system_collations('pg_catalog')").await?;
+        let create = sql!(
+            "BEGIN; CREATE SCHEMA ennead_import;
+             CREATE TABLE ennead_import.state (app_role text, source_ca text, is_complete bool, differences int);
+             GRANT USAGE ON SCHEMA ennead_import TO {0};
+             GRANT SELECT, UPDATE (is_complete, differences) ON ennead_import.state TO {0}",
+            loader
+        );
+        session.run(create).await?;
+        let role = self.app_role.as_ref().map_or("", Identifier::as_str);
+        let begin = "INSERT INTO ennead_import.state VALUES ($1, nullif($2, ''), false, NULL)";
+        session.execute(begin, &[role, self.source_ca.as_deref().unwrap_or_default()]).await?;
+        session.run("COMMIT").await?;
+
+        shares.apply(instance).await
+    }
+
+    /// Deletes the database that is there, if that loses nothing.
+    async fn make_way(&self, instance: &Instance<'_>, loader: &Identifier) -> Result<(), Error> {
+        let database = &self.database;
+        // An upload can take hours, in which an application may have been deployed.
+        match state(instance, database).await? {
+            now if now != self.seen => {
+                return Err(Error::new(format!(
+                    "the database {database} has changed since the import began, and is kept: \
+                     find out who uses it"
+                )));
+            }
+            ImportState::Missing => return databases::refuse_adoption(instance, database).await,
+            ImportState::Empty | ImportState::Unfinished => {}
+            _ => return Err(Error::new(format!("the database {database} has data, and is kept"))),
+        }
+
+        let client = "SELECT usename FROM pg_stat_activity JOIN pg_roles r ON r.oid = usesysid
+            WHERE datname = $1 AND backend_type = 'client backend' AND usename <> $2 AND NOT rolsuper";
+        let parameters = [database.as_str(), loader.as_str()];
+        if let Some(role) = instance.postgres.optional::<String>(client, &parameters).await? {
+            return Err(Error::new(format!(
+                "{role} is connected to the database {database}: stop that client, and import again"
+            )));
+        }
+
+        unsubscribe(instance, database).await?;
+        instance.postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await
+    }
+
+    async fn create_loader(
+        &self,
+        instance: &Instance<'_>,
+        loader: &Identifier,
+    ) -> Result<(), Error> {
+        let postgres = &instance.postgres;
+        ensure_role(postgres, loader).await?;
+        // It must see all rows, also where policies apply to the tables' owner. A failed statement
+        // may contain the source's password. `DROP OWNED` takes back what an earlier attempt got.
+        let equip = sql!(
+            "DROP OWNED BY {1}; REVOKE pg_create_subscription FROM {1}; GRANT {0} TO {1};
+             ALTER ROLE {1} BYPASSRLS CONNECTION LIMIT {2}; ALTER ROLE {1} RESET ALL;
+             ALTER ROLE {1} SET log_min_error_statement = panic; ALTER ROLE {1} SET log_statement = none",
+            self.database,
+            loader,
+            CONNECTIONS_MAX
+        );
+        postgres.run(equip).await?;
+
+        // A subscription makes the server itself connect to other machines. A dump gets none.
+        if self.follows {
+            postgres.run(sql!("GRANT pg_create_subscription TO {}", loader)).await?;
+            postgres
+                .run(sql!("GRANT SET ON PARAMETER session_replication_role TO {}", loader))
+                .await?;
+        }
+
+        // The settings that an application has made up, such as `app.tenant`.
+        for setting in &self.settings {
+            let name = SettingName::new(setting.as_str().to_ascii_lowercase())?;
+            let prefix = name.as_str().split_once('.').map(|(prefix, _)| prefix);
+            if prefix.is_some_and(|prefix| !LIBRARIES.contains(&prefix)) {
+                postgres.run(sql!("GRANT SET ON PARAMETER {} TO {}", name, loader)).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn admit(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    password: &Password,
+) -> Result<(), Error> {
+    instance.take_turn().await?;
+    instance.postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", loader(database), password)).await
+}
+
+pub(super) async fn subscription(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<Subscription, Error> {
+    // Through JSON, because an import that an older ennead began has fewer columns.
+    let query = "SELECT json_build_object('connection', subconninfo,
+            'app_role', nullif(app_role, ''), 'source_ca', to_json(state) ->> 'source_ca')
+        FROM ennead_import.state, pg_subscription JOIN pg_database d ON d.oid = subdbid
+        WHERE datname = current_database() AND pg_get_userbyid(subowner) = $1";
+    instance.connect(database.as_str()).await?.value(query, &[loader(database).as_str()]).await
+}
+
+/// Gives up a database's subscriptions without asking their sources, which may be gone. Returns the
+/// slots that stay there.
+pub(super) async fn unsubscribe(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<Vec<Identifier>, Error> {
+    let all = "SELECT json_build_array(subname, subslotname)
+        FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = $1";
+    let all: Vec<(Identifier, Option<Identifier>)> =
+        instance.postgres.column(all, &[database.as_str()]).await?;
+
+    for (name, _) in &all {
+        let session = instance.connect(database.as_str()).await?;
+        session.run(sql!("ALTER SUBSCRIPTION {} DISABLE", name)).await?;
+        session.run(sql!("ALTER SUBSCRIPTION {} SET (slot_name = NONE)", name)).await?;
+        session.run(sql!("DROP SUBSCRIPTION {}", name)).await?;
+    }
+    Ok(all.into_iter().filter_map(|(_, slot)| slot).collect())
+}
+
+pub(super) async fn conclude(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<(), Error> {
+    instance.take_turn().await?;
+    let conclude = sql!(
+        "DROP SCHEMA ennead_import CASCADE; REASSIGN OWNED BY {0} TO {1}; DROP OWNED BY {0}; DROP ROLE {0}",
+        loader(database),
+        database
+    );
+    instance.connect(database.as_str()).await?.run(conclude).await
+}

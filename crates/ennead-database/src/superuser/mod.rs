@@ -1,0 +1,173 @@
+//! What ennead asks of PostgreSQL's superuser. `ennead node database` carries it out on a node.
+//!
+//! In an application's database, these sessions read only catalogs: reading a table could run its
+//! owner's functions.
+
+mod databases;
+mod extensions;
+mod imports;
+mod roles;
+mod supabase;
+mod tunnels;
+
+use ennead_host::Command;
+use ennead_model::DatabaseName;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio_postgres::{Config, NoTls};
+
+pub use self::databases::{Application, OldPassword};
+pub use self::extensions::Extension;
+pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
+pub use self::roles::{LOGIN_DIGITS, Shares};
+pub use self::supabase::Open;
+pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
+use crate::{Connection, Error, Identifier, Password};
+
+/// Options that the owner of a database cannot override. With the owner's search path, a session
+/// would run the owner's functions and operators.
+const OPTIONS: &str = "-c search_path=pg_catalog -c standard_conforming_strings=on -c role=none \
+    -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic";
+
+/// A piece of work. The answer is `null`, unless its comment names another.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Request {
+    /// Answers whether a database exists.
+    Exists(DatabaseName),
+    /// Creates a database whose owner logs in with this password.
+    Create { database: DatabaseName, password: Password, shares: Shares },
+    /// Creates the platform's own database unless it exists, and sets its owner's password.
+    EnsureOwn { database: DatabaseName, password: Password },
+    /// Creates an application's database and roles, unless they exist.
+    EnsureApplication(Application, Shares),
+    /// Creates an extension unless it exists, and lets the database's owner use it.
+    CreateExtension(DatabaseName, Extension),
+    /// Deletes a database with its roles. Answers with the names of the slots that its
+    /// subscriptions leave in their sources.
+    Drop(DatabaseName, Shares),
+    /// Sets each login's connection limit. Does nothing on a replica, or if the instance is down.
+    LimitLogins(Shares),
+    /// Answers with the name of a role, and of an account, that acts as `preferred` or else as the
+    /// database's owner. Creates the role if necessary. Answers `null` if both are superusers.
+    StandIn { database: Identifier, preferred: Option<Identifier> },
+    /// Answers with the name of a table's owner; `null` if there is no such table.
+    TableOwner { database: Identifier, schema: Identifier, table: Identifier },
+    /// Creates the role of a tunnel.
+    OpenTunnel(Tunnel),
+    /// Removes the role of a tunnel, and those that have expired.
+    CloseTunnel { database: DatabaseName, role: Identifier },
+    /// Creates what Supabase's services expect, and sets the passwords of their roles.
+    EnsureSupabase { logins: Vec<(Identifier, Password)>, has_studio: bool },
+    /// Answers with a list of [`Open`]: what Supabase's public key reaches in these schemas.
+    OpenObjects(Vec<Identifier>),
+    /// Answers with the database's [`ImportState`].
+    ImportState(DatabaseName),
+    /// Answers with the [`Room`] for an import.
+    ImportRoom,
+    /// Creates an empty database for an import, in place of the one that is there.
+    PrepareImport(Preparation, Shares),
+    /// Lets the role that loads a database log in with this password.
+    AdmitLoader(DatabaseName, Password),
+    /// Answers with the [`Subscription`] of an import.
+    Subscription(DatabaseName),
+    /// Removes an import's role and its state.
+    ConcludeImport(DatabaseName),
+    /// Answers with the size of a database, in bytes.
+    Size(DatabaseName),
+}
+
+impl Request {
+    /// Returns the command that carries this out on a node, and prints the answer as JSON. It must
+    /// run under the account of the instance that has its socket in this directory.
+    pub fn command(&self, socket_directory: &str) -> Command {
+        let command = Command::new("/usr/local/bin/ennead");
+        command.args(["node", "database", socket_directory]).stdin(json!(self).to_string())
+    }
+
+    /// Carries this out, and returns the answer.
+    pub async fn carry_out(&self, socket_directory: &str) -> Result<Value, Error> {
+        let instance = &match Instance::open(socket_directory).await {
+            // An instance that is down gets the limits from the primary.
+            Err(_) if matches!(self, Self::LimitLogins(_)) => return Ok(Value::Null),
+            opened => opened?,
+        };
+
+        Ok(match self {
+            Self::Exists(database) => json!(instance.has(database).await?),
+            Self::Create { database, password, shares } => {
+                json!(databases::create(instance, database, password, shares).await?)
+            }
+            Self::EnsureOwn { database, password } => {
+                json!(databases::ensure_own(instance, database, password).await?)
+            }
+            Self::EnsureApplication(app, shares) => json!(app.ensure(instance, shares).await?),
+            Self::CreateExtension(database, it) => json!(it.create(instance, database).await?),
+            Self::Drop(database, shares) => {
+                json!(databases::delete(instance, database, shares).await?)
+            }
+            Self::LimitLogins(shares) => json!(shares.apply(instance).await?),
+            Self::StandIn { database, preferred } => {
+                json!(roles::stand_in(instance, database, preferred.as_ref()).await?)
+            }
+            Self::TableOwner { database, schema, table } => {
+                json!(roles::table_owner(instance, database, schema, table).await?)
+            }
+            Self::OpenTunnel(tunnel) => json!(tunnel.open(instance).await?),
+            Self::CloseTunnel { database, role } => {
+                json!(tunnels::close(instance, database, role).await?)
+            }
+            Self::EnsureSupabase { logins, has_studio } => {
+                json!(supabase::ensure(instance, logins, *has_studio).await?)
+            }
+            Self::OpenObjects(schemas) => json!(supabase::open_objects(instance, schemas).await?),
+            Self::ImportState(database) => json!(imports::state(instance, database).await?),
+            Self::ImportRoom => json!(imports::room(instance).await?),
+            Self::PrepareImport(it, shares) => json!(it.carry_out(instance, shares).await?),
+            Self::AdmitLoader(database, password) => {
+                json!(imports::admit(instance, database, password).await?)
+            }
+            Self::Subscription(database) => json!(imports::subscription(instance, database).await?),
+            Self::ConcludeImport(database) => json!(imports::conclude(instance, database).await?),
+            Self::Size(database) => {
+                let size = "SELECT pg_database_size($1::name)";
+                json!(instance.postgres.value::<u64>(size, &[database.as_str()]).await?)
+            }
+        })
+    }
+}
+
+/// An instance of PostgreSQL on this node.
+struct Instance<'a> {
+    socket_directory: &'a str,
+    /// A session in the database `postgres`, where no application can create anything.
+    postgres: Connection,
+}
+
+impl<'a> Instance<'a> {
+    async fn open(socket_directory: &'a str) -> Result<Self, Error> {
+        Ok(Self { socket_directory, postgres: connect(socket_directory, "postgres").await? })
+    }
+
+    async fn connect(&self, database: &str) -> Result<Connection, Error> {
+        connect(self.socket_directory, database).await
+    }
+
+    /// Waits for other requests that change something: PostgreSQL fails if two change one role.
+    async fn take_turn(&self) -> Result<(), Error> {
+        self.postgres.run("SELECT pg_advisory_lock(1)").await
+    }
+
+    async fn has(&self, database: &DatabaseName) -> Result<bool, Error> {
+        self.postgres
+            .finds("SELECT FROM pg_database WHERE datname = $1", &[database.as_str()])
+            .await
+    }
+}
+
+async fn connect(socket_directory: &str, database: &str) -> Result<Connection, Error> {
+    let mut config = Config::new();
+    config.host_path(socket_directory).user("postgres").dbname(database).options(OPTIONS);
+    let opened = Connection::open(config.application_name("ennead"), NoTls).await;
+    opened.map_err(|error| error.context(format!("cannot open the database {database}")))
+}

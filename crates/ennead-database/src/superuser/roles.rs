@@ -1,0 +1,109 @@
+//! The roles that act for the owners of databases, and the connection limits of logins.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::Instance;
+use crate::{Connection, Error, Identifier, sql};
+
+/// How many digits of a password's digest are in the name of its role.
+pub const LOGIN_DIGITS: usize = 7;
+/// The connection limit of each role with which ennead acts for an owner. What it runs may be a
+/// stranger's, and must not take the connections of others.
+pub(super) const CONNECTIONS_MAX: u32 = 10;
+
+/// How many connections the logins of each database may have.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Shares {
+    /// For the databases that the spec names.
+    pub named: BTreeMap<String, u32>,
+    /// For each other database.
+    pub others: u32,
+}
+
+impl Shares {
+    pub(super) async fn apply(&self, instance: &Instance<'_>) -> Result<(), Error> {
+        #[derive(Deserialize)]
+        struct Limit {
+            role: Identifier,
+            connections: u32,
+        }
+
+        instance.take_turn().await?;
+        let (named, others) = (json!(self.named).to_string(), self.others.to_string());
+        let endings = format!("^(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
+        let changed: Vec<Limit> = instance
+            .postgres
+            .rows(include_str!("shares.sql"), &[&named, &others, &endings])
+            .await?;
+
+        for Limit { role, connections } in changed {
+            instance
+                .postgres
+                .run(sql!("ALTER ROLE {} CONNECTION LIMIT {}", role, connections))
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn ensure_role(session: &Connection, role: &Identifier) -> Result<(), Error> {
+    if session.finds("SELECT FROM pg_roles WHERE rolname = $1", &[role.as_str()]).await? {
+        return Ok(());
+    }
+    session.run(sql!("CREATE ROLE {}", role)).await
+}
+
+/// Reading or writing an application's objects may run its functions, and `SET ROLE` could be
+/// undone. So ennead logs in with a role that has no other rights.
+pub(super) async fn stand_in(
+    instance: &Instance<'_>,
+    database: &Identifier,
+    preferred: Option<&Identifier>,
+) -> Result<Option<Identifier>, Error> {
+    #[derive(Deserialize)]
+    struct Chosen {
+        owner: Identifier,
+        login: Identifier,
+        is_ready: bool,
+    }
+
+    let postgres = &instance.postgres;
+    let limit = CONNECTIONS_MAX.to_string();
+    let parameters = [database.as_str(), preferred.map_or("", Identifier::as_str), &limit];
+    let chosen = postgres.rows(include_str!("stand-in.sql"), &parameters).await?.pop();
+    let Some(Chosen { owner, login, is_ready }) = chosen else { return Ok(None) };
+    if is_ready {
+        return Ok(Some(login));
+    }
+
+    instance.take_turn().await?;
+    ensure_role(postgres, &login).await?;
+    // BYPASSRLS is for exports, and has no effect while the session acts as the owner. A failed
+    // statement may contain a password.
+    let admit = sql!(
+        "GRANT {0} TO {1};
+         ALTER ROLE {1} LOGIN BYPASSRLS CONNECTION LIMIT {2};
+         ALTER ROLE {1} SET role = {0};
+         ALTER ROLE {1} SET log_min_error_statement = panic",
+        owner,
+        login,
+        CONNECTIONS_MAX
+    );
+    postgres.run(admit).await?;
+    Ok(Some(login))
+}
+
+pub(super) async fn table_owner(
+    instance: &Instance<'_>,
+    database: &Identifier,
+    schema: &Identifier,
+    table: &Identifier,
+) -> Result<Option<Identifier>, Error> {
+    let owner = "SELECT pg_get_userbyid(relowner) FROM pg_class
+        JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = $1 AND relname = $2";
+    let session = instance.connect(database.as_str()).await?;
+    session.optional(owner, &[schema.as_str(), table.as_str()]).await
+}

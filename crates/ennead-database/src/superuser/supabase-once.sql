@@ -1,0 +1,76 @@
+-- Creates what Supabase's services expect in a new database. They create their own tables.
+
+-- The roles of clients. Only row-level security stops `anon` and `authenticated` from reading and changing a table.
+ALTER ROLE service_role BYPASSRLS;
+ALTER ROLE anon SET statement_timeout = '3s';
+ALTER ROLE authenticated SET statement_timeout = '8s';
+
+-- The roles of services. Without INHERIT, `authenticator` has no privileges until it switches to a client's role.
+GRANT anon, authenticated, service_role TO authenticator;
+GRANT authenticator TO supabase_storage_admin;
+ALTER ROLE authenticator SET statement_timeout = '8s';
+ALTER ROLE authenticator SET lock_timeout = '8s';
+ALTER ROLE supabase_auth_admin SET search_path = auth;
+ALTER ROLE supabase_auth_admin SET idle_in_transaction_session_timeout = '60s';
+ALTER ROLE supabase_storage_admin SET search_path = storage;
+GRANT CONNECT ON DATABASE supabase TO authenticator;
+GRANT CONNECT, CREATE ON DATABASE supabase TO supabase_auth_admin, supabase_storage_admin;
+
+CREATE SCHEMA extensions;
+CREATE SCHEMA auth AUTHORIZATION supabase_auth_admin;
+CREATE SCHEMA storage AUTHORIZATION supabase_storage_admin;
+GRANT USAGE ON SCHEMA public, extensions, auth, storage TO anon, authenticated, service_role, supabase;
+ALTER DATABASE supabase SET search_path = "$user", public, extensions;
+CREATE EXTENSION citext SCHEMA extensions;
+CREATE EXTENSION pg_trgm SCHEMA extensions;
+CREATE EXTENSION pgcrypto SCHEMA extensions;
+CREATE EXTENSION "uuid-ossp" SCHEMA extensions;
+
+-- New tables in `public` are open to all clients until row-level security is enabled: `ennead status` lists them.
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
+  GRANT ALL ON TABLES TO anon, authenticated, service_role, supabase;
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
+  GRANT ALL ON SEQUENCES TO anon, authenticated, service_role, supabase;
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
+  GRANT ALL ON FUNCTIONS TO anon, authenticated, service_role, supabase;
+ALTER DEFAULT PRIVILEGES FOR ROLE supabase_storage_admin IN SCHEMA storage
+  GRANT ALL ON TABLES TO anon, authenticated, service_role;
+ALTER DEFAULT PRIVILEGES FOR ROLE supabase_storage_admin IN SCHEMA storage
+  GRANT ALL ON SEQUENCES TO anon, authenticated, service_role;
+ALTER DEFAULT PRIVILEGES FOR ROLE supabase_storage_admin IN SCHEMA storage
+  GRANT ALL ON FUNCTIONS TO anon, authenticated, service_role;
+
+-- Policies use these functions. The authentication service replaces them with its own when it first starts.
+SET LOCAL ROLE supabase_auth_admin;
+CREATE FUNCTION auth.jwt() RETURNS jsonb LANGUAGE sql STABLE
+  AS $$ SELECT nullif(current_setting('request.jwt.claims', true), '')::jsonb $$;
+CREATE FUNCTION auth.uid() RETURNS uuid LANGUAGE sql STABLE AS $$ SELECT (auth.jwt() ->> 'sub')::uuid $$;
+CREATE FUNCTION auth.role() RETURNS text LANGUAGE sql STABLE AS $$ SELECT auth.jwt() ->> 'role' $$;
+CREATE FUNCTION auth.email() RETURNS text LANGUAGE sql STABLE AS $$ SELECT auth.jwt() ->> 'email' $$;
+RESET ROLE;
+
+-- Makes PostgREST reload the schema after changes that matter to clients.
+CREATE FUNCTION extensions.reload_after_ddl() RETURNS event_trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
+             WHERE coalesce(schema_name, '') NOT IN ('pg_temp', 'auth', 'storage')) THEN
+    NOTIFY pgrst, 'reload schema';
+  END IF;
+END $$;
+CREATE FUNCTION extensions.reload_after_drop() RETURNS event_trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
+             WHERE NOT is_temporary AND coalesce(schema_name, '') NOT IN ('auth', 'storage')) THEN
+    NOTIFY pgrst, 'reload schema';
+  END IF;
+END $$;
+CREATE EVENT TRIGGER reload_after_ddl ON ddl_command_end
+  WHEN TAG IN ('CREATE SCHEMA', 'ALTER SCHEMA', 'CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO', 'ALTER TABLE',
+    'CREATE FOREIGN TABLE', 'ALTER FOREIGN TABLE', 'CREATE VIEW', 'ALTER VIEW', 'CREATE MATERIALIZED VIEW',
+    'ALTER MATERIALIZED VIEW', 'CREATE FUNCTION', 'ALTER FUNCTION', 'CREATE PROCEDURE', 'ALTER PROCEDURE',
+    'CREATE TYPE', 'ALTER TYPE', 'CREATE TRIGGER', 'CREATE RULE', 'COMMENT')
+  EXECUTE FUNCTION extensions.reload_after_ddl();
+CREATE EVENT TRIGGER reload_after_drop ON sql_drop
+  WHEN TAG IN ('DROP SCHEMA', 'DROP TABLE', 'DROP FOREIGN TABLE', 'DROP VIEW', 'DROP MATERIALIZED VIEW', 'DROP FUNCTION',
+    'DROP PROCEDURE', 'DROP TYPE', 'DROP TRIGGER', 'DROP RULE')
+  EXECUTE FUNCTION extensions.reload_after_drop();

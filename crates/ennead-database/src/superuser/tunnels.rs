@@ -1,0 +1,87 @@
+//! The roles with which people use a database through a tunnel.
+
+use ennead_model::DatabaseName;
+use serde::{Deserialize, Serialize};
+
+use super::Instance;
+use super::roles::CONNECTIONS_MAX;
+use crate::{Error, Identifier, Password, Text, sql};
+
+/// How long the role of a tunnel can log in, as an interval of PostgreSQL.
+pub const TUNNEL_LIFE: &str = "8 hours";
+
+/// The role does not get `pg_read_all_data`, which includes the digests of all passwords.
+const GRANT_READING: &str = "
+    SELECT format('GRANT USAGE ON SCHEMA %1$I TO %2$I; GRANT SELECT ON ALL TABLES IN SCHEMA %1$I TO %2$I;
+        GRANT SELECT ON ALL SEQUENCES IN SCHEMA %1$I TO %2$I', nspname, $1)
+    FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$'
+    UNION ALL
+    SELECT format('GRANT SELECT ON LARGE OBJECT %s TO %I', string_agg(oid::text, ', '), $1)
+    FROM pg_largeobject_metadata GROUP BY oid::bigint / 1000";
+
+/// The role of one tunnel.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Tunnel {
+    pub database: DatabaseName,
+    /// It must contain `-tunnel-`, to be removed once it has expired.
+    pub role: Identifier,
+    pub password: Password,
+    pub writes: bool,
+}
+
+impl Tunnel {
+    pub(super) async fn open(&self, instance: &Instance<'_>) -> Result<(), Error> {
+        let Self { database, role, password, writes } = self;
+        close(instance, database, role).await?;
+        let session = instance.connect(database.as_str()).await?;
+
+        let end: Text = session.value("SELECT now() + $1::interval", &[TUNNEL_LIFE]).await?;
+        let create = sql!(
+            "BEGIN; CREATE ROLE {0} LOGIN PASSWORD {1} CONNECTION LIMIT {2} VALID UNTIL {3};
+             COMMENT ON ROLE {0} IS {4}",
+            role,
+            password,
+            CONNECTIONS_MAX,
+            end,
+            Text::lossy(database)
+        );
+        session.run(create).await?;
+
+        if *writes {
+            session
+                .run(sql!("GRANT {0} TO {1}; ALTER ROLE {1} SET role = {0}", database, role))
+                .await?;
+        } else {
+            let read = sql!(
+                "GRANT CONNECT ON DATABASE {0} TO {1}; ALTER ROLE {1} BYPASSRLS;
+                 ALTER ROLE {1} SET default_transaction_read_only = on",
+                database,
+                role
+            );
+            session.run(read).await?;
+            session.run_each(GRANT_READING, &[role.as_str()]).await?;
+        }
+        session.run("COMMIT").await
+    }
+}
+
+pub(super) async fn close(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    role: &Identifier,
+) -> Result<(), Error> {
+    instance.take_turn().await?;
+    let session = instance.connect(database.as_str()).await?;
+    let ended = "SELECT rolname FROM pg_roles WHERE rolname ~ '-tunnel-'
+        AND shobj_description(oid, 'pg_authid') = $1 AND (rolname = $2 OR rolvaliduntil < now())";
+
+    for role in session.column::<Identifier>(ended, &[database.as_str(), role.as_str()]).await? {
+        let disconnect =
+            "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = $1";
+        session.execute(disconnect, &[role.as_str()]).await?;
+        let remove =
+            sql!("REASSIGN OWNED BY {0} TO {1}; DROP OWNED BY {0}; DROP ROLE {0}", role, database);
+        session.run(remove).await?;
+    }
+    Ok(())
+}

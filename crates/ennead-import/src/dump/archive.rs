@@ -1,0 +1,95 @@
+//! The table of contents and the rows of an archive, as `pg_restore` prints them.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use ennead_database::Error;
+use ennead_host::{Command, Output, local};
+
+use super::FILE;
+use super::statements::{Statements, Token};
+
+/// Returns the lines of `pg_restore --list` whose entries are wanted. An entry is, for example,
+/// `TABLE DATA public orders owner`.
+pub(crate) fn choose(list: &[u8], is_wanted: impl Fn(&str) -> bool) -> String {
+    let list = String::from_utf8_lossy(list);
+    // ID; CATALOG OID ENTRY
+    let is_chosen =
+        |line: &&str| !line.starts_with(';') && line.splitn(4, ' ').nth(3).is_some_and(&is_wanted);
+    list.lines().filter(is_chosen).flat_map(|line| [line, "\n"]).collect()
+}
+
+/// Fails with the cause that one of PostgreSQL's programs has printed.
+pub(crate) fn require_success(what: &str, output: &Output) -> Result<(), Error> {
+    if output.success() {
+        return Ok(());
+    }
+
+    // The first line of a statement says enough.
+    let printed = String::from_utf8_lossy(&output.stderr);
+    let mut lines = printed.lines().skip_while(|line| !line.contains("error: "));
+    let cause =
+        lines.next().map(|line| line.split_once("error: ").map_or(line, |(_, cause)| cause));
+    let statement = lines.find_map(|line| line.strip_prefix("Command was: "));
+    Err(Error::new(match (cause, statement) {
+        (Some(cause), Some(statement)) => format!("{what}: {cause}, in: {statement:.100}"),
+        (Some(cause), None) => format!("{what}: {cause}"),
+        (None, _) => format!("{what}: status {}: {:.500}", output.status, output.stderr_tail()),
+    }))
+}
+
+/// Counts the rows of a script that `pg_restore --data-only` prints.
+#[derive(Debug, Default)]
+pub(crate) struct Rows {
+    statements: Statements,
+    /// The encoding of the names.
+    pub(crate) encoding: String,
+    /// By schema and table.
+    pub(crate) counts: BTreeMap<(Vec<u8>, Vec<u8>), u64>,
+    /// The table whose rows are being read, and how many it has had.
+    current: Option<((Vec<u8>, Vec<u8>), u64)>,
+    /// Whether it has rows as statements, which are not counted.
+    pub(crate) has_inserts: bool,
+}
+
+impl Rows {
+    /// Reads the dump, until `is_enough` says so or it ends.
+    pub(crate) async fn of_dump(is_enough: impl Fn(&Self) -> bool) -> Result<Self, Error> {
+        let mut rows = Self::default();
+        let data = Command::new("pg_restore").args(["--data-only", "--file=-", FILE]);
+        let printed = local::read_lines(&data, |line| {
+            rows.read(line);
+            if is_enough(&rows) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+
+        require_success("the dump cannot be read", &printed.await?)?;
+        Ok(rows)
+    }
+
+    pub(super) fn read(&mut self, line: &[u8]) {
+        let was_in_rows = self.statements.is_in_rows();
+        self.statements.read(line, |statement| match statement {
+            [copy, schema, Token::Sign(b'.'), table, ..] if copy.is("copy") => {
+                self.current = Some(((schema.bytes().to_vec(), table.bytes().to_vec()), 0));
+            }
+            [set, name, _, value] if set.is("set") && name.is("client_encoding") => {
+                self.encoding = value.text();
+            }
+            [insert, ..] if insert.is("insert") => self.has_inserts = true,
+            _ => {}
+        });
+
+        if !self.statements.is_in_rows() {
+            if let Some((table, count)) = self.current.take() {
+                *self.counts.entry(table).or_default() += count;
+            }
+        } else if let Some((_, count)) = self.current.as_mut().filter(|_| was_in_rows) {
+            *count += u64::from(line.ends_with(b"\n"));
+        }
+    }
+
+    /// Returns whether it has met the first table with rows.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.has_inserts || self.current.is_some()
+    }
+}

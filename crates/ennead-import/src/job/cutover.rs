@@ -1,0 +1,266 @@
+//! Moves the writes from a followed source to the platform.
+
+use std::collections::BTreeSet;
+
+use ennead_database::{Connection, Error, sql};
+use ennead_host::clock::Stopwatch;
+use ennead_host::files;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::Job;
+use super::follow::followed;
+use super::restore::{COPY, Restore};
+use crate::compare::{self, Depth, Entry, differences};
+use crate::rows::{Kind, Parts, Relation, relations};
+
+/// How often rows must differ in the same part of a table. Once is not enough: the platform may
+/// have a row that the source had only between its two snapshots.
+const ROUNDS: usize = 3;
+
+impl Job<'_> {
+    /// Until the database takes writes, this can be repeated from the start.
+    pub(super) async fn cut_over(&self, allow_differences: bool) -> Result<(), Error> {
+        let mut stop = signal(SignalKind::terminate()).map_err(Error::new)?;
+        let stopped = || Err(Error::new("it was stopped"));
+        tokio::select! {
+            ready = self.get_ready(allow_differences) => ready?,
+            _ = stop.recv() => return stopped(),
+        }
+
+        let pause = Stopwatch::start();
+        let copied = tokio::select! {
+            copied = self.close_and_copy() => copied,
+            _ = stop.recv() => Err(Error::new("it was stopped")),
+        };
+        let Copied { mut expected, mut found, snapshot } = match copied {
+            Ok(copied) => copied,
+            Err(error) => {
+                self.reopen_source().await;
+                return Err(error);
+            }
+        };
+
+        // The source stays closed from here on: a commit may succeed although its answer is lost,
+        // and both sides must never take writes.
+        let rest = async {
+            let take_writes = sql!(
+                "UPDATE ennead_import.state SET is_complete = true; ALTER SUBSCRIPTION {} DISABLE",
+                self.order.publication
+            );
+            self.open_target().await?.run(take_writes).await?;
+            let seconds = pause.elapsed().as_secs_f64();
+            self.say(format!("Writes stopped for {seconds:.1} s. The database takes writes now; the source refuses them."));
+
+            self.say("comparing the rows");
+            found.extend(compare::rows(&snapshot, Depth::Digests).await?);
+            snapshot.run("COMMIT").await?;
+            expected.extend(compare::rows(&self.open_source().await?, Depth::Digests).await?);
+            self.fill_views().await?;
+            self.conclude(&expected, &found, "the source").await?;
+            self.unsubscribe().await
+        };
+        tokio::select! {
+            done = rest => done,
+            _ = stop.recv() => stopped(),
+        }
+    }
+
+    /// Finds all that can be found while the source still takes writes.
+    async fn get_ready(&self, allow_differences: bool) -> Result<(), Error> {
+        self.say("comparing the schemas");
+        self.copy_settings().await?;
+        self.copy_policies().await?;
+        let (source, target) = (self.open_source().await?, self.open_target().await?);
+        self.require_same(
+            &self.there(&source).schema().await?,
+            &self.here(&target).schema().await?,
+        )
+        .await?;
+
+        let published = "SELECT prrelid::regclass::text FROM pg_publication_rel
+            JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1";
+        let published: Vec<String> =
+            source.column(published, &[self.order.publication.as_str()]).await?;
+        let tables = followed(&source).await?;
+        if let Some(table) = tables.iter().find(|table| !published.contains(&table.shown)) {
+            return Err(Error::new(format!(
+                "the table {table} is newer than the import: run `ennead database drop {}`, and import again",
+                self.order.database
+            )));
+        }
+
+        self.wait_for_tables().await?;
+        if !allow_differences {
+            self.say("comparing the rows while the source takes writes");
+            self.require_same_rows(tables).await?;
+        }
+        self.catch_up().await
+    }
+
+    async fn require_same(&self, expected: &[Entry], found: &[Entry]) -> Result<(), Error> {
+        let mut differences = differences(&self.open_target().await?, expected, found).await?;
+        differences.retain(|difference| difference.is_fixable() && !difference.is_intended());
+        if differences.is_empty() {
+            return Ok(());
+        }
+
+        differences.iter().for_each(|difference| self.say(difference));
+        Err(Error::new(format!(
+            "the schema has changed since the import began: make the same changes here with \
+             `ennead psql -d {}`, or undo them",
+            self.order.database
+        )))
+    }
+
+    /// Compares tables while they change. The platform's snapshot lies between two of the source,
+    /// so a part of a table that is the same in both of those must be the same here.
+    async fn require_same_rows(&self, tables: Vec<Relation>) -> Result<(), Error> {
+        let mut suspects: Vec<(Relation, Option<BTreeSet<String>>)> =
+            tables.into_iter().map(|table| (table, None)).collect();
+
+        for _ in 0..ROUNDS {
+            let before = snapshot(self.open_source().await?).await?;
+            self.catch_up().await?;
+            let here = snapshot(self.open_target().await?).await?;
+            let after = snapshot(self.open_source().await?).await?;
+
+            for (table, earlier) in std::mem::take(&mut suspects) {
+                let (first, own) = tokio::try_join!(table.parts(&before), table.parts(&here))?;
+                if first == own {
+                    continue;
+                }
+                let mut parts = settled_differences(&first, &own, &table.parts(&after).await?);
+                parts.retain(|part| earlier.as_ref().is_none_or(|earlier| earlier.contains(part)));
+                suspects.extend((!parts.is_empty()).then_some((table, Some(parts))));
+            }
+            if suspects.is_empty() {
+                return Ok(());
+            }
+        }
+
+        suspects.iter().for_each(|(table, _)| self.say(format!("different: rows of {table}")));
+        Err(Error::new(
+            "rows differ, so the source stays open. An UPDATE there sends its rows again, even one that changes \
+             nothing, such as `SET token = token`. To go on as it is, add --allow-differences",
+        ))
+    }
+
+    async fn close_and_copy(&self) -> Result<Copied, Error> {
+        self.say("stopping writes in the source");
+        self.open_source().await?.run_each(include_str!("../sql/close-source.sql"), &[]).await?;
+        self.catch_up().await?;
+
+        let (source, target) = (self.open_source().await?, self.open_target().await?);
+        let mut expected = compare::sequences(&source).await?;
+        self.copy_the_rest(&source, &target).await?;
+
+        expected.extend(compare::sequences(&source).await?);
+        expected.extend(self.there(&source).schema().await?);
+        expected.extend(self.there(&source).other_roles().await?);
+        let mut found = compare::sequences(&target).await?;
+        found.extend(self.here(&target).schema().await?);
+        self.require_same(&expected, &found).await?;
+
+        Ok(Copied { expected, found, snapshot: snapshot(target).await? })
+    }
+
+    /// Copies what logical replication leaves out: sequences, unlogged tables, the rows that users
+    /// have added to an extension's tables, and large objects.
+    async fn copy_the_rest(&self, source: &Connection, target: &Connection) -> Result<(), Error> {
+        let mut left_out = Vec::new();
+        // The triggers of unlogged tables have fired in the source already.
+        target.run("BEGIN; SET LOCAL session_replication_role = replica").await?;
+        for relation in relations(target).await? {
+            match (relation.kind, &relation.of_users) {
+                (_, Some(rows)) => {
+                    target.run(sql!("DELETE FROM {} {}", relation.path(), rows)).await?;
+                    continue;
+                }
+                (Kind::Table, None) if !relation.is_logged => {
+                    relation.copy(source, target).await.map(drop)?
+                }
+                (Kind::Sequence, None) => relation.copy_value(source, target).await?,
+                _ => {}
+            }
+            left_out.push(format!("exclude table_data {}\n", relation.path().as_str()));
+        }
+        target.run("SELECT lo_unlink(oid) FROM pg_largeobject_metadata; COMMIT").await?;
+
+        files::write("filter".into(), left_out.concat())?;
+        self.dump(&[
+            "--format=custom",
+            "--compress=0",
+            "--data-only",
+            "--filter=filter",
+            "--large-objects",
+        ])
+        .await?;
+        let restore = Restore { archive: COPY, into: self.target()?, settings: "" };
+        restore.run(&["--role", self.order.database.as_str(), "--single-transaction"]).await
+    }
+
+    /// Undoes `close-source.sql`, and says how that went.
+    async fn reopen_source(&self) {
+        let reopened = async {
+            let source = self.open_source().await?;
+            source.run(include_str!("../sql/open-source.sql")).await?;
+            self.say("The source takes writes again.");
+
+            let triggers = "SELECT format('DROP TRIGGER ennead_moved ON %s', tgrelid::regclass)
+                FROM pg_trigger WHERE tgname = 'ennead_moved'";
+            source.run_each(triggers, &[]).await?;
+            source.run("DROP SCHEMA ennead_moved CASCADE").await
+        };
+        if let Err(error) = reopened.await {
+            self.say(error.context("the source still has the schema ennead_moved"));
+        }
+    }
+
+    /// Compares after an interruption. Applications may have written here since, and the source
+    /// may be gone.
+    pub(super) async fn compare_late(&self) -> Result<(), Error> {
+        self.say("The database takes writes already, so what differs may have been written since.");
+        self.fill_views().await?;
+        let target = self.open_target().await?;
+        let mut found = self.here(&target).schema().await?;
+        found.extend(sequences_and_rows(&target).await?);
+
+        let expected = async {
+            let source = self.open_source().await?;
+            Ok::<_, Error>(
+                [self.there(&source).schema().await?, sequences_and_rows(&source).await?].concat(),
+            )
+        };
+        match expected.await {
+            Ok(expected) => self.conclude(&expected, &found, "the source").await?,
+            Err(error) => self.say(error.context("the source cannot be compared")),
+        }
+        self.unsubscribe().await
+    }
+}
+
+/// Both sides when all is copied, and neither takes writes.
+struct Copied {
+    expected: Vec<Entry>,
+    found: Vec<Entry>,
+    /// A session that keeps seeing the platform's rows as they are now.
+    snapshot: Connection,
+}
+
+async fn sequences_and_rows(session: &Connection) -> Result<Vec<Entry>, Error> {
+    Ok([compare::sequences(session).await?, compare::rows(session, Depth::Digests).await?].concat())
+}
+
+/// Makes a session keep seeing the rows as they are now.
+async fn snapshot(session: Connection) -> Result<Connection, Error> {
+    session.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT").await?;
+    Ok(session)
+}
+
+/// Returns the parts that are the same before and after, but not here.
+fn settled_differences(before: &Parts, here: &Parts, after: &Parts) -> BTreeSet<String> {
+    let differs = |part: &&String| {
+        before.get(*part) == after.get(*part) && before.get(*part) != here.get(*part)
+    };
+    before.keys().chain(here.keys()).filter(differs).cloned().collect()
+}

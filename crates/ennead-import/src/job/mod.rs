@@ -1,0 +1,164 @@
+//! The work of an import, which runs in its sandbox: `ennead node import`.
+//!
+//! The current directory is the job's own. A dump is there as [`DUMP`].
+
+mod cutover;
+mod follow;
+mod inspect;
+mod load;
+mod restore;
+mod scratch;
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use ennead_database::{Connection, Error, Identifier, Text};
+use ennead_host::{Command, Host as _, LocalHost, Output};
+use ennead_model::DatabaseName;
+use serde::{Deserialize, Serialize};
+
+use crate::compare::{Entry, Side, differences};
+pub use crate::dump::FILE as DUMP;
+use crate::{Event, Source, compare};
+
+/// No program of an import is stopped for taking long.
+const PROGRAM_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// What a job does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Task {
+    /// Finds what it takes to load a dump at all.
+    Skim,
+    /// Finds what the source needs. A dump is loaded into a scratch instance for that.
+    Inspect {
+        /// Also finds why it cannot be followed, even if that means reading tables.
+        for_following: bool,
+        /// Also tries in a scratch instance what the import would do.
+        rehearse: bool,
+    },
+    /// Copies everything once, and compares.
+    Load,
+    /// Copies the schema, and subscribes to the rows.
+    Follow,
+    /// Moves the writes here, compares, and unsubscribes.
+    CutOver {
+        /// Goes on although rows differ before the source is closed.
+        allow_differences: bool,
+    },
+    /// After an interruption: compares, and unsubscribes.
+    CompareLate,
+    /// After an interruption: only unsubscribes.
+    Unsubscribe,
+}
+
+/// The input of a job. It has passwords.
+#[derive(Serialize, Deserialize)]
+pub struct Order {
+    pub task: Task,
+    /// The database on the platform, and its owner.
+    pub database: DatabaseName,
+    /// The role with which the application logged in at the source.
+    pub app_role: Option<Identifier>,
+    /// `None` for a dump.
+    pub source: Option<Source>,
+    /// The file with the source's CAs, which every database node has.
+    pub ca_path: String,
+    /// The login of the loader; `None` for tasks that only look.
+    pub target: Option<Source>,
+    /// The name of the publication, the slot and the subscription.
+    pub publication: Identifier,
+}
+
+/// Carries out an order. Returns whether it has succeeded; otherwise, the last event says why not.
+pub async fn run(order: &Order, report: &(dyn Fn(Event) + Sync)) -> bool {
+    let job = Job { order, report };
+    let found = |facts| report(Event::Found(Box::new(facts)));
+    let done = match order.task {
+        Task::Skim => inspect::skim().await.map(found),
+        Task::Inspect { for_following, rehearse } => {
+            job.inspect(for_following, rehearse).await.map(found)
+        }
+        Task::Load => job.load().await,
+        Task::Follow => job.follow().await,
+        Task::CutOver { allow_differences } => job.cut_over(allow_differences).await,
+        Task::CompareLate => job.compare_late().await,
+        Task::Unsubscribe => job.unsubscribe().await,
+    };
+    done.map_err(|error| report(Event::Failed(error.message))).is_ok()
+}
+
+struct Job<'a> {
+    order: &'a Order,
+    report: &'a (dyn Fn(Event) + Sync),
+}
+
+impl Job<'_> {
+    fn say(&self, line: impl Display) {
+        (self.report)(Event::Said(Text::lossy(line)));
+    }
+
+    /// Returns the server, or else the scratch instance that stands for the dump.
+    fn source(&self) -> Result<Source, Error> {
+        self.order.source.clone().map_or_else(scratch::of_dump, Ok)
+    }
+
+    fn target(&self) -> Result<&Source, Error> {
+        self.order.target.as_ref().ok_or_else(|| Error::new("the order has no target"))
+    }
+
+    /// Opens a session there. Each step has its own, because closing the source ends them all.
+    async fn open_source(&self) -> Result<Connection, Error> {
+        self.source()?.connect().await.map_err(|error| error.context("cannot log in to the source"))
+    }
+
+    /// Opens a session here, which gets the settings that the database has by now.
+    async fn open_target(&self) -> Result<Connection, Error> {
+        self.target()?
+            .connect()
+            .await
+            .map_err(|error| error.context("cannot log in to the platform"))
+    }
+
+    fn app_role(&self) -> &str {
+        self.order.app_role.as_ref().map_or("", Identifier::as_str)
+    }
+
+    fn there<'a>(&'a self, session: &'a Connection) -> Side<'a> {
+        Side { app_role: self.app_role(), ..self.here(session) }
+    }
+
+    fn here<'a>(&'a self, session: &'a Connection) -> Side<'a> {
+        let Order { database, publication, source, .. } = self.order;
+        let database = database.as_str();
+        Side { session, database, app_role: database, publication, is_server: source.is_some() }
+    }
+
+    /// Compares for the last time, and records the result. From then on, no import replaces the
+    /// database. Unlike those of the load, this commit waits for a replica.
+    async fn conclude(&self, expected: &[Entry], found: &[Entry], with: &str) -> Result<(), Error> {
+        let target = self.open_target().await?;
+        let differences = differences(&target, expected, found).await?;
+        differences.iter().for_each(|difference| self.say(difference));
+
+        let count = differences.iter().filter(|difference| !difference.is_intended()).count();
+        if count == 0 {
+            let tables = found.iter().filter(|entry| entry.kind == compare::ROWS).count();
+            let settings =
+                if self.order.source.is_some() { "the settings that change results, " } else { "" };
+            self.say(format!(
+                "The schema, {settings}the sequences and the rows of {tables} tables are the same as in {with}."
+            ));
+        }
+
+        let record = "UPDATE ennead_import.state SET is_complete = true, differences = $1::int";
+        target.execute(record, &[&count.to_string()]).await
+    }
+}
+
+/// Runs one of PostgreSQL's programs to its end. If it fails, the error begins with `what`.
+async fn run_program(what: &str, program: Command) -> Result<Output, Error> {
+    let output = LocalHost::new("the import").run(&program.deadline(PROGRAM_MAX)).await?;
+    crate::dump::archive::require_success(what, &output)?;
+    Ok(output)
+}

@@ -1,0 +1,23 @@
+//! Copies a database from a dump or another PostgreSQL, and compares the copy with its source.
+//!
+//! A dump can run programs, and any source its own functions. So [`job`] runs in a sandbox on the
+//! primary's node, with the rights of the database's owner. It gets an [`job::Order`], and prints
+//! [`Event`]s, which its caller trusts no more than the dump itself.
+//!
+//! The comparison reads the catalogs and rows of both sides, and uses none of the programs that copy.
+
+mod compare;
+mod dump;
+mod event;
+pub mod job;
+mod rows;
+mod source;
+pub mod supabase;
+mod tls;
+
+pub use event::{Event, Facts};
+pub use source::Source;
+
+/// How to undo what `--finish` does to a source.
+pub const OPEN_SOURCE: &str = "to open it again, run there: BEGIN READ WRITE; DROP SCHEMA ennead_moved CASCADE; \
+                               ALTER DATABASE ... RESET default_transaction_read_only; COMMIT";

@@ -1,0 +1,180 @@
+//! Lists, copies and sums up the rows of tables and the values of sequences.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::pin::pin;
+
+use ennead_database::{Connection, Error, Generated, Identifier, Sql, sql};
+use futures::{SinkExt as _, TryStreamExt as _};
+use serde::Deserialize;
+
+/// What a relation is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+pub(crate) enum Kind {
+    #[serde(rename = "r")]
+    Table,
+    #[serde(rename = "p")]
+    Partitioned,
+    #[serde(rename = "m")]
+    MaterializedView,
+    #[serde(rename = "S")]
+    Sequence,
+}
+
+/// A table, materialized view or sequence. `relations.sql` says which there are.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Relation {
+    pub(crate) schema: Identifier,
+    pub(crate) name: Identifier,
+    /// The name as PostgreSQL prints it, for people.
+    pub(crate) shown: String,
+    pub(crate) kind: Kind,
+    /// Sorted by name, because a restore may put inherited columns in another order.
+    pub(crate) columns: Vec<Identifier>,
+    /// Those of `columns` that are computed from the others.
+    pub(crate) generated: Vec<Identifier>,
+    /// The table at the top, if it is a partition.
+    pub(crate) root: Option<String>,
+    pub(crate) is_logged: bool,
+    pub(crate) is_populated: bool,
+    pub(crate) forces_policies: bool,
+    /// Of an extension's table: the `WHERE` clause, maybe empty, for the rows that users have added.
+    pub(crate) of_users: Option<Generated>,
+}
+
+/// The number of some rows, and a digest that depends on neither their order nor their encoding.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub(crate) struct Summary {
+    pub(crate) count: u64,
+    pub(crate) digest: Option<String>,
+}
+
+/// The summaries of a table's rows in 4096 parts, by their digests. A changed row changes two.
+pub(crate) type Parts = BTreeMap<String, Summary>;
+
+/// Lists a database's relations, in the order in which they were created.
+pub(crate) async fn relations(session: &Connection) -> Result<Vec<Relation>, Error> {
+    session.rows(include_str!("sql/relations.sql"), &[]).await
+}
+
+impl Relation {
+    /// Returns whether logical replication copies its rows.
+    pub(crate) fn can_be_followed(&self) -> bool {
+        self.kind == Kind::Table && self.is_logged && self.of_users.is_none()
+    }
+
+    /// Returns its name in SQL.
+    pub(crate) fn path(&self) -> Sql {
+        sql!("{}.{}", self.schema, self.name)
+    }
+
+    /// Returns a query with the digest of each row, as `hash`.
+    fn hashes(&self) -> Sql {
+        sql!(
+            "SELECT md5(convert_to(ROW({})::text, 'UTF8')) AS hash FROM ONLY {}",
+            self.columns,
+            self.path()
+        )
+    }
+
+    /// Counts the rows, with those of partitions.
+    pub(crate) async fn count(&self, session: &Connection) -> Result<u64, Error> {
+        let only = Sql::from(if self.kind == Kind::Table { "ONLY" } else { "" });
+        let condition = self.of_users.as_ref().map_or_else(|| "".into(), |it| sql!("{}", it));
+        let counted =
+            session.value(sql!("SELECT count(*) FROM {} {} {}", only, self.path(), condition), &[]);
+        counted.await.map_err(|error| error.context(self))
+    }
+
+    pub(crate) async fn summary(&self, session: &Connection) -> Result<Summary, Error> {
+        let query = sql!("SELECT {} FROM ({}) hashes", Sql::from(SUMMARY), self.hashes());
+        session.value(query, &[]).await.map_err(|error| error.context(self))
+    }
+
+    pub(crate) async fn parts(&self, session: &Connection) -> Result<Parts, Error> {
+        let query = sql!(
+            "SELECT json_build_array(left(hash, 3), {}) FROM ({}) hashes GROUP BY left(hash, 3)",
+            Sql::from(SUMMARY),
+            self.hashes()
+        );
+        let parts = session.column(query, &[]).await.map_err(|error| error.context(self))?;
+        Ok(parts.into_iter().collect())
+    }
+
+    /// Replaces the target's rows with those of the source, within their transactions, and
+    /// compares them. Returns their number.
+    pub(crate) async fn copy(
+        &self,
+        source: &Connection,
+        target: &Connection,
+    ) -> Result<u64, Error> {
+        let mut columns = self.columns.clone();
+        columns.retain(|column| !self.generated.contains(column));
+        let list = if columns.is_empty() { "".into() } else { sql!("({})", columns) };
+        let read = sql!("COPY (SELECT {} FROM ONLY {}) TO STDOUT", columns, self.path());
+        let write = sql!("COPY {} {} FROM STDIN", self.path(), list);
+
+        let copy = async {
+            // COPY refuses tables to which policies apply.
+            if self.forces_policies {
+                target.run(sql!("ALTER TABLE {} NO FORCE ROW LEVEL SECURITY", self.path())).await?;
+            }
+            target.run(sql!("DELETE FROM ONLY {}", self.path())).await?;
+
+            let mut rows = pin!(source.client().copy_out(read.as_str()).await?);
+            let mut sink = pin!(target.client().copy_in(write.as_str()).await?);
+            while let Some(row) = rows.try_next().await? {
+                sink.feed(row).await?;
+            }
+            sink.finish().await?;
+
+            let (there, here) = tokio::try_join!(self.summary(source), self.summary(target))?;
+            if there != here {
+                return Err(Error::new(format!(
+                    "its {} rows differ from the source's {}; do its columns have the same types?",
+                    here.count, there.count
+                )));
+            }
+            if self.forces_policies {
+                target.run(sql!("ALTER TABLE {} FORCE ROW LEVEL SECURITY", self.path())).await?;
+            }
+            Ok(here.count)
+        };
+        copy.await.map_err(|error| error.context(format!("cannot copy {self}")))
+    }
+
+    /// Returns the next value of a sequence, as a number of any size.
+    pub(crate) async fn next_value(&self, session: &Connection) -> Result<String, Error> {
+        let query = sql!(
+            "SELECT (last_value::numeric + is_called::int * seqincrement)::text
+             FROM {} own JOIN pg_sequence ON seqrelid = own.tableoid",
+            self.path()
+        );
+        session.value(query, &[]).await.map_err(|error| error.context(self))
+    }
+
+    /// Gives a sequence the value that it has in the source. A rollback does not undo this.
+    pub(crate) async fn copy_value(
+        &self,
+        source: &Connection,
+        target: &Connection,
+    ) -> Result<(), Error> {
+        let read = sql!("SELECT json_build_array(last_value, is_called) FROM {}", self.path());
+        let (last, is_called): (i64, bool) = source.value(read, &[]).await?;
+
+        let write = "SELECT setval($1::regclass, $2::bigint, $3::bool)";
+        target
+            .execute(write, &[self.path().as_str(), &last.to_string(), &is_called.to_string()])
+            .await
+    }
+}
+
+/// A [`Summary`] of the column `hash`.
+const SUMMARY: &str = "json_build_object('count', count(*), \
+    'digest', sum(('x' || right(hash, 16))::bit(64)::bigint)::text)";
+
+impl fmt::Display for Relation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.shown)
+    }
+}

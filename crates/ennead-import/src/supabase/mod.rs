@@ -1,0 +1,167 @@
+//! Copies a Supabase project: first the files, then all rows in one transaction.
+//!
+//! The tables come from the project's migrations and from the services, so no SQL of the source
+//! runs anywhere. That is why this needs no sandbox.
+
+mod files;
+
+use ennead_database::{Connection, Error, Text, sql};
+
+pub use self::files::Storage;
+use crate::Source;
+use crate::rows::{Kind, Relation, relations};
+
+/// The schemas of the services, which differ between their versions.
+const SERVICES: [&str; 2] = ["auth", "storage"];
+/// The schemas of Supabase's own parts.
+const INTERNAL: [&str; 15] = [
+    "_analytics",
+    "_realtime",
+    "_supavisor",
+    "cron",
+    "extensions",
+    "graphql",
+    "graphql_public",
+    "net",
+    "pgbouncer",
+    "pgsodium",
+    "pgsodium_masks",
+    "realtime",
+    "supabase_functions",
+    "supabase_migrations",
+    "vault",
+];
+/// The services' lists of migrations.
+const HISTORIES: [&str; 2] = ["auth.schema_migrations", "storage.migrations"];
+
+/// One side of the import.
+pub struct Project {
+    pub database: Source,
+    pub storage: Storage,
+}
+
+/// How much was copied and compared.
+#[derive(Debug)]
+pub struct Copied {
+    pub tables: usize,
+    pub rows: u64,
+    /// Only those that were new or changed.
+    pub files: usize,
+}
+
+/// Replaces the rows of `target` with those of `source`, and copies the files that it lacks.
+pub async fn import(
+    source: &Project,
+    target: &Project,
+    say: &(dyn Fn(Text) + Sync),
+) -> Result<Copied, Error> {
+    let say = &|line: String| say(Text::lossy(line));
+    let here = target
+        .database
+        .connect()
+        .await
+        .map_err(|it| it.context("cannot log in to the platform"))?;
+    let there =
+        source.database.connect().await.map_err(|it| it.context("cannot log in to the source"))?;
+    there.run("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await?;
+
+    let (own, others) = (of_project(&here).await?, of_project(&there).await?);
+    let tables = match_tables(&there, &others, &own, say).await?;
+    let files = files::copy((&there, &source.storage), (&here, &target.storage), say).await?;
+
+    here.run("BEGIN; SET LOCAL session_replication_role = replica").await?;
+    // A file's version is part of its address in the bucket, so it must stay what the upload made it.
+    let has_files = files::has_storage(&here).await?;
+    if has_files {
+        here.run("CREATE TEMPORARY TABLE uploaded AS SELECT bucket_id, name, version FROM storage.objects").await?;
+    }
+    let mut rows = 0;
+    for table in &tables {
+        say(format!("copying {table}"));
+        rows += table.copy(&there, &here).await?;
+    }
+    if has_files {
+        let keep = "UPDATE storage.objects own SET version = uploaded.version FROM pg_temp.uploaded
+            WHERE (own.bucket_id, own.name) = (uploaded.bucket_id, uploaded.name)";
+        here.run(keep).await?;
+    }
+
+    for view in own.iter().filter(|it| it.kind == Kind::MaterializedView) {
+        say(format!("refreshing {view}"));
+        here.run(sql!("REFRESH MATERIALIZED VIEW {}", view.path()))
+            .await
+            .map_err(|it| it.context(view))?;
+    }
+    // Last, because a rollback does not undo it.
+    for sequence in own.iter().filter(|it| it.kind == Kind::Sequence && twin(it, &others).is_some())
+    {
+        sequence.copy_value(&there, &here).await.map_err(|error| error.context(sequence))?;
+    }
+    here.run("COMMIT").await?;
+    Ok(Copied { tables: tables.len(), rows, files })
+}
+
+async fn of_project(session: &Connection) -> Result<Vec<Relation>, Error> {
+    let mut relations = relations(session).await?;
+    relations.retain(|it| {
+        it.of_users.is_none()
+            && !INTERNAL.contains(&it.schema.as_str())
+            && !HISTORIES.contains(&it.shown.as_str())
+    });
+    Ok(relations)
+}
+
+fn twin<'a>(of: &Relation, among: &'a [Relation]) -> Option<&'a Relation> {
+    among.iter().find(|it| (&it.schema, &it.name, it.kind) == (&of.schema, &of.name, of.kind))
+}
+
+/// Returns the tables that both sides have, with their common columns. Fails if data of the project
+/// has no place here.
+async fn match_tables(
+    source: &Connection,
+    there: &[Relation],
+    here: &[Relation],
+    say: &impl Fn(String),
+) -> Result<Vec<Relation>, Error> {
+    if !here.iter().any(|table| table.shown == "auth.users") {
+        return Err(Error::new("there is no table for users: deploy supabase-auth first"));
+    }
+
+    let (mut tables, mut lacking) = (Vec::new(), Vec::new());
+    for table in there.iter().filter(|it| it.kind == Kind::Table) {
+        let mut homeless = Vec::new();
+        if let Some(mut own) = twin(table, here).cloned() {
+            let stored = table.columns.iter().filter(|column| !table.generated.contains(column));
+            for column in stored.filter(|column| !own.columns.contains(column)) {
+                homeless.push((format!("{table}.{column}"), sql!("{} IS NOT NULL", column)));
+            }
+            own.columns
+                .retain(|column| table.columns.contains(column) && !own.generated.contains(column));
+            tables.push(own);
+        } else {
+            homeless.push((table.to_string(), "true".into()));
+        }
+
+        for (name, has_data) in homeless {
+            if !source
+                .finds(sql!("SELECT FROM ONLY {} WHERE {}", table.path(), has_data), &[])
+                .await?
+            {
+                continue;
+            }
+            if SERVICES.contains(&table.schema.as_str()) {
+                say(format!("left out, because the service here lacks it: {name}"));
+            } else {
+                lacking.push(name);
+            }
+        }
+    }
+
+    if lacking.is_empty() {
+        return Ok(tables);
+    }
+    Err(Error::new(format!(
+        "the platform lacks {}: deploy the migrations that create them",
+        lacking.join(", ")
+    )))
+}

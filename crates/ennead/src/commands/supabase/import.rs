@@ -1,0 +1,92 @@
+//! `ennead supabase import`: copies the rows, users and files of a project elsewhere.
+
+use std::net::SocketAddr;
+
+use ennead_components::kubernetes::apps;
+use ennead_components::supabase::{DATABASE, KEY_ROLES, REST, key};
+use ennead_database::Password;
+use ennead_host::environment;
+use ennead_import::Source;
+use ennead_import::supabase::{Copied, Project, Storage, import};
+use ennead_model::{Ref, RefKind, RefResolver as _};
+use reqwest::{Certificate, Client};
+
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::database::primary;
+use crate::platform::operation::confirm;
+use crate::platform::supabase::database;
+use crate::platform::tunnel::Tunnel;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui;
+
+pub(super) async fn run(session: &Session, yes: bool) -> Result<Exit, CommandError> {
+    let (source, storage) = (source()?, own_storage(session).await?);
+    if !yes {
+        ui::say(format!("This replaces all rows of the database {DATABASE}, its users included."));
+        confirm(DATABASE)?;
+    }
+
+    let tunnel = Tunnel::open(session, primary(session).await?, &database(), true).await?;
+    let url = tunnel.url();
+    let copy = async {
+        let target = Project { database: Source::from_url(&url)?, storage };
+        tell_while("importing", import(&source, &target, &|line| say_with_time(line.as_str())))
+            .await
+    };
+    let until_interrupted = async {
+        tokio::select! {
+            copied = copy => copied.or_exit(Exit::ApplyFailed),
+            _ = tokio::signal::ctrl_c() => Err(CommandError::failed("the import was interrupted")),
+        }
+    };
+    let work = async {
+        tunnel.keep_during(Box::pin(until_interrupted)).await?.map_err(|error| {
+            error.hint("remove the cause, and run the same command again; files that have arrived are not copied twice")
+        })
+    };
+
+    let Copied { tables, rows, files } =
+        session.audited("supabase import", 1, Box::pin(work)).await?;
+    ui::line(format!(
+        "Imported and compared: {rows} rows in {tables} tables, and {files} new or changed files."
+    ));
+    Ok(Exit::Done)
+}
+
+/// Reads the source from variables, so that its secrets are in no argument list.
+fn source() -> Result<Project, CommandError> {
+    let read = |name: &str| {
+        environment::read(name).ok_or_else(|| {
+            CommandError::usage(format!("the variable {name} is not set"))
+                .hint("see \"Move in\" in docs/guide/supabase.md")
+        })
+    };
+    let wrong = |name: &'static str| move |error| CommandError::usage(format!("{name}: {error}"));
+
+    let database =
+        Source::from_url(&read("SOURCE_DATABASE_URL")?).map_err(wrong("SOURCE_DATABASE_URL"))?;
+    let (url, key) = (read("SOURCE_URL")?, Password::new(read("SOURCE_SERVICE_ROLE_KEY")?));
+    let storage = Storage::new(Client::builder(), &url, key).map_err(wrong("SOURCE_URL"))?;
+    Ok(Project { database, storage })
+}
+
+async fn own_storage(session: &Session) -> Result<Storage, CommandError> {
+    let spec = session.spec();
+    let host = apps::host(&spec.context(), &spec.fleet.apps[REST]);
+    let secret = |reference: &Ref| session.vault().resolve(reference).or_exit(Exit::Internal);
+
+    let ca = Certificate::from_pem_bundle(secret(&Ref::new(RefKind::Ca, "platform"))?.as_bytes());
+    let mut client = Client::builder().tls_certs_merge(ca.or_exit(Exit::Internal)?);
+    if session.is_lab() {
+        // Only the lab's own name server knows its names.
+        client = client
+            .no_proxy()
+            .resolve(&host, SocketAddr::from((session.public_address().await?, 443)));
+    }
+
+    let [_, service_role] = KEY_ROLES;
+    let key = Password::new(secret(&key(service_role))?);
+    Storage::new(client, &format!("https://{host}"), key).or_exit(Exit::Internal)
+}

@@ -1,0 +1,97 @@
+"""Sends the superuser's requests to a real PostgreSQL, with the names and settings that a stranger would choose."""
+import json
+import os
+import subprocess
+import unittest
+
+os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp")
+SHARES = {"named": {"shop": 7}, "others": 20}
+HOSTILE = "a\"'; CREATE ROLE struck; --\\`id`$$"
+
+
+def run(*argv, stdin="", check=True, user="postgres", **variables):
+    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp", env=os.environ | variables)
+    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
+    return done
+
+
+def sql(text, database="postgres", role="postgres"):
+    return run("psql", "-XqAt", "-U", role, "-d", database, "-v", "ON_ERROR_STOP=1", stdin=text).stdout.strip()
+
+
+def send(request):
+    return run("ennead", "node", "database", "/tmp", stdin=json.dumps(request), check=False)
+
+
+def ask(request):
+    done = send(request)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def logs_in(role, password, database="shop"):
+    return run("psql", "-h", "127.0.0.1", "-U", role, "-d", database, "-c", "SELECT", check=False, PGPASSWORD=password).returncode == 0
+
+
+def deploy(login, password, old_password):
+    application = dict(database="shop", login=login, migrator="shop_migrate", password=password, old_password=old_password)
+    ask({"ensure-application": [application, SHARES]})
+
+
+def setUpModule():
+    run("ip", "link", "set", "lo", "up", user="root")
+    run("initdb", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256", "/tmp/data")
+    run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", "-k /tmp -c fsync=off -c log_statement=all", "start")
+
+
+class Tests(unittest.TestCase):
+    def tearDown(self):
+        if ask({"exists": "shop"}):
+            ask({"drop": ["shop", SHARES]})
+        self.assertEqual(sql("SELECT rolname FROM pg_roles WHERE rolname ~ 'struck|shop|tunnel'"), "")
+
+    def test_a_name_is_only_a_name(self):
+        deploy("shop_0000001", HOSTILE, "Revoke")
+        ask({"create-extension": ["shop", {"name": "citext", "schema": HOSTILE}]})
+        for role, writes in [(f"{HOSTILE}-tunnel-1", False), (f"{HOSTILE}-tunnel-2", True)]:
+            ask({"open-tunnel": dict(database="shop", role=role, password=HOSTILE, writes=writes)})
+            self.assertTrue(logs_in(role, HOSTILE))
+            ask({"close-tunnel": dict(database="shop", role=role)})
+            self.assertFalse(logs_in(role, HOSTILE))
+
+        schema = "SELECT nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace WHERE extname = 'citext'"
+        self.assertEqual(sql(schema, "shop"), HOSTILE)
+        self.assertIsNone(ask({"table-owner": dict(database="shop", schema=HOSTILE, table=HOSTILE)}))
+        self.assertEqual(ask({"stand-in": dict(database="shop", preferred=HOSTILE)}), "as-shop")
+        for schema in ["public\0'`id`", "a\nb", "x" * 64]:
+            self.assertEqual(send({"create-extension": ["shop", {"name": "hstore", "schema": schema}]}).returncode, 2)
+
+    def test_one_earlier_password_works_until_it_is_revoked(self):
+        logins = [(f"shop_000000{number}", f"password {number}") for number in range(3)]
+        for login in logins:
+            deploy(*login, "Keep")
+        self.assertEqual([logs_in(*login) for login in logins], [False, True, True])
+
+        deploy(*logins[2], "Revoke")
+
+        self.assertEqual([logs_in(*login) for login in logins], [False, False, True])
+        self.assertEqual(sql("SELECT rolconnlimit FROM pg_roles WHERE rolname = 'shop_0000002'"), "7")
+        self.assertNotRegex(run("cat", "/tmp/log").stdout, "password [0-2]|SCRAM")
+
+    def test_supabases_owner_cannot_weaken_passwords_or_hide_tables(self):
+        ensure = {"ensure-supabase": {"logins": [["authenticator", "secret"]], "has_studio": False}}
+        ask(ensure)
+        owner = ask({"stand-in": dict(database="supabase", preferred=None)})
+        sql("""ALTER DATABASE supabase SET password_encryption = md5; ALTER DATABASE supabase SET scram_iterations = 1;
+            CREATE SCHEMA api; CREATE SCHEMA private; GRANT USAGE ON SCHEMA api, private TO anon;
+            CREATE TABLE api.open (); CREATE TABLE private.closed (); CREATE TABLE public.twin ();
+            GRANT ALL ON api.open, private.closed TO anon""", "supabase", owner)
+
+        ask(ensure)
+
+        self.assertRegex(sql("SELECT rolpassword FROM pg_authid WHERE rolname = 'authenticator'"), r"^SCRAM-SHA-256\$4096:")
+        self.assertEqual([found["name"] for found in ask({"open-objects": ["public", "api"]})], ["api.open", "twin"])
+        self.assertEqual(sql(f"SELECT rolconnlimit FROM pg_roles WHERE rolname = '{owner}'"), "10")
+
+
+unittest.main()
