@@ -34,6 +34,9 @@ impl Error {
 impl From<tokio_postgres::Error> for Error {
     fn from(error: tokio_postgres::Error) -> Self {
         let message = match error.as_db_error() {
+            Some(refusal) if *refusal.code() == SqlState::LOCK_NOT_AVAILABLE => Text::lossy(
+                "an open transaction holds a lock for too long: find it in pg_stat_activity, and end it",
+            ),
             Some(refusal) => Text::lossy(refusal.message()),
             None => Text::lossy(with_causes(&error)),
         };

@@ -11,5 +11,5 @@ pub mod superuser;
 
 pub use connection::{Connection, Error};
 pub use locale::{Locale, SortOrder};
-pub use names::{Identifier, Invalid, Password, SettingName, Text};
+pub use names::{Identifier, Invalid, Password, RawName, SettingName, SlotName, Text};
 pub use sql::{Generated, Quote, Sql};

@@ -76,6 +76,24 @@ checked!(
 );
 
 checked!(
+    /// A name as a catalog has it, such as that of a column with a line break. It can be quoted, but
+    /// not shown.
+    RawName,
+    "a name",
+    |text| !text.is_empty() && !text.contains('\0')
+);
+
+checked!(
+    /// The name of a replication slot. It needs no quotes, so it is safe in a hint.
+    SlotName,
+    "the name of a replication slot",
+    |text| {
+        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+        (1..=IDENTIFIER_BYTES_MAX).contains(&text.len()) && text.chars().all(is_allowed)
+    }
+);
+
+checked!(
     /// The name of one of PostgreSQL's settings, such as `TimeZone` or `app.tenant`.
     SettingName,
     "the name of a setting",

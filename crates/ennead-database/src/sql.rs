@@ -7,7 +7,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use postgres_protocol::password::scram_sha_256;
 use serde::Deserialize;
 
-use crate::{Identifier, Locale, Password, SettingName, Text};
+use crate::{Identifier, Locale, Password, RawName, SettingName, Text};
 
 /// SQL that is fixed when ennead is compiled, apart from quoted values.
 #[derive(Debug, Clone)]
@@ -69,7 +69,8 @@ quote! {
     Identifier => |name| escape_identifier(name.as_str()),
     DatabaseName => |name| escape_identifier(name.as_str()),
     SettingName => |name| escape_identifier(name.as_str()),
-    Vec<Identifier> => |names| names.iter().map(Quote::quote).collect::<Vec<_>>().join(", "),
+    RawName => |name| escape_identifier(name.as_str()),
+    Vec<RawName> => |names| names.iter().map(Quote::quote).collect::<Vec<_>>().join(", "),
     Locale => |locale| escape_literal(locale.as_str()),
     Text => |text| escape_literal(text.as_str()),
     // So the password is in no log, and no setting of the session can weaken its digest.

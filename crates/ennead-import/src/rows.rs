@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
 
-use ennead_database::{Connection, Error, Generated, Identifier, Sql, sql};
+use ennead_database::{Connection, Error, Generated, RawName, Sql, sql};
+use futures::future::try_join;
 use futures::{SinkExt as _, TryStreamExt as _};
 use serde::Deserialize;
 
@@ -24,15 +25,15 @@ pub(crate) enum Kind {
 /// A table, materialized view or sequence. `relations.sql` says which there are.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Relation {
-    pub(crate) schema: Identifier,
-    pub(crate) name: Identifier,
+    pub(crate) schema: RawName,
+    pub(crate) name: RawName,
     /// The name as PostgreSQL prints it, for people.
     pub(crate) shown: String,
     pub(crate) kind: Kind,
     /// Sorted by name, because a restore may put inherited columns in another order.
-    pub(crate) columns: Vec<Identifier>,
+    pub(crate) columns: Vec<RawName>,
     /// Those of `columns` that are computed from the others.
-    pub(crate) generated: Vec<Identifier>,
+    pub(crate) generated: Vec<RawName>,
     /// The table at the top, if it is a partition.
     pub(crate) root: Option<String>,
     pub(crate) is_logged: bool,
@@ -128,7 +129,7 @@ impl Relation {
             }
             sink.finish().await?;
 
-            let (there, here) = tokio::try_join!(self.summary(source), self.summary(target))?;
+            let (there, here) = try_join(self.summary(source), self.summary(target)).await?;
             if there != here {
                 return Err(Error::new(format!(
                     "its {} rows differ from the source's {}; do its columns have the same types?",

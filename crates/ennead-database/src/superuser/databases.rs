@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::Instance;
 use super::imports::{loader, unsubscribe};
 use super::roles::{LOGIN_DIGITS, Shares, ensure_role};
-use crate::{Error, Identifier, Password, SortOrder, sql};
+use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
 
 /// What becomes of an application's previous password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,7 +131,7 @@ pub(super) async fn delete(
     instance: &Instance<'_>,
     database: &DatabaseName,
     shares: &Shares,
-) -> Result<Vec<Identifier>, Error> {
+) -> Result<Vec<SlotName>, Error> {
     let (postgres, loader) = (&instance.postgres, loader(database));
     instance.take_turn().await?;
     let slots = unsubscribe(instance, database).await?;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::roles::{CONNECTIONS_MAX, Shares, ensure_role};
 use super::{Instance, databases};
-use crate::{Error, Identifier, Password, SettingName, SortOrder, sql};
+use crate::{Error, Identifier, Password, SettingName, SlotName, SortOrder, sql};
 
 /// Libraries with settings that open files or connections, or switch off logs.
 const LIBRARIES: [&str; 7] =
@@ -240,19 +240,20 @@ pub(super) async fn subscription(
 pub(super) async fn unsubscribe(
     instance: &Instance<'_>,
     database: &DatabaseName,
-) -> Result<Vec<Identifier>, Error> {
-    let all = "SELECT json_build_array(subname, subslotname)
-        FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = $1";
-    let all: Vec<(Identifier, Option<Identifier>)> =
-        instance.postgres.column(all, &[database.as_str()]).await?;
+) -> Result<Vec<SlotName>, Error> {
+    let all = "SELECT subslotname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = $1";
+    let all: Vec<Option<String>> = instance.postgres.column(all, &[database.as_str()]).await?;
 
-    for (name, _) in &all {
-        let session = instance.connect(database.as_str()).await?;
-        session.run(sql!("ALTER SUBSCRIPTION {} DISABLE", name)).await?;
-        session.run(sql!("ALTER SUBSCRIPTION {} SET (slot_name = NONE)", name)).await?;
-        session.run(sql!("DROP SUBSCRIPTION {}", name)).await?;
+    if !all.is_empty() {
+        let remove = "SELECT format(statement, subname)
+            FROM pg_subscription JOIN pg_database d ON d.oid = subdbid, unnest(ARRAY[
+                'ALTER SUBSCRIPTION %I DISABLE', 'ALTER SUBSCRIPTION %I SET (slot_name = NONE)', 'DROP SUBSCRIPTION %I'
+            ]) WITH ORDINALITY steps (statement, step)
+            WHERE datname = current_database() ORDER BY step";
+        instance.connect(database.as_str()).await?.run_each(remove, &[]).await?;
     }
-    Ok(all.into_iter().filter_map(|(_, slot)| slot).collect())
+    // A subscription may name any slot, but no source can have one with an invalid name.
+    Ok(all.into_iter().flatten().filter_map(|slot| SlotName::new(slot).ok()).collect())
 }
 
 pub(super) async fn conclude(

@@ -25,8 +25,10 @@ pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
 use crate::{Connection, Error, Identifier, Password};
 
 /// Options that the owner of a database cannot override. With the owner's search path, a session
-/// would run the owner's functions and operators.
+/// would run the owner's functions and operators. An owner can also hold locks, and must not keep
+/// others' requests waiting behind one of its own.
 const OPTIONS: &str = "-c search_path=pg_catalog -c standard_conforming_strings=on -c role=none \
+    -c lock_timeout=20s -c client_connection_check_interval=2s \
     -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic";
 
 /// A piece of work. The answer is `null`, unless its comment names another.
@@ -155,7 +157,7 @@ impl<'a> Instance<'a> {
 
     /// Waits for other requests that change something: PostgreSQL fails if two change one role.
     async fn take_turn(&self) -> Result<(), Error> {
-        self.postgres.run("SELECT pg_advisory_lock(1)").await
+        self.postgres.run("SET LOCAL lock_timeout = 0; SELECT pg_advisory_lock(1)").await
     }
 
     async fn has(&self, database: &DatabaseName) -> Result<bool, Error> {

@@ -38,16 +38,18 @@ pub(crate) fn require_success(what: &str, output: &Output) -> Result<(), Error> 
     }))
 }
 
+/// A table's schema and name, in the dump's encoding.
+type Table = (Vec<u8>, Vec<u8>);
+
 /// Counts the rows of a script that `pg_restore --data-only` prints.
 #[derive(Debug, Default)]
 pub(crate) struct Rows {
     statements: Statements,
     /// The encoding of the names.
     pub(crate) encoding: String,
-    /// By schema and table.
-    pub(crate) counts: BTreeMap<(Vec<u8>, Vec<u8>), u64>,
+    pub(crate) counts: BTreeMap<Table, u64>,
     /// The table whose rows are being read, and how many it has had.
-    current: Option<((Vec<u8>, Vec<u8>), u64)>,
+    current: Option<(Table, u64)>,
     /// Whether it has rows as statements, which are not counted.
     pub(crate) has_inserts: bool,
 }

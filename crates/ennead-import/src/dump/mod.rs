@@ -104,7 +104,7 @@ pub(crate) fn first_error(output: &[u8]) -> Option<String> {
         let number = place.rsplit(':').next().unwrap_or_default();
         match message.split_once(":  ") {
             Some(("ERROR", text)) if error.is_none() => {
-                error = Some(format!("line {number}: {text}"))
+                error = Some(format!("line {number}: {text}"));
             }
             Some(("STATEMENT", statement)) if is_left_out(statement) => error = None,
             Some(("ERROR" | "STATEMENT", _)) if error.is_some() => break,

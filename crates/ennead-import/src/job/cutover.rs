@@ -104,7 +104,7 @@ impl Job<'_> {
             return Ok(());
         }
 
-        differences.iter().for_each(|difference| self.say(difference));
+        self.list(&differences);
         Err(Error::new(format!(
             "the schema has changed since the import began: make the same changes here with \
              `ennead psql -d {}`, or undo them",
@@ -138,7 +138,8 @@ impl Job<'_> {
             }
         }
 
-        suspects.iter().for_each(|(table, _)| self.say(format!("different: rows of {table}")));
+        let lines = suspects.iter().map(|(table, _)| format!("different: rows of {table}"));
+        self.list(&lines.collect::<Vec<_>>());
         Err(Error::new(
             "rows differ, so the source stays open. An UPDATE there sends its rows again, even one that changes \
              nothing, such as `SET token = token`. To go on as it is, add --allow-differences",
@@ -177,7 +178,7 @@ impl Job<'_> {
                     continue;
                 }
                 (Kind::Table, None) if !relation.is_logged => {
-                    relation.copy(source, target).await.map(drop)?
+                    relation.copy(source, target).await?;
                 }
                 (Kind::Sequence, None) => relation.copy_value(source, target).await?,
                 _ => {}

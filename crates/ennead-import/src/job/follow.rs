@@ -48,7 +48,8 @@ impl Job<'_> {
         self.copy_settings().await?;
         self.copy_policies().await?;
 
-        // An earlier attempt may have left a slot and a publication behind.
+        // An earlier attempt may have left a slot and a publication behind. If the slot stays in
+        // use, it is that of another platform.
         self.release_source().await?;
         let source = self.open_source().await?;
         let tables =
@@ -128,12 +129,10 @@ impl Job<'_> {
     /// Removes the slot and the publication.
     async fn release_source(&self) -> Result<(), Error> {
         let (source, name) = (self.open_source().await?, &self.order.publication);
-        let end = "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1 AND active";
         let remove = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1";
 
         // The subscription's connection may not have ended yet.
         let removed = wait_until(TELL, PAUSE, || async {
-            source.execute(end, &[name.as_str()]).await.map_err(|error| error.to_string())?;
             source.execute(remove, &[name.as_str()]).await.map_err(|error| error.to_string())
         });
         removed.await.map_err(|late| {
@@ -145,7 +144,13 @@ impl Job<'_> {
     /// The subscription goes last: it has the source's address, which the next attempt would need.
     pub(super) async fn unsubscribe(&self) -> Result<(), Error> {
         let name = &self.order.publication;
-        if let Err(error) = self.release_source().await {
+        // After a failover, the source may still serve the former primary.
+        let end = "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1 AND active";
+        let released = async {
+            self.open_source().await?.execute(end, &[name.as_str()]).await?;
+            self.release_source().await
+        };
+        if let Err(error) = released.await {
             self.say(error);
             self.say(format!(
                 "The source keeps WAL until you run there: SELECT pg_drop_replication_slot('{name}'); DROP PUBLICATION {name};"

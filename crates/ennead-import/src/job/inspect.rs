@@ -47,8 +47,8 @@ impl Job<'_> {
             bytes,
             version,
             order,
-            notes,
             no_follow,
+            notes,
             ..self.inspect_contents(&source).await?
         };
         if !facts.no_import.is_empty() {
@@ -124,9 +124,10 @@ impl Job<'_> {
 
         let superuser = scratch::login(REHEARSAL, "postgres")?.connect().await?;
         for extension in facts.extensions.iter().filter(|it| it.name.as_str() != "pg_cron") {
+            let name = extension.name.as_str();
             let is_here = "SELECT FROM pg_available_extensions WHERE name = $1";
-            // The caller names what the platform lacks.
-            if !superuser.finds(is_here, &[extension.name.as_str()]).await? {
+            // The caller names what the source may not have. Some extensions open connections.
+            if !self.order.extensions.contains(name) || !superuser.finds(is_here, &[name]).await? {
                 return Ok(());
             }
             extension.create_in(&superuser, &owner).await?;

@@ -9,6 +9,7 @@ mod load;
 mod restore;
 mod scratch;
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -23,6 +24,9 @@ use crate::{Event, Source, compare};
 
 /// No program of an import is stopped for taking long.
 const PROGRAM_MAX: Duration = Duration::from_hours(30 * 24);
+
+/// How many differences are shown.
+const LISTED_MAX: usize = 200;
 
 /// What a job does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +64,8 @@ pub struct Order {
     pub database: DatabaseName,
     /// The role with which the application logged in at the source.
     pub app_role: Option<Identifier>,
+    /// The extensions that the source may have.
+    pub extensions: BTreeSet<String>,
     /// `None` for a dump.
     pub source: Option<Source>,
     /// The file with the source's CAs, which every database node has.
@@ -96,6 +102,15 @@ struct Job<'a> {
 impl Job<'_> {
     fn say(&self, line: impl Display) {
         (self.report)(Event::Said(Text::lossy(line)));
+    }
+
+    fn list(&self, differences: &[impl Display]) {
+        for difference in differences.iter().take(LISTED_MAX) {
+            self.say(difference);
+        }
+        if differences.len() > LISTED_MAX {
+            self.say(format!("and {} more", differences.len() - LISTED_MAX));
+        }
     }
 
     /// Returns the server, or else the scratch instance that stands for the dump.
@@ -139,7 +154,7 @@ impl Job<'_> {
     async fn conclude(&self, expected: &[Entry], found: &[Entry], with: &str) -> Result<(), Error> {
         let target = self.open_target().await?;
         let differences = differences(&target, expected, found).await?;
-        differences.iter().for_each(|difference| self.say(difference));
+        self.list(&differences);
 
         let count = differences.iter().filter(|difference| !difference.is_intended()).count();
         if count == 0 {

@@ -47,7 +47,9 @@ impl Storage {
 
     fn request(&self, method: Method, path: &str) -> Result<RequestBuilder, Error> {
         // In a URL, such a name would mean another path, which would get the key.
-        if path.split('/').any(|part| part == "." || part == "..") {
+        if path.split('/').any(|part| part == "." || part == "..")
+            || path.contains(['\t', '\n', '\r'])
+        {
             return Err(Error::new("rename it at the source"));
         }
 
@@ -200,7 +202,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_arrives_whole_or_not_at_all() {
-        let files = [("b/ä #?.txt", "short"), ("b/long", "more than eight"), ("b/../x", "")];
+        let files = [("b/ä #?.txt", "short"), ("b/long", "more than eight"), ("b/.\t./x", "")];
         let there =
             Files::new(Mutex::new(files.map(|(path, text)| (path.to_owned(), text.into())).into()));
         let here = Files::default();

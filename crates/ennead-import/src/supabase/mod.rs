@@ -131,12 +131,12 @@ async fn match_tables(
     for table in there.iter().filter(|it| it.kind == Kind::Table) {
         let mut homeless = Vec::new();
         if let Some(mut own) = twin(table, here).cloned() {
+            own.columns
+                .retain(|column| table.columns.contains(column) && !own.generated.contains(column));
             let stored = table.columns.iter().filter(|column| !table.generated.contains(column));
             for column in stored.filter(|column| !own.columns.contains(column)) {
                 homeless.push((format!("{table}.{column}"), sql!("{} IS NOT NULL", column)));
             }
-            own.columns
-                .retain(|column| table.columns.contains(column) && !own.generated.contains(column));
             tables.push(own);
         } else {
             homeless.push((table.to_string(), "true".into()));

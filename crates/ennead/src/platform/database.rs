@@ -79,7 +79,7 @@ pub(crate) async fn answer<T: DeserializeOwned>(
 ) -> Result<T, CommandError> {
     let request = request.deadline(REQUEST_MAX);
     let waiting = format!("waiting for the database on {node}");
-    let output = tell_while(&waiting, session.pool().run(node, &request)).await;
+    let output = Box::pin(tell_while(&waiting, session.pool().run(node, &request))).await;
     let output = output.or_exit(Exit::ApplyFailed)?;
 
     match serde_json::from_slice(&output.stdout) {

@@ -86,7 +86,7 @@ class Import:
         """Returns the events of a task."""
         target = dict(host="/tmp", dbname=self.name, user=f"import-{self.name}", sslmode="disable")
         source = self.source and dict(parameters=self.source, ca=self.ca and run("cat", self.ca).stdout)
-        order = dict(task=task, database=self.name, app_role=self.app_role, source=source, ca_path=self.ca or "",
+        order = dict(task=task, database=self.name, app_role=self.app_role, extensions=["citext"], source=source, ca_path=self.ca or "",
                      target=dict(parameters=target, ca=None), publication=f"ennead_{self.name}")
         printed = run("ennead", "node", "import", user="nobody", cwd=WORK, check=check, stdin=json.dumps(order)).stdout
         return [event for line in printed.splitlines() for event in json.loads(line).values()]
@@ -283,6 +283,20 @@ class Tests(unittest.TestCase):
         job.start("follow")
         job.finish()
         self.assertEqual((differences(), as_application(kept)), ("0", "2|3"))
+
+    def test_names_may_have_line_breaks(self):
+        job = Import('CREATE TABLE "a\nb" (id int PRIMARY KEY, "Total\namount" int); INSERT INTO "a\nb" VALUES (1, 2)')
+        job.start("follow")
+        self.assertIn("the same as", job.finish())
+
+    def test_a_slot_that_is_in_use_is_not_taken_over(self):
+        job = Import("CREATE TABLE kept (id int PRIMARY KEY)")
+        reader = ["pg_recvlogical", "-h", "/tmp", "-p", PORTS["source"], "-d", "shop", "--slot", "ennead_shop", "--no-loop"]
+        run(*reader, "--create-slot")
+        with subprocess.Popen([*reader, "--start", "--file", "/dev/null"], user="postgres") as other:
+            self.assertRaisesRegex(AssertionError, "cannot drop the slot", job.start, "follow")
+            self.assertIsNone(other.poll())
+            other.kill()
 
     def test_a_dump_needs_no_comments(self):
         job = Import("CREATE EXTENSION citext; CREATE TABLE orders AS SELECT 'Ann'::citext AS who")

@@ -66,6 +66,13 @@ class Tests(unittest.TestCase):
         for schema in ["public\0'`id`", "a\nb", "x" * 64]:
             self.assertEqual(send({"create-extension": ["shop", {"name": "hstore", "schema": schema}]}).returncode, 2)
 
+    def test_no_subscription_keeps_its_database_or_words_a_hint(self):
+        deploy("shop_0000001", "p", "Revoke")
+        for name in ["honest", "x'); \\! id #", "a\nb"]:
+            sql(f"""CREATE SUBSCRIPTION "{name}" CONNECTION '' PUBLICATION p WITH (connect = false)""", "shop")
+
+        self.assertEqual(ask({"drop": ["shop", SHARES]}), ["honest"])
+
     def test_one_earlier_password_works_until_it_is_revoked(self):
         logins = [(f"shop_000000{number}", f"password {number}") for number in range(3)]
         for login in logins:

@@ -47,17 +47,7 @@ pub(super) fn checks() -> Checks {
             .expect_hint("en_US.UTF-8")
             .expect_hint("public.visits has no primary key");
     });
-    checks.run("it gets no extension of another application", |lab| {
-        let spec = lab.place.spec();
-        let moved = spec
-            .replace(r#"["vector"]"#, "[]")
-            .replace(r#"["pg_cron"]"#, r#"["pg_cron", "vector"]"#);
-        lab.place.put("ennead.toml", &moved);
-        let [own, other] = ["visits", "other"].map(|name| import(lab, &[name, "--dry-run"]));
-        lab.place.put("ennead.toml", &spec);
-        own.expect_code(0);
-        other.expect_code(4).expect_hint("add \"vector\"");
-    });
+    checks.run("it gets no extension of another application", foreign_extension);
     checks.run("dumps and a URL are imported", import_at_once);
     checks.run("damaged dumps, hidden rows and a second import are refused", refusals);
     checks.run("four databases follow at once", follow_four);
@@ -105,6 +95,17 @@ pub(super) fn checks() -> Checks {
 fn import(lab: &TestLab, arguments: &[&str]) -> Answer {
     lab.place
         .ennead_with_input(&[&["database", "import"], arguments].concat(), &format!("{URL}{CA}"))
+}
+
+fn foreign_extension(lab: &TestLab) {
+    let spec = lab.place.spec();
+    let moved =
+        spec.replace(r#"["vector"]"#, "[]").replace(r#"["pg_cron"]"#, r#"["pg_cron", "vector"]"#);
+    lab.place.put("ennead.toml", &moved);
+    let [own, other] = ["visits", "other"].map(|name| import(lab, &[name, "--dry-run"]));
+    lab.place.put("ennead.toml", &spec);
+    own.expect_code(0);
+    other.expect_code(4).expect_hint("add \"vector\"");
 }
 
 fn verification(lab: &TestLab) {

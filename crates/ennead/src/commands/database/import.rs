@@ -214,7 +214,9 @@ async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<
     if args.follow {
         obstacles.extend(no_follow.iter().map(|why| format!("it cannot be followed: {why}")));
     } else if args.dry_run {
-        no_follow.iter().for_each(|why| ui::say(format!("It cannot be followed: {why}")));
+        for why in no_follow {
+            ui::say(format!("It cannot be followed: {why}"));
+        }
     }
 
     if obstacles.is_empty() {

@@ -1,7 +1,7 @@
 //! `ennead database list`, `export`, `drop` and `tunnel`.
 
 use ennead_components::postgres;
-use ennead_database::Identifier;
+use ennead_database::SlotName;
 use ennead_database::superuser::{Request, TUNNEL_LIFE};
 use ennead_host::{Command, terminal};
 use ennead_model::{DatabaseName, NodeName};
@@ -85,7 +85,7 @@ pub(super) async fn drop_database(
     let run = async {
         let job = Job { session, node: &node, name };
         job.clear().await?;
-        let slots: Vec<Identifier> =
+        let slots: Vec<SlotName> =
             ask(session, &node, &Request::Drop(name.clone(), shares(session))).await?;
         job.forget_ca().await;
         for slot in slots {
@@ -95,7 +95,7 @@ pub(super) async fn drop_database(
         }
         Ok(())
     };
-    session.audited(&format!("database drop {name}"), 1, run).await?;
+    session.audited(&format!("database drop {name}"), 1, Box::pin(run)).await?;
     ui::say(format!("{name} is deleted. Backups keep it until they expire."));
     Ok(())
 }

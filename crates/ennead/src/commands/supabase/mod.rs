@@ -39,7 +39,7 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
 
     match command {
         SupabaseCommand::Test => return test(global, &session).await,
-        SupabaseCommand::Import { yes } => return import::run(&session, *yes).await,
+        SupabaseCommand::Import { yes } => return Box::pin(import::run(&session, *yes)).await,
         SupabaseCommand::Keys => {}
     }
     let url = format!("https://{}", apps::host(&session.spec().context(), rest));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ennead_components::postgres::{SOCKET_DIRECTORY, subscription_error};
+use ennead_components::postgres::{SOCKET_DIRECTORY, extensions, subscription_error};
 use ennead_database::superuser::{Request, loader};
 use ennead_database::{Identifier, Password, Text};
 use ennead_host::clock::{Stopwatch, pause_for};
@@ -53,7 +53,18 @@ impl Job<'_> {
             format!("ennead_{}_{}", self.session.spec().platform.replace('-', "_"), self.name);
         let publication = identifier(&format!("{publication:.63}"))?;
         let (database, ca_path) = (self.name.clone(), self.ca_path());
-        Ok(Order { task, database, app_role, source, ca_path, target: None, publication })
+        let allowed = extensions::allowed(&self.session.spec().context(), self.name.as_str());
+        let extensions = allowed.into_iter().map(str::to_owned).collect();
+        Ok(Order {
+            task,
+            database,
+            app_role,
+            extensions,
+            source,
+            ca_path,
+            target: None,
+            publication,
+        })
     }
 
     /// Returns the command that starts a job in its sandbox.
