@@ -3,10 +3,11 @@
 use ennead_host::with_causes;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, Config, Row, Socket};
+use tokio_postgres::{Client, Config, NoTls, Row, Socket};
 
 use crate::{Generated, Invalid, Sql, Text, sql};
 
@@ -22,6 +23,11 @@ pub struct Error {
 impl Error {
     pub fn new(message: impl std::fmt::Display) -> Self {
         Self { message: Text::lossy(message), code: None }
+    }
+
+    /// Returns whether the session's role was not allowed to do something.
+    pub fn lacks_privilege(&self) -> bool {
+        self.code == Some(SqlState::INSUFFICIENT_PRIVILEGE)
     }
 
     /// Says what was being done.
@@ -73,6 +79,16 @@ impl Connection {
         T::Stream: Send + 'static,
     {
         let (client, traffic) = config.connect(tls).await?;
+        tokio::spawn(traffic);
+        Ok(Self(client))
+    }
+
+    /// Logs in over a stream that leads to an instance's socket.
+    pub async fn over(
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        config: &Config,
+    ) -> Result<Self, Error> {
+        let (client, traffic) = config.connect_raw(stream, NoTls).await?;
         tokio::spawn(traffic);
         Ok(Self(client))
     }
@@ -139,7 +155,7 @@ impl Connection {
         self.value(sql!("SELECT EXISTS ({}\n)", query.into()), parameters).await
     }
 
-    /// Returns the client, for `COPY`.
+    /// Returns the client, for `COPY` and for dumps.
     pub fn client(&self) -> &Client {
         &self.0
     }

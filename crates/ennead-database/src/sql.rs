@@ -39,7 +39,8 @@ impl From<&'static str> for Sql {
     }
 }
 
-/// SQL that a server has printed, for example with `format('%I')`. Send it only to that server.
+/// SQL that a server has printed, for example with `format('%I')`. Send it only to that server, or
+/// from a copy of a database to its original.
 #[derive(Debug, Clone, Deserialize)]
 pub struct Generated(String);
 

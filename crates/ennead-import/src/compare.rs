@@ -176,8 +176,8 @@ pub(crate) async fn large_objects(session: &Connection, depth: Depth) -> Result<
 /// How the copy differs from its source in one entry.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Difference {
-    kind: String,
-    name: String,
+    pub(crate) kind: String,
+    pub(crate) name: String,
     is_extra: bool,
     is_missing: bool,
     /// The first word of each definition.

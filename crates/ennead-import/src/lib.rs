@@ -10,6 +10,7 @@ mod compare;
 mod dump;
 mod event;
 pub mod job;
+pub mod restore;
 mod rows;
 mod source;
 pub mod supabase;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
 
-use ennead_database::{Connection, Error, Generated, RawName, Sql, sql};
+use ennead_database::{Connection, Error, Generated, RawName, Sql, Text, sql};
 use futures::future::try_join;
 use futures::{SinkExt as _, TryStreamExt as _};
 use serde::Deserialize;
@@ -25,6 +25,7 @@ pub(crate) enum Kind {
 /// A table, materialized view or sequence. `relations.sql` says which there are.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Relation {
+    pub(crate) oid: u32,
     pub(crate) schema: RawName,
     pub(crate) name: RawName,
     /// The name as PostgreSQL prints it, for people.
@@ -58,6 +59,27 @@ pub(crate) async fn relations(session: &Connection) -> Result<Vec<Relation>, Err
     session.rows(include_str!("sql/relations.sql"), &[]).await
 }
 
+/// Fills the materialized views that are empty, and names those for which that fails. The session
+/// has the application's settings afterwards.
+pub(crate) async fn fill_views(session: &Connection) -> Result<Vec<Text>, Error> {
+    session.run("SET client_min_messages = error; ANALYZE").await?;
+    let mut views = relations(session).await?;
+    views.retain(|it| it.kind == Kind::MaterializedView && !it.is_populated);
+
+    // `row_security` stays off: a view that policies would thin out is named instead.
+    session.run("RESET ALL; SET row_security = off; SET statement_timeout = 0").await?;
+    let mut failed = Vec::new();
+    for view in views {
+        match session.run(sql!("REFRESH MATERIALIZED VIEW {}", view.path())).await {
+            Err(error) if error.code.is_some() => failed.push(Text::lossy(format!(
+                "not filled: the materialized view {view}: {error}. Repair it, then run REFRESH MATERIALIZED VIEW."
+            ))),
+            done => done?,
+        }
+    }
+    Ok(failed)
+}
+
 impl Relation {
     /// Returns whether logical replication copies its rows.
     pub(crate) fn can_be_followed(&self) -> bool {
@@ -69,22 +91,34 @@ impl Relation {
         sql!("{}.{}", self.schema, self.name)
     }
 
+    pub(crate) fn is_unlogged_table(&self) -> bool {
+        self.kind == Kind::Table && !self.is_logged
+    }
+
+    /// Returns its name in SQL, for its rows and those of partitions, but not of tables that inherit.
+    pub(crate) fn with_partitions(&self) -> Sql {
+        if self.kind == Kind::Table { sql!("ONLY {}", self.path()) } else { self.path() }
+    }
+
+    /// Returns the columns that can be written.
+    pub(crate) fn stored_columns(&self) -> Vec<RawName> {
+        self.columns.iter().filter(|column| !self.generated.contains(column)).cloned().collect()
+    }
+
     /// Returns a query with the digest of each row, as `hash`.
     fn hashes(&self) -> Sql {
         sql!(
-            "SELECT md5(convert_to(ROW({})::text, 'UTF8')) AS hash FROM ONLY {}",
+            "SELECT md5(convert_to(ROW({})::text, 'UTF8')) AS hash FROM {}",
             self.columns,
-            self.path()
+            self.with_partitions()
         )
     }
 
     /// Counts the rows, with those of partitions.
     pub(crate) async fn count(&self, session: &Connection) -> Result<u64, Error> {
-        let only = Sql::from(if self.kind == Kind::Table { "ONLY" } else { "" });
         let condition = self.of_users.as_ref().map_or_else(|| "".into(), |it| sql!("{}", it));
-        let counted =
-            session.value(sql!("SELECT count(*) FROM {} {} {}", only, self.path(), condition), &[]);
-        counted.await.map_err(|error| error.context(self))
+        let count = sql!("SELECT count(*) FROM {} {}", self.with_partitions(), condition);
+        session.value(count, &[]).await.map_err(|error| error.context(self))
     }
 
     pub(crate) async fn summary(&self, session: &Connection) -> Result<Summary, Error> {
@@ -109,12 +143,6 @@ impl Relation {
         source: &Connection,
         target: &Connection,
     ) -> Result<u64, Error> {
-        let mut columns = self.columns.clone();
-        columns.retain(|column| !self.generated.contains(column));
-        let list = if columns.is_empty() { "".into() } else { sql!("({})", columns) };
-        let read = sql!("COPY (SELECT {} FROM ONLY {}) TO STDOUT", columns, self.path());
-        let write = sql!("COPY {} {} FROM STDIN", self.path(), list);
-
         let copy = async {
             // COPY refuses tables to which policies apply.
             if self.forces_policies {
@@ -122,26 +150,41 @@ impl Relation {
             }
             target.run(sql!("DELETE FROM ONLY {}", self.path())).await?;
 
-            let mut rows = pin!(source.client().copy_out(read.as_str()).await?);
-            let mut sink = pin!(target.client().copy_in(write.as_str()).await?);
-            while let Some(row) = rows.try_next().await? {
-                sink.feed(row).await?;
-            }
-            sink.finish().await?;
-
-            let (there, here) = try_join(self.summary(source), self.summary(target)).await?;
-            if there != here {
-                return Err(Error::new(format!(
-                    "its {} rows differ from the source's {}; do its columns have the same types?",
-                    here.count, there.count
-                )));
-            }
+            let count = self.fill(source, target).await?;
             if self.forces_policies {
                 target.run(sql!("ALTER TABLE {} FORCE ROW LEVEL SECURITY", self.path())).await?;
             }
-            Ok(here.count)
+            Ok(count)
         };
-        copy.await.map_err(|error| error.context(format!("cannot copy {self}")))
+        copy.await.map_err(|error: Error| error.context(format!("cannot copy {self}")))
+    }
+
+    /// Copies the source's rows into the target's empty table, and compares them.
+    pub(crate) async fn fill(
+        &self,
+        source: &Connection,
+        target: &Connection,
+    ) -> Result<u64, Error> {
+        let columns = self.stored_columns();
+        let list = if columns.is_empty() { "".into() } else { sql!("({})", columns) };
+        let read = sql!("COPY (SELECT {} FROM {}) TO STDOUT", columns, self.with_partitions());
+        let write = sql!("COPY {} {} FROM STDIN", self.path(), list);
+
+        let mut rows = pin!(source.client().copy_out(read.as_str()).await?);
+        let mut sink = pin!(target.client().copy_in(write.as_str()).await?);
+        while let Some(row) = rows.try_next().await? {
+            sink.feed(row).await?;
+        }
+        sink.finish().await?;
+
+        let (there, here) = try_join(self.summary(source), self.summary(target)).await?;
+        if there == here {
+            return Ok(here.count);
+        }
+        Err(Error::new(format!(
+            "its {} rows differ from the source's {}; do its columns have the same types?",
+            here.count, there.count
+        )))
     }
 
     /// Returns the next value of a sequence, as a number of any size.

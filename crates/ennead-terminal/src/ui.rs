@@ -1,7 +1,7 @@
 //! Prints data to standard output, and messages to standard error.
 
-use std::io::{IsTerminal, Write};
-use std::sync::Mutex;
+use std::io::{ErrorKind, IsTerminal, Write};
+use std::sync::{Mutex, OnceLock};
 
 use indicatif::MultiProgress;
 use owo_colors::{OwoColorize, Style};
@@ -43,7 +43,21 @@ impl From<String> for Cell {
 
 /// Prints a line of data.
 pub fn line(text: impl AsRef<str>) {
-    write_out(&mut anstream::stdout(), &harmless(text.as_ref()));
+    // A reader that has had enough, such as `head`, is no error.
+    let written = writeln!(anstream::stdout(), "{}", harmless(text.as_ref()));
+    if let Some(error) = written.err().filter(|error| error.kind() != ErrorKind::BrokenPipe) {
+        UNWRITTEN.get_or_init(|| error);
+    }
+}
+
+/// Why a line of data could not be printed.
+static UNWRITTEN: OnceLock<std::io::Error> = OnceLock::new();
+
+/// Fails if some data was not printed, for example to a file on a full disk.
+pub fn require_whole_output() -> Result<(), CommandError> {
+    let Some(error) = UNWRITTEN.get() else { return Ok(()) };
+    Err(CommandError::failed(format!("cannot write standard output: {error}"))
+        .hint("the command has ended, but its output is incomplete"))
 }
 
 /// Escapes the characters that control a terminal, except for colours, tabs and line breaks. Messages quote logs and

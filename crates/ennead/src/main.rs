@@ -44,7 +44,7 @@ fn main() -> ExitCode {
         Command::Node(NodeCommand::Guard { .. } | NodeCommand::Entry { .. })
     );
     start_log(cli.global.verbose, is_daemon);
-    match run(cli) {
+    match run(cli).and_then(|code| ui::require_whole_output().map(|()| code)) {
         Ok(code) => code,
         Err(error) => {
             ui::error(&error);

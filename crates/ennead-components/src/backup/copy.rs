@@ -1,5 +1,7 @@
 //! A copy of the database for inspection, on a node that keeps backups.
 
+use std::fmt;
+
 use ennead_database::superuser::Request;
 use ennead_database::{Identifier, sql};
 use ennead_host::{Command, Host};
@@ -37,6 +39,12 @@ impl Table {
     }
 }
 
+impl fmt::Display for Table {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.schema, self.name)
+    }
+}
+
 impl Copy {
     /// Describes the copy of the platform's database.
     pub fn of(platform: &str, options: &postgres::Options) -> Self {
@@ -63,13 +71,8 @@ impl Copy {
         let restored = self.0.restore(host, source, target).await;
         if !matches!(restored, Ok(Some(_))) {
             self.remove(host).await?;
-            return restored.map(|_| None);
         }
-        let newest = self.0.query(
-            "postgres",
-            "SELECT coalesce(pg_last_xact_replay_timestamp()::text, 'the backup itself')",
-        );
-        Ok(Some(host.run_ok(&newest).await?.stdout_text().trim().to_owned()))
+        Ok(restored?.map(|restored| restored.newest))
     }
 
     /// Removes the copy, if there is one.
@@ -106,20 +109,46 @@ impl Copy {
         self.0.query("postgres", DATABASES)
     }
 
-    /// Returns the command that dumps a table with its partitions, for [`Copy::load`].
-    pub fn dump(&self, database: &Identifier, table: &Table) -> Command {
-        let dump =
-            self.0.program("pg_dump").args(["--host", FOLDER, "--dbname", database.as_str()]);
-        let table = sql!("{}.{}", table.schema, table.name);
-        dump.args(["--username", READER, "--format=custom", "--table-and-children", table.as_str()])
+    /// Like [`postgres::relay`], for a role that can read all of the copy.
+    pub fn relay(&self) -> (Command, &'static str) {
+        (postgres::relay_to(FOLDER, ACCOUNT), READER)
     }
 
-    /// Returns the command that loads the output of [`Copy::dump`] on the primary's node, in one transaction. `role`
-    /// is from [`Request::StandIn`].
-    pub fn load(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
+    fn pg_dump(&self, database: &Identifier) -> Command {
+        let dump = self.0.program("pg_dump").args(["--host", FOLDER, "--username", READER]);
+        dump.env("PGDATABASE", database.as_str()).args(["--encoding=UTF8", "--no-subscriptions"])
+    }
+
+    /// Returns the command that prints the statements which create a table with its partitions.
+    pub fn definition(&self, database: &Identifier, table: &Table, with_owner: bool) -> Command {
+        let table = sql!("{}.{}", table.schema, table.name);
+        let dump =
+            self.pg_dump(database).args(["--schema-only", "--table-and-children", table.as_str()]);
+        dump.args((!with_owner).then_some("--no-owner"))
+    }
+
+    /// Returns the command that dumps a database. Its entries have the same numbers each time.
+    pub fn dump(&self, database: &Identifier) -> Command {
+        self.pg_dump(database).arg("--format=custom")
+    }
+
+    /// Returns the command that lists the entries in the output of [`Copy::dump`].
+    pub fn list(&self, database: &Identifier) -> Command {
+        // The list is at the beginning, so the dump ends early.
+        let (dump, list) = (self.dump(database), self.0.program("pg_restore").program);
+        let pipe = ["-c".to_owned(), r#""$@" | "$0" --list"#.to_owned(), list];
+        Command {
+            program: "sh".to_owned(),
+            args: [&pipe[..], &dump.clone().into_argv()].concat(),
+            ..dump
+        }
+    }
+
+    /// Returns the command that loads the output of [`Copy::dump`] on the primary's node. The file
+    /// `list` chooses the entries, and `role` is from [`Request::StandIn`].
+    pub fn load(&self, database: &Identifier, list: &str, role: Option<&Identifier>) -> Command {
         let load = Command::new(self.0.program("pg_restore").program);
         let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database.as_str()]);
-        let load = load.arg("--single-transaction").args(role.map(|_| "--no-owner"));
-        postgres::log_in(load, role)
+        postgres::log_in(load.args(["--exit-on-error", "--use-list", list]), role)
     }
 }

@@ -5,6 +5,7 @@ pub mod archive;
 mod check;
 mod copies;
 pub mod copy;
+mod dropped;
 pub mod keep;
 mod observe;
 mod place;

@@ -24,7 +24,7 @@ pub(super) const SERVICE: &str = "ennead-backup-prove.service";
 const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 
 /// Lists the databases that may contain users' tables.
-pub(super) const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datname <> 'template1' ORDER BY datname";
+pub(super) const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1' ORDER BY datname";
 /// Counts users' tables and their rows. PostgreSQL has no single statement for the rows of all tables.
 const COUNT: &str = include_str!("scripts/count.sql");
 

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::apply::{IO_TIMEOUT, pgbackrest};
 use super::prove::DATABASES;
 use super::repository::{Source, TRIES, Target, known_databases, newest_wal};
-use super::scratch::{LONG, Scratch};
+use super::scratch::{LONG, Restored, Scratch};
 use super::{NAME, failure};
 use crate::component::ComponentError;
 use crate::postgres::{PATRONI, data_directory, query, query_in};
@@ -327,14 +327,10 @@ impl Restore {
         source: Source,
     ) -> Result<Option<String>, ComponentError> {
         let restored = &self.restored;
-        if restored.restore(host, source, self.target).await?.is_none() {
+        let Some(Restored { newest, .. }) = restored.restore(host, source, self.target).await?
+        else {
             return Ok(None);
-        }
-        let newest = restored.query(
-            "postgres",
-            "SELECT coalesce(pg_last_xact_replay_timestamp()::text, 'the backup itself')",
-        );
-        let newest = host.run_ok(&newest).await?.stdout_text().trim().to_owned();
+        };
         host.run_ok(&restored.query("postgres", RECOVERY_SETTINGS)).await?;
         host.run_ok(&restored.query("postgres", STOP_FOLLOWING)).await?;
         restored.stop(host).await?;

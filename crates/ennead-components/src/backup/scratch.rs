@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use super::apply::pgbackrest;
 use super::archive::segment_number;
-use super::failure;
 use super::repository::{Source, Target, find};
+use super::{dropped, failure};
 use crate::component::ComponentError;
 use crate::postgres::{OWN_FUNCTIONS_ONLY, USER};
 
@@ -52,13 +52,23 @@ pub(super) struct Scratch {
     pub(super) is_confined: bool,
 }
 
-/// How long a restore took.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct RestoreTime {
-    /// To copy the backup.
+/// How a restore went.
+#[derive(Debug, Clone)]
+pub(super) struct Restored {
+    /// How long it took to copy the backup, and to replay the WAL after it.
     pub(super) copy: Duration,
-    /// To replay the WAL after it.
     pub(super) replay: Duration,
+    /// The time of the last transaction in it, for people.
+    pub(super) newest: String,
+}
+
+/// Where recovery stops.
+#[derive(Clone, Copy)]
+enum Stop<'a> {
+    /// At the first commit after the target's time; without one, at the end of the WAL.
+    AtTarget,
+    /// Before this position in the WAL.
+    Before(&'a str),
 }
 
 /// Fails if there is too little space: a full disk would stop everything else on the node.
@@ -124,13 +134,48 @@ impl Scratch {
         host: &dyn Host,
         source: Source,
         target: Option<Target>,
-    ) -> Result<Option<RestoreTime>, ComponentError> {
+    ) -> Result<Option<Restored>, ComponentError> {
         self.clear(host).await?;
-        let took = self.unconfined().copy_and_replay(host, source, target).await?;
-        if took.is_some() && self.is_confined {
+        let own = self.unconfined();
+        let Some(mut restored) = own.copy_and_replay(host, source, target, Stop::AtTarget).await?
+        else {
+            return Ok(None);
+        };
+
+        let invalid = own.ask(host, dropped::INVALID).await?.lines().count();
+        if invalid > 0 {
+            let end = own.ask(host, "SELECT pg_last_wal_replay_lsn()").await?;
+            let places = (&*self.programs(), &*format!("{}/pg_wal", self.folder));
+            if let Some(position) = dropped::beginning(host, places, &end, invalid).await? {
+                self.clear(host).await?;
+                let again =
+                    own.copy_and_replay(host, source, target, Stop::Before(&position)).await?;
+                restored =
+                    again.ok_or_else(|| failure("the backup was deleted meanwhile".to_owned()))?;
+            }
+        }
+
+        // These drops had begun by that time, and nobody can read what they have left.
+        let invalid = own.ask(host, dropped::INVALID).await?.replace('\n', ", ");
+        if !invalid.is_empty() {
+            own.ask(host, dropped::DROP_INVALID).await?;
+            restored.newest =
+                format!("{}; it lacks what was being dropped by then: {invalid}", restored.newest);
+        }
+
+        if self.is_confined {
             self.confine(host).await?;
         }
-        Ok(took)
+        Ok(Some(restored))
+    }
+
+    async fn ask(&self, host: &dyn Host, sql: &'static str) -> Result<String, ComponentError> {
+        Ok(host
+            .run_ok(&self.query("postgres", sql).deadline(LONG))
+            .await?
+            .stdout_text()
+            .trim()
+            .to_owned())
     }
 
     /// Starts the restored database again, as [`ACCOUNT`] and without a network, and creates [`READER`].
@@ -150,7 +195,8 @@ impl Scratch {
         host: &dyn Host,
         source: Source,
         target: Option<Target>,
-    ) -> Result<Option<RestoreTime>, ComponentError> {
+        stop: Stop<'_>,
+    ) -> Result<Option<Restored>, ComponentError> {
         let found = find(host, &self.stanza, source, target).await?;
         let Some((backup, bytes)) = found else { return Ok(None) };
         require_space(host, bytes).await?;
@@ -162,15 +208,25 @@ impl Scratch {
         let mut restore = pgbackrest(&self.stanza)
             .args([repository, format!("--set={backup}"), format!("--pg1-path={}", self.folder)])
             .arg("--io-timeout=10");
-        restore = match target {
-            Some(Target { time, timeline, .. }) => restore.args([
-                "--type=time".to_owned(),
-                format!("--target={}", time.strftime("%Y-%m-%d %H:%M:%S%.f+00")),
-                "--target-action=promote".to_owned(),
-                format!("--target-timeline={timeline}"),
-            ]),
-            None => restore.args(["--type=default"]),
+        let point = match (stop, target) {
+            (Stop::Before(position), _) => {
+                vec![
+                    "--type=lsn".to_owned(),
+                    format!("--target={position}"),
+                    "--target-exclusive".to_owned(),
+                ]
+            }
+            (Stop::AtTarget, Some(Target { time, .. })) => {
+                vec![
+                    "--type=time".to_owned(),
+                    format!("--target={}", time.strftime("%Y-%m-%d %H:%M:%S%.f+00")),
+                ]
+            }
+            (Stop::AtTarget, None) => Vec::new(),
         };
+        let action = (!point.is_empty()).then_some("--target-action=promote");
+        let timeline = target.map(|target| format!("--target-timeline={}", target.timeline));
+        restore = restore.args(point).args(action).args(timeline);
         let restored = host.run(&restore.arg("restore").deadline(LONG)).await?;
         if !restored.success() {
             let message = restored.stderr_tail();
@@ -186,7 +242,12 @@ impl Scratch {
             }
             (recovered, _) => recovered?,
         }
-        Ok(Some(RestoreTime { copy, replay: watch.elapsed().saturating_sub(copy) }))
+
+        // A restart forgets this.
+        let newest = "SELECT coalesce(pg_last_xact_replay_timestamp()::text, 'the backup itself')";
+        let (replay, newest) =
+            (watch.elapsed().saturating_sub(copy), self.ask(host, newest).await?);
+        Ok(Some(Restored { copy, replay, newest }))
     }
 
     /// Starts PostgreSQL with additional options to replay WAL, and waits until it accepts queries.

@@ -7,8 +7,8 @@ use ennead_database::Identifier;
 use ennead_database::superuser::Request;
 use ennead_host::Command;
 
-use super::SOCKET_DIRECTORY;
 use super::plan::USER;
+use super::{PORT, SOCKET_DIRECTORY};
 
 /// Option that makes queries ignore functions in a database's own schemas. The owner of a schema
 /// could define one that runs instead of PostgreSQL's, with the privileges of the superuser.
@@ -52,6 +52,18 @@ pub fn interactive_psql(database: &Identifier, role: Option<&Identifier>) -> Com
 pub fn log_in(client: Command, role: Option<&Identifier>) -> Command {
     let account = role.map_or(USER, Identifier::as_str);
     confined(client.args(["--username", account]), account)
+}
+
+/// Returns a command whose input and output lead to the instance's socket, and the role that can
+/// log in there: one from [`Request::StandIn`], or else the superuser.
+pub fn relay(role: Option<&Identifier>) -> (Command, &str) {
+    let account = role.map_or(USER, Identifier::as_str);
+    (relay_to(SOCKET_DIRECTORY, account), account)
+}
+
+pub(crate) fn relay_to(socket_directory: &str, account: &str) -> Command {
+    let socket = format!("{socket_directory}/.s.PGSQL.{PORT}");
+    confined(Command::new("/usr/local/bin/ennead").args(["node", "relay", &socket]), account)
 }
 
 /// Returns a command for root that runs a client under an account: without a network, a history, or

@@ -135,6 +135,8 @@ pub(super) async fn delete(
     let (postgres, loader) = (&instance.postgres, loader(database));
     instance.take_turn().await?;
     let slots = unsubscribe(instance, database).await?;
+    // A restore to an earlier time then stops at this commit, before the drop has done anything.
+    postgres.run("SELECT pg_current_xact_id()").await?;
     postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await?;
 
     if postgres.finds("SELECT FROM pg_roles WHERE rolname = $1", &[loader.as_str()]).await? {

@@ -6,6 +6,7 @@
 mod databases;
 mod extensions;
 mod imports;
+mod restores;
 mod roles;
 mod supabase;
 mod tunnels;
@@ -19,6 +20,7 @@ use tokio_postgres::{Config, NoTls};
 pub use self::databases::{Application, OldPassword};
 pub use self::extensions::Extension;
 pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
+pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
 pub use self::supabase::Open;
 pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
@@ -57,8 +59,8 @@ pub enum Request {
     TableOwner { database: Identifier, schema: Identifier, table: Identifier },
     /// Creates the role of a tunnel.
     OpenTunnel(Tunnel),
-    /// Removes the role of a tunnel, and those that have expired.
-    CloseTunnel { database: DatabaseName, role: Identifier },
+    /// Removes the role of a tunnel, and those that have expired. `None` means all.
+    CloseTunnel { database: DatabaseName, role: Option<Identifier> },
     /// Creates what Supabase's services expect, and sets the passwords of their roles.
     EnsureSupabase { logins: Vec<(Identifier, Password)>, has_studio: bool },
     /// Answers with a list of [`Open`]: what Supabase's public key reaches in these schemas.
@@ -75,6 +77,14 @@ pub enum Request {
     Subscription(DatabaseName),
     /// Removes an import's role and its state.
     ConcludeImport(DatabaseName),
+    /// Answers with a database's [`Blueprint`].
+    Describe(DatabaseName),
+    /// Creates an empty database for a restore. Answers with the roles that it had to create.
+    CreateRestored(DatabaseName, Blueprint),
+    /// Deletes that database, unless its restore has finished.
+    AbandonRestored(DatabaseName),
+    /// Gives it its name. Answers with the replication slots of the database that it has replaced.
+    SwapRestored(Swap),
     /// Answers with the size of a database, in bytes.
     Size(DatabaseName),
 }
@@ -117,7 +127,7 @@ impl Request {
             }
             Self::OpenTunnel(tunnel) => json!(tunnel.open(instance).await?),
             Self::CloseTunnel { database, role } => {
-                json!(tunnels::close(instance, database, role).await?)
+                json!(tunnels::close(instance, database, role.as_ref()).await?)
             }
             Self::EnsureSupabase { logins, has_studio } => {
                 json!(supabase::ensure(instance, logins, *has_studio).await?)
@@ -131,6 +141,10 @@ impl Request {
             }
             Self::Subscription(database) => json!(imports::subscription(instance, database).await?),
             Self::ConcludeImport(database) => json!(imports::conclude(instance, database).await?),
+            Self::Describe(database) => json!(restores::describe(instance, database).await?),
+            Self::CreateRestored(database, it) => json!(it.create(instance, database).await?),
+            Self::AbandonRestored(database) => json!(restores::abandon(instance, database).await?),
+            Self::SwapRestored(swap) => json!(swap.carry_out(instance).await?),
             Self::Size(database) => {
                 let size = "SELECT pg_database_size($1::name)";
                 json!(instance.postgres.value::<u64>(size, &[database.as_str()]).await?)

@@ -49,11 +49,12 @@ impl Shares {
     }
 }
 
-pub(super) async fn ensure_role(session: &Connection, role: &Identifier) -> Result<(), Error> {
+/// Creates a role unless it exists. Returns whether it did.
+pub(super) async fn ensure_role(session: &Connection, role: &Identifier) -> Result<bool, Error> {
     if session.finds("SELECT FROM pg_roles WHERE rolname = $1", &[role.as_str()]).await? {
-        return Ok(());
+        return Ok(false);
     }
-    session.run(sql!("CREATE ROLE {}", role)).await
+    session.run(sql!("CREATE ROLE {}", role)).await.map(|()| true)
 }
 
 /// Reading or writing an application's objects may run its functions, and `SET ROLE` could be

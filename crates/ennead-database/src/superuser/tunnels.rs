@@ -32,7 +32,7 @@ pub struct Tunnel {
 impl Tunnel {
     pub(super) async fn open(&self, instance: &Instance<'_>) -> Result<(), Error> {
         let Self { database, role, password, writes } = self;
-        close(instance, database, role).await?;
+        close(instance, database, Some(role)).await?;
         let session = instance.connect(database.as_str()).await?;
 
         let end: Text = session.value("SELECT now() + $1::interval", &[TUNNEL_LIFE]).await?;
@@ -68,14 +68,15 @@ impl Tunnel {
 pub(super) async fn close(
     instance: &Instance<'_>,
     database: &DatabaseName,
-    role: &Identifier,
+    role: Option<&Identifier>,
 ) -> Result<(), Error> {
     instance.take_turn().await?;
     let session = instance.connect(database.as_str()).await?;
     let ended = "SELECT rolname FROM pg_roles WHERE rolname ~ '-tunnel-'
-        AND shobj_description(oid, 'pg_authid') = $1 AND (rolname = $2 OR rolvaliduntil < now())";
+        AND shobj_description(oid, 'pg_authid') = $1 AND ($2 IN (rolname, '') OR rolvaliduntil < now())";
 
-    for role in session.column::<Identifier>(ended, &[database.as_str(), role.as_str()]).await? {
+    let parameters = [database.as_str(), role.map_or("", Identifier::as_str)];
+    for role in session.column::<Identifier>(ended, &parameters).await? {
         let disconnect =
             "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = $1";
         session.execute(disconnect, &[role.as_str()]).await?;

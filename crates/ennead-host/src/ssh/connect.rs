@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use openssh::Session;
+use rustix::fs::FileType;
 use secrecy::{ExposeSecret as _, SecretString};
 use tokio::sync::OnceCell;
 
@@ -269,7 +270,33 @@ pub async fn open_shell(
     args.extend(argv.iter().map(|word| super::quote::quote(word)));
     let start =
         |source| HostError::Start { host: target.name.clone(), command: "ssh".to_owned(), source };
-    local::process("ssh", &args).status().await.map(local::exit_status).map_err(start)
+    let mut ssh = local::process("ssh", &args);
+    if !writes_to_a_file() {
+        return ssh.status().await.map(local::exit_status).map_err(start);
+    }
+
+    // ssh can end with the remote status although it could not write all output.
+    let mut child = ssh.stdout(Stdio::piped()).kill_on_drop(true).spawn().map_err(start)?;
+    if let Some(output) = child.stdout.take() {
+        let unwritten = disk::failed("this machine", "write", Utf8Path::new("standard output"));
+        write_out(output).await.map_err(unwritten)?;
+    }
+    child.wait().await.map(local::exit_status).map_err(start)
+}
+
+/// Returns whether standard output is something that can fill up: no terminal, pipe or socket.
+fn writes_to_a_file() -> bool {
+    let kind = rustix::fs::fstat(io::stdout()).map(|stat| FileType::from_raw_mode(stat.st_mode));
+    !io::stdout().is_terminal() && !matches!(kind, Ok(FileType::Fifo | FileType::Socket))
+}
+
+async fn write_out(mut output: impl tokio::io::AsyncRead + Unpin) -> io::Result<()> {
+    tokio::io::copy(&mut output, &mut tokio::io::stdout()).await?;
+    // Some file systems report that they are full only now. A device has nothing to sync.
+    match rustix::fs::fsync(io::stdout()) {
+        Ok(()) | Err(rustix::io::Errno::INVAL) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 #[cfg(test)]

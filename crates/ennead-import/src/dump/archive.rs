@@ -9,6 +9,37 @@ use ennead_host::{Command, Output, local};
 use super::FILE;
 use super::statements::{Statements, Token};
 
+/// The entries for what is created before a restore, or filled after it.
+const LEFT_OUT: [&str; 3] = ["EXTENSION ", "COMMENT - EXTENSION ", "MATERIALIZED VIEW DATA "];
+
+/// The entries of `pg_cron`. Without it, these names are a user's own.
+const OF_CRON: [&str; 8] = [
+    "TABLE DATA cron job ",
+    "TABLE DATA cron job_run_details ",
+    "SEQUENCE SET cron jobid_seq ",
+    "SEQUENCE SET cron runid_seq ",
+    "POLICY cron job ",
+    "POLICY cron job_run_details ",
+    "ACL cron ",
+    "ACL - SCHEMA cron ",
+];
+
+/// Like [`choose`], for a database that has its extensions and these schemas already.
+pub(crate) fn choose_restorable(
+    list: &[u8],
+    schemas: &[String],
+    is_wanted: impl Fn(&str) -> bool,
+) -> String {
+    let mut left_out = Vec::from(LEFT_OUT.map(str::to_owned));
+    for schema in schemas {
+        left_out.extend([format!("SCHEMA - {schema} "), format!("COMMENT - SCHEMA {schema} ")]);
+    }
+    if !choose(list, |entry| entry.starts_with("EXTENSION - pg_cron ")).is_empty() {
+        left_out.extend(OF_CRON.map(str::to_owned));
+    }
+    choose(list, |entry| is_wanted(entry) && !left_out.iter().any(|start| entry.starts_with(start)))
+}
+
 /// Returns the lines of `pg_restore --list` whose entries are wanted. An entry is, for example,
 /// `TABLE DATA public orders owner`.
 pub(crate) fn choose(list: &[u8], is_wanted: impl Fn(&str) -> bool) -> String {

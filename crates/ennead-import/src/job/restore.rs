@@ -1,36 +1,17 @@
 //! Copies with `pg_dump` and `pg_restore`, and what they leave out: settings, policies' roles, and
 //! the rows of materialized views.
 
-use ennead_database::{Error, sql};
+use ennead_database::Error;
 use ennead_host::{Command, files};
 use serde_json::{Value, json};
 
 use super::{Job, run_program};
 use crate::Source;
-use crate::dump::archive::choose;
-use crate::rows::{Kind, relations};
+use crate::dump::archive::choose_restorable;
+use crate::rows;
 
 /// The archive that the job writes.
 pub(super) const COPY: &str = "copy";
-
-/// The entries that only a superuser could restore, or that are filled later.
-const LEFT_OUT: [&str; 5] = [
-    "EXTENSION ",
-    "COMMENT - EXTENSION ",
-    "EVENT TRIGGER ",
-    "COMMENT - EVENT TRIGGER ",
-    "MATERIALIZED VIEW DATA ",
-];
-
-/// The entries of `pg_cron`. Without it, these names are a user's own.
-const OF_CRON: [&str; 6] = [
-    "TABLE DATA cron job ",
-    "TABLE DATA cron job_run_details ",
-    "SEQUENCE SET cron jobid_seq ",
-    "SEQUENCE SET cron runid_seq ",
-    "POLICY cron job ",
-    "POLICY cron job_run_details ",
-];
 
 /// A run of `pg_restore`.
 pub(super) struct Restore<'a> {
@@ -47,14 +28,11 @@ impl Restore<'_> {
         let list = run_program("the dump cannot be read", list).await?.stdout;
 
         let session = self.into.connect().await?;
-        let mut left_out = Vec::from(LEFT_OUT.map(str::to_owned));
-        for schema in session.column::<String>("SELECT nspname FROM pg_namespace", &[]).await? {
-            left_out.extend([format!("SCHEMA - {schema} "), format!("COMMENT - SCHEMA {schema} ")]);
-        }
-        if !choose(&list, |entry| entry.starts_with("EXTENSION - pg_cron ")).is_empty() {
-            left_out.extend(OF_CRON.map(str::to_owned));
-        }
-        let chosen = choose(&list, |entry| !left_out.iter().any(|start| entry.starts_with(start)));
+        let schemas: Vec<String> = session.column("SELECT nspname FROM pg_namespace", &[]).await?;
+        // Only a superuser could create these.
+        let chosen = choose_restorable(&list, &schemas, |entry| {
+            !entry.trim_start_matches("COMMENT - ").starts_with("EVENT TRIGGER ")
+        });
         files::write("list".into(), chosen)?;
 
         let restore = Command::new("pg_restore")
@@ -109,22 +87,7 @@ impl Job<'_> {
     }
 
     pub(super) async fn fill_views(&self) -> Result<(), Error> {
-        let target = self.open_target().await?;
-        target.run("SET client_min_messages = error; ANALYZE").await?;
-        let views = relations(&target).await?;
-
-        // With the application's settings. `row_security` stays off: a view that policies would
-        // thin out is named instead.
-        target.run("RESET ALL; SET row_security = off; SET statement_timeout = 0").await?;
-        for view in views.iter().filter(|it| it.kind == Kind::MaterializedView && !it.is_populated)
-        {
-            match target.run(sql!("REFRESH MATERIALIZED VIEW {}", view.path())).await {
-                Err(error) if error.code.is_some() => self.say(format!(
-                    "not filled: the materialized view {view}: {error}. Repair it, then run REFRESH MATERIALIZED VIEW."
-                )),
-                done => done?,
-            }
-        }
+        self.list(&rows::fill_views(&self.open_target().await?).await?);
         Ok(())
     }
 }

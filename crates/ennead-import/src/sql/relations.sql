@@ -1,5 +1,5 @@
 -- The tables, materialized views and sequences of users, and the tables in which extensions keep rows of users.
-SELECT nspname AS schema, relname AS name, c.oid::regclass::text AS shown, relkind AS kind,
+SELECT c.oid::bigint, nspname AS schema, relname AS name, c.oid::regclass::text AS shown, relkind AS kind,
     ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY convert_to(attname, 'UTF8')) AS columns,
     ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '') AS generated,
     CASE WHEN relispartition THEN pg_partition_root(c.oid)::text END AS root,

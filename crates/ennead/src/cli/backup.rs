@@ -1,6 +1,7 @@
 //! The command line of backups and of restoring them.
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
+use ennead_model::DatabaseName;
 
 /// Arguments of `backup`.
 #[derive(Debug, Args)]
@@ -42,26 +43,33 @@ pub(crate) enum BackupCommand {
 
 /// Arguments of `restore`.
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("part").args(["database", "table"]))]
 pub(crate) struct RestoreArgs {
     /// Time to restore, for example "2026-12-17 14:05" (UTC); default: the newest backed-up state
     #[arg(long, value_name = "TIME")]
     pub(crate) to: Option<String>,
+    /// Restore only this database; without --to, from the existing copy
+    #[arg(long, value_name = "NAME")]
+    pub(crate) database: Option<DatabaseName>,
+    /// Restore it under this name, and keep the database as it is
+    #[arg(long = "as", value_name = "NAME", requires = "database")]
+    pub(crate) new_name: Option<DatabaseName>,
+    /// Restore only this table; without --to, from the existing copy
+    #[arg(long, value_name = "[DATABASE.]SCHEMA.TABLE")]
+    pub(crate) table: Option<String>,
+    /// Load it as the superuser, which also runs its functions with all rights
+    #[arg(long, requires = "part")]
+    pub(crate) superuser: bool,
     /// Show the plan without changing anything
-    #[arg(long, conflicts_with_all = ["into_copy", "remove_copy"])]
+    #[arg(long, conflicts_with_all = ["into_copy", "remove_copy", "part"])]
     pub(crate) dry_run: bool,
-    /// Confirm with the platform's name instead of being asked
-    #[arg(long, value_name = "NAME", conflicts_with = "into_copy")]
+    /// Confirm with the name of the platform, database or table instead of being asked
+    #[arg(long, value_name = "NAME")]
     pub(crate) yes: Option<String>,
     /// Restore into a separate copy, which `ennead psql --copy` opens, and keep the database as it is
-    #[arg(long)]
+    #[arg(long, conflicts_with = "database")]
     pub(crate) into_copy: bool,
-    /// Restore this table from the copy; without --to, from the existing copy
-    #[arg(long, value_name = "[DATABASE.]SCHEMA.TABLE", requires = "into_copy")]
-    pub(crate) table: Option<String>,
-    /// Load the table as the superuser, which also runs its functions with all rights
-    #[arg(long, requires = "table")]
-    pub(crate) superuser: bool,
     /// Remove the copy
-    #[arg(long, conflicts_with_all = ["to", "yes", "into_copy"])]
+    #[arg(long, conflicts_with_all = ["to", "yes", "into_copy", "part"])]
     pub(crate) remove_copy: bool,
 }

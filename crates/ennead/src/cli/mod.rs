@@ -161,7 +161,7 @@ pub(crate) enum Command {
     Drill(DrillCommand),
     /// Back up the database, or list and verify backups
     Backup(BackupArgs),
-    /// Restore the database, or one table, to an earlier time
+    /// Restore all databases, one database or one table to an earlier time
     Restore(RestoreArgs),
     /// Install Debian's updates, one node at a time, and reboot where needed
     Update(UpdateArgs),
@@ -489,6 +489,11 @@ pub(crate) enum NodeCommand {
     Database {
         /// The directory with the instance's socket
         socket_directory: String,
+    },
+    /// Connect standard input and output to a Unix socket
+    Relay {
+        /// The socket's path
+        socket: String,
     },
     /// Do the work of a database import, as standard input asks
     Import,

@@ -1,5 +1,6 @@
 //! `ennead node`: commands that run on a node, called over SSH.
 
+use std::io::Read as _;
 use std::process::ExitCode;
 
 use camino::Utf8Path;
@@ -11,7 +12,8 @@ use ennead_node::guard::{self, GuardError, STATUS_FILE};
 use ennead_node::{commands, disks, entry, probe};
 use secrecy::ExposeSecret as _;
 use serde::de::DeserializeOwned;
-use tokio::io::BufReader;
+use tokio::io::{AsyncWriteExt as _, BufReader};
+use tokio::net::UnixStream;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cli::{NodeAuditCommand, NodeCommand, NodeDisksCommand};
@@ -55,6 +57,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
                 request.carry_out(socket_directory).await.or_exit(Exit::ApplyFailed)?.to_string(),
             );
         }
+        NodeCommand::Relay { socket } => relay(socket).await.or_exit(Exit::ApplyFailed)?,
         NodeCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {
@@ -89,6 +92,22 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
         NodeCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+/// Passes bytes both ways, until the socket closes.
+async fn relay(socket: &str) -> std::io::Result<()> {
+    let (mut answers, mut questions) = UnixStream::connect(socket).await?.into_split();
+    // In the background, because a read from standard input cannot be cancelled.
+    let runtime = tokio::runtime::Handle::current();
+    std::thread::spawn(move || {
+        let mut buffer = vec![0; 1 << 16];
+        while let Ok(length @ 1..) = std::io::stdin().read(&mut buffer) {
+            if runtime.block_on(questions.write_all(&buffer[..length])).is_err() {
+                break;
+            }
+        }
+    });
+    tokio::io::copy(&mut answers, &mut tokio::io::stdout()).await.map(drop)
 }
 
 /// Reads JSON from standard input. An error quotes nothing, because the input has passwords.

@@ -12,6 +12,7 @@ pub(crate) mod operation;
 pub(crate) mod prices;
 pub(crate) mod project;
 pub(crate) mod purchase;
+pub(crate) mod relay;
 pub(crate) mod restore;
 pub(crate) mod restore_target;
 pub(crate) mod status;

@@ -87,7 +87,7 @@ impl<'a> Tunnel<'a> {
         };
         forward.close().await;
 
-        let request = Request::CloseTunnel { database, role: role.clone() };
+        let request = Request::CloseTunnel { database, role: Some(role.clone()) };
         let close = async || ask::<()>(session, &primary(session).await?, &request).await;
         if let Some(done) = done {
             return close().await.map(|()| done);

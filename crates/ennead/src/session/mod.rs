@@ -24,6 +24,7 @@ use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud};
 use ennead_executor::nodes::{NodeAccess, NodePool, PoolHost};
 use ennead_executor::walk::{Limits, WalkReport, walk_within};
 use ennead_hcloud::{Client, CloudError, RetryPolicy};
+use ennead_host::HostError;
 use ennead_host::ssh::{Identity, SshTarget, open_shell};
 use ennead_host::{clock, environment};
 use ennead_lab::ask::LabClient;
@@ -441,6 +442,11 @@ impl Session {
     ) -> Result<u8, CommandError> {
         self.find_nodes().await?;
         let status = open_shell(&self.target(node)?, &self.identity, command).await;
+        if let Err(error @ HostError::File { .. }) = &status {
+            return Err(CommandError::from_error(Exit::ApplyFailed, error).hint(
+                "the output is incomplete; make room for it, and run the same command again",
+            ));
+        }
         if status.is_err() {
             self.forget_nodes();
         }

@@ -4,6 +4,7 @@
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
+use super::restores;
 use crate::support::preset;
 
 const REPOSITORIES: [&str; 2] = ["seed-4", "seed-5"];
@@ -30,6 +31,25 @@ pub(super) fn checks() -> Checks {
         wait_for_a_backup(lab);
     });
     checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
+    checks.run("no output is cut off in silence", restores::export_to_a_full_disk);
+    let copied = checks.run("a shop has an accident", restores::have_an_accident);
+    checks.after(&copied, "shop: it is restored beside itself", restores::restore_beside);
+    let mended = checks.after(
+        &copied,
+        "shop: views and keys use a restored table",
+        restores::restore_a_damaged_table,
+    );
+    checks.after(&copied, "shop: a dropped table comes back", restores::restore_a_dropped_table);
+    checks.after(&mended, "shop: it is restored alone, in place", restores::restore_in_place);
+    checks.after(
+        &copied,
+        "what the superuser owns needs --superuser",
+        restores::restore_what_the_superuser_owns,
+    );
+    checks.run(
+        "a restore to just before a drop has the database",
+        restores::restore_to_before_a_drop,
+    );
     checks.run("destroyed backups come back", expect_destroyed_backups_back);
     checks.run("times around a switchover are restored", expect_times_around_a_switchover_back);
     let lost = checks.run("a repository loses a segment", lose_a_segment);
@@ -51,7 +71,7 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     lab.place.ennead(&[&from_copy[..], &["--to", time.trim()]].concat()).expect_code(0);
     assert_eq!(sql(primary, "SELECT count(*) FROM orders"), "50\n");
     assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");
-    lab.place.ennead(&from_copy).expect_code(2).expect_error("still has a table public.orders");
+    lab.place.ennead(&from_copy).expect_code(2).expect_error("not confirmed");
     lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
 }
 

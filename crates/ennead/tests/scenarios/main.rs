@@ -39,6 +39,7 @@ mod power;
 mod privileges;
 mod quiet;
 mod recover;
+mod restores;
 mod routine;
 mod runner;
 mod secrets;

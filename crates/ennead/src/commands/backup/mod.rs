@@ -1,8 +1,11 @@
 //! `ennead backup`: creates, lists and verifies backups.
 
+mod confirm;
 mod copy;
+mod database;
 pub(crate) mod restore;
 mod revert;
+mod table;
 
 use std::time::Duration;
 

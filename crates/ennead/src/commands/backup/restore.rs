@@ -6,7 +6,7 @@ use ennead_planner::plan::restores;
 use ennead_terminal::units::ago;
 use jiff::Timestamp;
 
-use super::copy;
+use super::{confirm, copy};
 use crate::cli::Global;
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
@@ -21,8 +21,8 @@ use crate::ui;
 pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, CommandError> {
     let now = clock::now();
     let time = args.to.as_deref().map(|text| parse_time(text, now)).transpose()?;
-    if args.into_copy || args.remove_copy {
-        return copy::run(global, args, time).await;
+    if args.into_copy || args.remove_copy || args.table.is_some() || args.database.is_some() {
+        return Box::pin(copy::run(global, args, time)).await;
     }
     let session = Session::open_to_plan(global, args.dry_run).await?;
     // Keep the lock until the end: otherwise, `up` could start the old database while the restored one replaces it.
@@ -60,20 +60,13 @@ fn confirm(
 ) -> Result<(), CommandError> {
     ui::say(match time {
         Some(time) => format!(
-            "The database of {platform} goes back to {time}. What was written since then, in the last {}, is lost.",
+            "All databases of {platform} go back to {time}. What was written since then, in the last {}, is lost.",
             ago(now.duration_since(time).as_secs())
         ),
         None => {
-            format!("The database of {platform} is replaced by the newest state in its backups.")
+            format!("All databases of {platform} are replaced by the newest state in the backups.")
         }
     });
-    let answer = match &args.yes {
-        Some(name) => Some(name.clone()),
-        None => ui::prompt("Type the platform's name to continue:"),
-    };
-    if answer.as_deref() == Some(platform) {
-        return Ok(());
-    }
-    Err(CommandError::usage("not confirmed; nothing was changed")
-        .hint(format!("type the platform's name, or pass --yes {platform}")))
+    ui::say("To restore one alone, use `--database NAME`.");
+    confirm::confirm(platform, args)
 }

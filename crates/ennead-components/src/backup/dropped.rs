@@ -1,0 +1,82 @@
+//! Finds where in the WAL a `DROP DATABASE` began.
+//!
+//! Recovery to a time stops at the first commit after it. But a drop marks its database as invalid
+//! and deletes the files before it commits, so recovery replays that much of it.
+
+use ennead_host::{Command, Host};
+
+use crate::component::ComponentError;
+use crate::postgres::USER;
+
+/// Lists the databases whose drop has begun.
+pub(super) const INVALID: &str = "SELECT datname FROM pg_database WHERE datconnlimit = -2";
+/// Finishes those drops.
+pub(super) const DROP_INVALID: &str =
+    "SELECT format('DROP DATABASE %I', datname) FROM pg_database WHERE datconnlimit = -2 \\gexec";
+
+/// A position in the WAL, as PostgreSQL writes it: `0/3000148`.
+fn position(text: &str) -> Option<u64> {
+    let (high, low) = text.split_once('/')?;
+    Some(u64::from_str_radix(high, 16).ok()? << 32 | u64::from_str_radix(low, 16).ok()?)
+}
+
+/// Returns the position at which the last `count` drops before `end` began, as far as no commit
+/// has followed: recovery that stops there has the same rows, and the databases. `wal` is the
+/// directory of a recovered instance.
+pub(super) async fn beginning(
+    host: &dyn Host,
+    (programs, wal): (&str, &str),
+    end: &str,
+    count: usize,
+) -> Result<Option<String>, ComponentError> {
+    let names =
+        host.run_ok(&Command::new("ls").args(["--reverse", wal]).user(USER)).await?.stdout_text();
+    let mut search = Search { before: position(end).unwrap_or_default(), left: count, found: None };
+
+    for segment in names.lines().filter(|name| name.len() == 24) {
+        let dump = Command::new(format!("{programs}/pg_waldump"))
+            .args(["--rmgr=Heap", "--rmgr=Transaction"]);
+        // It ends with an error where the WAL ends.
+        let records =
+            host.run(&dump.args(["--path", wal, segment]).user(USER)).await?.stdout_text();
+        if search.is_done_after(&records) {
+            break;
+        }
+    }
+    Ok(search.found)
+}
+
+/// Goes backwards through the WAL.
+struct Search {
+    before: u64,
+    left: usize,
+    found: Option<String>,
+}
+
+impl Search {
+    fn is_done_after(&mut self, records: &str) -> bool {
+        for record in records.lines().rev() {
+            let field = |name| {
+                record
+                    .split_once(name)
+                    .and_then(|(_, rest): (_, &str)| rest.split([',', ' ']).next())
+            };
+            let (Some(at), Some(kind)) = (field("lsn: "), field("desc: ")) else { continue };
+            // A new timeline begins with a copy of the last segment.
+            let Some(number) = position(at).filter(|number| *number < self.before) else {
+                continue;
+            };
+            self.before = number;
+
+            // Of the tables that all databases share, only `pg_database` is changed in place.
+            if kind == "INPLACE" && record.contains(": rel 1664/") {
+                self.found = Some(at.to_owned());
+                self.left -= 1;
+            }
+            if kind.starts_with("COMMIT") || self.left == 0 {
+                return true;
+            }
+        }
+        false
+    }
+}

@@ -1,0 +1,173 @@
+//! The superuser's part in restoring one database: an empty one like the earlier, and the swap.
+//!
+//! A restored database has the owner of its original, whatever its name is.
+
+use std::time::Duration;
+
+use ennead_host::clock::pause_for;
+use ennead_model::DatabaseName;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::roles::ensure_role;
+use super::{Extension, Instance};
+use crate::{Error, Identifier, SortOrder, Text, sql};
+
+/// The comment of a database that is being filled. Only such a one is replaced without a word.
+const UNFINISHED: &str = "ennead is restoring this database";
+/// The comment of an earlier or a replaced state. `is-foreign.sql` knows it.
+const OTHER_STATE: &str = "ennead keeps this state of another database";
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// What a dump lacks about its database.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Blueprint {
+    pub owner: Identifier,
+    pub order: SortOrder,
+    /// Without `pg_cron`, which exists only in a database with the right name.
+    pub extensions: Vec<Extension>,
+    /// The roles that own something in it, or have privileges or settings there.
+    pub roles: Vec<Identifier>,
+    /// As in `pg_db_role_setting`: a role, or none for all; and a list of `NAME=VALUE`.
+    settings: Vec<(Option<Identifier>, Vec<String>)>,
+    /// The privileges on the database itself: a role, and for example `CONNECT`.
+    grants: Vec<(Identifier, String)>,
+}
+
+/// The end of a restore.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Swap {
+    /// The database that has been filled.
+    pub restored: DatabaseName,
+    /// Its name from now on.
+    pub name: DatabaseName,
+    /// The new name of the database that has that name now; `None` if there must be none.
+    pub keep_as: Option<DatabaseName>,
+    pub blueprint: Blueprint,
+}
+
+pub(super) async fn describe(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<Blueprint, Error> {
+    instance.connect(database.as_str()).await?.value(include_str!("blueprint.sql"), &[]).await
+}
+
+/// Deletes what an interrupted restore has left under this name.
+pub(super) async fn abandon(instance: &Instance<'_>, database: &DatabaseName) -> Result<(), Error> {
+    let is_ours =
+        "SELECT FROM pg_database WHERE datname = $1 AND shobj_description(oid, 'pg_database') = $2";
+    if instance.postgres.finds(is_ours, &[database.as_str(), UNFINISHED]).await? {
+        instance.postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await?;
+    }
+    Ok(())
+}
+
+impl Blueprint {
+    /// Creates an empty database. Returns the roles that had to be created again.
+    pub(super) async fn create(
+        &self,
+        instance: &Instance<'_>,
+        database: &DatabaseName,
+    ) -> Result<Vec<Identifier>, Error> {
+        let (postgres, owner) = (&instance.postgres, &self.owner);
+        instance.take_turn().await?;
+        abandon(instance, database).await?;
+        if instance.has(database).await? {
+            return Err(Error::new(format!(
+                "a restore needs the name {database}: rename or drop that database"
+            )));
+        }
+
+        let mut created = Vec::new();
+        for role in [owner].into_iter().chain(&self.roles) {
+            created.extend(ensure_role(postgres, role).await?.then(|| role.clone()));
+        }
+
+        let options = self.order.options();
+        postgres
+            .run(sql!(
+                "CREATE DATABASE {} OWNER {} TEMPLATE template0 {}",
+                database,
+                owner,
+                options
+            ))
+            .await?;
+        let mark = sql!(
+            "COMMENT ON DATABASE {0} IS {1}; REVOKE CONNECT ON DATABASE {0} FROM PUBLIC",
+            database,
+            Text::lossy(UNFINISHED)
+        );
+        postgres.run(mark).await?;
+
+        let session = instance.connect(database.as_str()).await?;
+        session.run("SELECT pg_import_system_collations('pg_catalog')").await?;
+        for extension in &self.extensions {
+            extension.create_in(&session, owner).await?;
+        }
+        self.grant(instance, database).await?;
+        Ok(created)
+    }
+
+    async fn grant(&self, instance: &Instance<'_>, database: &DatabaseName) -> Result<(), Error> {
+        for (role, privilege) in &self.grants {
+            let grant = match privilege.as_str() {
+                "CONNECT" => sql!("GRANT CONNECT ON DATABASE {} TO {}", database, role),
+                "CREATE" => sql!("GRANT CREATE ON DATABASE {} TO {}", database, role),
+                _ => sql!("GRANT TEMPORARY ON DATABASE {} TO {}", database, role),
+            };
+            instance.postgres.run(grant).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Swap {
+    /// Renames both databases in one transaction. Returns the replication slots of the replaced one.
+    pub(super) async fn carry_out(&self, instance: &Instance<'_>) -> Result<Vec<Text>, Error> {
+        let Self { restored, name, keep_as, blueprint } = self;
+        let postgres = &instance.postgres;
+        instance.take_turn().await?;
+        let slots = "SELECT slot_name FROM pg_replication_slots WHERE database = $1";
+        let slots = postgres.column(slots, &[name.as_str()]).await?;
+
+        let rename = async {
+            postgres.run("BEGIN").await?;
+            // Into the catalog: as statements, the superuser's session would have to take them on.
+            let settings = "INSERT INTO pg_db_role_setting
+                SELECT d.oid, coalesce(r.oid, 0), ARRAY(SELECT json_array_elements_text(it -> 1))
+                FROM pg_database d, json_array_elements($2::json) it LEFT JOIN pg_roles r ON rolname = it ->> 0
+                WHERE datname = $1 AND (r.oid IS NULL) = (it ->> 0 IS NULL)";
+            postgres
+                .execute(settings, &[restored.as_str(), &json!(blueprint.settings).to_string()])
+                .await?;
+
+            for (old, new) in keep_as.iter().map(|kept| (name, kept)).chain([(restored, name)]) {
+                postgres.run(sql!("ALTER DATABASE {} RENAME TO {}", old, new)).await?;
+                let comment =
+                    if new.as_str() == blueprint.owner.as_str() { "" } else { OTHER_STATE };
+                postgres
+                    .run(sql!("COMMENT ON DATABASE {} IS {}", new, Text::lossy(comment)))
+                    .await?;
+            }
+            postgres.run("COMMIT").await
+        };
+
+        // A rename keeps new clients out, and waits for those that are there.
+        let other = instance.connect("postgres").await?;
+        let replaced = if keep_as.is_some() { name.as_str() } else { "" };
+        let disconnect = async {
+            let all =
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN ($1, $2)";
+            loop {
+                pause_for(PAUSE).await;
+                other.execute(all, &[replaced, restored.as_str()]).await?;
+            }
+        };
+        tokio::select! {
+            renamed = rename => renamed.map(|()| slots),
+            failed = disconnect => failed,
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! What `pg_restore` leaves to do for a whole database: materialized views, and the comparison.
+
+use ennead_database::{Connection, Error, Identifier, Text};
+
+use crate::compare::{self, Depth, Entry, Side, differences};
+use crate::dump::archive::choose_restorable;
+use crate::rows::{fill_views, relations};
+
+/// The kinds of entries that stay behind: they would act outside the database, a second time.
+const LEFT_OUT: [&str; 2] = ["scheduled job", "subscription"];
+
+/// Returns the lines of `pg_restore --list` to restore into a database that has its extensions.
+pub async fn choose(list: &[u8], target: &Connection, is_superuser: bool) -> Result<String, Error> {
+    let schemas: Vec<String> = target.column("SELECT nspname FROM pg_namespace", &[]).await?;
+
+    // The superuser's grants are those on the objects of extensions.
+    let is_wanted =
+        |entry: &str| is_superuser || !(entry.starts_with("ACL ") && entry.ends_with(" postgres"));
+    Ok(choose_restorable(list, &schemas, is_wanted))
+}
+
+/// How a restored database compares with the copy.
+#[derive(Debug, Default)]
+pub struct Verdict {
+    pub tables: usize,
+    /// What must not differ.
+    pub differences: Vec<Text>,
+    /// What a restore cannot bring back.
+    pub gaps: Vec<Text>,
+}
+
+/// Fills the materialized views, and compares the restored database with the copy.
+pub async fn check(
+    copy: &Connection,
+    restored: &Connection,
+    owner: &Identifier,
+) -> Result<Verdict, Error> {
+    let mut verdict = Verdict { gaps: fill_views(restored).await?, ..Verdict::default() };
+    restored.run(include_str!("../sql/session.sql")).await?;
+    // The role that has logged in sees the rows that policies hide from the owner.
+    restored.run("SET ROLE NONE").await?;
+
+    let (expected, found) =
+        futures::future::try_join(describe(copy, owner), describe(restored, owner)).await?;
+    verdict.tables = found.iter().filter(|entry| entry.kind == compare::ROWS).count();
+    for difference in differences(restored, &expected, &found).await? {
+        if LEFT_OUT.contains(&difference.kind.as_str()) {
+            verdict.gaps.push(Text::lossy(format!(
+                "not restored: the {} {}",
+                difference.kind, difference.name
+            )));
+        } else if !difference.is_intended() && difference.name != "pg_cron" {
+            verdict.differences.push(Text::lossy(difference));
+        }
+    }
+
+    for table in relations(restored).await?.iter().filter(|it| it.is_unlogged_table()) {
+        verdict
+            .gaps
+            .push(Text::lossy(format!("empty: {table} is unlogged, so no backup has its rows")));
+    }
+    Ok(verdict)
+}
+
+async fn describe(session: &Connection, owner: &Identifier) -> Result<Vec<Entry>, Error> {
+    // No publication or subscription is that of an import, so any name will do.
+    let side = Side { session, database: "", app_role: "", publication: owner, is_server: false };
+    let mut entries = side.schema().await?;
+    entries.retain(|entry| !entry.kind.ends_with("setting"));
+
+    entries.extend(compare::sequences(session).await?);
+    entries.extend(compare::rows(session, Depth::Digests).await?);
+    Ok(entries)
+}

@@ -1,0 +1,25 @@
+//! Brings a table or a database back from an earlier copy of the cluster.
+//!
+//! It needs one session in the copy, and one in the running database with its owner's rights. It
+//! runs no SQL that the running database's owner could not.
+
+pub mod database;
+pub mod table;
+
+use ennead_database::{Connection, Error, Identifier};
+use tokio::io::{AsyncRead, AsyncWrite};
+
+/// Opens a session over a stream that leads to an instance's socket.
+pub async fn open(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    database: &Identifier,
+    role: &str,
+) -> Result<Connection, Error> {
+    let mut config = tokio_postgres::Config::new();
+    config.dbname(database.as_str()).user(role).application_name("ennead-restore");
+
+    let session = Connection::over(stream, &config).await;
+    let session = session.map_err(|error| error.context(format!("cannot open {database}")))?;
+    session.run(include_str!("../sql/session.sql")).await?;
+    Ok(session)
+}

@@ -1,0 +1,287 @@
+//! Puts a table's earlier rows into the table that is there, so that all that uses it sees them.
+
+use ennead_database::{Connection, Error, Generated, Identifier, RawName, Sql, Text, sql};
+use serde::Deserialize;
+use tokio_postgres::error::SqlState;
+
+use crate::rows::{Kind, Relation, relations};
+
+/// The schema that keeps the rows which a restore has replaced.
+pub const KEPT_SCHEMA: &str = "ennead_before";
+/// The table `$1`, its partitions, and the tables of which it is one.
+const FAMILY: &str = "WITH RECURSIVE family (oid) AS (SELECT $1::regclass
+    UNION SELECT relid FROM pg_partition_tree($1::regclass) UNION SELECT relid FROM pg_partition_ancestors($1::regclass))";
+
+/// A table, as it was and as it is.
+pub struct Table<'a> {
+    copy: &'a Connection,
+    /// A session of the table's owner in the running database.
+    live: &'a Connection,
+    then: Relation,
+    now: Option<Relation>,
+}
+
+/// What a restore has done.
+#[derive(Debug, Default)]
+pub struct Restored {
+    pub rows: u64,
+    /// The table with the rows that were replaced.
+    pub kept: Option<Text>,
+    /// What does not use the restored rows, or is not as it was.
+    pub gaps: Vec<Text>,
+}
+
+#[derive(Deserialize)]
+struct ForeignKey {
+    table: Generated,
+    name: RawName,
+    /// For people: the table's and the key's name, in quotes where necessary.
+    shown: (String, String),
+    definition: Generated,
+    /// The statement that gives it its comment.
+    comment: Generated,
+}
+
+#[derive(PartialEq, Deserialize)]
+struct Dependent {
+    name: String,
+    is_materialized: bool,
+}
+
+impl<'a> Table<'a> {
+    /// Finds a table on both sides. Fails if restoring it would do harm.
+    pub async fn find(
+        (copy, live): (&'a Connection, &'a Connection),
+        schema: &Identifier,
+        name: &Identifier,
+    ) -> Result<Self, Error> {
+        let is_it = |it: &&Relation| {
+            (it.schema.as_str(), it.name.as_str()) == (schema.as_str(), name.as_str())
+        };
+        let is_table = |it: &&Relation| matches!(it.kind, Kind::Table | Kind::Partitioned);
+        let then = relations(copy).await?.iter().filter(is_table).find(is_it).cloned();
+        let then = then
+            .ok_or_else(|| Error::new(format!("{schema}.{name} was no table of an application")))?;
+        let all = relations(live).await?;
+        let now = all.iter().filter(is_table).find(is_it).cloned();
+
+        // Views, foreign keys and sequences follow a table that is renamed.
+        if let (None, Some(moved)) = (&now, all.iter().find(|it| it.oid == then.oid)) {
+            return Err(Error::new(format!(
+                "{then} is now called {moved}, and all that used it has followed it: give it its old name and schema back"
+            )));
+        }
+        if now.is_some() && then.is_unlogged_table() {
+            return Err(Error::new(format!("{then} is unlogged, so no backup has its rows")));
+        }
+        Ok(Self { copy, live, then, now })
+    }
+
+    /// Returns whether the running database has the table.
+    pub fn exists(&self) -> bool {
+        self.now.is_some()
+    }
+
+    /// Restores it in one transaction. `definition` is the output of `pg_dump --schema-only` for a
+    /// table that is gone. `keep_as` names the table for the rows of one that exists.
+    pub async fn restore(&self, definition: &str, keep_as: &Identifier) -> Result<Restored, Error> {
+        let (live, mut restored) = (self.live, Restored::default());
+        let before = relations(live).await?;
+        live.run("BEGIN; SET LOCAL lock_timeout = '30s'; SET CONSTRAINTS ALL IMMEDIATE").await?;
+        if self.now.is_none() {
+            live.client().batch_execute(&without_psql_commands(definition)).await?;
+        }
+
+        // The role that has logged in sees the rows that policies hide from the owner.
+        let owner: Identifier = live.value("SELECT current_user", &[]).await?;
+        live.run("SET LOCAL ROLE NONE; SET LOCAL lock_timeout = '30s'").await?;
+        let mut keys = self.foreign_keys(live).await?;
+        for ForeignKey { table, name, .. } in &keys {
+            live.run(sql!("ALTER TABLE {} DROP CONSTRAINT {}", table, name)).await?;
+        }
+
+        if let Some(now) = &self.now {
+            restored.kept = Some(self.keep(now, keep_as, &owner).await?);
+        } else {
+            keys = self.with_lost_keys(keys).await?;
+        }
+        restored.rows = self.replace_rows(&mut restored.gaps).await?;
+
+        for key in &keys {
+            restored.gaps.extend(add(live, key).await?);
+        }
+        restored.gaps.extend(self.left_behind().await?);
+        self.raise_sequences(&before).await?;
+        live.run("COMMIT").await?;
+        Ok(restored)
+    }
+
+    /// Runs a query that begins after [`FAMILY`].
+    async fn ask<T: serde::de::DeserializeOwned>(
+        &self,
+        side: &Connection,
+        query: &'static str,
+    ) -> Result<Vec<T>, Error> {
+        side.rows(sql!("{}\n{}", Sql::from(FAMILY), Sql::from(query)), &[self.then.path().as_str()])
+            .await
+    }
+
+    async fn foreign_keys(&self, side: &Connection) -> Result<Vec<ForeignKey>, Error> {
+        self.ask(side, include_str!("../sql/foreign-keys.sql")).await
+    }
+
+    /// Adds the keys of other tables that went with a dropped table.
+    async fn with_lost_keys(&self, mut keys: Vec<ForeignKey>) -> Result<Vec<ForeignKey>, Error> {
+        let is_free =
+            "SELECT FROM pg_class c WHERE oid = to_regclass($1) AND pg_has_role(relowner, 'usage')
+            AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND conname = $2)";
+        for key in self.foreign_keys(self.copy).await? {
+            let is_new = keys.iter().all(|own| own.shown != key.shown);
+            if is_new && self.live.finds(is_free, &[&key.shown.0, key.name.as_str()]).await? {
+                keys.push(key);
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Copies the table's present rows to another table, and returns that one's name.
+    async fn keep(
+        &self,
+        now: &Relation,
+        name: &Identifier,
+        owner: &Identifier,
+    ) -> Result<Text, Error> {
+        let (live, schema) = (self.live, Identifier::new(KEPT_SCHEMA)?);
+        if !live.finds("SELECT FROM pg_namespace WHERE nspname = $1", &[KEPT_SCHEMA]).await? {
+            live.run(sql!("CREATE SCHEMA {} AUTHORIZATION {}", schema, owner)).await?;
+        }
+
+        let kept = sql!("{}.{}", schema, name);
+        let keep = sql!(
+            "LOCK TABLE {0}; CREATE TABLE {1} AS SELECT * FROM {0}; ALTER TABLE {1} OWNER TO {2}",
+            now.with_partitions(),
+            kept,
+            owner
+        );
+        live.run(keep).await?;
+        live.value("SELECT $1::regclass::text", &[kept.as_str()]).await
+    }
+
+    async fn replace_rows(&self, gaps: &mut Vec<Text>) -> Result<u64, Error> {
+        #[derive(Deserialize)]
+        struct Trigger {
+            disable: Generated,
+            enable: Generated,
+        }
+
+        let (live, mut table) = (self.live, self.then.clone());
+        if let Some(now) = &self.now {
+            for column in table.stored_columns().iter().filter(|it| !now.columns.contains(it)) {
+                gaps.push(Text::lossy(format!("not restored: the column {column}, which {now} no longer has; add it, and restore again")));
+            }
+            for column in now.stored_columns().iter().filter(|it| !table.columns.contains(it)) {
+                gaps.push(Text::lossy(format!("the column {column} is newer than these rows, and has its default in all of them")));
+            }
+            table.columns = now.stored_columns();
+            table.columns.retain(|column| self.then.columns.contains(column));
+            table.generated.clear();
+            table.kind = now.kind;
+        } else if table.is_unlogged_table() {
+            gaps.push(Text::lossy(format!(
+                "empty: {table} is unlogged, so no backup has its rows"
+            )));
+        }
+
+        // These rows have passed the triggers already.
+        let triggers: Vec<Trigger> = self.ask(live, include_str!("../sql/triggers.sql")).await?;
+        for trigger in &triggers {
+            live.run(sql!("{}", trigger.disable)).await?;
+        }
+        live.run(sql!("TRUNCATE {}", table.with_partitions())).await?;
+        let rows = table.fill(self.copy, live).await?;
+        for trigger in &triggers {
+            live.run(sql!("{}", trigger.enable)).await?;
+        }
+
+        live.run(sql!("ANALYZE {}", table.path())).await?;
+        Ok(rows)
+    }
+
+    /// Names what used the table then, and does not get its rows now.
+    async fn left_behind(&self) -> Result<Vec<Text>, Error> {
+        let query = include_str!("../sql/dependents.sql");
+        let (then, now): (Vec<Dependent>, Vec<Dependent>) =
+            (self.ask(self.copy, query).await?, self.ask(self.live, query).await?);
+
+        let gone = then.iter().filter(|it| !now.contains(it));
+        let gone =
+            gone.map(|it| format!("not restored: {} is gone, or uses another table", it.name));
+        let stale = now.iter().filter(|it| it.is_materialized);
+        let stale = stale.map(|it| {
+            format!("not refreshed: {} keeps its rows until REFRESH MATERIALIZED VIEW", it.name)
+        });
+        Ok(gone.chain(stale).map(Text::lossy).collect())
+    }
+
+    /// Makes the table's sequences give no number a second time. None goes back.
+    async fn raise_sequences(&self, before: &[Relation]) -> Result<(), Error> {
+        #[derive(Deserialize)]
+        struct Use {
+            sequence: String,
+            raise: Option<Generated>,
+        }
+
+        let uses: Vec<Use> = self.ask(self.live, include_str!("../sql/sequences.sql")).await?;
+        for sequence in relations(self.copy).await? {
+            if !uses.iter().any(|it| it.sequence == sequence.shown) {
+                continue;
+            }
+            let next =
+                async |side| sequence.next_value(side).await?.parse::<i128>().map_err(Error::new);
+            let is_new = before.iter().all(|it| it.shown != sequence.shown);
+            let ascends = uses.iter().any(|it| it.sequence == sequence.shown && it.raise.is_some());
+            if is_new || (ascends && next(self.copy).await? > next(self.live).await?) {
+                sequence.copy_value(self.copy, self.live).await?;
+            }
+        }
+
+        for raise in uses.iter().filter_map(|it| it.raise.as_ref()) {
+            self.live.run(sql!("{}", raise)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Adds a foreign key. If rows break it, it holds only for new ones, and the result says so.
+async fn add(live: &Connection, key: &ForeignKey) -> Result<Option<Text>, Error> {
+    let ForeignKey { shown: (table, name), .. } = key;
+    let add = sql!("ALTER TABLE {} ADD CONSTRAINT {} {}", key.table, key.name, key.definition);
+    let broken = format!("rows of {table} break the foreign key {name}");
+
+    live.run("SAVEPOINT adding").await?;
+    let gap = match live.run(add.clone()).await {
+        Err(error) if error.code == Some(SqlState::FOREIGN_KEY_VIOLATION) => {
+            let for_new_rows = live.run(sql!("ROLLBACK TO adding; {} NOT VALID", add)).await;
+            for_new_rows.map_err(|_| {
+                Error::new(format!("{broken}, and a partitioned table cannot keep such rows: delete them, or drop the key"))
+            })?;
+            Some(format!(
+                "{broken}; repair them, then run: ALTER TABLE {table} VALIDATE CONSTRAINT {name}"
+            ))
+        }
+        added => added
+            .map(|()| None)
+            .map_err(|error| error.context(format!("the foreign key {name} of {table}")))?,
+    };
+
+    live.run(sql!("RELEASE adding; {}", key.comment)).await?;
+    Ok(gap.map(Text::lossy))
+}
+
+/// Removes the lines with which a dump switches off the commands of `psql`, and on again.
+fn without_psql_commands(dump: &str) -> String {
+    let Some((_, key)) = dump.lines().find_map(|line| line.split_once("\\restrict ")) else {
+        return dump.to_owned();
+    };
+    dump.replace(&format!("\\restrict {key}"), "").replace(&format!("\\unrestrict {key}"), "")
+}

@@ -1,0 +1,26 @@
+//! What all kinds of restores ask and say.
+
+use ennead_database::Text;
+
+use crate::cli::backup::RestoreArgs;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::ui::{self, Tone};
+
+/// Fails unless the operator types the name of what is replaced, or has given it with `--yes`.
+pub(super) fn confirm(name: &str, args: &RestoreArgs) -> Result<(), CommandError> {
+    let answer = args.yes.clone().or_else(|| ui::prompt(&format!("Type {name} to continue:")));
+    if answer.as_deref() == Some(name) {
+        return Ok(());
+    }
+    Err(CommandError::usage("not confirmed; nothing was changed")
+        .hint(format!("type {name}, or pass --yes {name}")))
+}
+
+/// Lists what a restore has not brought back. A script must not take such a one for complete.
+pub(super) fn report_gaps(gaps: &[Text]) -> Exit {
+    for gap in gaps {
+        ui::say(format!("{}: {gap}", ui::paint("warning", Tone::Warn)));
+    }
+    if gaps.is_empty() { Exit::Done } else { Exit::Findings }
+}

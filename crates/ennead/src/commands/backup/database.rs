@@ -1,0 +1,196 @@
+//! `ennead restore --database`: restores one database, while the others stay in use.
+//!
+//! It is loaded under another name and compared with the copy. Only then does it get its name.
+
+use std::time::Duration;
+
+use ennead_components::postgres;
+use ennead_database::superuser::{Blueprint, Request, Swap};
+use ennead_database::{Identifier, Text};
+use ennead_host::{Command, FileWrite, Host as _, clock};
+use ennead_import::restore::database::{Verdict, check, choose};
+use ennead_model::{DatabaseName, NodeName};
+
+use super::confirm::{confirm, report_gaps};
+use crate::cli::backup::RestoreArgs;
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+use crate::platform::copy::copy_of;
+use crate::platform::database::{answer, ask, exists, primary};
+use crate::platform::import::refuse_unfinished;
+use crate::platform::{relay, restore};
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui;
+
+/// The entries of the dump to restore. It has no secret.
+const LIST_PATH: &str = "/run/ennead-restore.list";
+
+/// How long `pg_dump` may take to read a large schema.
+const LIST_MAX: Duration = Duration::from_mins(30);
+
+/// The restore of one database.
+pub(super) struct Restore<'a> {
+    session: &'a Session,
+    /// Its name in the copy.
+    original: &'a DatabaseName,
+    /// Its name once it is restored.
+    name: &'a DatabaseName,
+    /// Whether a database has that name now.
+    replaces: bool,
+    is_superuser: bool,
+}
+
+impl<'a> Restore<'a> {
+    /// Checks the names, and asks before a database is replaced.
+    pub(super) async fn confirmed(
+        session: &'a Session,
+        original: &'a DatabaseName,
+        args: &'a RestoreArgs,
+    ) -> Result<Self, CommandError> {
+        let (name, primary) = (args.new_name.as_ref().unwrap_or(original), primary(session).await?);
+        if postgres::is_reserved(name.as_str())
+            && !(name == original && name.as_str() == postgres::APP)
+        {
+            let message = format!("{name} is reserved for PostgreSQL or for roles of the platform");
+            return Err(CommandError::usage(message).hint("choose another name with --as"));
+        }
+
+        let replaces = exists(session, &primary, name).await?;
+        if replaces && args.new_name.is_some() {
+            let message = format!("the database {name} already exists");
+            return Err(CommandError::usage(message).hint("choose another name with --as"));
+        }
+        if replaces {
+            refuse_unfinished(session, &primary, name).await?;
+            ui::say(format!(
+                "This replaces the database {name}, and disconnects its clients for a moment. What was written since \
+                 that time is then only in the replaced database, which is kept under another name."
+            ));
+            confirm(name.as_str(), args)?;
+        }
+        Ok(Self { session, original, name, replaces, is_superuser: args.superuser })
+    }
+
+    /// Restores it from the copy on a node.
+    pub(super) async fn carry_out(&self, node: &NodeName) -> Result<Exit, CommandError> {
+        let Self { session, original, name, .. } = *self;
+        let blueprint = self.blueprint(node).await?;
+        let (primary, restored) = (&primary(session).await?, suffixed(name, "restoring")?);
+        let create = Request::CreateRestored(restored.clone(), blueprint.clone());
+        let new_roles: Vec<Identifier> = ask(session, primary, &create).await?;
+
+        let Verdict { tables, mut gaps, .. } =
+            match self.fill(node, primary, &restored, &blueprint.owner).await {
+                Ok(verdict) => verdict,
+                Err(error) => {
+                    // If this fails too, the next restore of the database removes it.
+                    ask::<()>(session, primary, &Request::AbandonRestored(restored)).await.ok();
+                    return Err(error.hint(format!("{name} was not changed")));
+                }
+            };
+
+        let time = clock::now().strftime("before_%Y%m%d_%H%M%S").to_string();
+        let keep_as = self.replaces.then(|| suffixed(name, &time)).transpose()?;
+        let swap = Swap { restored, name: name.clone(), keep_as: keep_as.clone(), blueprint };
+        let slots: Vec<Text> = ask(session, primary, &Request::SwapRestored(swap)).await?;
+        let in_use =
+            restore::admit_applications(session, primary, name).await.map_err(|error| {
+                error.hint(format!(
+                    "{name} is restored; `ennead deploy` lets its applications log in"
+                ))
+            })?;
+
+        say_with_time(&format!(
+            "{name} is restored: its schema and the rows of {tables} tables are the same as in the copy"
+        ));
+        if let Some(kept) = keep_as {
+            ui::say(format!(
+                "What it had until now is in {kept}. To delete that: ennead database drop {kept}"
+            ));
+        }
+        for role in new_roles.iter().filter(|role| !(in_use && role.as_str() == original.as_str()))
+        {
+            ui::say(format!(
+                "The role {role} was gone, and is back without a login. If it needs one: ALTER ROLE ... LOGIN, \
+                 and \\password, in `ennead psql`."
+            ));
+        }
+        let stays = |slot| {
+            format!(
+                "the replication slot {slot} belongs to the replaced database: its reader must copy everything again"
+            )
+        };
+        gaps.extend(slots.iter().map(stays).map(Text::lossy));
+        Ok(report_gaps(&gaps))
+    }
+
+    async fn blueprint(&self, node: &NodeName) -> Result<Blueprint, CommandError> {
+        let (session, copy, database) =
+            (self.session, copy_of(self.session), self.original.clone());
+        if !answer::<bool>(session, node, copy.request(&Request::Exists(database.clone()))).await? {
+            return Err(CommandError::usage(format!("the copy has no database {database}"))
+                .hint("choose a time when the database existed, with --to"));
+        }
+
+        // The roles of tunnels are gone by now, so their privileges must not be in the dump.
+        let close = Request::CloseTunnel { database: database.clone(), role: None };
+        answer::<()>(session, node, copy.request(&close)).await?;
+        answer(session, node, copy.request(&Request::Describe(database))).await
+    }
+
+    /// Loads the empty database, and compares it with the copy.
+    async fn fill(
+        &self,
+        node: &NodeName,
+        primary: &NodeName,
+        restored: &DatabaseName,
+        owner: &Identifier,
+    ) -> Result<Verdict, CommandError> {
+        let (session, copy) = (self.session, copy_of(self.session));
+        let (original, restored) = (&self.original.into(), &restored.into());
+        let stand_in = Request::StandIn { database: Identifier::clone(restored), preferred: None };
+        let role: Option<Identifier> = ask(session, primary, &stand_in).await?;
+        let role = role.as_ref().filter(|_| !self.is_superuser);
+        let host = async |node| session.pool().host(node).await.or_exit(Exit::ApplyFailed);
+        let (from, to) = (host(node).await?, host(primary).await?);
+
+        let copying = format!("copying {original} to {primary}");
+        say_with_time(&copying);
+        let now = relay::open(session, primary, postgres::relay(role), restored).await?;
+        let list = copy.list(original).deadline(LIST_MAX);
+        let list =
+            tell_while(&copying, from.run_ok(&list)).await.or_exit(Exit::ApplyFailed)?.stdout;
+        let content =
+            choose(&list, &now.connection, role.is_none()).await.or_exit(Exit::ApplyFailed)?.into();
+        let (path, root) = (LIST_PATH.into(), || "root".to_owned());
+        to.write(&FileWrite { path, content, owner: root(), group: root(), mode: 0o644 })
+            .await
+            .or_exit(Exit::ApplyFailed)?;
+
+        let load =
+            relay::pipe((&from, copy.dump(original)), (&to, copy.load(restored, LIST_PATH, role)));
+        let loaded = tell_while(&copying, load).await;
+        to.run_ok(&Command::new("rm").arg(LIST_PATH)).await.or_exit(Exit::ApplyFailed)?;
+        loaded.map_err(|error| {
+            let hint = "if something in it belongs to the superuser, as with Supabase, and you trust its functions, add --superuser";
+            role.map(|_| hint).into_iter().fold(error, CommandError::hint)
+        })?;
+
+        say_with_time("comparing it with the copy");
+        let then = relay::open(session, node, copy.relay(), original).await?;
+        let verdict =
+            tell_while("comparing", check(&then.connection, &now.connection, owner)).await;
+        let verdict = verdict.or_exit(Exit::ApplyFailed)?;
+        if verdict.differences.is_empty() {
+            return Ok(verdict);
+        }
+        let error = CommandError::failed(format!("the restored {original} differs from the copy"));
+        Err(verdict.differences.iter().take(20).map(Text::as_str).fold(error, CommandError::hint))
+    }
+}
+
+/// Returns `NAME_SUFFIX`, with as much of the name as fits.
+fn suffixed(name: &DatabaseName, suffix: &str) -> Result<DatabaseName, CommandError> {
+    DatabaseName::new(format!("{name:.40}_{suffix}")).or_exit(Exit::Internal)
+}

@@ -1,0 +1,139 @@
+//! `ennead restore --table`: gives one table its earlier rows, while all else stays as it is.
+
+use ennead_components::backup::copy::Table;
+use ennead_components::postgres;
+use ennead_database::Identifier;
+use ennead_database::superuser::Request;
+use ennead_host::clock;
+use ennead_import::restore::table::{self, Restored};
+use ennead_model::{DatabaseName, NodeName};
+
+use super::confirm::{confirm, report_gaps};
+use crate::cli::backup::RestoreArgs;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::platform::copy::copy_of;
+use crate::platform::database::{answer, ask, identifier, primary};
+use crate::platform::relay;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::ui;
+
+/// The argument of `--table`: `SCHEMA.TABLE`, or `DATABASE.SCHEMA.TABLE`.
+pub(super) struct Wanted {
+    database: Option<Identifier>,
+    table: Table,
+}
+
+impl Wanted {
+    pub(super) fn parse(text: &str) -> Result<Self, CommandError> {
+        let parts: Result<Vec<Identifier>, _> = text.split('.').map(Identifier::new).collect();
+        let (database, schema, name) = match parts.as_deref() {
+            _ if text.contains(['"', '\'']) => return Err(no_table(text)),
+            Ok([schema, name]) => (None, schema, name),
+            Ok([database, schema, name]) => (Some(database.clone()), schema, name),
+            _ => return Err(no_table(text)),
+        };
+        Ok(Self { database, table: Table { schema: schema.clone(), name: name.clone() } })
+    }
+
+    /// Returns the database of the copy that has the table, and the table's owner.
+    async fn find(
+        &self,
+        session: &Session,
+        node: &NodeName,
+    ) -> Result<(Identifier, Identifier), CommandError> {
+        let (copy, table) = (copy_of(session), &self.table);
+        let mut found = Vec::new();
+        for database in session.run_on(node, copy.databases()).await?.lines() {
+            let database = identifier(database)?;
+            if self.database.as_ref().is_none_or(|wanted| *wanted == database) {
+                let owner: Option<Identifier> =
+                    answer(session, node, copy.request(&table.owner_in(&database))).await?;
+                found.extend(owner.map(|owner| (database, owner)));
+            }
+        }
+
+        match found.as_slice() {
+            [only] => Ok(only.clone()),
+            [] => Err(CommandError::usage(format!("the copy has no table {table}"))
+                .hint("choose a time when the table existed, with --to")),
+            [(first, _), ..] => {
+                let all: Vec<&str> = found.iter().map(|(database, _)| database.as_str()).collect();
+                let message = format!("several databases have a table {table}: {}", all.join(", "));
+                Err(CommandError::usage(message)
+                    .hint(format!("choose one, for example --table {first}.{table}")))
+            }
+        }
+    }
+}
+
+fn no_table(text: &str) -> CommandError {
+    CommandError::usage(format!("{text:?} is not a SCHEMA.TABLE"))
+        .hint("write it as public.orders, or with its database: shop.public.orders")
+}
+
+/// Restores a table from the copy on a node.
+pub(super) async fn restore(
+    session: &Session,
+    node: &NodeName,
+    wanted: &Wanted,
+    args: &RestoreArgs,
+) -> Result<Exit, CommandError> {
+    let (copy, name) = (copy_of(session), &wanted.table);
+    let (database, owner) = wanted.find(session, node).await?;
+    if let Ok(database) = DatabaseName::new(database.as_str()) {
+        answer::<()>(session, node, copy.request(&Request::CloseTunnel { database, role: None }))
+            .await?;
+    }
+
+    let primary = primary(session).await?;
+    let stand_in = Request::StandIn { database: database.clone(), preferred: Some(owner) };
+    let role: Option<Identifier> = ask(session, &primary, &stand_in).await?;
+    let role = role.filter(|_| !args.superuser);
+    let then = relay::open(session, node, copy.relay(), &database).await?;
+    let now = relay::open(session, &primary, postgres::relay(role.as_ref()), &database)
+        .await
+        .map_err(|error| {
+            error.hint(format!(
+                "if the whole database is gone: ennead restore --database {database} --to TIME"
+            ))
+        })?;
+
+    let unchanged = |error| {
+        CommandError::failed(format!("{name} is not restored, and nothing was changed: {error}"))
+    };
+    let sides = (&then.connection, &now.connection);
+    let table = table::Table::find(sides, &name.schema, &name.name).await.map_err(unchanged)?;
+    let mut definition = String::new();
+    if table.exists() {
+        ui::say(format!(
+            "This replaces all rows of {name} in {database}, and keeps the present ones in another table."
+        ));
+        confirm(&name.to_string(), args)?;
+    } else {
+        definition = session.run_on(node, copy.definition(&database, name, role.is_none())).await?;
+    }
+
+    let copying = format!("copying {name} into {database} on {primary}");
+    say_with_time(&copying);
+    let keep_as =
+        identifier(&format!("{:.12}_{}", name.name, clock::now().strftime("%Y%m%d_%H%M%S")))?;
+    let restored = tell_while(&copying, table.restore(&definition, &keep_as)).await;
+    let Restored { rows, kept, gaps } = restored.map_err(|error| {
+        let lacks_privilege = error.lacks_privilege();
+        let hint = "the table's owner lacks a privilege; if you trust the table's functions, add --superuser";
+        lacks_privilege.then_some(hint).into_iter().fold(unchanged(error), CommandError::hint)
+    })?;
+
+    say_with_time(&format!("{name} is back in {database}: {rows} rows, the same as in the copy"));
+    if let Some(kept) = kept {
+        ui::say(format!(
+            "The rows that it had until now are in {kept}. Drop that table when you no longer need them."
+        ));
+    }
+    if !gaps.is_empty() {
+        ui::say(format!("`ennead psql --copy --database {database}` shows how everything was."));
+    }
+    Ok(report_gaps(&gaps))
+}

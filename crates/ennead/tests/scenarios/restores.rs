@@ -1,0 +1,228 @@
+//! Restores tables and databases, follows each hint, and judges by the data.
+
+use super::lab::TestLab;
+use crate::support::Answer;
+
+const SHOP: &str = "
+    CREATE TABLE orders (id serial PRIMARY KEY, customer text, total int, doubled int GENERATED ALWAYS AS (total * 2) STORED);
+    CREATE TABLE items (order_id int CONSTRAINT of_order REFERENCES orders ON DELETE CASCADE, what text);
+    CREATE VIEW revenue AS SELECT sum(total) FROM orders;
+    CREATE TABLE events (id int GENERATED ALWAYS AS IDENTITY, day int, PRIMARY KEY (id, day)) PARTITION BY LIST (day);
+    CREATE TABLE events_1 PARTITION OF events FOR VALUES IN (1); CREATE TABLE events_rest PARTITION OF events DEFAULT;
+    CREATE TABLE notes (event int, day int, CONSTRAINT of_event FOREIGN KEY (event, day) REFERENCES events);
+    CREATE VIEW busy_days AS SELECT DISTINCT day FROM events; CREATE PUBLICATION warehouse FOR TABLE events;
+    CREATE UNLOGGED TABLE carts AS SELECT 1 AS id;
+    CREATE SCHEMA tools; CREATE EXTENSION citext SCHEMA tools;
+    CREATE TABLE people AS SELECT 'Ann'::tools.citext AS name, 'a' AS tenant UNION SELECT 'Bob', 'b';
+    CREATE MATERIALIZED VIEW sizes AS SELECT count(*) FROM items WITH NO DATA;
+    INSERT INTO orders (customer, total) VALUES ('ann', 100); INSERT INTO items VALUES (1, 'book');
+    INSERT INTO events (day) VALUES (1), (2); SELECT lo_from_bytea(4711, 'hi'); REFRESH MATERIALIZED VIEW sizes;
+    CREATE FUNCTION add_tax() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.total := NEW.total + 1; RETURN NEW; END';
+    CREATE TRIGGER taxed BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION add_tax();
+    ALTER TABLE people ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+    CREATE POLICY own ON people USING (tenant = 'a');
+    ALTER DATABASE shop SET timezone = 'Europe/Berlin'";
+
+const ACCIDENT: &str = "
+    SELECT setval('orders_id_seq', 99), setval('events_id_seq', 99);
+    INSERT INTO orders (customer, total) VALUES ('bob', 50), ('cy', 5); INSERT INTO items VALUES (100, 'medicine');
+    INSERT INTO events (day) VALUES (3); INSERT INTO notes VALUES (100, 3);
+    UPDATE orders SET total = 0; DROP TABLE events CASCADE; DELETE FROM people; ALTER DATABASE shop RESET ALL";
+
+/// What [`SHOP`] answers before [`ACCIDENT`].
+const STATE: &str = "SELECT (TABLE revenue), (SELECT count(*) FROM busy_days), (SELECT string_agg(name, ',') FROM people),
+    (TABLE sizes), lo_get(4711), current_setting('timezone'), (SELECT count(*) FROM pg_publication_rel)";
+const AS_IT_WAS: &str = "100|2|Ann|1|\\x6869|Europe/Berlin|1";
+
+fn try_sql(lab: &TestLab, database: &str, text: &str) -> Answer {
+    lab.place.ennead(&["psql", "-d", database, "--", "-qAtc", text])
+}
+
+#[track_caller]
+fn sql(lab: &TestLab, database: &str, text: &str) -> String {
+    try_sql(lab, database, text).expect_code(0).out.trim().to_owned()
+}
+
+fn now(lab: &TestLab) -> String {
+    sql(lab, "postgres", "SELECT clock_timestamp() AT TIME ZONE 'UTC'")
+}
+
+fn restore(lab: &TestLab, arguments: &[&str]) -> Answer {
+    let answer = lab.place.ennead(&[&["restore"], arguments].concat());
+    println!("{}", answer.err);
+    answer
+}
+
+/// Returns the rest of the message's line after `start`, up to `end`.
+#[track_caller]
+fn after<'a>(answer: &'a Answer, start: &str, end: &str) -> &'a str {
+    answer.err.split_once(start).unwrap().1.split_once(end).unwrap().0
+}
+
+/// Damages the database `shop`, and leaves a copy from before that.
+pub(super) fn have_an_accident(lab: &TestLab) {
+    for name in ["shop", "other"] {
+        lab.place.ennead(&["database", "create", name]).expect_code(0);
+    }
+    sql(lab, "shop", SHOP);
+    let last_change = now(lab);
+    sql(lab, "other", "CREATE TABLE later AS SELECT 1");
+    sql(lab, "shop", ACCIDENT);
+
+    let copied = restore(lab, &["--into-copy", "--to", &last_change]).expect_code(0);
+
+    let newest = after(&copied, "newest change is from ", "+00");
+    assert!(newest.starts_with(&last_change[..15]) && newest <= last_change.as_str(), "{newest}");
+}
+
+pub(super) fn restore_beside(lab: &TestLab) {
+    let restored = restore(lab, &["--database", "shop", "--as", "earlier"]).expect_code(3);
+
+    assert!(restored.err.contains("public.carts is unlogged"), "{restored:?}");
+    assert!(!restored.err.contains("The role"), "{restored:?}");
+    assert_eq!(sql(lab, "earlier", STATE), AS_IT_WAS);
+    assert_eq!(sql(lab, "shop", "TABLE revenue"), "0");
+    restore(lab, &["--database", "shop", "--as", "other"])
+        .expect_code(2)
+        .expect_error("already exists");
+    restore(lab, &["--database", "nowhere"]).expect_code(2).expect_error("has no database");
+    lab.place.ennead(&["database", "drop", "earlier", "--yes"]).expect_code(0);
+}
+
+pub(super) fn restore_a_damaged_table(lab: &TestLab) {
+    restore(lab, &["--table", "shop.public.orders"]).expect_code(2).expect_error("not confirmed");
+    assert_eq!(sql(lab, "shop", "TABLE revenue"), "0");
+
+    let restored =
+        restore(lab, &["--table", "shop.public.orders", "--yes", "public.orders"]).expect_code(3);
+
+    let kept = after(&restored, "until now are in ", ". Drop");
+    let seen = format!(
+        "SELECT (TABLE revenue), (SELECT count(*) FROM items), (SELECT count(*) FROM {kept})"
+    );
+    assert_eq!(sql(lab, "shop", &seen), "100|2|3");
+    // No number is given out again, and the trigger and the key still work.
+    let order = "INSERT INTO orders (customer, total) VALUES ('eve', 1) RETURNING id, doubled";
+    assert_eq!(sql(lab, "shop", order), "102|4");
+    sql(lab, "shop", "INSERT INTO items VALUES (102, 'pen')");
+    assert_ne!(try_sql(lab, "shop", "INSERT INTO items VALUES (9, 'pen')").code, 0);
+    let validate = after(&restored, "then run: ", "\n");
+    assert_ne!(try_sql(lab, "shop", validate).code, 0);
+    sql(lab, "shop", &format!("DELETE FROM items WHERE order_id = 100; {validate}"));
+
+    restore(lab, &["--table", "shop.public.people", "--yes", "public.people"]).expect_code(0);
+    assert_eq!(sql(lab, "shop", "SELECT name FROM people"), "Ann");
+    assert_eq!(sql(lab, "shop", "SET ROLE NONE; SELECT count(*) FROM people"), "2");
+    restore(lab, &["--table", "shop.public.carts"]).expect_code(5).expect_error("is unlogged");
+    assert_eq!(sql(lab, "shop", "TABLE carts"), "1");
+}
+
+pub(super) fn restore_a_dropped_table(lab: &TestLab) {
+    sql(lab, "shop", "ALTER TABLE items RENAME TO old_items");
+    restore(lab, &["--table", "shop.public.items"])
+        .expect_code(5)
+        .expect_error("now called public.old_items");
+    sql(lab, "shop", "ALTER TABLE old_items RENAME TO items");
+
+    let restored = restore(lab, &["--table", "shop.public.events"]).expect_code(3);
+
+    for gap in [
+        "view public.busy_days is gone",
+        "publication warehouse is gone",
+        "break the foreign key of_event",
+    ] {
+        assert!(restored.err.contains(gap), "{gap}");
+    }
+    assert_eq!(
+        sql(lab, "shop", "SELECT (SELECT count(*) FROM events), count(*) FROM events_1"),
+        "2|1"
+    );
+    // A note still refers to the third event.
+    assert_eq!(sql(lab, "shop", "INSERT INTO events (day) VALUES (3) RETURNING id"), "101");
+    assert_ne!(try_sql(lab, "shop", "INSERT INTO notes VALUES (9, 9)").code, 0);
+}
+
+pub(super) fn restore_in_place(lab: &TestLab) {
+    restore(lab, &["--database", "shop"]).expect_code(2).expect_error("not confirmed");
+    let client = |name| {
+        lab.place.start(&[
+            "psql",
+            "-d",
+            name,
+            "--",
+            "-c",
+            "\\warn connected",
+            "-c",
+            "SELECT pg_sleep(600)",
+        ])
+    };
+    let mut clients = ["shop", "other"].map(client);
+    for client in &mut clients {
+        client.wait_for("connected");
+    }
+
+    let restored = restore(lab, &["--database", "shop", "--yes", "shop"]).expect_code(3);
+
+    assert_eq!(sql(lab, "shop", STATE), AS_IT_WAS);
+    let sleeping = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    let ended =
+        sql(lab, "postgres", &format!("SELECT datname, pg_terminate_backend(pid) {sleeping}"));
+    assert_eq!((ended.as_str(), sql(lab, "other", "TABLE later").as_str()), ("other|t", "1"));
+    assert!(clients.into_iter().all(|client| client.end().code != 0));
+    let kept = after(&restored, "ennead database drop ", "\n");
+    assert_eq!(sql(lab, kept, "SELECT customer FROM orders WHERE id = 102"), "eve");
+
+    // What is kept must not block the name.
+    for command in [&["drop", "shop", "--yes"][..], &["create", "shop"], &["drop", kept, "--yes"]] {
+        lab.place.ennead(&[&["database"], command].concat()).expect_code(0);
+    }
+}
+
+/// Nothing commits between that time and the drop, as on a quiet platform.
+pub(super) fn restore_to_before_a_drop(lab: &TestLab) {
+    let fill = |name: &str| {
+        lab.place.ennead(&["database", "create", name]).expect_code(0);
+        sql(lab, name, "CREATE TABLE notes AS SELECT 'keep me'");
+        now(lab)
+    };
+
+    let time = fill("by_command");
+    lab.place.ennead(&["database", "drop", "by_command", "--yes"]).expect_code(0);
+    restore(lab, &["--database", "by_command", "--to", &time]).expect_code(0);
+    assert_eq!(sql(lab, "by_command", "TABLE notes"), "keep me");
+
+    let time = fill("by_hand");
+    sql(lab, "postgres", "DROP DATABASE by_hand");
+    restore(lab, &["--to", &time, "--yes", "seed"]).expect_code(0);
+    assert_eq!(sql(lab, "by_hand", "TABLE notes"), "keep me");
+    lab.expect_settled();
+}
+
+pub(super) fn restore_what_the_superuser_owns(lab: &TestLab) {
+    let own = "CREATE TABLE audit AS SELECT 1; GRANT SELECT ON audit TO other";
+    lab.place.ennead(&["psql", "-d", "other", "--superuser", "--", "-c", own]).expect_code(0);
+    let command = ["--database", "other", "--as", "twin"];
+
+    restore(lab, &[&command[..], &["--to", &now(lab)]].concat())
+        .expect_code(5)
+        .expect_hint("--superuser");
+    assert_eq!(sql(lab, "postgres", "SELECT datname FROM pg_database WHERE datname ~ 'twin'"), "");
+    restore(lab, &[&command[..], &["--superuser"]].concat()).expect_code(0);
+
+    let seen = "SELECT tableowner, (TABLE audit) FROM pg_tables WHERE tablename = 'audit'";
+    assert_eq!(sql(lab, "twin", seen), "postgres|1");
+}
+
+pub(super) fn export_to_a_full_disk(lab: &TestLab) {
+    lab.place.ennead(&["database", "create", "small"]).expect_code(0);
+    for command in [
+        &["database", "export", "small"][..],
+        &["psql", "--", "-c", "SELECT"],
+        &["database", "list"],
+    ] {
+        let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+        let ended = lab.place.command(command).stdout(full).output().unwrap();
+        let error = String::from_utf8_lossy(&ended.stderr);
+        assert!(!ended.status.success() && error.contains("No space left"), "{ended:?}");
+    }
+}
