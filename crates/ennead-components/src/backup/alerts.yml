@@ -3,7 +3,8 @@ groups:
   - name: backup
     rules:
       - alert: BackupOld
-        expr: time() - ennead_backup_end_seconds > 8 * 86400
+        # A day, and six hours for a full backup, or for the second attempt that starts after 26.
+        expr: time() - ennead_backup_end_seconds > 30 * 3600
         labels: { severity: critical }
         annotations:
           summary: "the newest backup on {{ $labels.instance }}{{ with $labels.repository }} for {{ . }}{{ end }} is {{ $value | humanizeDuration }} old"
@@ -12,8 +13,8 @@ groups:
         expr: ennead_backup_proof_failed == 1
         labels: { severity: critical }
         annotations:
-          summary: "the newest backup on {{ $labels.instance }} could not be restored"
-          runbook: "`ennead status` says what was wrong; make a new one with `ennead backup --full`, then `ennead backup prove`"
+          summary: "the newest backup on {{ $labels.instance }} could not be restored, or is damaged"
+          runbook: "`ennead status` says what was wrong; if it names an index, first run `REINDEX INDEX` in its database; make a new backup with `ennead backup --full`, then `ennead backup prove`"
       - alert: ArchiveGap
         expr: ennead_backup_gap == 1 or time() - ennead_backup_dropped_seconds < 3600
         labels: { severity: warning }

@@ -2,7 +2,7 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: r1 has made no backup for nine days; r2 makes one every day, but none at S3
+  - name: r1 misses a daily backup; r2 makes one every day, but none at S3
     interval: 1h
     input_series:
       - { series: 'ennead_backup_end_seconds{instance="r1"}', values: "0x220" }
@@ -12,13 +12,13 @@ tests:
       - { series: 'ennead_backup_proof_failed{instance="r2"}', values: "0x9 1x200" }
     alert_rule_test:
       - { alertname: BackupProofFailed, eval_time: 9h, exp_alerts: [] }
-      - { alertname: BackupOld, eval_time: 191h, exp_alerts: [] }
+      - { alertname: BackupOld, eval_time: 29h, exp_alerts: [] }
     promql_expr_test:
       - expr: ALERTS{alertname="BackupProofFailed", alertstate="firing"}
         eval_time: 10h
         exp_samples: [{ labels: 'ALERTS{alertname="BackupProofFailed", alertstate="firing", instance="r2", severity="critical"}', value: 1 }]
       - expr: ALERTS{alertname="BackupOld", alertstate="firing"}
-        eval_time: 216h
+        eval_time: 31h
         exp_samples:
           - { labels: 'ALERTS{alertname="BackupOld", alertstate="firing", instance="r1", severity="critical"}', value: 1 }
           - { labels: 'ALERTS{alertname="BackupOld", alertstate="firing", instance="r2", repository="S3", severity="critical"}', value: 1 }

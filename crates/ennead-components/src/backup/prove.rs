@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ennead_database::Text;
 use ennead_host::clock::{Stopwatch, now};
 use ennead_host::{Command, FileWrite, Host};
 use jiff::Timestamp;
@@ -100,11 +101,13 @@ async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, Comp
     let watch = Stopwatch::start();
     // It needs the superuser, but PostgreSQL checks each table with the rights of its owner.
     let check = copy.program("pg_amcheck").args(["--host", FOLDER, "--all", "--install-missing"]);
+    // Without these, it checks only the order within each index, and not whether rows are missing.
+    let check = check.args(["--heapallindexed", "--checkunique"]);
     let checked = host.run(&check.deadline(LONG)).await?;
     if !checked.success() {
         // `pg_amcheck` reports damage on standard output.
         let report = format!("{} {}", checked.stdout_text().trim(), checked.stderr_tail());
-        return Err(failure(format!("pg_amcheck found damage: {report}")));
+        return Err(failure(format!("pg_amcheck found damage: {}", Text::lossy(report))));
     }
     let (mut tables, mut rows) = (0, 0);
     for database in host.run_ok(&copy.query("postgres", DATABASES)).await?.stdout_text().lines() {
