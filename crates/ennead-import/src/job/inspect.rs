@@ -43,14 +43,9 @@ impl Job<'_> {
         let parameters = [&*json!(RESULT_SETTINGS).to_string(), self.app_role()];
         let server = source.value(include_str!("../sql/inspect-server.sql"), &parameters).await?;
         let Facts { bytes, version, order, notes, no_follow, .. } = server;
-        let mut facts = Facts {
-            bytes,
-            version,
-            order,
-            no_follow,
-            notes,
-            ..self.inspect_contents(&source).await?
-        };
+        let mut facts =
+            Facts { bytes, version, order, no_follow, ..self.inspect_contents(&source).await? };
+        facts.notes.extend(notes);
         if !facts.no_import.is_empty() {
             return Ok(facts);
         }

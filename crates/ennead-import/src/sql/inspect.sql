@@ -18,6 +18,11 @@ SELECT json_build_object(
         WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))),
     'has_policies', EXISTS (TABLE secured),
     'depends_on_role', (TABLE secured UNION ALL TABLE with_settings LIMIT 1),
+    'notes', ARRAY(
+        SELECT format('Here, every switchover empties unlogged tables, and no backup has their rows: %s%s. `ALTER TABLE ... SET LOGGED` keeps them.',
+            array_to_string((array_agg(name ORDER BY name))[:5], ', '), CASE WHEN count(*) > 5 THEN format(' and %s more', count(*) - 5) END)
+        FROM (SELECT regexp_replace(oid::regclass::text, '[\x01-\x1f\x7f-\x9f]', '?', 'g') FROM tables WHERE relkind = 'r' AND relpersistence = 'u') unlogged (name)
+        HAVING count(*) > 0),
     'no_import', ARRAY(
         SELECT 'the source has no such role as --app-role names' WHERE $1 NOT IN (SELECT rolname FROM pg_roles UNION SELECT '')
         UNION ALL

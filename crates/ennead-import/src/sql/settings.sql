@@ -9,7 +9,7 @@ stored AS (SELECT setdatabase, setrole, lower(parts[1]) AS name, parts[2] AS val
 -- A role's setting overrides that of the database.
 own AS (SELECT DISTINCT ON (name) name, value FROM app, stored WHERE setrole IN (0, role) ORDER BY name, setrole DESC, setdatabase DESC),
 effective AS (
-    SELECT false AS is_servers, name, value FROM own WHERE name <> 'default_transaction_read_only'
+    SELECT false AS is_servers, name, value FROM own WHERE name NOT IN ('default_transaction_read_only', 'wal_sender_timeout')
     UNION ALL
     -- A setting of this session's role hides the server's. The search path is then likely to be the default.
     SELECT true, lower(name), CASE WHEN is_hidden THEN boot_val ELSE reset_val END

@@ -51,6 +51,9 @@ def start_instances():
             options += " -c ssl=on -c ssl_cert_file=/tmp/source.pem -c ssl_key_file=/tmp/source.key"
         start("pg_ctl", "-D", f"/tmp/{side}", "-l", f"/tmp/{side}.log", "-o", options, "start")
         sql(side, "CREATE ROLE web LOGIN", database="postgres")
+        if side == "target":
+            # As on a platform. It is no setting of the application.
+            sql(side, "ALTER ROLE ALL SET wal_sender_timeout = '5min'", database="postgres")
         # As on a managed service, the user of the URL is no superuser.
         sql(side, "CREATE ROLE admin LOGIN REPLICATION BYPASSRLS PASSWORD 'p' IN ROLE pg_signal_backend", database="postgres")
 
@@ -272,6 +275,11 @@ class Tests(unittest.TestCase):
         sql("target", "REVOKE DELETE ON scratch FROM shop")
         self.assertIn("The source takes writes again", job.finish(check=False))
         self.assertEqual(sql("source", "INSERT INTO kept VALUES (1) RETURNING id"), "1")
+
+    def test_unlogged_tables_are_named(self):
+        schema = 'CREATE TABLE kept (id int PRIMARY KEY); CREATE UNLOGGED TABLE carts ()'
+        for job in [lambda: Import(schema), lambda: Import(schema).from_file("--format=custom")]:
+            self.assertRegex("\n".join(job().facts()["notes"]), r'empties unlogged tables.*: (public.)?carts\. ')
 
     def test_a_users_schema_cron_keeps_its_rows(self):
         schema = "CREATE SCHEMA cron; CREATE TABLE cron.job (id serial PRIMARY KEY); INSERT INTO cron.job VALUES (DEFAULT), (DEFAULT)"

@@ -166,6 +166,8 @@ async fn inspect(job: &Job<'_>, args: &ImportArgs) -> Result<(Order, Facts), Com
     let facts = tell_while(what, job.inspect(&order)).await?;
     if args.file.is_none() {
         describe(job.name, &facts);
+    } else {
+        facts.notes.iter().for_each(|note| ui::say(note.as_str()));
     }
     require_fit(job, args, &facts).await?;
 
