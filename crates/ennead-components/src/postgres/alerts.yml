@@ -77,15 +77,42 @@ groups:
         annotations:
           summary: "half of the transaction IDs are used up: vacuum does not finish, and writes will stop"
           runbook: "`ennead psql`: end old transactions (`pg_stat_activity`, `pg_prepared_xacts`) and unused slots (`pg_replication_slots`), then `VACUUM`"
+      - alert: ChecksumFailed
+        expr: max by (instance, database) (ennead_checksum_failures) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "a page of {{ $labels.database }} is damaged on the disk of {{ $labels.instance }}: queries that read it fail"
+          runbook: "if that is the primary, run `ennead database switchover`; then `ennead ssh {{ $labels.instance }} -- patronictl -c /etc/patroni/config.yml reinit --force --wait PLATFORM {{ $labels.instance }}` copies the data again"
+      - alert: CollationChanged
+        expr: max by (database, collation) (ennead_collation_changed) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "the library of the collation {{ $labels.collation }} in {{ $labels.database }} has changed: indexes may miss rows and admit duplicates"
+          runbook: "`ennead update`, so that all nodes have one version; then, in `ennead psql -d {{ $labels.database }} --superuser`: `REINDEX DATABASE`, and {{ if eq $labels.collation `default` }}`ALTER DATABASE {{ $labels.database }} REFRESH COLLATION VERSION`{{ else }}`ALTER COLLATION \"{{ $labels.collation }}\" REFRESH VERSION`{{ end }}"
+      - alert: SequenceEnds
+        expr: max by (database, sequence) (ennead_sequence_used_ratio) > 0.75
+        labels: { severity: warning }
+        annotations:
+          summary: "the sequence {{ $labels.sequence }} in {{ $labels.database }} has used {{ $value | humanizePercentage }} of the numbers that it and its columns allow: then inserts fail"
+          runbook: "in a migration: `ALTER TABLE ... ALTER COLUMN ... TYPE bigint` for its column and for foreign keys to that, then `ALTER SEQUENCE ... AS bigint NO MAXVALUE`"
+      - alert: DatabaseUnchecked
+        # Three attempts.
+        expr: max by (instance, database) (ennead_survey_failed) > 0
+        for: 150m
+        labels: { severity: warning }
+        annotations:
+          summary: "the sequences and collations of {{ $labels.database }} cannot be checked on {{ $labels.instance }}"
+          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u ennead-survey -n 20` shows why"
       - alert: SlotBehind
         # At 10 GiB, the slot is lost.
         expr: max by (slot) (ennead_slot_bytes) > 2 * 1024 * 1024 * 1024
         labels: { severity: warning }
         annotations:
           summary: "the slot {{ $labels.slot }} holds back {{ $value | humanize1024 }}B of WAL"
-          runbook: "start its reader, or remove it from `slots` and run `SELECT pg_drop_replication_slot('{{ $labels.slot }}')` in `ennead psql`"
+          runbook: "start its reader, or remove it from `slots` and run `ennead up`; if it is not listed there, run `SELECT pg_drop_replication_slot('{{ $labels.slot }}')` in `ennead psql`"
       - alert: SlotLost
-        expr: max by (slot) (ennead_slot_lost) > 0
+        # Patroni replaces a replica's lost copy, and no reader has used that.
+        expr: max by (slot) (ennead_slot_lost unless on (instance) patroni_replica == 1) > 0
         labels: { severity: critical }
         annotations:
           summary: "the slot {{ $labels.slot }} has lost its WAL: its reader has missed changes"

@@ -166,3 +166,43 @@ tests:
         eval_time: 35m
         exp_samples:
           - { labels: 'ALERTS{alertname="DatabaseAwayFromHome", alertstate="firing", instance="far", severity="warning"}', value: 1 }
+  - name: a replica's lost copy of a slot has cost no reader anything, but its WAL counts
+    interval: 1m
+    input_series:
+      - { series: 'patroni_replica{instance="d2"}', values: "1x5" }
+      - { series: 'ennead_slot_lost{instance="d2", slot="feed"}', values: "1x5" }
+      - { series: 'ennead_slot_bytes{instance="d2", slot="old"}', values: "3e9x5" }
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"SlotLost|SlotBehind"}
+        eval_time: 1m
+        exp_samples: [{ labels: 'ALERTS{alertname="SlotBehind", alertstate="firing", severity="warning", slot="old"}', value: 1 }]
+  - name: a damaged page on a replica, a sequence that fills up, and a new collation library
+    interval: 1m
+    input_series:
+      - { series: 'ennead_checksum_failures{instance="d2", database="shop"}', values: "_ 1x5" }
+      - { series: 'ennead_sequence_used_ratio{instance="d1", database="shop", sequence="public.ids"}', values: "0.7 0.8x5" }
+      - { series: 'ennead_collation_changed{instance="d3", database="shop", collation="default"}', values: "_ 1x5" }
+    promql_expr_test:
+      - { expr: 'ALERTS{database="shop"}', eval_time: 30s, exp_samples: [] }
+      - expr: ALERTS{alertname=~"ChecksumFailed|SequenceEnds"}
+        eval_time: 1m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="ChecksumFailed", alertstate="firing", severity="critical", instance="d2", database="shop"}', value: 1 }
+          - { labels: 'ALERTS{alertname="SequenceEnds", alertstate="firing", severity="warning", database="shop", sequence="public.ids"}', value: 1 }
+    alert_rule_test:
+      - alertname: CollationChanged
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, database: shop, collation: default }
+            exp_annotations:
+              summary: "the library of the collation default in shop has changed: indexes may miss rows and admit duplicates"
+              runbook: "`ennead update`, so that all nodes have one version; then, in `ennead psql -d shop --superuser`: `REINDEX DATABASE`, and `ALTER DATABASE shop REFRESH COLLATION VERSION`"
+  - name: one database cannot be checked for an hour, another for good
+    interval: 1m
+    input_series:
+      - { series: 'ennead_survey_failed{instance="d1", database="blog"}', values: "1x60 0x120" }
+      - { series: 'ennead_survey_failed{instance="d1", database="shop"}', values: "1x180" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="DatabaseUnchecked", alertstate="firing"}
+        eval_time: 160m
+        exp_samples: [{ labels: 'ALERTS{alertname="DatabaseUnchecked", alertstate="firing", severity="warning", instance="d1", database="shop"}', value: 1 }]

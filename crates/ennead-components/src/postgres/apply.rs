@@ -43,6 +43,7 @@ pub(super) async fn apply(
         "take-over" => super::home::take_over(host, arguments).await,
         "promote" => promote(host, arguments).await,
         "discard-unstarted-copy" => super::unstarted::discard(host, arguments).await,
+        "survey" => super::survey::survey(host).await,
         "bootstrap-database" => bootstrap_database(host, arguments).await,
         _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     }

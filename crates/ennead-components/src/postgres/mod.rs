@@ -17,6 +17,7 @@ mod settings;
 mod shares;
 mod spec;
 mod storage;
+mod survey;
 mod unstarted;
 
 pub(crate) use limits::{COUNTED_PORT, Limits};

@@ -9,6 +9,7 @@ mod imports;
 mod restores;
 mod roles;
 mod supabase;
+mod survey;
 mod tunnels;
 
 use ennead_host::Command;
@@ -23,6 +24,7 @@ pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription
 pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
 pub use self::supabase::Open;
+pub use self::survey::{Risks, Surveyed, Unlogged};
 pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
 use crate::{Connection, Error, Identifier, Password};
 
@@ -65,6 +67,10 @@ pub enum Request {
     EnsureSupabase { logins: Vec<(Identifier, Password)>, has_studio: bool },
     /// Answers with a list of [`Open`]: what Supabase's public key reaches in these schemas.
     OpenObjects(Vec<Identifier>),
+    /// Answers with [`Unlogged`] tables, as a list of [`Surveyed`] databases.
+    UnloggedTables,
+    /// Answers with [`Risks`], as a list of [`Surveyed`] databases.
+    Risks,
     /// Answers with the database's [`ImportState`].
     ImportState(DatabaseName),
     /// Answers with the [`Room`] for an import.
@@ -133,6 +139,8 @@ impl Request {
                 json!(supabase::ensure(instance, logins, *has_studio).await?)
             }
             Self::OpenObjects(schemas) => json!(supabase::open_objects(instance, schemas).await?),
+            Self::UnloggedTables => json!(survey::unlogged(instance).await?),
+            Self::Risks => json!(survey::risks(instance).await?),
             Self::ImportState(database) => json!(imports::state(instance, database).await?),
             Self::ImportRoom => json!(imports::room(instance).await?),
             Self::PrepareImport(it, shares) => json!(it.carry_out(instance, shares).await?),

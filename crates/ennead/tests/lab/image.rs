@@ -52,6 +52,15 @@ fn the_superuser_takes_no_value_for_a_statement() {
 }
 
 #[test]
+fn damage_is_found_and_repaired() {
+    let files = [
+        "../ennead-components/src/postgres/templates/samples",
+        "../ennead-components/src/backup/prove.rs",
+    ];
+    run_in_image("damage.py", &files);
+}
+
+#[test]
 fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     let files = [
         "src/platform/supabase-net.sql",
