@@ -12,7 +12,7 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::findings;
 use crate::platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
-use crate::platform::supabase;
+use crate::platform::{supabase, unlogged};
 use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
@@ -40,6 +40,7 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
         status.certificates = session.vault().certificate_findings(clock::now());
         if let Some(primary) = primary(&inventory) {
             status.open_objects = supabase::open_objects(&session, primary).await;
+            status.unlogged_tables = unlogged::warnings(&session, primary).await;
         }
         let (left, hourly) = session.client().requests_left();
         status.api_requests_left = Some(left);
@@ -212,6 +213,7 @@ fn component_text(component: &ComponentStatus) -> Option<Cell> {
 /// Prints the problems that do not make a component unhealthy. Several instances may report the same one.
 fn print_warnings(status: &Status) {
     let mut warnings: BTreeSet<String> = status.away_from_home.iter().cloned().collect();
+    warnings.extend(status.unlogged_tables.iter().cloned());
     for node in &status.nodes {
         for seen in &node.components {
             let Some(component) = ennead_components::find(&seen.name) else { continue };

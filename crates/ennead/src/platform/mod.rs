@@ -19,3 +19,4 @@ pub(crate) mod status;
 pub(crate) mod supabase;
 pub(crate) mod survival;
 pub(crate) mod tunnel;
+pub(crate) mod unlogged;

@@ -29,6 +29,8 @@ pub(crate) struct Status {
     pub(crate) away_from_home: Vec<String>,
     /// What anyone with Supabase's public key can use, past row-level security.
     pub(crate) open_objects: Vec<ennead_database::superuser::Open>,
+    /// A sentence for each database with unlogged tables.
+    pub(crate) unlogged_tables: Vec<String>,
     /// Certificates and authorities that expire soon.
     pub(crate) certificates: Vec<Finding>,
     /// The project's remaining requests to the cloud's API, as of the last response. `None` until `ennead status` sets it.
@@ -113,6 +115,7 @@ pub(crate) fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> S
         short_of_replicas,
         away_from_home: away_from_home(spec, inventory),
         open_objects: Vec::new(),
+        unlogged_tables: Vec::new(),
         certificates: Vec::new(),
         api_requests_left: None,
     }

@@ -1,0 +1,32 @@
+//! Unlogged tables, which neither replicas nor backups have the rows of.
+
+use ennead_database::Text;
+use ennead_database::superuser::{Request, Surveyed, Unlogged};
+use ennead_model::NodeName;
+
+use super::database::ask;
+use crate::session::Session;
+
+/// Returns a sentence for each database that has such tables, or could not be asked.
+pub(crate) async fn warnings(session: &Session, primary: &NodeName) -> Vec<String> {
+    match ask::<Vec<Surveyed<Unlogged>>>(session, primary, &Request::UnloggedTables).await {
+        Ok(databases) => databases.iter().filter_map(warning).collect(),
+        Err(error) => vec![format!("it is not known which tables are unlogged: {}", error.message)],
+    }
+}
+
+fn warning(Surveyed { database, found }: &Surveyed<Unlogged>) -> Option<String> {
+    match found {
+        Ok(Unlogged { count: 0, .. }) => None,
+        Ok(Unlogged { count, names }) => {
+            let more = count.saturating_sub(names.len());
+            let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+            let names = names.iter().map(Text::as_str).collect::<Vec<_>>().join(", ");
+            Some(format!(
+                "{database} has unlogged tables, which every switchover empties and no backup \
+                 has: {names}{more}; `ALTER TABLE ... SET LOGGED` keeps their rows"
+            ))
+        }
+        Err(why) => Some(format!("it is not known whether {database} has unlogged tables: {why}")),
+    }
+}
