@@ -15,6 +15,7 @@ mod plan;
 mod restart;
 mod settings;
 mod shares;
+mod slots;
 mod spec;
 mod storage;
 mod survey;

@@ -219,6 +219,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     add_software(&mut declaration, context);
     declaration.files.extend(extensions::files(context));
     add_data(&mut declaration, context, node);
+    super::slots::add(&mut declaration);
     super::survey::add(&mut declaration);
     if context.fleet.is_away(NAME, node) {
         declaration.prepare.push(verb("await-founder", &configure(context), CONFIGURE_DEADLINE_S));

@@ -44,7 +44,8 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
     let limits = Limits::of(context);
     let mut settings = json!({
         "slots": slots,
-        // Otherwise, Patroni drops the slots that it does not know.
+        // Otherwise, Patroni drops the slots that it does not know. `ennead-slots.service` drops
+        // those that were removed from the spec.
         "ignore_slots": [{ "type": "logical" }],
         "ttl": options.ttl_s,
         "loop_wait": options.loop_wait_s,

@@ -45,7 +45,8 @@ pub struct Options {
     pub locales: BTreeSet<String>,
     /// PostgreSQL's own settings, by name. Effect of a change: reload, or restart if PostgreSQL needs it.
     pub settings: BTreeMap<String, Value>,
-    /// Slots for logical replication that survive a failover, by name. Effect of a change: a new one restarts the replicas.
+    /// Slots for logical replication that survive a failover, by name. Effect of a change: a new one restarts the replicas;
+    /// a removed one is dropped on all instances.
     pub slots: BTreeMap<String, Slot>,
     /// Size of a volume for each instance, in GB. Default 0: the data is on the server's own disk, which is faster.
     /// Effect of a change: the data moves there, one instance after another, and stays there. Growing needs no restart.

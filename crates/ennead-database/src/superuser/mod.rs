@@ -8,6 +8,7 @@ mod extensions;
 mod imports;
 mod restores;
 mod roles;
+mod slots;
 mod supabase;
 mod survey;
 mod tunnels;
@@ -71,6 +72,8 @@ pub enum Request {
     UnloggedTables,
     /// Answers with [`Risks`], as a list of [`Surveyed`] databases.
     Risks,
+    /// Keeps logical slots in step with the cluster's settings and its quorum. Never answers.
+    KeepSlots,
     /// Answers with the database's [`ImportState`].
     ImportState(DatabaseName),
     /// Answers with the [`Room`] for an import.
@@ -105,6 +108,10 @@ impl Request {
 
     /// Carries this out, and returns the answer.
     pub async fn carry_out(&self, socket_directory: &str) -> Result<Value, Error> {
+        if matches!(self, Self::KeepSlots) {
+            match slots::keep(socket_directory).await {}
+        }
+
         let instance = &match Instance::open(socket_directory).await {
             // An instance that is down gets the limits from the primary.
             Err(_) if matches!(self, Self::LimitLogins(_)) => return Ok(Value::Null),
@@ -141,6 +148,7 @@ impl Request {
             Self::OpenObjects(schemas) => json!(supabase::open_objects(instance, schemas).await?),
             Self::UnloggedTables => json!(survey::unlogged(instance).await?),
             Self::Risks => json!(survey::risks(instance).await?),
+            Self::KeepSlots => Value::Null,
             Self::ImportState(database) => json!(imports::state(instance, database).await?),
             Self::ImportRoom => json!(imports::room(instance).await?),
             Self::PrepareImport(it, shares) => json!(it.carry_out(instance, shares).await?),

@@ -61,6 +61,17 @@ fn damage_is_found_and_repaired() {
 }
 
 #[test]
+fn logical_readers_and_their_slots_outlast_failures() {
+    let files = [
+        "../ennead-components/src/postgres/templates/samples",
+        "../ennead-components/src/postgres/templates/roles.sql",
+        "../ennead-components/src/postgres/templates/end-readers",
+        "../ennead-components/src/haproxy/templates/haproxy.cfg",
+    ];
+    run_in_image("readers.py", &files);
+}
+
+#[test]
 fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     let files = [
         "src/platform/supabase-net.sql",

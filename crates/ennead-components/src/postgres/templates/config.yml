@@ -58,6 +58,7 @@ postgresql:
   use_unix_socket_repl: true
   remove_data_directory_on_rewind_failure: true
   remove_data_directory_on_diverged_timelines: true
+  before_stop: {{ super::slots::END_READERS_PATH }}
   callbacks:
     on_start: {{ role_changed }}
     on_stop: {{ role_changed }}
@@ -105,6 +106,7 @@ postgresql:
     tcp_keepalives_idle: 60
     tcp_keepalives_interval: 10
     tcp_keepalives_count: 3
+    # For replicas. Logical readers have their own, from `ALTER ROLE ALL`.
     wal_sender_timeout: 10s
     wal_receiver_timeout: 10s
     # How soon a replica retries if its new primary does not answer yet; the default is 5 s.

@@ -30,3 +30,6 @@ WHERE NOT EXISTS (SELECT FROM pg_roles, unnest(rolconfig) own WHERE rolname = 'p
 -- A library that does not exist would end the login. Only this form stores an empty list.
 SELECT 'ALTER ROLE postgres SET local_preload_libraries FROM CURRENT'
 WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'postgres' AND 'local_preload_libraries=' = ANY (rolconfig)) \gexec
+-- Lets a logical reader pause. Replicas open no database, so they keep the server's short timeout, on which failover relies.
+SELECT 'ALTER ROLE ALL SET wal_sender_timeout = ''5min'''
+WHERE NOT EXISTS (SELECT FROM pg_db_role_setting WHERE (setdatabase, setrole) = (0, 0) AND 'wal_sender_timeout=5min' = ANY (setconfig)) \gexec

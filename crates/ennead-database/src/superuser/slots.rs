@@ -1,0 +1,142 @@
+//! Does for logical replication slots what Patroni 4.0 leaves undone.
+//!
+//! PostgreSQL holds a commit back from the reader of a slot with the flag `failover`, until all
+//! replicas in `synchronized_standby_slots` have it. Patroni sets neither. A fixed list would stop
+//! readers while one replica is down, so the list follows Patroni's quorum.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use ennead_host::clock::pause_for;
+use serde::Deserialize;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+
+use super::connect;
+use crate::{Connection, Error, Identifier, Text, sql};
+
+const PERIOD: Duration = Duration::from_secs(1);
+/// A slot that does not exist. After a promotion, readers wait for it until the quorum is known.
+const NO_QUORUM_YET: &str = "ennead_no_quorum_yet";
+
+#[derive(Deserialize)]
+struct State {
+    is_replica: bool,
+    /// The slots in the cluster's settings. A node's own order may be older than those.
+    declared: BTreeSet<Identifier>,
+    /// `synchronous_standby_names`.
+    quorum: String,
+    /// `synchronized_standby_slots`.
+    awaited: String,
+    port: u16,
+    slots: Vec<Slot>,
+}
+
+#[derive(Deserialize)]
+struct Slot {
+    name: Identifier,
+    failover: bool,
+    active: bool,
+}
+
+/// Runs until the process ends, also while the instance is down.
+pub(super) async fn keep(socket_directory: &str) -> Infallible {
+    let (mut managed, mut reported) = (BTreeSet::new(), None);
+    loop {
+        let Err(error) = watch(socket_directory, &mut managed).await;
+        if reported.as_ref() != Some(&error.message) {
+            tracing::warn!("cannot manage the logical slots, and will try again: {error}");
+        }
+
+        reported = Some(error.message);
+        pause_for(PERIOD).await;
+    }
+}
+
+/// `managed` has the slots that are declared, or were and still exist.
+async fn watch(
+    socket_directory: &str,
+    managed: &mut BTreeSet<Identifier>,
+) -> Result<Infallible, Error> {
+    let postgres = connect(socket_directory, "postgres").await?;
+    loop {
+        let state: State = postgres.value(include_str!("slots.sql"), &[]).await?;
+        managed.retain(|name| state.slots.iter().any(|slot| slot.name == *name));
+        managed.extend(state.declared.iter().cloned());
+
+        let awaited = state.to_await();
+        if awaited != state.awaited {
+            let awaited = Text::new(awaited)?;
+            postgres.run(sql!("ALTER SYSTEM SET synchronized_standby_slots = {}", awaited)).await?;
+            postgres.run("SELECT pg_reload_conf()").await?;
+        }
+
+        for Slot { name, failover, active } in &state.slots {
+            // Nothing advances an undeclared slot on a replica, so it would hold back vacuum on
+            // the primary for ever. A former primary has such slots too.
+            let is_left_over = state.is_replica && !active;
+            let is_declared = state.declared.contains(name);
+            if !is_declared && (is_left_over || managed.contains(name)) {
+                end_reader(&postgres, name).await?;
+                postgres
+                    .execute("SELECT pg_drop_replication_slot($1::name)", &[name.as_str()])
+                    .await?;
+            } else if is_declared && !failover && !state.is_replica {
+                end_reader(&postgres, name).await?;
+                set_failover(&postgres, socket_directory, state.port, name).await?;
+            }
+        }
+        pause_for(PERIOD).await;
+    }
+}
+
+impl State {
+    /// Returns the slots of the replicas that must have a commit before a reader gets it.
+    fn to_await(&self) -> String {
+        if self.declared.is_empty() {
+            return String::new();
+        }
+        if self.is_replica {
+            return NO_QUORUM_YET.to_owned();
+        }
+
+        // Patroni writes `ANY 1 ("db-1","db-2")`, and names their slots `db_1` and `db_2`.
+        let members = self.quorum.rsplit('(').next().unwrap_or_default();
+        members.replace([')', '"', ' '], "").replace('-', "_")
+    }
+}
+
+/// PostgreSQL changes no slot that is in use.
+async fn end_reader(postgres: &Connection, slot: &Identifier) -> Result<(), Error> {
+    let end = "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots
+        WHERE slot_name = $1";
+    postgres.execute(end, &[slot.as_str()]).await
+}
+
+/// Only a replication connection can set the flag, and `tokio-postgres` opens none. The socket asks
+/// for no password, so the whole conversation can be sent at once.
+async fn set_failover(
+    postgres: &Connection,
+    socket_directory: &str,
+    port: u16,
+    slot: &Identifier,
+) -> Result<(), Error> {
+    let login = "\0\x03\0\0user\0postgres\0database\0postgres\0replication\0database\0\0";
+    let alter = format!("{}\0", sql!("ALTER_REPLICATION_SLOT {} (FAILOVER)", slot).as_str());
+    let conversation = async {
+        let mut socket = UnixStream::connect(format!("{socket_directory}/.s.PGSQL.{port}")).await?;
+        for (kind, body) in [("", login), ("Q", &alter), ("X", "")] {
+            let length = u32::try_from(body.len() + 4).unwrap_or(u32::MAX).to_be_bytes();
+            socket.write_all(&[kind.as_bytes(), &length, body.as_bytes()].concat()).await?;
+        }
+        socket.read_to_end(&mut Vec::new()).await
+    };
+    conversation.await.map_err(|error| Error::new(error).context(format!("the slot {slot}")))?;
+
+    let is_set = "SELECT FROM pg_replication_slots WHERE slot_name = $1 AND failover";
+    if postgres.finds(is_set, &[slot.as_str()]).await? {
+        return Ok(());
+    }
+    Err(Error::new(format!("the slot {slot} lacks `failover`: `journalctl -t postgres` shows why")))
+}
