@@ -18,6 +18,7 @@ mod changes;
 mod checks;
 mod console;
 mod core;
+mod damage;
 mod deploy;
 mod disks;
 mod doors;

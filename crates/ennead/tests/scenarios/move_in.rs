@@ -7,7 +7,7 @@ use std::time::Instant;
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
-use super::{migrations, privileges};
+use super::{damage, migrations, privileges};
 use crate::support::{Answer, command_output};
 
 /// The source runs beside the platform's programs on this node, which has PostgreSQL for its backups.
@@ -89,6 +89,7 @@ pub(super) fn checks() -> Checks {
         lab.place.ennead(&["backup"]).expect_code(0);
         lab.place.ennead(&["backup", "prove"]).expect_code(0);
     });
+    damage::add(&mut checks);
     checks
 }
 
