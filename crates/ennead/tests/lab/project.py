@@ -87,6 +87,30 @@ class Migrations(unittest.TestCase):
         migration.join()
         self.assertTrue(recorded(5))
 
+    def test_one_that_catches_errors_does_not_miss_its_cancellation(self):
+        sql("CREATE TABLE six (n int); INSERT INTO six VALUES (5)")
+        text = "UPDATE six SET n = n * 100; DO $$BEGIN ALTER TABLE six ADD vat int; EXCEPTION WHEN OTHERS THEN END$$"
+        with subprocess.Popen(["psql", "-Xq", "-U", "as-supabase", "supabase"], stdin=subprocess.PIPE, text=True) as holder:
+            print("BEGIN; LOCK six IN ACCESS SHARE MODE;", file=holder.stdin, flush=True)
+            wait_for("SELECT 1 FROM pg_locks WHERE relation = 'six'::regclass")
+            migration = threading.Thread(target=migrate, args=(6, text))
+            migration.start()
+            wait_for("SELECT 1 FROM pg_locks WHERE NOT granted")
+            sql("SET statement_timeout = '60s'; TABLE six")
+        migration.join()
+        self.assertEqual((sql("SELECT n, vat FROM six"), bool(recorded(6))), ("500|", True))
+
+    def test_what_follows_a_rollback_does_not_run_twice(self):
+        sql("CREATE TABLE seven (n int); INSERT INTO seven VALUES (5)")
+        done = migrate(7, "ROLLBACK; UPDATE seven SET n = n * 100; BEGIN; CREATE INDEX CONCURRENTLY ON seven (n);")
+        self.assertEqual((sql("TABLE seven"), done.returncode, recorded(7)), ("500", 75, ""))
+
+    def test_one_whose_outcome_cannot_be_asked_does_not_count_as_rolled_back(self):
+        self.addCleanup(sql, 'ALTER ROLE "as-supabase" LOGIN', role="postgres")
+        sql("""CREATE FUNCTION lock_out() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'ALTER ROLE "as-supabase" NOLOGIN';
+            GRANT EXECUTE ON FUNCTION lock_out TO PUBLIC""", role="postgres")
+        self.assertEqual(migrate(8, "SELECT public.lock_out(); COMMIT; SELECT 1 / 0;").returncode, 75)
+
 
 class Receiver(http.server.BaseHTTPRequestHandler):
     requests = queue.Queue()

@@ -5,14 +5,18 @@ use ennead_host::{Output, one_line};
 use super::Migration;
 use crate::error::CommandError;
 
-/// The exit status of `migrate.sh` if a part of the migration is committed.
-const PARTLY_APPLIED: i32 = 75;
+/// The exit statuses of `migrate.sh` that prove that nothing of the migration is committed.
+const ROLLED_BACK: i32 = 1;
+const STAYS_LOCKED: i32 = 73;
+
+/// The hint for any other end.
+pub(super) const PARTLY_APPLIED: &str = "a part of it may be committed, and the next deploy starts it again unless \
+    `supabase_migrations.schema_migrations` lists it: first check and undo that part in `ennead psql -d supabase`";
 
 /// Error codes. Source: PostgreSQL 17, appendix A.
 const NOT_SUPPORTED: &str = "0A000";
 const NO_PRIVILEGE: &str = "42501";
 const DUPLICATE: &str = "42710";
-const LOCKED: &str = "55P03";
 
 /// Returns the error for the output of `migrate.sh`.
 pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
@@ -24,6 +28,10 @@ pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
         CommandError::failed(message)
     };
     let error = match parse(&said) {
+        _ if output.status == STAYS_LOCKED => {
+            failed("", "it was cancelled while it waited for a lock")
+                .hint("a long transaction uses the table; try again when it has ended")
+        }
         None => failed("", &said),
         Some((line, code, why)) => {
             let error = failed(&format!(":{line}"), why);
@@ -33,10 +41,10 @@ pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
             }
         }
     };
-    error.hint(if output.status == PARTLY_APPLIED {
-        "a part of it is committed, and the next deploy starts it again: undo that part in `ennead psql -d supabase`"
-    } else {
+    error.hint(if matches!(output.status, ROLLED_BACK | STAYS_LOCKED) {
         "the migrations before it are applied; the next deploy continues with this one"
+    } else {
+        PARTLY_APPLIED
     })
 }
 
@@ -66,7 +74,6 @@ fn hint(code: &str, statement: &str) -> Option<&'static str> {
             "add the extension to `extensions` in [supabase], and run `ennead up`; if `ennead check` does not know it, remove the statement",
         ),
         DUPLICATE if has("extension") => Some("write CREATE EXTENSION IF NOT EXISTS"),
-        LOCKED => Some("a long transaction uses the table; try again when it has ended"),
         _ => None,
     }
 }

@@ -125,7 +125,8 @@ impl Migration {
             .args(["--host", SOCKET_DIRECTORY, "--dbname", DATABASE]);
         let script = log_in(script, Some(role)).stdin(&self.text).deadline(MIGRATION_MAX);
         let ran = tell_while(&applying, session.pool().run(primary, &script)).await;
-        let output = ran.or_exit(Exit::ApplyFailed)?;
+        let output =
+            ran.or_exit(Exit::ApplyFailed).map_err(|it| it.hint(failure::PARTLY_APPLIED))?;
         if output.success() { Ok(()) } else { Err(failure::explain(self, &output)) }
     }
 }
