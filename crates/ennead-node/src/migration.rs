@@ -17,6 +17,8 @@ use tokio_postgres::{Client, Config};
 const CONNECT_MAX: Duration = Duration::from_secs(8);
 /// How long a migration's start is put off for open transactions.
 const OPEN_MAX: Duration = Duration::from_secs(20);
+/// How long sessions may take to end.
+const END_MAX: Duration = Duration::from_secs(10);
 /// How long one request watches a migration. It is short, because nothing ends it when the migration ends.
 const WATCH: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -25,14 +27,19 @@ const PAUSE: Duration = Duration::from_millis(200);
 const OPEN: &str = "SELECT DISTINCT virtualtransaction FROM pg_locks JOIN pg_stat_activity USING (pid)
     WHERE database = datid AND datname = current_database() AND relation >= 16384 AND usesysid IS NOT NULL";
 
-/// Cancels a migration that waits for a lock, once another role's query has waited behind it for `$1` seconds. Concurrent
+/// Finds a migration that waits for a lock, once another role's query has waited behind it for `$1` seconds. Concurrent
 /// builds wait for transactions, and hold up only other changes of the schema.
-const CANCEL: &str = "SELECT pg_cancel_backend(pid)::text FROM pg_stat_activity JOIN pg_locks own USING (pid)
+const BLOCKING: &str = "SELECT pid::text FROM pg_stat_activity JOIN pg_locks own USING (pid)
     WHERE usename = session_user AND CASE WHEN NOT granted AND locktype <> 'virtualxid' THEN EXISTS (
         SELECT FROM pg_locks queued JOIN pg_stat_activity client USING (pid)
         WHERE CASE WHEN NOT granted AND client.usename <> session_user AND mode <> 'ShareUpdateExclusiveLock'
             AND greatest(queued.waitstart, own.waitstart) < clock_timestamp() - make_interval(secs => $1)
             THEN own.pid = ANY (pg_blocking_pids(queued.pid)) END) END";
+
+/// Ends the migration's sessions, and lists them. After a cancelled statement, `psql -f` would go on
+/// with the next one, and record a version that is not applied.
+const END: &str = "SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity
+    WHERE usename = session_user AND pid <> pg_backend_pid()";
 
 /// The indexes that are neither valid nor being built. What a failed `REINDEX` leaves has a valid twin.
 const INVALID: &str = "SELECT indexrelid::regclass::text FROM pg_index JOIN pg_class c ON c.oid = indexrelid
@@ -53,10 +60,12 @@ pub struct Request {
 pub enum Task {
     /// Waits a while for the transactions that are open now. Lists those that are still open.
     WaitForTransactions,
-    /// Watches for a moment, and cancels the migration if it holds up queries. The list is empty unless it did.
+    /// Watches for a moment, and lists the migration's sessions that hold up queries. Changes nothing.
     Watch {
         lock_timeout_s: u32,
     },
+    /// Ends the migration's sessions. Lists those that are left.
+    EndSessions,
     ListInvalidIndexes,
 }
 
@@ -81,15 +90,20 @@ pub(crate) async fn carry_out(request: &Request) -> Result<Vec<String>, String> 
             if ended.await.is_ok() { Ok(Vec::new()) } else { still_open().await }
         }
         Task::Watch { lock_timeout_s } => {
-            // A cancellation must not be cut off by the deadline, or nobody would learn of it.
             let watch = Stopwatch::start();
             loop {
-                let cancelled = ask(client, CANCEL, &[&f64::from(lock_timeout_s)]).await?;
-                if !cancelled.is_empty() || watch.elapsed() >= WATCH {
-                    return Ok(cancelled);
+                let blocking = ask(client, BLOCKING, &[&f64::from(lock_timeout_s)]).await?;
+                if !blocking.is_empty() || watch.elapsed() >= WATCH {
+                    return Ok(blocking);
                 }
                 pause_for(PAUSE).await;
             }
+        }
+        Task::EndSessions => {
+            let ended = wait_until(END_MAX, PAUSE, || async {
+                ask(client, END, &[]).await?.is_empty().then_some(()).ok_or_else(String::new)
+            });
+            if ended.await.is_ok() { Ok(Vec::new()) } else { ask(client, END, &[]).await }
         }
         Task::ListInvalidIndexes => ask(client, INVALID, &[]).await,
     }
@@ -102,7 +116,7 @@ async fn connect(url: &str) -> Result<Client, String> {
     let connected = login.ssl_mode(SslMode::Require).connect(tls).await;
     let (client, connection) = connected.map_err(|error| with_causes(&error))?;
     tokio::spawn(connection);
-    // Only the role that has logged in may cancel its sessions.
+    // Only the role that has logged in may end its sessions.
     let prepared = client.batch_execute("SET ROLE NONE; SET search_path = pg_catalog").await;
     prepared.map_err(|error| with_causes(&error))?;
     Ok(client)

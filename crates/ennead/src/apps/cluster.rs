@@ -41,7 +41,7 @@ pub(super) struct Timing {
     pub(super) look: Duration,
     /// Timeout for a replica that does not start, or that answers requests with an error such as 404.
     pub(super) stuck: Duration,
-    /// First pause before a migration is retried. Later pauses are longer.
+    /// Pause before the watcher of a migration is asked again after an error.
     pub(super) retry: Duration,
 }
 

@@ -1,4 +1,6 @@
 //! Runs a migration while the old version serves requests.
+//!
+//! A migration is never repeated: PostgreSQL does not tell whether a role has committed anything.
 
 use std::future::pending;
 use std::time::Duration;
@@ -18,8 +20,8 @@ use crate::exit_code::Exit;
 use crate::progress::{say_with_time, tell_while};
 
 const MIGRATION_MAX: Duration = Duration::from_mins(30);
-/// Maximum number of attempts at a migration that holds up queries.
-const TRIES_MAX: u32 = 8;
+/// Annotation of a job that is cancelled. It tells the next deploy, if this one is killed.
+const CANCELLED: &str = "ennead/cancelled";
 /// The default of [`App::lock_timeout_s`].
 const LOCK_TIMEOUT_S: u32 = 3;
 /// Timeout for one request to the node, which may wait for open transactions.
@@ -28,11 +30,20 @@ const REQUEST_MAX: Duration = Duration::from_secs(45);
 struct Migration<'a> {
     cluster: &'a Cluster,
     app: &'a App,
+    /// The name of its job.
+    name: String,
     /// `None` unless the database is the platform's.
     url: Option<String>,
 }
 
-/// Runs a release's migration job. If users' queries queue up behind it, it is cancelled and tried again.
+/// Why a migration is no success.
+enum Stop {
+    Failed(Failure),
+    /// Queries have queued up behind it. Its exit status no longer counts.
+    Cancelled,
+}
+
+/// Runs a release's migration job once. If users' queries queue up behind it, it is cancelled.
 pub(super) async fn migrate(
     cluster: &Cluster,
     release: &Release<'_>,
@@ -41,56 +52,72 @@ pub(super) async fn migrate(
     let app = release.app;
     let has_own_url = app.secrets.iter().any(|name| name == apps::DIRECT_URL);
     let url = apps::migration_url(release).filter(|_| !has_own_url);
-    let migration = Migration { cluster, app, url };
-    let mut tries = 1;
-    loop {
-        let (ended, was_cancelled) = migration.attempt(job).await?;
-        let Err(failure) = ended else { return migration.require_valid_indexes().await };
-        if !was_cancelled || tries == TRIES_MAX {
-            return Err(migration.give_up(&failure, was_cancelled || tries > 1).await);
-        }
-        say_with_time(&format!(
-            "{}: queries queued up while the migration waited for a table; trying again",
-            app.name
-        ));
-        clock::pause_for(cluster.timing.retry * tries).await;
-        tries += 1;
+    let migration = Migration { cluster, app, name: apps::migration_name(app), url };
+
+    migration.finish_earlier().await?;
+    migration.start(job).await?;
+    if let Err(stop) = migration.follow().await {
+        return Err(migration.give_up("the migration", &stop).await);
     }
+    migration.require_valid_indexes().await
 }
 
 impl Migration<'_> {
-    /// Runs the job once. Returns how it ended, and whether a statement of it was cancelled.
-    async fn attempt(&self, job: &Value) -> Result<(Result<(), Failure>, bool), CommandError> {
-        let Self { cluster, app, .. } = self;
-        let name = apps::migration_name(app);
-        cluster.kubectl(&["delete", "job", &name, "--ignore-not-found", "--wait"]).await?;
+    fn selector(&self) -> String {
+        format!("job-name={}", self.name)
+    }
+
+    /// Fails unless the job of the previous deploy succeeds. A deploy deletes a job whose failure it
+    /// reports, so nobody knows yet what this one has left.
+    async fn finish_earlier(&self) -> Result<(), CommandError> {
+        let seen = self.cluster.get(&[Kind::Job], &self.selector()).await?;
+        let Some(job) = seen.jobs.first() else { return Ok(()) };
+
+        let ended = if job.metadata.annotations.contains_key(CANCELLED) {
+            Err(Stop::Cancelled)
+        } else if job.status.succeeded > 0 {
+            Ok(())
+        } else {
+            let app = &self.app.name;
+            say_with_time(&format!("{app}: waiting for the migration of an interrupted deploy"));
+            self.follow().await
+        };
+        let Err(stop) = ended else { return Ok(()) };
+        Err(self.give_up("the migration of an interrupted deploy", &stop).await)
+    }
+
+    async fn start(&self, job: &Value) -> Result<(), CommandError> {
+        let Self { cluster, app, name, .. } = self;
+        cluster.kubectl(&["delete", "job", name, "--ignore-not-found", "--wait"]).await?;
+
         let waiting = format!("{}: waiting for open transactions", app.name);
         if !tell_while(&waiting, self.ask(Task::WaitForTransactions)).await?.is_empty() {
             say_with_time(&format!("{}: a transaction stays open; migrating anyway", app.name));
         }
-        cluster.apply(job).await?;
-        let selector = format!("job-name={name}");
-        let ended =
-            cluster.follow(&app.name, &[Kind::Job, Kind::Pod], &selector, MIGRATION_MAX, of_job);
-        let mut was_cancelled = false;
-        let ended = tokio::select! {
-            biased;
-            never = self.watch(&mut was_cancelled) => never,
-            ended = ended => ended,
-        };
-        Ok((ended, was_cancelled))
+        cluster.apply(job).await
     }
 
-    /// Cancels statements that hold up queries. Never returns.
-    async fn watch<T>(&self, was_cancelled: &mut bool) -> T {
+    /// Waits until the job ends or must be cancelled. Both only read, so neither a lost answer nor a
+    /// race between them can hide a cancellation.
+    async fn follow(&self) -> Result<(), Stop> {
+        let (kinds, selector) = ([Kind::Job, Kind::Pod], self.selector());
+        let ended = self.cluster.follow(&self.app.name, &kinds, &selector, MIGRATION_MAX, of_job);
+        tokio::select! {
+            biased;
+            () = self.until_queries_queue_up() => Err(Stop::Cancelled),
+            ended = ended => ended.map_err(Stop::Failed),
+        }
+    }
+
+    async fn until_queries_queue_up(&self) {
         let lock_timeout_s = self.app.lock_timeout_s.unwrap_or(LOCK_TIMEOUT_S);
         while lock_timeout_s > 0 && self.url.is_some() {
             match self.ask(Task::Watch { lock_timeout_s }).await {
-                Ok(cancelled) => *was_cancelled |= !cancelled.is_empty(),
+                Ok(blocking) if blocking.is_empty() => tokio::task::yield_now().await,
+                Ok(_) => return,
                 // The primary may be moving.
                 Err(_) => clock::pause_for(self.cluster.timing.retry).await,
             }
-            tokio::task::yield_now().await;
         }
         pending().await
     }
@@ -111,25 +138,58 @@ impl Migration<'_> {
             .hint("the previous version still runs, if there is one"))
     }
 
-    async fn give_up(&self, failure: &Failure, was_cancelled: bool) -> CommandError {
-        let Self { cluster, app, .. } = self;
-        cluster.show_log(&app.name, &failure.pod).await;
-        // Delete the job, or Kubernetes could retry it later.
-        let name = apps::migration_name(app);
-        if let Err(error) = cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await {
-            return error;
+    /// Ends the migration, and says what the user must check.
+    async fn give_up(&self, subject: &str, stop: &Stop) -> CommandError {
+        let (app, database) = (&self.app.name, self.app.database_name());
+        let has_ended = self.end(stop).await;
+
+        let mut error = CommandError::failed(match stop {
+            Stop::Failed(failure) => format!("{app}: {subject} failed: {}", failure.why),
+            Stop::Cancelled => format!(
+                "{app}: {subject} was cancelled: queries queued up while it waited for a lock"
+            ),
+        });
+        if !has_ended {
+            error =
+                error.hint("it may still be running: see `ennead status`, and `pg_stat_activity`");
         }
-        let message = format!("{}: the migration failed: {}", app.name, failure.why);
-        let error =
-            CommandError::failed(message).hint("the previous version still runs, if there is one");
-        if !was_cancelled {
-            return error;
+        let place =
+            database.map_or("its database".to_owned(), |it| format!("`ennead psql -d {it}`"));
+        error = error.hint(format!(
+            "what it has committed stays, and the next deploy runs it again: first check in {place} \
+             that its changes and its table of versions agree"
+        ));
+        if matches!(stop, Stop::Cancelled) {
+            error = error.hint(format!(
+                "golang-migrate and Prisma must be told to forget the attempt: see \
+                 docs/guide/deploy.md; `lock_timeout_s = 0` in [apps.{app}] lets queries wait instead"
+            ));
         }
-        error.hint(format!(
-            "it was cancelled while it waited for a long transaction. golang-migrate and Prisma must then be told \
-             to forget that attempt; `lock_timeout_s = 0` in [apps.{}] lets queries wait instead",
-            app.name
-        ))
+        error.hint("the previous version still runs, if there is one")
+    }
+
+    /// Shows the log, and removes the job and its sessions. Returns whether they are gone.
+    async fn end(&self, stop: &Stop) -> bool {
+        let Self { cluster, app, name, .. } = self;
+        match stop {
+            Stop::Failed(failure) => cluster.show_log(&app.name, &failure.pod).await,
+            Stop::Cancelled => {
+                // Queries are waiting, so no failure here may keep the next step from running.
+                let mark = format!("{CANCELLED}=true");
+                drop(cluster.kubectl(&["annotate", "job", name, &mark, "--overwrite"]).await);
+                drop(self.ask(Task::EndSessions).await);
+                cluster.show_log(&app.name, &format!("job/{name}")).await;
+            }
+        }
+
+        // A program may connect again, and a statement outlives its client. So the sessions are last.
+        let pods =
+            ["delete", "pod", "-l", &self.selector(), "--grace-period=1", "--ignore-not-found"];
+        let job =
+            cluster.kubectl(&["delete", "job", name, "--ignore-not-found", "--wait=false"]).await;
+        let pods = cluster.kubectl(&pods).await;
+        let sessions = self.ask(Task::EndSessions).await;
+        job.is_ok() && pods.is_ok() && sessions.is_ok_and(|left| left.is_empty())
     }
 
     async fn ask(&self, task: Task) -> Result<Vec<String>, CommandError> {
@@ -148,3 +208,7 @@ impl Migration<'_> {
         })
     }
 }
+
+#[cfg(test)]
+#[path = "migration_tests.rs"]
+mod tests;

@@ -18,10 +18,6 @@ use super::release::{IfUnchanged, roll_out};
 use super::rollout::{Rollout, of_job};
 use crate::error::CommandError;
 
-/// The log of a migration that is cancelled; and, after the logs, a mark for a database with an invalid index.
-const CANCELLED: &str = "canceling statement";
-const INVALID: &str = "invalid";
-
 fn spec(settings: &str) -> Spec {
     crate::testing::spec(&format!(
         "[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}"
@@ -56,13 +52,8 @@ fn crashed(set: &str) -> Value {
 }
 
 /// A control plane whose deployment has the version `new` with this pod, after versions that `served` or not. Without a
-/// pod, the version is ready. Each try of a migration ends with the next of these logs; an empty one is a success.
-fn control_plane(
-    pod: Option<Value>,
-    served: bool,
-    migrations: &'static [&str],
-    probe: &'static str,
-) -> Arc<FakeHost> {
+/// pod, the version is ready.
+fn control_plane(pod: Option<Value>, served: bool, probe: &'static str) -> Arc<FakeHost> {
     let time = |time| served.then_some(time);
     let sets = json!([
         replica_set("first", "1", time("2026-12-20T10:00:00Z")),
@@ -73,32 +64,17 @@ fn control_plane(
     let status = json!({ "replicas": 1, "availableReplicas": 1, "updatedReplicas": u8::from(pod.is_none()) });
     let deployment = json!({ "metadata": metadata("shop", "4", None), "spec": { "replicas": 1 }, "status": status });
     let pods: Vec<Value> = [crashed("crashed")].into_iter().chain(pod).collect();
-    let tries = std::cell::Cell::new(0_usize);
     Arc::new(FakeHost::new("control").respond(move |ran| {
         let line = ran.line.as_str();
-        tries.set(tries.get() + usize::from(line.ends_with("--ignore-not-found --wait")));
-        let log = migrations.get(tries.get().wrapping_sub(1)).copied().unwrap_or_default();
         let list = |url: &str| match url.split('?').next()?.rsplit('/').next()? {
             "deployments" => Some(json!([deployment])),
             "replicasets" => Some(sets.clone()),
-            "jobs" => Some(json!([{ "status": { "succeeded": u8::from(log.is_empty()) } }])),
             "pods" => Some(json!(pods)),
             _ => None,
         };
         let lists: Vec<String> =
             line.split(' ').filter_map(list).map(|it| json!({ "items": it }).to_string()).collect();
-        let task = ran.stdin.as_deref().unwrap_or_default();
-        let is_listed = (log == CANCELLED && task.contains("Watch"))
-            || (migrations.contains(&INVALID) && task.contains("ListInvalidIndexes"));
         let text = match line.split(' ').nth(3) {
-            _ if line.ends_with("node migration") => {
-                if is_listed {
-                    r#"["it"]"#
-                } else {
-                    "[]"
-                }
-            }
-            Some("logs") => log,
             Some("exec") => probe,
             _ => &lists.concat(),
         };
@@ -106,7 +82,7 @@ fn control_plane(
     }))
 }
 
-async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError> {
+pub(super) async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError> {
     let spec = spec(settings);
     let server = spec.fleet.nodes.values().next().unwrap().clone();
     let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
@@ -124,13 +100,13 @@ async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError
     roll_out(&Cluster { host: host.clone(), server, timing }, &release, IfUnchanged::Keep).await
 }
 
-fn count(host: &FakeHost, words: &str) -> usize {
+pub(super) fn count(host: &FakeHost, words: &str) -> usize {
     host.lines().iter().filter(|line| line.contains(words)).count()
 }
 
 #[tokio::test]
 async fn a_crash_rolls_back_to_the_version_that_served_last() {
-    let host = control_plane(Some(crashed("new")), true, &[], "");
+    let host = control_plane(Some(crashed("new")), true, "");
     let error = deploy(&host, "").await.unwrap_err();
     assert_eq!(error.message, "shop: the new version does not run: it ended with status 3");
     let patch: Value =
@@ -157,7 +133,7 @@ async fn a_first_version_that_cannot_serve_is_removed_with_the_reason() {
         (pod("new", &missing), "", "it cannot be started: exec: \"/sever\": no such file"),
         (homeless, "", "no worker takes it: no memory"),
     ] {
-        let host = control_plane(Some(pod), false, &[], probe);
+        let host = control_plane(Some(pod), false, probe);
         let error = deploy(&host, "").await.unwrap_err();
         assert!(error.message.ends_with(why), "{error:?}");
         assert_eq!(count(&host, "delete deployment,service,pdb"), 1, "{why}");
@@ -187,7 +163,7 @@ async fn a_rollout_ends_after_the_last_old_replica_has_stopped_serving() {
 
 #[tokio::test]
 async fn replicas_are_replaced_only_if_the_release_or_the_deployment_has_changed() {
-    let first = control_plane(None, true, &[], "");
+    let first = control_plane(None, true, "");
     deploy(&first, "").await.unwrap();
     let sent = first.ran().into_iter().find(|ran| ran.line.contains(" replace -f")).unwrap();
     let sent: Value = serde_json::from_str(&sent.stdin.unwrap()).unwrap();
@@ -215,32 +191,6 @@ fn a_timeout_of_a_busy_kubelet_is_waited_for() {
     let seen = Objects::read(&[Kind::Pod], &pods.to_string());
     let rollout = of_job(&seen.unwrap());
     assert!(matches!(rollout, Rollout::Waits(wait) if wait.why.ends_with(message)));
-}
-
-#[tokio::test]
-async fn a_migration_is_retried_only_if_it_was_cancelled() {
-    let settings = "database = \"shop\"\nmigrate = \"migrate\"";
-    let host = control_plane(None, true, &[CANCELLED, CANCELLED, ""], "");
-    deploy(&host, settings).await.unwrap();
-    assert_eq!((count(&host, "--ignore-not-found --wait"), count(&host, " replace -f")), (3, 1));
-
-    let host = control_plane(None, true, &[CANCELLED, "ERROR: syntax error", ""], "");
-    assert!(
-        deploy(&host, settings)
-            .await
-            .unwrap_err()
-            .message
-            .starts_with("shop: the migration failed")
-    );
-    assert_eq!(count(&host, " replace -f"), 0, "the old version keeps running");
-}
-
-#[tokio::test]
-async fn an_invalid_index_fails_a_migration_that_succeeded() {
-    let host = control_plane(None, true, &["", INVALID], "");
-    let error = deploy(&host, "database = \"shop\"\nmigrate = \"migrate\"").await.unwrap_err();
-    assert_eq!(error.message, "shop: after the migration, these indexes are invalid: it");
-    assert_eq!(count(&host, " replace -f"), 0);
 }
 
 #[tokio::test]

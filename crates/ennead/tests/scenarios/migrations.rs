@@ -42,11 +42,17 @@ pub(super) fn meet_an_open_transaction(lab: &TestLab) {
         );
         wait_until("the migration waits", || sql(lab, &waiting) != "0\n");
     };
+    sql(lab, "DROP INDEX IF EXISTS by_time");
+    let has_index = || sql(lab, "SELECT to_regclass('by_time') IS NOT NULL") == "t\n";
+
     // The application's own migration creates an index on `visits`, which waits for this transaction.
     let open = format!("(echo 'BEGIN; INSERT INTO visits DEFAULT VALUES;'; sleep 600) | {psql}");
     lab.place
         .ennead(&["ssh", WORKER, "--", "systemd-run", "--unit=open", "sh", "-c", &open])
         .expect_code(0);
+    // This migration exits with 0 even if it is cancelled.
+    let (plain, careless) = ("\"/visits migrate\"", "\"/visits migrate || true\"");
+    lab.place.edit_spec(plain, careless);
     let deployed = std::thread::scope(|scope| {
         let deploy = scope.spawn(|| lab.place.ennead(&["deploy"]));
         waits(5);
@@ -56,7 +62,12 @@ pub(super) fn meet_an_open_transaction(lab: &TestLab) {
         wrote.expect_code(0);
         deploy.join().unwrap()
     });
-    assert_eq!(deployed.expect_code(0).err.matches("queries queued up").count(), 1);
+    lab.place.edit_spec(careless, plain);
+
+    deployed.expect_code(5).expect_error("the migration was cancelled");
+    assert!(!has_index(), "the migration has run again");
+    lab.place.ennead(&["deploy"]).expect_code(0);
+    assert!(has_index());
 
     let duplicates = "CREATE UNIQUE INDEX CONCURRENTLY one_note ON people (note)";
     assert!(lab.on(WORKER, &format!("{psql} -c '{duplicates}'")).err.contains("is duplicated"));
