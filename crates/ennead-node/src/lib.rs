@@ -15,6 +15,7 @@ pub mod entry;
 pub mod guard;
 pub mod migration;
 pub mod observe;
+pub mod pools;
 pub mod probe;
 mod problem;
 mod reach;

@@ -41,7 +41,9 @@ fn main() -> ExitCode {
     };
     let is_daemon = matches!(
         &cli.command,
-        Command::Node(NodeCommand::Guard { .. } | NodeCommand::Entry { .. })
+        Command::Node(
+            NodeCommand::Guard { .. } | NodeCommand::Entry { .. } | NodeCommand::Pools { .. }
+        )
     );
     start_log(cli.global.verbose, is_daemon);
     match run(cli).and_then(|code| ui::require_whole_output().map(|()| code)) {
@@ -65,6 +67,7 @@ fn run(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Node(
             NodeCommand::Guard { .. }
             | NodeCommand::Entry { .. }
+            | NodeCommand::Pools { .. }
             | NodeCommand::Observe
             | NodeCommand::Health,
         ) => tokio::runtime::Builder::new_current_thread(),

@@ -2,10 +2,12 @@
 
 mod check;
 mod plan;
+mod renew;
 mod spec;
 
 pub use plan::PASSWORDS;
 pub(crate) use plan::memory_mib;
+pub(crate) use renew::Renewal;
 pub use spec::Options;
 
 use crate::Component;

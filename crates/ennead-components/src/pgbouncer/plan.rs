@@ -6,7 +6,7 @@ use askama::Template;
 use ennead_database::superuser::Request;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
-use super::{NAME, Options, PORT};
+use super::{NAME, Options, PORT, Renewal};
 use crate::action::{directory, file, metrics, metrics_port, owned_file, secret_file, tcp, unit};
 use crate::leaf::{Purpose, database_leaf};
 use crate::metrics::web_argument;
@@ -90,10 +90,21 @@ fn limit_logins(context: &Context<'_>) -> NodeAction {
     }
 }
 
-pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
+fn renewal() -> Renewal<'static> {
+    let (socket, role) = (postgres::SOCKET_DIRECTORY, postgres::POOLER);
+    Renewal {
+        name: "ennead-pgbouncer-renew.service",
+        user: postgres::USER,
+        database: format!("host={socket} port={} user={role} dbname=postgres", postgres::PORT),
+        console: format!("host={socket} port={PORT} user=pgbouncer dbname=pgbouncer"),
+        options: String::new(),
+    }
+}
+
+fn config(context: &Context<'_>, node: &Node) -> String {
     let options = &context.options.pgbouncer;
     let shares = Shares::of(context);
-    let config = Config {
+    render(&Config {
         socket_directory: postgres::SOCKET_DIRECTORY,
         postgres_port: postgres::PORT,
         address: node.address.to_string(),
@@ -104,7 +115,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         pools: shares.named.iter().map(|(name, share)| (*name, Shares::pool(*share, 1))).collect(),
         other_pool: Shares::pool(shares.others, 1),
         pooler: postgres::POOLER,
-    };
+    })
+}
+
+pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let userlist = Userlist {
         app: postgres::APP,
         app_password: Ref::new(RefKind::Scram, postgres::APP_SECRET),
@@ -131,16 +145,20 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ),
         ],
         files: vec![
-            owned_file(CONFIG_PATH, render(&config), "root", postgres::USER, 0o640),
+            owned_file(CONFIG_PATH, config(context, node), "root", postgres::USER, 0o640),
             secret_file(USERLIST_PATH, render(&userlist), "root", postgres::USER),
             file(DROP_IN_PATH, render(&DropIn { files_max: FILES_MAX })),
+            renewal().file(),
         ],
         priorities: vec![("pgbouncer.service".to_owned(), Priority::Query)],
-        units: vec![unit(
-            "pgbouncer.service",
-            OnChange::Reload,
-            &[CONFIG_PATH.into(), USERLIST_PATH.into(), SERVER.cert_path(), SERVER.key_path()],
-        )],
+        units: vec![
+            unit(
+                "pgbouncer.service",
+                OnChange::Reload,
+                &[CONFIG_PATH.into(), USERLIST_PATH.into(), SERVER.cert_path(), SERVER.key_path()],
+            ),
+            renewal().unit(),
+        ],
         finish: vec![limit_logins(context)],
         ports: vec![
             tcp(PORT, Peers::Fleet, "PostgreSQL through the pooler"),

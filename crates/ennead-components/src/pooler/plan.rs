@@ -66,6 +66,18 @@ fn config(context: &Context<'_>) -> String {
     })
 }
 
+fn renewal() -> pgbouncer::Renewal<'static> {
+    pgbouncer::Renewal {
+        name: "ennead-pooler-renew.service",
+        user: USER,
+        database: format!(
+            "host=127.0.0.1 port={ROUTE_PORT} user={USER} dbname=postgres sslmode=require"
+        ),
+        console: format!("host=/run/{USER} port={PORT} user=pgbouncer dbname=pgbouncer"),
+        options: format!(" --certificate {} --key {KEY_PATH}", OWN.cert_path()),
+    }
+}
+
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
     let route = Route { node, instances: context.fleet.running(postgres::NAME).collect() };
     // Nobody needs this password. Without one, any client could log in as the role.
@@ -89,6 +101,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         system("-route.service", include_str!("templates/route.service")),
         system("-hold.socket", include_str!("templates/hold.socket")),
         system("-hold@.service", include_str!("templates/hold.service")),
+        renewal().file(),
     ]
 }
 
@@ -108,6 +121,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         unit("ennead-pooler-hold.socket", OnChange::Nothing, &[]),
         of("-route", &[ROUTE_PATH, CUT_PATH]),
         of("", &[CONFIG_PATH, USERS_PATH]),
+        renewal().unit(),
     ];
     units.extend(own);
     let answers = |address: &str, port| Condition::Tcp { address: format!("{address}:{port}") };

@@ -27,4 +27,4 @@ pub use config::{Endpoint, Login, Mode, Password, ProbeConfig, ProbeConfigError}
 pub use event::{Ack, PROBE_FORMAT_VERSION, ProbeEvent, ProbeLine, Purpose, ReadAnswer, Summary};
 pub use ranges::IdRanges;
 pub use run::{ProbeError, run};
-pub(crate) use session::tls;
+pub(crate) use session::{tls, trusting};

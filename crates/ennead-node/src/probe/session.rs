@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ennead_host::clock::Stopwatch;
+use rustls::client::WantsClientCert;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
@@ -21,6 +22,13 @@ use super::config::{Endpoint, ProbeConfig};
 /// # Errors
 /// The problem with the authority's file.
 pub(crate) fn tls(ca_pem: &[u8]) -> Result<MakeRustlsConnect, String> {
+    Ok(MakeRustlsConnect::new(trusting(ca_pem)?.with_no_client_auth()))
+}
+
+/// Like [`tls`], for a client that may have a certificate.
+pub(crate) fn trusting(
+    ca_pem: &[u8],
+) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, String> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(ca_pem) {
         let certificate = certificate.map_err(|error| error.to_string())?;
@@ -30,12 +38,10 @@ pub(crate) fn tls(ca_pem: &[u8]) -> Result<MakeRustlsConnect, String> {
         return Err("it contains no certificate".to_owned());
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let tls = ClientConfig::builder_with_provider(provider)
+    Ok(ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(MakeRustlsConnect::new(tls))
+        .with_root_certificates(roots))
 }
 
 /// The settings that every attempt needs.

@@ -495,6 +495,19 @@ pub(crate) enum NodeCommand {
         /// The socket's path
         socket: String,
     },
+    /// Renew a PgBouncer's pools whenever the settings of databases or roles change
+    Pools {
+        /// Connection string of PostgreSQL
+        database: String,
+        /// Connection string of PgBouncer's console
+        console: String,
+        /// Certificate for PostgreSQL
+        #[arg(long, value_name = "FILE", requires = "key")]
+        certificate: Option<Utf8PathBuf>,
+        /// Key of the certificate
+        #[arg(long, value_name = "FILE", requires = "certificate")]
+        key: Option<Utf8PathBuf>,
+    },
     /// Do the work of a database import, as standard input asks
     Import,
     /// Run a userspace WireGuard interface in the foreground

@@ -9,7 +9,7 @@ use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_import::{Event, job};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{commands, disks, entry, probe};
+use ennead_node::{commands, disks, entry, pools, probe};
 use secrecy::ExposeSecret as _;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncWriteExt as _, BufReader};
@@ -58,6 +58,10 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
             );
         }
         NodeCommand::Relay { socket } => relay(socket).await.or_exit(Exit::ApplyFailed)?,
+        NodeCommand::Pools { database, console, certificate, key } => {
+            let certificate = certificate.as_deref().zip(key.as_deref());
+            pools::run(&pools::Logins { database, certificate, console }).await;
+        }
         NodeCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {
@@ -75,12 +79,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
             let host = LocalHost::new("this node");
             probe::run(&host, input, tokio::io::stdout()).await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Entry { status: true, .. } => {
-            let status = entry::Status::read(Utf8Path::new(entry::STATUS_FILE), now());
-            let status = status.or_exit(Exit::Internal)?;
-            ui::line(status.metrics().trim_end());
-            status.require_health().or_exit(Exit::Internal)?;
-        }
+        NodeCommand::Entry { status: true, .. } => entry_status()?,
         NodeCommand::Entry { config, .. } => {
             entry::run(config).await.or_exit(Exit::Internal)?;
         }
@@ -155,6 +154,13 @@ async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {
         }
     };
     guard::run(config, STATUS_FILE.into(), stop).await.or_exit(Exit::Internal)
+}
+
+fn entry_status() -> Result<(), CommandError> {
+    let status = entry::Status::read(Utf8Path::new(entry::STATUS_FILE), now());
+    let status = status.or_exit(Exit::Internal)?;
+    ui::line(status.metrics().trim_end());
+    status.require_health().or_exit(Exit::Internal)
 }
 
 fn guard_status() -> Result<(), CommandError> {

@@ -72,6 +72,11 @@ fn logical_readers_and_their_slots_outlast_failures() {
 }
 
 #[test]
+fn cancelled_migrations_stop_and_pools_get_new_settings() {
+    run_in_image("sessions.py", &[]);
+}
+
+#[test]
 fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     let files = [
         "src/platform/supabase-net.sql",

@@ -34,6 +34,28 @@ pub(super) fn share_a_connection(lab: &TestLab) {
     lab.on_ok(WORKER, &prepared);
 }
 
+pub(super) fn change_settings(lab: &TestLab) {
+    let worker = client(lab, "DATABASE_URL");
+    let direct = client(lab, "DIRECT_DATABASE_URL");
+    let address = direct.rsplit_once('@').unwrap().1;
+    let on_port =
+        |port| direct.replace(address, &format!("db.core.internal:{port}/visits?sslmode=require'"));
+    let clients = [worker, on_port(5000), on_port(5001)];
+    let expect = |month: &str| {
+        for psql in &clients {
+            let ask = format!("{psql} -c \"SELECT extract(month FROM '01/02/2026'::date)\"");
+            wait_until("a new client reads the date", || lab.on_ok(WORKER, &ask).trim() == month);
+        }
+    };
+    expect("1");
+
+    sql(lab, "ALTER DATABASE visits SET datestyle = 'ISO, DMY'");
+    expect("2");
+
+    sql(lab, "ALTER DATABASE visits RESET datestyle");
+    expect("1");
+}
+
 pub(super) fn meet_an_open_transaction(lab: &TestLab) {
     let psql = client(lab, "DIRECT_DATABASE_URL");
     let waits = |seconds: u32| {

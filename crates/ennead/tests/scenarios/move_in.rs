@@ -69,9 +69,10 @@ pub(super) fn checks() -> Checks {
         "no session reaches the next through the pooler",
         migrations::share_a_connection,
     );
+    checks.after(&deployed, "all poolers pass new settings on", migrations::change_settings);
     checks.after(
         &deployed,
-        "migrations wait, unless queries queue up",
+        "a migration that holds up queries fails, and is not repeated",
         migrations::meet_an_open_transaction,
     );
     checks.after(&deployed, "a tunnel only reads, and ends with its primary", tunnel);

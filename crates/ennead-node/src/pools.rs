@@ -1,0 +1,159 @@
+//! Renews a PgBouncer's pools when the defaults of their sessions change.
+//!
+//! PgBouncer keeps its connections for an hour. It also remembers the time zone and the date style of
+//! a pool's first connection for good, and sets them for every later client. `RECONNECT` ends both,
+//! and lets open transactions finish. PostgreSQL has no event for `ALTER DATABASE`, so this polls.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_components::leaf::CA_PATH;
+use ennead_database::{Connection, Error, Identifier, sql};
+use ennead_host::clock::{pause_for, timeout};
+use ennead_host::files;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use serde::Deserialize;
+use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+const PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(2);
+const ROUND_MAX: Duration = Duration::from_secs(10);
+
+/// The settings of databases and roles, and those of the server that PgBouncer remembers. Its other
+/// settings reach open connections by themselves.
+const DEFAULTS: &str = "SELECT datname AS database, rolname AS role, md5(setconfig::text) AS digest
+    FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase LEFT JOIN pg_roles r ON r.oid = setrole
+    UNION ALL SELECT NULL, NULL, current_setting(name) || name FROM unnest(ARRAY['TimeZone', 'DateStyle',
+        'IntervalStyle', 'standard_conforming_strings', 'default_transaction_read_only']) name";
+
+/// Settings for the sessions of a role in a database. `None` stands for all.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+struct Defaults {
+    database: Option<String>,
+    role: Option<String>,
+    digest: String,
+}
+
+/// A row of `SHOW POOLS`.
+struct Pool {
+    database: Identifier,
+    role: String,
+    is_connecting: bool,
+}
+
+/// How to reach PostgreSQL and PgBouncer's console.
+pub struct Logins<'a> {
+    /// A connection string.
+    pub database: &'a str,
+    /// The paths of a certificate and its key, if the database asks for them.
+    pub certificate: Option<(&'a Utf8Path, &'a Utf8Path)>,
+    /// A connection string.
+    pub console: &'a str,
+}
+
+#[derive(Default)]
+struct Watcher {
+    session: Option<Connection>,
+    /// Empty at first, so that a change from before the start is not missed.
+    seen: BTreeSet<Defaults>,
+    /// The databases whose pools are still to be renewed.
+    stale: BTreeSet<String>,
+}
+
+/// Runs until the process is stopped.
+pub async fn run(logins: &Logins<'_>) {
+    let (mut watcher, mut last_problem) = (Watcher::default(), None);
+    loop {
+        let done = timeout(ROUND_MAX, watcher.round(logins)).await;
+        let problem = done.unwrap_or_else(|| Err(Error::new("no answer in time"))).err();
+        let problem = problem.map(|error| error.to_string());
+
+        if let Some(problem) = problem.as_ref().filter(|_| problem != last_problem) {
+            tracing::info!(problem, "new settings cannot reach the pools; trying again");
+        }
+        pause_for(if problem.is_some() { PAUSE_AFTER_ERROR } else { PAUSE }).await;
+        last_problem = problem;
+    }
+}
+
+impl Watcher {
+    async fn round(&mut self, logins: &Logins<'_>) -> Result<(), Error> {
+        // After an error or a timeout, the session is gone.
+        let session = match self.session.take() {
+            Some(session) => session,
+            None => logins.open_database().await.map_err(|error| error.context("PostgreSQL"))?,
+        };
+        let now: BTreeSet<Defaults> = session.rows(DEFAULTS, &[]).await?.into_iter().collect();
+        self.session = Some(session);
+
+        if now == self.seen && self.stale.is_empty() {
+            return Ok(());
+        }
+        self.renew(logins, now).await.map_err(|error| error.context("PgBouncer"))
+    }
+
+    async fn renew(&mut self, logins: &Logins<'_>, now: BTreeSet<Defaults>) -> Result<(), Error> {
+        let console = Connection::open(&logins.console.parse()?, NoTls).await?;
+        let changed: Vec<&Defaults> = now.symmetric_difference(&self.seen).collect();
+        let mut affected = pools(&console).await?;
+        affected.retain(|pool| changed.iter().any(|defaults| defaults.apply_to(pool)));
+        self.stale.extend(affected.iter().map(|pool| pool.database.as_str().to_owned()));
+        self.seen = now;
+
+        for database in self.stale.clone() {
+            let mut own = pools(&console).await?;
+            own.retain(|pool| pool.database.as_str() == database);
+            // PgBouncer would take the interrupted login for a failed one, and disconnect clients.
+            if own.iter().any(|pool| pool.is_connecting) {
+                continue;
+            }
+            if let Some(pool) = own.first() {
+                console.run(sql!("RECONNECT {}", pool.database)).await?;
+            }
+            self.stale.remove(&database);
+        }
+        Ok(())
+    }
+}
+
+impl Defaults {
+    fn apply_to(&self, pool: &Pool) -> bool {
+        self.database.as_ref().is_none_or(|name| name == pool.database.as_str())
+            && self.role.as_ref().is_none_or(|name| *name == pool.role)
+    }
+}
+
+/// Returns the pools of clients. The others are the console, and the one that looks up passwords.
+async fn pools(console: &Connection) -> Result<Vec<Pool>, Error> {
+    let read = |message: &SimpleQueryMessage| {
+        let SimpleQueryMessage::Row(row) = message else { return None };
+        let column = |name: &str| row.try_get(name).ok().flatten();
+        let database = column("database").filter(|it| !["pgbouncer", "postgres"].contains(it))?;
+        Some(Pool {
+            database: Identifier::new(database).ok()?,
+            role: column("user")?.to_owned(),
+            is_connecting: column("sv_login")? != "0",
+        })
+    };
+    Ok(console.client().simple_query("SHOW POOLS").await?.iter().filter_map(read).collect())
+}
+
+impl Logins<'_> {
+    async fn open_database(&self) -> Result<Connection, Error> {
+        let config: Config = self.database.parse()?;
+        let Some((certificate, key)) = self.certificate else {
+            return Connection::open(&config, NoTls).await;
+        };
+
+        // The files are read for each login, because they are renewed.
+        let read = |path: &Utf8Path| files::read(path).map(Option::unwrap_or_default);
+        let chain: Result<_, _> = CertificateDer::pem_slice_iter(&read(certificate)?).collect();
+        let key = PrivateKeyDer::from_pem_slice(&read(key)?).map_err(Error::new)?;
+        let tls = crate::probe::trusting(&read(CA_PATH.into())?).map_err(Error::new)?;
+        let tls = tls.with_client_auth_cert(chain.map_err(Error::new)?, key).map_err(Error::new)?;
+        Connection::open(&config, MakeRustlsConnect::new(tls)).await
+    }
+}
