@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::short_of_replicas;
+use ennead_components::postgres::Late;
 use ennead_model::{ComponentName, Fleet, Health, Inventory, Known, Node, NodeName};
 
 pub(crate) const POSTGRES: &str = "postgres";
@@ -33,7 +34,8 @@ pub fn steady(fleet: &Fleet, inventory: &Inventory) -> Result<Steady, Vec<String
     let [primary] = primaries.as_slice() else {
         let names: Vec<&str> = primaries.iter().map(NodeName::as_str).collect();
         wrong.push(match names.as_slice() {
-            [] => "no PostgreSQL instance is primary".to_owned(),
+            [] => Late::find(fleet, inventory)
+                .map_or("no PostgreSQL instance is primary".to_owned(), |late| late.to_string()),
             names => {
                 format!("{} PostgreSQL instances are primary: {}", names.len(), names.join(", "))
             }
@@ -221,6 +223,24 @@ mod tests {
 
         let wrong = steady(&fleet, &inventory).unwrap_err();
         assert_eq!(wrong, ["short of replicas: web (1 of 2 ready)"]);
+    }
+
+    #[test]
+    fn a_primary_that_answers_too_late_is_not_called_missing() {
+        let unhealthy = Known::Known(Health::Unhealthy { why: "it is stopped".to_owned() });
+        let late = "the database on db-1 did not answer in time";
+        for (health, expected) in [
+            (Known::Known(Health::Healthy), late),
+            (Known::unknown("it is busy"), late),
+            (unhealthy, "no PostgreSQL instance is primary"),
+        ] {
+            let mut inventory = healthy("db-1");
+            let Some(Known::Known(facts)) = inventory.nodes.get_mut("db-1") else { panic!() };
+            let seen = facts.components.get_mut("postgres").unwrap();
+            (seen.role, seen.health) = (None, health);
+
+            assert_eq!(steady(&fleet(), &inventory).unwrap_err().last().unwrap(), expected);
+        }
     }
 
     #[test]

@@ -270,6 +270,20 @@ impl Inventory {
         self.nodes.get(node)?.known()?.components.get(component)
     }
 
+    /// Returns whether a component may be running on a node, but has not told its role in time. It may
+    /// then be the primary.
+    pub fn is_late(&self, node: &NodeName, component: &str) -> bool {
+        let is_off = self.cloud.servers.get(node.as_str()).is_some_and(|it| it.status == "off");
+        match self.nodes.get(node) {
+            None => false,
+            Some(Known::Unknown { .. }) => !is_off,
+            Some(Known::Known(facts)) => facts.components.get(component).is_some_and(|seen| {
+                seen.role.is_none()
+                    && !matches!(seen.health, Known::Known(Health::Unhealthy { .. }))
+            }),
+        }
+    }
+
     /// Returns the newest generation that any node accepted.
     pub fn generation(&self) -> u64 {
         let known = self.nodes.values().filter_map(Known::known);

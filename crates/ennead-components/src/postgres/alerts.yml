@@ -7,7 +7,7 @@ groups:
         for: 20s
         labels: { severity: critical }
         annotations:
-          summary: "the database has no primary: nothing can be written"
+          summary: "no instance answers as the primary: writes may be failing"
           runbook: "`ennead status` shows the members and etcd, whose majority has to run"
       - alert: DatabaseWithTwoPrimaries
         # Members are scraped at different times: after a failover, both may appear to be the primary for 20 s.

@@ -7,6 +7,7 @@ mod copy;
 pub mod drill;
 pub mod extensions;
 mod home;
+mod late;
 mod limits;
 mod memory;
 mod metrics;
@@ -21,6 +22,7 @@ mod storage;
 mod survey;
 mod unstarted;
 
+pub use late::Late;
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;
 pub use observe::subscription_error;

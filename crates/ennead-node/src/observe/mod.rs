@@ -111,6 +111,15 @@ async fn observe_component(
     units: &Units,
 ) -> Observation {
     let (health, observed) = tokio::join!(health(host, record, units), role(host, name));
+    // Under load, a health check can fail by its own timeout. That must not pass for a stopped instance.
+    let health = match (health, &observed) {
+        (Known::Known(Health::Unhealthy { why }), None) => {
+            Known::unknown(format!("it did not answer within {} s; {why}", LIMIT.as_secs()))
+        }
+        (health, _) => health,
+    };
+
+    let observed = observed.unwrap_or_default();
     let mut facts = observed.facts;
     for (key, why) in &record.out_of_reach {
         facts.insert(format!("sysctl {key}"), why.clone());
@@ -140,18 +149,16 @@ async fn health(host: &dyn Host, record: &Record, units: &Units) -> Known<Health
     }
 }
 
-async fn role(host: &dyn Host, name: &ComponentName) -> Observed {
+/// Returns `None` if the component answers too late.
+async fn role(host: &dyn Host, name: &ComponentName) -> Option<Observed> {
     let Some(component) = ennead_components::find(name.as_str()) else {
-        return Observed::default();
+        return Some(Observed::default());
     };
-    match tokio::time::timeout(LIMIT, component.observe(host)).await {
-        Ok(Ok(observed)) => observed,
-        Ok(Err(error)) => {
-            tracing::debug!(component = %name, %error, "its role is unknown");
-            Observed::default()
-        }
-        Err(_) => Observed::default(),
-    }
+    let observed = tokio::time::timeout(LIMIT, component.observe(host)).await.ok()?;
+    Some(observed.unwrap_or_else(|error| {
+        tracing::debug!(component = %name, %error, "its role is unknown");
+        Observed::default()
+    }))
 }
 
 #[cfg(test)]

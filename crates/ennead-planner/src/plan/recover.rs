@@ -6,6 +6,7 @@
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO, Restore, UNIT, goal};
 use ennead_components::backup::{Store, repositories};
+use ennead_components::postgres::Late;
 use ennead_components::{ALL, Context, find, postgres};
 use ennead_model::{
     Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, ServerFacts, StepAction,
@@ -103,6 +104,16 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
         }
         return steps.plan();
     }
+
+    // Only nodes that do not answer at all are switched off. These could be a second primary.
+    let others = fleet.running("postgres").map(|it| it.name.clone()).filter(|it| it != node);
+    let late = others.filter(|it| steps.answers(it) && input.inventory.is_late(it, "postgres"));
+    if let Some(late) = Late::of(late) {
+        let hint = format!("{}; if it hangs for good, switch its server off first", Late::HINT);
+        refuse(&mut steps, "postgres", &late.to_string(), &hint);
+        return steps.plan();
+    }
+
     if let Some(node) = survivor(&mut steps, "postgres", node) {
         steps.why = format!("it continues with the data that {} has", node.name);
         steps.task(node, "promote", ("postgres", &node.name), PROMOTE_S);
@@ -115,7 +126,10 @@ pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
     let fleet = as_it_is(input, ALL);
     let mut steps = Steps::new(input, &fleet);
     let Some(primary) = fleet.running("postgres").find(|it| steps.leads("postgres", it)) else {
-        refuse(&mut steps, "postgres", "it has no primary", "see `ennead status`");
+        match Late::find(&fleet, input.inventory) {
+            Some(late) => refuse(&mut steps, "postgres", &late.to_string(), Late::HINT),
+            None => refuse(&mut steps, "postgres", "it has no primary", "see `ennead status`"),
+        }
         return steps.plan();
     };
     if to == Some(&primary.name) {
@@ -128,11 +142,17 @@ pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
             && !fleet.maintenance.contains(&node.name)
             && seen.is_some_and(ennead_model::Observation::is_healthy)
     };
+    let wanted = fleet.running("postgres").map(|it| it.name.clone());
+    let wanted = wanted.filter(|it| to.is_none_or(|to| to == it));
+    let late = Late::of(wanted.filter(|it| input.inventory.is_late(it, "postgres")));
+
     if fleet.running("postgres").any(may_lead) {
         "a switchover was requested".clone_into(&mut steps.why);
         let arguments = json!({ "node": primary.name, "to": to });
         let by = ("postgres", &primary.name);
         steps.task_with(primary, "hand-over-primary", by, arguments, super::operate::HAND_OVER_S);
+    } else if let Some(late) = late {
+        refuse(&mut steps, "postgres", &late.to_string(), "see `ennead status`, and try again");
     } else if let Some(to) = to {
         refuse(&mut steps, to.as_str(), "it is no healthy replica in use", "see `ennead status`");
     } else {

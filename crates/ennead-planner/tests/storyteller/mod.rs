@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use camino::Utf8PathBuf;
 use ennead_components::Options;
 use ennead_executor::walk::{StepResult, WalkReport};
-use ennead_model::{Catalogue, Fleet, NodeName, Plan};
+use ennead_model::{Catalogue, Fleet, Known, NodeName, Plan};
 use ennead_planner::plan::{
     PlanInput, maintenance_plan, next_plan, node_by_node, promote_plan, recover_etcd_plan,
-    render_plan, replace_plan, restore_plan, rounds_max, update_plan, whole_plan,
+    render_plan, replace_plan, restore_plan, rounds_max, switchover_plan, update_plan, whole_plan,
 };
 use ennead_spec::parse_spec;
 use toml::{Table, Value};
@@ -95,6 +95,9 @@ impl Storyteller {
                 let node = NodeName::new(*node)?;
                 return self.operate(|input| promote_plan(input, &node), at_once);
             }
+            ["switchover" | "promote", node, "while", late, "is", "late"] => {
+                return self.plan_while_late(words[0], &NodeName::new(*node)?, late);
+            }
             ["recover-etcd", node] => {
                 let node = NodeName::new(*node)?;
                 return self.operate(|input| recover_etcd_plan(input, &node), at_once);
@@ -102,6 +105,21 @@ impl Storyteller {
             _ => {}
         }
         self.world_obeys(&words).map(|()| String::new())
+    }
+
+    /// Plans a switchover or a promotion to a node, while the database on another has not told its role.
+    fn plan_while_late(&self, command: &str, to: &NodeName, late: &str) -> CommandOutput {
+        let mut inventory = self.operator.world.inventory();
+        if let Some(Known::Known(facts)) = inventory.nodes.get_mut(late) {
+            let seen = facts.components.get_mut("postgres").ok_or("it has no postgres")?;
+            (seen.role, seen.health) = (None, Known::unknown("it is busy"));
+        }
+
+        let decide = |input: &PlanInput<'_>| match command {
+            "promote" => promote_plan(input, to),
+            _ => switchover_plan(input, Some(to)),
+        };
+        Ok(render_plan(&self.operator.decide(&inventory, decide)))
     }
 
     fn world_obeys(&self, words: &[&str]) -> Result<(), Box<dyn std::error::Error>> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{login_role, migration_role};
+use ennead_components::postgres::Late;
 use ennead_components::{postgres, supabase};
 use ennead_database::superuser::{Application, Extension, OldPassword, Request, Shares};
 use ennead_database::{Identifier, Password, Text};
@@ -37,11 +38,17 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
     let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'leads' END";
     let asked = nodes.iter().map(|node| async move { (*node, query(session, node, sql).await) });
     let (mut asked, mut silent) = (asked.collect::<FuturesUnordered<_>>(), nodes.clone());
+    let mut failures = Vec::new();
     loop {
         match timeout(SILENT, asked.next()).await {
             // Do not wait for the others, which may take long to time out.
             Ok(Some((node, Ok(role)))) if role.trim() == "leads" => return Ok(node.clone()),
-            Ok(Some((node, _))) => silent.retain(|it| *it != node),
+            Ok(Some((node, answer))) => {
+                silent.retain(|it| *it != node);
+                // A node without a server is certainly not the primary.
+                let failure = answer.err().filter(|_| servers.contains(node));
+                failures.extend(failure.map(|error| (node.clone(), error.message)));
+            }
             Ok(None) => break,
             Err(_) => {
                 let names: Vec<&str> = silent.iter().map(|node| node.as_str()).collect();
@@ -49,8 +56,16 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
             }
         }
     }
-    Err(CommandError::failed("the database has no primary that answers")
-        .hint("see `ennead status`"))
+    Err(without_primary(&failures))
+}
+
+/// Returns the error for when no instance has answered as the primary. These have not answered at all.
+fn without_primary(failures: &[(NodeName, String)]) -> CommandError {
+    let Some(late) = Late::of(failures.iter().map(|(node, _)| node.clone())) else {
+        return CommandError::failed("the database has no primary").hint("see `ennead status`");
+    };
+    let error = CommandError::failed(late.to_string());
+    failures.iter().fold(error, |error, (_, why)| error.hint(why.clone())).hint(Late::HINT)
 }
 
 /// Runs a fixed query in the database `postgres` of a node's instance.
@@ -169,4 +184,17 @@ pub(crate) async fn create_extension(
 /// Returns how the spec divides the connections among the databases.
 pub(crate) fn shares(session: &Session) -> Shares {
     postgres::shares(&session.spec().context())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_instances_that_answer_prove_that_there_is_no_primary() {
+        let late = [(NodeName::new("db-1").unwrap(), "timeout".to_owned())];
+
+        assert_eq!(without_primary(&late).message, "the database on db-1 did not answer in time");
+        assert_eq!(without_primary(&[]).message, "the database has no primary");
+    }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ennead_components::etcd::DATABASE;
+use ennead_components::postgres::Late;
 use ennead_host::clock::wait_sparingly;
 use ennead_model::{Inventory, Node, NodeName};
 
@@ -45,6 +46,12 @@ pub(crate) async fn require_a_primary(
     seen: &Inventory,
 ) -> Result<(), CommandError> {
     let Some(first) = stays_without_leader(session, seen, orphaned).await else { return Ok(()) };
+    if let Some(late) = Late::find(&session.spec().fleet, &session.observe().await?) {
+        return Err(CommandError::blocked(late.to_string())
+            .hint(Late::HINT)
+            .hint("if it is lost for good, see docs/guide/recover.md"));
+    }
+
     let message = "the database has no primary and cannot choose one: too many of its servers are \
                    deleted, and those that are left may lack the last writes";
     Err(CommandError::blocked(message)

@@ -28,8 +28,11 @@ pub(crate) async fn target(
     let names = repository_names(spec).unwrap_or_else(|_| databases());
     let Some(time) = time else { return Ok(None) };
     let (platform, pool) = (&session.spec().platform, session.pool());
-    // Without a primary, there is no further WAL to archive.
-    if let Ok(primary) = database::primary(session).await {
+    // A primary that answers too late may have WAL that no repository has.
+    let say = |error: &CommandError| {
+        ui::say(format!("continuing without the newest WAL: {}", error.message))
+    };
+    if let Ok(primary) = database::primary(session).await.inspect_err(say) {
         let doing = format!("sending the newest WAL of {primary} to the repositories");
         let archived = async {
             let host = host(pool, &primary).await?;

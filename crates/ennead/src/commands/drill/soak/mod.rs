@@ -142,7 +142,8 @@ impl Soak<'_> {
                 self.heal(watch).await?;
                 (healing, away) = (None, self.find(step.away).await?);
             }
-            let away = away.ok_or_else(|| failed("the database has lost its primary"))?;
+            let away =
+                away.ok_or_else(|| failed("no instance has answered as the only primary"))?;
             let when = if healing.is_some() { ", at once" } else { "" };
             say_with_time(&format!("step {number}{when}: {}", self.describe(step, away)));
             self.act(step, away, healing.is_some()).await?;
