@@ -4,17 +4,19 @@ use std::fmt;
 
 use ennead_database::superuser::Request;
 use ennead_database::{Identifier, sql};
-use ennead_host::{Command, Host};
+use ennead_host::{Command, FileWrite, Host};
 
 use super::prove::DATABASES;
 use super::repository::{Source, Target};
-use super::scratch::{ACCOUNT, READER, Scratch};
+use super::scratch::{ACCOUNT, READER, Restored, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::{self, SOCKET_DIRECTORY};
 
 /// The copy's folder. It is not on the repository's volume, because that outlives the server, and the copy is not
 /// encrypted.
 pub(super) const FOLDER: &str = "/var/lib/ennead-scratch/copy";
+
+const NEWEST_PATH: &str = "/var/lib/ennead-scratch/copy.newest";
 
 /// The unit that removes the copy, and the timer that starts it after a day.
 const END: &str = "ennead-copy-end.service";
@@ -67,12 +69,29 @@ impl Copy {
     ) -> Result<Option<String>, ComponentError> {
         host.run_ok(&Command::new("systemctl").args(["stop", END])).await?;
         host.run_ok(&Command::new("systemctl").args(["restart", END_LATER])).await?;
+        host.remove(NEWEST_PATH.into()).await?;
         let source = Source { repository: None, passed_over };
         let restored = self.0.restore(host, source, target).await;
-        if !matches!(restored, Ok(Some(_))) {
+        let Ok(Some(Restored { newest, .. })) = restored else {
             self.remove(host).await?;
-        }
-        Ok(restored?.map(|restored| restored.newest))
+            return restored.map(|_| None);
+        };
+
+        let (path, root) = (NEWEST_PATH.into(), || "root".to_owned());
+        host.write(&FileWrite {
+            path,
+            content: newest.clone().into(),
+            owner: root(),
+            group: root(),
+            mode: 0o600,
+        })
+        .await?;
+        Ok(Some(newest))
+    }
+
+    /// Returns the command that prints what [`Copy::make`] has returned. It fails if that was interrupted.
+    pub fn newest(&self) -> Command {
+        Command::new("cat").arg(NEWEST_PATH)
     }
 
     /// Removes the copy, if there is one.
@@ -147,7 +166,9 @@ impl Copy {
     /// Returns the command that loads the output of [`Copy::dump`] on the primary's node. The file
     /// `list` chooses the entries, and `role` is from [`Request::StandIn`].
     pub fn load(&self, database: &Identifier, list: &str, role: Option<&Identifier>) -> Command {
-        let load = Command::new(self.0.program("pg_restore").program);
+        // The database has its settings already.
+        let load = Command::new("env").arg("PGOPTIONS=-c default_transaction_read_only=off");
+        let load = load.arg(self.0.program("pg_restore").program);
         let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database.as_str()]);
         postgres::log_in(load.args(["--exit-on-error", "--use-list", list]), role)
     }

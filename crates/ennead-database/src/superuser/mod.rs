@@ -94,6 +94,8 @@ pub enum Request {
     AbandonRestored(DatabaseName),
     /// Gives it its name. Answers with the replication slots of the database that it has replaced.
     SwapRestored(Swap),
+    /// Ends a replica's sessions in the replaced database, which has this name now.
+    Disconnect(DatabaseName),
     /// Answers with the size of a database, in bytes.
     Size(DatabaseName),
 }
@@ -161,6 +163,7 @@ impl Request {
             Self::CreateRestored(database, it) => json!(it.create(instance, database).await?),
             Self::AbandonRestored(database) => json!(restores::abandon(instance, database).await?),
             Self::SwapRestored(swap) => json!(swap.carry_out(instance).await?),
+            Self::Disconnect(database) => json!(restores::disconnect(instance, database).await?),
             Self::Size(database) => {
                 let size = "SELECT pg_database_size($1::name)";
                 json!(instance.postgres.value::<u64>(size, &[database.as_str()]).await?)

@@ -4,19 +4,20 @@
 
 use std::time::Duration;
 
-use ennead_host::clock::pause_for;
+use ennead_host::clock::{pause_for, wait_until};
 use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::roles::ensure_role;
-use super::{Extension, Instance};
+use super::{Extension, Instance, tunnels};
 use crate::{Error, Identifier, SortOrder, Text, sql};
 
 /// The comment of a database that is being filled. Only such a one is replaced without a word.
 const UNFINISHED: &str = "ennead is restoring this database";
 /// The comment of an earlier or a replaced state. `is-foreign.sql` knows it.
 const OTHER_STATE: &str = "ennead keeps this state of another database";
+const REPLAY_MAX: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// What a dump lacks about its database.
@@ -44,7 +45,7 @@ pub struct Swap {
     pub name: DatabaseName,
     /// The new name of the database that has that name now; `None` if there must be none.
     pub keep_as: Option<DatabaseName>,
-    pub blueprint: Blueprint,
+    pub owner: Identifier,
 }
 
 pub(super) async fn describe(
@@ -62,6 +63,22 @@ pub(super) async fn abandon(instance: &Instance<'_>, database: &DatabaseName) ->
         instance.postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await?;
     }
     Ok(())
+}
+
+/// Ends the sessions in a database, as soon as this replica knows it by this name. They would go on
+/// reading it, because a rename disconnects nobody here.
+pub(super) async fn disconnect(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<(), Error> {
+    let renamed = wait_until(REPLAY_MAX, PAUSE, || async {
+        let is_known = instance.has(database).await.map_err(|error| error.to_string())?;
+        is_known.then_some(()).ok_or_else(|| "it is behind the primary".to_owned())
+    });
+    renamed.await.map_err(|late| Error::new(late.last_seen))?;
+
+    let all = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE datname = $1";
+    instance.postgres.execute(all, &[database.as_str()]).await
 }
 
 impl Blueprint {
@@ -107,6 +124,13 @@ impl Blueprint {
             extension.create_in(&session, owner).await?;
         }
         self.grant(instance, database).await?;
+
+        // Into the catalog: as statements, the superuser's session would have to take them on.
+        let settings = "INSERT INTO pg_db_role_setting
+            SELECT d.oid, coalesce(r.oid, 0), ARRAY(SELECT json_array_elements_text(it -> 1))
+            FROM pg_database d, json_array_elements($2::json) it LEFT JOIN pg_roles r ON rolname = it ->> 0
+            WHERE datname = $1 AND (r.oid IS NULL) = (it ->> 0 IS NULL)";
+        postgres.execute(settings, &[database.as_str(), &json!(self.settings).to_string()]).await?;
         Ok(created)
     }
 
@@ -126,27 +150,21 @@ impl Blueprint {
 impl Swap {
     /// Renames both databases in one transaction. Returns the replication slots of the replaced one.
     pub(super) async fn carry_out(&self, instance: &Instance<'_>) -> Result<Vec<Text>, Error> {
-        let Self { restored, name, keep_as, blueprint } = self;
+        let Self { restored, name, keep_as, owner } = self;
         let postgres = &instance.postgres;
         instance.take_turn().await?;
+        // Their roles could not be dropped later, with privileges in a database of another name.
+        if keep_as.is_some() {
+            tunnels::close(instance, name, None).await?;
+        }
         let slots = "SELECT slot_name FROM pg_replication_slots WHERE database = $1";
         let slots = postgres.column(slots, &[name.as_str()]).await?;
 
         let rename = async {
             postgres.run("BEGIN").await?;
-            // Into the catalog: as statements, the superuser's session would have to take them on.
-            let settings = "INSERT INTO pg_db_role_setting
-                SELECT d.oid, coalesce(r.oid, 0), ARRAY(SELECT json_array_elements_text(it -> 1))
-                FROM pg_database d, json_array_elements($2::json) it LEFT JOIN pg_roles r ON rolname = it ->> 0
-                WHERE datname = $1 AND (r.oid IS NULL) = (it ->> 0 IS NULL)";
-            postgres
-                .execute(settings, &[restored.as_str(), &json!(blueprint.settings).to_string()])
-                .await?;
-
             for (old, new) in keep_as.iter().map(|kept| (name, kept)).chain([(restored, name)]) {
                 postgres.run(sql!("ALTER DATABASE {} RENAME TO {}", old, new)).await?;
-                let comment =
-                    if new.as_str() == blueprint.owner.as_str() { "" } else { OTHER_STATE };
+                let comment = if new.as_str() == owner.as_str() { "" } else { OTHER_STATE };
                 postgres
                     .run(sql!("COMMENT ON DATABASE {} IS {}", new, Text::lossy(comment)))
                     .await?;

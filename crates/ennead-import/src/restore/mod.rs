@@ -4,6 +4,7 @@
 //! runs no SQL that the running database's owner could not.
 
 pub mod database;
+mod keys;
 pub mod table;
 
 use ennead_database::{Connection, Error, Identifier};

@@ -1,13 +1,13 @@
 //! Puts a table's earlier rows into the table that is there, so that all that uses it sees them.
 
-use ennead_database::{Connection, Error, Generated, Identifier, RawName, Sql, Text, sql};
+use ennead_database::{Connection, Error, Generated, Identifier, Sql, Text, sql};
 use serde::Deserialize;
-use tokio_postgres::error::SqlState;
 
+use super::keys::{ForeignKey, add};
 use crate::rows::{Kind, Relation, relations};
 
 /// The schema that keeps the rows which a restore has replaced.
-pub const KEPT_SCHEMA: &str = "ennead_before";
+const KEPT_SCHEMA: &str = "ennead_before";
 /// The table `$1`, its partitions, and the tables of which it is one.
 const FAMILY: &str = "WITH RECURSIVE family (oid) AS (SELECT $1::regclass
     UNION SELECT relid FROM pg_partition_tree($1::regclass) UNION SELECT relid FROM pg_partition_ancestors($1::regclass))";
@@ -19,6 +19,8 @@ pub struct Table<'a> {
     live: &'a Connection,
     then: Relation,
     now: Option<Relation>,
+    /// As they were.
+    children: Vec<Child>,
 }
 
 /// What a restore has done.
@@ -31,15 +33,19 @@ pub struct Restored {
     pub gaps: Vec<Text>,
 }
 
+/// Something that is switched off for a while.
 #[derive(Deserialize)]
-struct ForeignKey {
-    table: Generated,
-    name: RawName,
-    /// For people: the table's and the key's name, in quotes where necessary.
-    shown: (String, String),
-    definition: Generated,
-    /// The statement that gives it its comment.
-    comment: Generated,
+struct Switch {
+    disable: Generated,
+    enable: Generated,
+}
+
+/// A row of `children.sql`.
+#[derive(Deserialize)]
+struct Child {
+    name: String,
+    is_part: bool,
+    is_unlogged: bool,
 }
 
 #[derive(PartialEq, Deserialize)]
@@ -71,10 +77,23 @@ impl<'a> Table<'a> {
                 "{then} is now called {moved}, and all that used it has followed it: give it its old name and schema back"
             )));
         }
-        if now.is_some() && then.is_unlogged_table() {
-            return Err(Error::new(format!("{then} is unlogged, so no backup has its rows")));
+
+        let (query, path) = (include_str!("../sql/children.sql"), then.path());
+        let children: Vec<Child> = copy.rows(query, &[path.as_str()]).await?;
+        for Child { name, is_unlogged, .. } in
+            children.iter().filter(|it| it.is_part && now.is_some())
+        {
+            if *is_unlogged {
+                return Err(Error::new(format!("{name} is unlogged, so no backup has its rows")));
+            }
+            // Its rows would have no place, or would go to the default partition.
+            if all.iter().all(|it| it.shown != *name) {
+                return Err(Error::new(format!(
+                    "its partition {name} is gone: restore that first"
+                )));
+            }
         }
-        Ok(Self { copy, live, then, now })
+        Ok(Self { copy, live, then, now, children })
     }
 
     /// Returns whether the running database has the table.
@@ -89,11 +108,14 @@ impl<'a> Table<'a> {
         let before = relations(live).await?;
         live.run("BEGIN; SET LOCAL lock_timeout = '30s'; SET CONSTRAINTS ALL IMMEDIATE").await?;
         if self.now.is_none() {
-            live.client().batch_execute(&without_psql_commands(definition)).await?;
+            // The definition has its privileges, and revokes none that it has lost.
+            let defaults = live.rows(include_str!("../sql/default-privileges.sql"), &[]).await?;
+            let definition = without_psql_commands(definition);
+            self.without(&defaults, async { Ok(live.client().batch_execute(&definition).await?) })
+                .await?;
         }
 
         // The role that has logged in sees the rows that policies hide from the owner.
-        let owner: Identifier = live.value("SELECT current_user", &[]).await?;
         live.run("SET LOCAL ROLE NONE; SET LOCAL lock_timeout = '30s'").await?;
         let mut keys = self.foreign_keys(live).await?;
         for ForeignKey { table, name, .. } in &keys {
@@ -101,7 +123,7 @@ impl<'a> Table<'a> {
         }
 
         if let Some(now) = &self.now {
-            restored.kept = Some(self.keep(now, keep_as, &owner).await?);
+            restored.kept = Some(self.keep(now, keep_as, &mut restored.gaps).await?);
         } else {
             keys = self.with_lost_keys(keys).await?;
         }
@@ -144,36 +166,60 @@ impl<'a> Table<'a> {
         Ok(keys)
     }
 
-    /// Copies the table's present rows to another table, and returns that one's name.
+    async fn without<T>(
+        &self,
+        switches: &[Switch],
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        for switch in switches {
+            self.live.run(sql!("{}", switch.disable)).await?;
+        }
+        let result = work.await?;
+        for switch in switches {
+            self.live.run(sql!("{}", switch.enable)).await?;
+        }
+        Ok(result)
+    }
+
+    /// Copies the table's present rows to another table of its owner, and returns that one's name.
     async fn keep(
         &self,
         now: &Relation,
         name: &Identifier,
-        owner: &Identifier,
+        gaps: &mut Vec<Text>,
     ) -> Result<Text, Error> {
-        let (live, schema) = (self.live, Identifier::new(KEPT_SCHEMA)?);
-        if !live.finds("SELECT FROM pg_namespace WHERE nspname = $1", &[KEPT_SCHEMA]).await? {
+        let live = self.live;
+        // Each owner has its own schema.
+        let place = "SELECT json_build_array(pg_get_userbyid(relowner), $1 || coalesce((
+            SELECT '_' || relowner FROM pg_namespace WHERE nspname = $1 AND nspowner <> relowner), ''))
+            FROM pg_class WHERE oid = $2::regclass";
+        let (owner, schema): (Identifier, Identifier) =
+            live.value(place, &[KEPT_SCHEMA, now.path().as_str()]).await?;
+        if !live.finds("SELECT FROM pg_namespace WHERE nspname = $1", &[schema.as_str()]).await? {
             live.run(sql!("CREATE SCHEMA {} AUTHORIZATION {}", schema, owner)).await?;
+        }
+
+        // Subscribers would stop at the rows of a table that they do not have.
+        let is_published = live.finds("SELECT FROM pg_publication WHERE puballtables", &[]).await?;
+        if is_published {
+            gaps.push(Text::lossy(
+                "a publication has all tables, so the replaced rows are kept unlogged: the next switchover deletes them",
+            ));
         }
 
         let kept = sql!("{}.{}", schema, name);
         let keep = sql!(
-            "LOCK TABLE {0}; CREATE TABLE {1} AS SELECT * FROM {0}; ALTER TABLE {1} OWNER TO {2}",
+            "LOCK TABLE {0}; CREATE {3} TABLE {1} AS SELECT * FROM {0}; ALTER TABLE {1} OWNER TO {2}",
             now.with_partitions(),
             kept,
-            owner
+            owner,
+            Sql::from(if is_published { "UNLOGGED" } else { "" })
         );
         live.run(keep).await?;
         live.value("SELECT $1::regclass::text", &[kept.as_str()]).await
     }
 
     async fn replace_rows(&self, gaps: &mut Vec<Text>) -> Result<u64, Error> {
-        #[derive(Deserialize)]
-        struct Trigger {
-            disable: Generated,
-            enable: Generated,
-        }
-
         let (live, mut table) = (self.live, self.then.clone());
         if let Some(now) = &self.now {
             for column in table.stored_columns().iter().filter(|it| !now.columns.contains(it)) {
@@ -186,22 +232,26 @@ impl<'a> Table<'a> {
             table.columns.retain(|column| self.then.columns.contains(column));
             table.generated.clear();
             table.kind = now.kind;
-        } else if table.is_unlogged_table() {
-            gaps.push(Text::lossy(format!(
-                "empty: {table} is unlogged, so no backup has its rows"
-            )));
+        }
+        for Child { name, is_part, is_unlogged } in &self.children {
+            if !is_part {
+                gaps.push(Text::lossy(format!(
+                    "not restored: the rows of {name}, which inherits from it; restore that too"
+                )));
+            } else if *is_unlogged {
+                gaps.push(Text::lossy(format!(
+                    "empty: {name} is unlogged, so no backup has its rows"
+                )));
+            }
         }
 
         // These rows have passed the triggers already.
-        let triggers: Vec<Trigger> = self.ask(live, include_str!("../sql/triggers.sql")).await?;
-        for trigger in &triggers {
-            live.run(sql!("{}", trigger.disable)).await?;
-        }
-        live.run(sql!("TRUNCATE {}", table.with_partitions())).await?;
-        let rows = table.fill(self.copy, live).await?;
-        for trigger in &triggers {
-            live.run(sql!("{}", trigger.enable)).await?;
-        }
+        let triggers = self.ask(live, include_str!("../sql/triggers.sql")).await?;
+        let replace = async {
+            live.run(sql!("TRUNCATE {}", table.with_partitions())).await?;
+            table.fill(self.copy, live).await
+        };
+        let rows = self.without(&triggers, replace).await?;
 
         live.run(sql!("ANALYZE {}", table.path())).await?;
         Ok(rows)
@@ -250,32 +300,6 @@ impl<'a> Table<'a> {
         }
         Ok(())
     }
-}
-
-/// Adds a foreign key. If rows break it, it holds only for new ones, and the result says so.
-async fn add(live: &Connection, key: &ForeignKey) -> Result<Option<Text>, Error> {
-    let ForeignKey { shown: (table, name), .. } = key;
-    let add = sql!("ALTER TABLE {} ADD CONSTRAINT {} {}", key.table, key.name, key.definition);
-    let broken = format!("rows of {table} break the foreign key {name}");
-
-    live.run("SAVEPOINT adding").await?;
-    let gap = match live.run(add.clone()).await {
-        Err(error) if error.code == Some(SqlState::FOREIGN_KEY_VIOLATION) => {
-            let for_new_rows = live.run(sql!("ROLLBACK TO adding; {} NOT VALID", add)).await;
-            for_new_rows.map_err(|_| {
-                Error::new(format!("{broken}, and a partitioned table cannot keep such rows: delete them, or drop the key"))
-            })?;
-            Some(format!(
-                "{broken}; repair them, then run: ALTER TABLE {table} VALIDATE CONSTRAINT {name}"
-            ))
-        }
-        added => added
-            .map(|()| None)
-            .map_err(|error| error.context(format!("the foreign key {name} of {table}")))?,
-    };
-
-    live.run(sql!("RELEASE adding; {}", key.comment)).await?;
-    Ok(gap.map(Text::lossy))
 }
 
 /// Removes the lines with which a dump switches off the commands of `psql`, and on again.

@@ -12,7 +12,7 @@ use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use tokio_util::sync::CancellationToken;
 
 use super::operation::{self, Run};
-use super::{database, supabase};
+use super::{database, supabase, unlogged};
 use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
@@ -94,6 +94,7 @@ pub(crate) async fn carry_out(
     let done = all.await;
     run.end(done).await?;
     say_with_time(&format!("{} is back at {goal}", session.spec().platform));
+    unlogged::warnings(session, leader).await.iter().for_each(ui::say);
     if let Some(old) = old {
         ui::say(format!("The old data is kept. To remove it: ennead ssh {leader} -- rm -r {old}"));
     }

@@ -73,6 +73,7 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");
     lab.place.ennead(&from_copy).expect_code(2).expect_error("not confirmed");
     lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+    lab.place.ennead(&from_copy).expect_code(2).expect_hint("--to");
 }
 
 /// An operator can restore all repositories after a database node destroyed them, including the WAL since the last

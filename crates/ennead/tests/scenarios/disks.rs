@@ -17,7 +17,7 @@ pub(super) fn checks() -> Checks {
         lab.expect_up();
         deploy(lab);
     });
-    checks.run("a thief reads a table, the cache, a log line and a key", |lab| {
+    checks.require("a thief reads a table, the cache, a log line and a key", |lab| {
         assert_eq!(stolen(lab, "plain"), ["cache", "key", "log", "table"]);
     });
     checks.require(

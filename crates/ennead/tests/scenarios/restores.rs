@@ -21,6 +21,8 @@ const SHOP: &str = "
     CREATE TRIGGER taxed BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION add_tax();
     ALTER TABLE people ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
     CREATE POLICY own ON people USING (tenant = 'a');
+    CREATE TABLE gifts (note text) INHERITS (items); ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO other;
+    SET timezone = 'Europe/Berlin'; CREATE MATERIALIZED VIEW days AS SELECT timestamptz '2026-01-31 23:30Z'::date;
     ALTER DATABASE shop SET timezone = 'Europe/Berlin'";
 
 const ACCIDENT: &str = "
@@ -31,8 +33,8 @@ const ACCIDENT: &str = "
 
 /// What [`SHOP`] answers before [`ACCIDENT`].
 const STATE: &str = "SELECT (TABLE revenue), (SELECT count(*) FROM busy_days), (SELECT string_agg(name, ',') FROM people),
-    (TABLE sizes), lo_get(4711), current_setting('timezone'), (SELECT count(*) FROM pg_publication_rel)";
-const AS_IT_WAS: &str = "100|2|Ann|1|\\x6869|Europe/Berlin|1";
+    (TABLE sizes), lo_get(4711), current_setting('timezone'), (TABLE days), (SELECT count(*) FROM pg_publication_rel)";
+const AS_IT_WAS: &str = "100|2|Ann|1|\\x6869|Europe/Berlin|2026-02-01|1";
 
 fn try_sql(lab: &TestLab, database: &str, text: &str) -> Answer {
     lab.place.ennead(&["psql", "-d", database, "--", "-qAtc", text])
@@ -123,6 +125,11 @@ pub(super) fn restore_a_dropped_table(lab: &TestLab) {
         .expect_code(5)
         .expect_error("now called public.old_items");
     sql(lab, "shop", "ALTER TABLE old_items RENAME TO items");
+    let parent =
+        restore(lab, &["--table", "shop.public.items", "--yes", "public.items"]).expect_code(3);
+    assert!(
+        parent.err.contains("public.gifts, which inherits") && parent.err.contains("public.sizes")
+    );
 
     let restored = restore(lab, &["--table", "shop.public.events"]).expect_code(3);
 
@@ -137,6 +144,9 @@ pub(super) fn restore_a_dropped_table(lab: &TestLab) {
         sql(lab, "shop", "SELECT (SELECT count(*) FROM events), count(*) FROM events_1"),
         "2|1"
     );
+    let may_read = "CREATE TABLE fresh (); SELECT has_table_privilege('other', 'events', 'SELECT'),
+        has_table_privilege('other', 'fresh', 'SELECT')";
+    assert_eq!(sql(lab, "shop", may_read), "f|t");
     // A note still refers to the third event.
     assert_eq!(sql(lab, "shop", "INSERT INTO events (day) VALUES (3) RETURNING id"), "101");
     assert_ne!(try_sql(lab, "shop", "INSERT INTO notes VALUES (9, 9)").code, 0);
@@ -161,6 +171,14 @@ pub(super) fn restore_in_place(lab: &TestLab) {
         client.wait_for("connected");
     }
 
+    let (replica, _) =
+        lab.roles("postgres").into_iter().find(|(_, role)| role != "primary").unwrap();
+    let read = ["ssh", &replica, "--", "runuser", "-u", "postgres", "--", "psql", "shop"];
+    let mut reader = lab
+        .place
+        .start(&[&read[..], &["-c", "\\warn connected", "-c", "SELECT pg_sleep(600)"]].concat());
+    reader.wait_for("connected");
+
     let restored = restore(lab, &["--database", "shop", "--yes", "shop"]).expect_code(3);
 
     assert_eq!(sql(lab, "shop", STATE), AS_IT_WAS);
@@ -169,6 +187,7 @@ pub(super) fn restore_in_place(lab: &TestLab) {
         sql(lab, "postgres", &format!("SELECT datname, pg_terminate_backend(pid) {sleeping}"));
     assert_eq!((ended.as_str(), sql(lab, "other", "TABLE later").as_str()), ("other|t", "1"));
     assert!(clients.into_iter().all(|client| client.end().code != 0));
+    assert!(reader.end().err.contains("terminating connection"));
     let kept = after(&restored, "ennead database drop ", "\n");
     assert_eq!(sql(lab, kept, "SELECT customer FROM orders WHERE id = 102"), "eve");
 

@@ -1,6 +1,6 @@
 //! What all kinds of restores ask and say.
 
-use ennead_database::Text;
+use ennead_database::{Identifier, Text};
 
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
@@ -15,6 +15,19 @@ pub(super) fn confirm(name: &str, args: &RestoreArgs) -> Result<(), CommandError
     }
     Err(CommandError::usage("not confirmed; nothing was changed")
         .hint(format!("type {name}, or pass --yes {name}")))
+}
+
+/// Returns the role with which to load something, from the answer to `Request::StandIn`. It is
+/// `None`, the superuser, only if the operator has asked for that.
+pub(super) fn loader(
+    stand_in: Option<Identifier>,
+    is_superuser: bool,
+) -> Result<Option<Identifier>, CommandError> {
+    if stand_in.is_none() && !is_superuser {
+        return Err(CommandError::usage("the database belongs to the superuser")
+            .hint("if you trust all functions in it, add --superuser"));
+    }
+    Ok(stand_in.filter(|_| !is_superuser))
 }
 
 /// Lists what a restore has not brought back. A script must not take such a one for complete.

@@ -35,6 +35,8 @@ pub(super) async fn run(
         return Ok(Exit::Done);
     }
 
+    let is_part = args.database.is_some() || table.is_some();
+    let existing = if is_part && time.is_none() { Some(existing(session).await?) } else { None };
     let (database, what) = match (&args.database, &args.table) {
         (Some(name), _) => (
             Some(database::Restore::confirmed(session, name, args).await?),
@@ -43,16 +45,9 @@ pub(super) async fn run(
         (None, Some(table)) => (None, format!("--table {table}")),
         (None, None) => (None, "--into-copy".to_owned()),
     };
-    // The operator may have examined an existing copy.
-    let is_part = database.is_some() || table.is_some();
-    let existing = if is_part && time.is_none() { find(session).await.ok() } else { None };
-
     let work = async {
         let node = match existing {
-            Some(node) => {
-                ui::say(format!("Using the copy on {node}; --to makes a new one."));
-                node
-            }
+            Some(node) => node,
             None => make(session, &names, time).await?,
         };
         match (&database, &table) {
@@ -70,6 +65,22 @@ pub(super) async fn run(
     let exit = session.audited(&format!("restore {what}"), 1, Box::pin(work)).await?;
     ui::say("The copy is removed after a day, or with: ennead restore --remove-copy");
     Ok(exit)
+}
+
+/// Returns the node with a copy that the operator has made, and may have examined.
+async fn existing(session: &Session) -> Result<NodeName, CommandError> {
+    let found = async {
+        let node = find(session).await?;
+        let newest = session.run_on(&node, copy_of(session).newest()).await?;
+        Ok::<_, CommandError>((node, newest))
+    };
+    let (node, newest) = found.await.map_err(|_| {
+        CommandError::usage("there is no copy to restore from")
+            .hint("name the time to restore, with --to")
+    })?;
+
+    ui::say(format!("Using the copy on {node}; its newest change is from {newest}."));
+    Ok(node)
 }
 
 async fn host(session: &Session, name: &NodeName) -> Result<SshHost, CommandError> {

@@ -10,8 +10,9 @@ use ennead_database::{Identifier, Text};
 use ennead_host::{Command, FileWrite, Host as _, clock};
 use ennead_import::restore::database::{Verdict, check, choose};
 use ennead_model::{DatabaseName, NodeName};
+use futures::future::join_all;
 
-use super::confirm::{confirm, report_gaps};
+use super::confirm::{confirm, loader, report_gaps};
 use crate::cli::backup::RestoreArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -92,8 +93,12 @@ impl<'a> Restore<'a> {
 
         let time = clock::now().strftime("before_%Y%m%d_%H%M%S").to_string();
         let keep_as = self.replaces.then(|| suffixed(name, &time)).transpose()?;
-        let swap = Swap { restored, name: name.clone(), keep_as: keep_as.clone(), blueprint };
+        let swap =
+            Swap { restored, name: name.clone(), keep_as: keep_as.clone(), owner: blueprint.owner };
         let slots: Vec<Text> = ask(session, primary, &Request::SwapRestored(swap)).await?;
+        if let Some(kept) = &keep_as {
+            gaps.extend(self.disconnect_replicas(primary, kept).await);
+        }
         let in_use =
             restore::admit_applications(session, primary, name).await.map_err(|error| {
                 error.hint(format!(
@@ -125,6 +130,21 @@ impl<'a> Restore<'a> {
         Ok(report_gaps(&gaps))
     }
 
+    /// Names the replicas whose clients may still read the replaced database.
+    async fn disconnect_replicas(&self, primary: &NodeName, kept: &DatabaseName) -> Vec<Text> {
+        let (session, request) = (self.session, &Request::Disconnect(kept.clone()));
+        let replicas =
+            session.spec().fleet.running("postgres").filter(|node| node.name != *primary);
+        let failures = join_all(replicas.map(async |node| {
+            let why = ask::<()>(session, &node.name, request).await.err()?.message;
+            Some(Text::lossy(format!(
+                "clients of {} may read {kept} until they connect again: {why}",
+                node.name
+            )))
+        }));
+        failures.await.into_iter().flatten().collect()
+    }
+
     async fn blueprint(&self, node: &NodeName) -> Result<Blueprint, CommandError> {
         let (session, copy, database) =
             (self.session, copy_of(self.session), self.original.clone());
@@ -150,8 +170,8 @@ impl<'a> Restore<'a> {
         let (session, copy) = (self.session, copy_of(self.session));
         let (original, restored) = (&self.original.into(), &restored.into());
         let stand_in = Request::StandIn { database: Identifier::clone(restored), preferred: None };
-        let role: Option<Identifier> = ask(session, primary, &stand_in).await?;
-        let role = role.as_ref().filter(|_| !self.is_superuser);
+        let role = loader(ask(session, primary, &stand_in).await?, self.is_superuser)?;
+        let role = role.as_ref();
         let host = async |node| session.pool().host(node).await.or_exit(Exit::ApplyFailed);
         let (from, to) = (host(node).await?, host(primary).await?);
 

@@ -8,7 +8,7 @@ use ennead_host::clock;
 use ennead_import::restore::table::{self, Restored};
 use ennead_model::{DatabaseName, NodeName};
 
-use super::confirm::{confirm, report_gaps};
+use super::confirm::{confirm, loader, report_gaps};
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -89,8 +89,7 @@ pub(super) async fn restore(
 
     let primary = primary(session).await?;
     let stand_in = Request::StandIn { database: database.clone(), preferred: Some(owner) };
-    let role: Option<Identifier> = ask(session, &primary, &stand_in).await?;
-    let role = role.filter(|_| !args.superuser);
+    let role = loader(ask(session, &primary, &stand_in).await?, args.superuser)?;
     let then = relay::open(session, node, copy.relay(), &database).await?;
     let now = relay::open(session, &primary, postgres::relay(role.as_ref()), &database)
         .await
