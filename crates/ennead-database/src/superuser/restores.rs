@@ -173,19 +173,30 @@ impl Swap {
         };
 
         // A rename keeps new clients out, and waits for those that are there.
-        let other = instance.connect("postgres").await?;
         let replaced = if keep_as.is_some() { name.as_str() } else { "" };
-        let disconnect = async {
-            let all =
-                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN ($1, $2)";
-            loop {
-                pause_for(PAUSE).await;
-                other.execute(all, &[replaced, restored.as_str()]).await?;
-            }
-        };
-        tokio::select! {
-            renamed = rename => renamed.map(|()| slots),
-            failed = disconnect => failed,
+        while_disconnecting(instance, [replaced, restored.as_str()], rename).await?;
+        Ok(slots)
+    }
+}
+
+/// Ends all sessions in two databases, again and again, until some work is done.
+async fn while_disconnecting(
+    instance: &Instance<'_>,
+    databases: [&str; 2],
+    work: impl Future<Output = Result<(), Error>>,
+) -> Result<(), Error> {
+    let session = instance.connect("postgres").await?;
+    let disconnect = async {
+        let all =
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN ($1, $2)";
+        loop {
+            pause_for(PAUSE).await;
+            session.execute(all, &databases).await?;
         }
+    };
+
+    tokio::select! {
+        done = work => done,
+        failed = disconnect => failed,
     }
 }

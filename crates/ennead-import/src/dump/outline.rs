@@ -14,6 +14,8 @@ use crate::Facts;
 pub(crate) struct Outline {
     /// Whether it has the custom format.
     pub(crate) is_archive: bool,
+    /// Whether its encoding is `SQL_ASCII`, in which `COPY` accepts any bytes.
+    pub(crate) has_any_bytes: bool,
     pub(crate) databases: Vec<Database>,
     /// Each with its schema.
     pub(crate) extensions: Vec<(String, String)>,
@@ -50,6 +52,7 @@ impl Outline {
             }
             ["alter", .., "owner", "to", _] => self.roles.extend([text(words.len() - 1)]),
             ["alter", "role", _, "in", "database", ..] => self.roles.extend([text(2)]),
+            ["set", "client_encoding", _, _] => self.has_any_bytes |= text(3) == "SQL_ASCII",
             ["create", "policy", ..] => {
                 let head = statement.iter().take_while(|it| !it.is("using") && !it.is("with"));
                 let roles = head.skip_while(|token| !token.is("to")).skip(1).step_by(2);

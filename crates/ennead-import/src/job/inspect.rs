@@ -50,7 +50,11 @@ impl Job<'_> {
             return Ok(facts);
         }
 
-        facts.no_import.extend(bad_bytes(&source).await?);
+        let encoding: String =
+            source.value("SELECT current_setting('server_encoding')", &[]).await?;
+        if !["UTF8", "LATIN1"].contains(&encoding.as_str()) {
+            facts.no_import.extend(bad_bytes(&source).await?);
+        }
         if for_following {
             facts.no_follow.extend(probe(&source).await?);
         }
@@ -65,12 +69,15 @@ impl Job<'_> {
         let outline: Outline =
             serde_json::from_slice(&files::read(OUTLINE.into())?.unwrap_or_default())?;
         let order = outline.facts()?.order;
-        scratch::create_for(&outline, rehearse).await?;
+        scratch::create_for(&outline, rehearse || outline.has_any_bytes).await?;
 
         scratch::until_done(async {
             scratch::load(&outline, &order.clone().unwrap_or_default(), self.app_role()).await?;
-            let mut facts =
-                Facts { order, ..self.inspect_contents(&self.open_source().await?).await? };
+            let source = self.open_source().await?;
+            let mut facts = Facts { order, ..self.inspect_contents(&source).await? };
+            if outline.has_any_bytes {
+                facts.no_import.extend(bad_bytes(&source).await?);
+            }
             if rehearse && facts.no_import.is_empty() {
                 self.rehearse(&mut facts).await?;
             }
@@ -138,13 +145,8 @@ impl Job<'_> {
     }
 }
 
-/// Names the first table whose text has no form in UTF-8. In most encodings, that cannot happen.
+/// Names the first table whose text has no form in UTF-8.
 async fn bad_bytes(source: &Connection) -> Result<Option<Text>, Error> {
-    let encoding: String = source.value("SELECT current_setting('server_encoding')", &[]).await?;
-    if ["UTF8", "LATIN1"].contains(&encoding.as_str()) {
-        return Ok(None);
-    }
-
     let codes = [SqlState::CHARACTER_NOT_IN_REPERTOIRE, SqlState::UNTRANSLATABLE_CHARACTER];
     for table in relations(source).await?.iter().filter(|it| it.kind == Kind::Table) {
         match table.summary(source).await {

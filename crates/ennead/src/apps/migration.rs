@@ -119,7 +119,7 @@ impl Migration<'_> {
                 Err(_) => clock::pause_for(self.cluster.timing.retry).await,
             }
         }
-        pending().await
+        pending::<()>().await;
     }
 
     /// `CREATE INDEX CONCURRENTLY IF NOT EXISTS` takes what a failed attempt has left for the index.

@@ -30,7 +30,7 @@ pub(crate) async fn target(
     let (platform, pool) = (&session.spec().platform, session.pool());
     // A primary that answers too late may have WAL that no repository has.
     let say = |error: &CommandError| {
-        ui::say(format!("continuing without the newest WAL: {}", error.message))
+        ui::say(format!("continuing without the newest WAL: {}", error.message));
     };
     if let Ok(primary) = database::primary(session).await.inspect_err(say) {
         let doing = format!("sending the newest WAL of {primary} to the repositories");

@@ -365,7 +365,7 @@ class Tests(unittest.TestCase):
 
         job = Import("CREATE TABLE people AS SELECT E'M\\xfcller' AS name", "ENCODING SQL_ASCII LOCALE 'C'")
         self.assertRegex(job.facts(dry_run=True)["no_import"][0], "public.people: invalid byte sequence")
-        self.assertIn("invalid byte sequence", job.from_file("--format=custom").facts(dry_run=True, check=False))
+        self.assertRegex(job.from_file("--format=custom").facts()["no_import"][0], "public.people: invalid byte sequence")
 
     def test_the_sources_certificate_is_verified(self):
         job = Import("CREATE TABLE kept (id int PRIMARY KEY)")

@@ -66,7 +66,7 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
             ))),
         }
     };
-    session.audited(&format!("database export {name}"), 1, run).await
+    session.audited(&format!("database export {name}"), 1, Box::pin(run)).await
 }
 
 pub(super) async fn drop_database(
