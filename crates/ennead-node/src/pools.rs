@@ -23,9 +23,12 @@ const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(2);
 const ROUND_MAX: Duration = Duration::from_secs(10);
 
 /// The settings of databases and roles, and those of the server that PgBouncer remembers. Its other
-/// settings reach open connections by themselves.
-const DEFAULTS: &str = "SELECT datname AS database, rolname AS role, md5(setconfig::text) AS digest
-    FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase LEFT JOIN pg_roles r ON r.oid = setrole
+/// settings reach open connections by themselves. A role counts only where it may connect, and a
+/// huge value is not read: no application may disturb the pools of another.
+const DEFAULTS: &str = "SELECT datname AS database, rolname AS role,
+        CASE WHEN pg_column_size(setconfig) < 2000 THEN md5(setconfig::text) ELSE s.xmin::text END AS digest
+    FROM pg_db_role_setting s JOIN pg_database d ON setdatabase IN (0, d.oid) LEFT JOIN pg_roles r ON r.oid = setrole
+    WHERE setrole = 0 OR has_database_privilege(setrole, d.oid, 'CONNECT')
     UNION ALL SELECT NULL, NULL, current_setting(name) || name FROM unnest(ARRAY['TimeZone', 'DateStyle',
         'IntervalStyle', 'standard_conforming_strings', 'default_transaction_read_only']) name";
 

@@ -38,6 +38,8 @@ struct Slot {
     name: Identifier,
     failover: bool,
     active: bool,
+    /// PostgreSQL can only drop such a slot.
+    is_lost: bool,
 }
 
 /// Runs until the process ends, also while the instance is down.
@@ -72,7 +74,7 @@ async fn watch(
             postgres.run("SELECT pg_reload_conf()").await?;
         }
 
-        for Slot { name, failover, active } in &state.slots {
+        for Slot { name, failover, active, is_lost } in &state.slots {
             // Nothing advances an undeclared slot on a replica, so it would hold back vacuum on
             // the primary for ever. A former primary has such slots too.
             let is_left_over = state.is_replica && !active;
@@ -82,7 +84,7 @@ async fn watch(
                 postgres
                     .execute("SELECT pg_drop_replication_slot($1::name)", &[name.as_str()])
                     .await?;
-            } else if is_declared && !failover && !state.is_replica {
+            } else if is_declared && !failover && !is_lost && !state.is_replica {
                 end_reader(&postgres, name).await?;
                 set_failover(&postgres, socket_directory, state.port, name).await?;
             }

@@ -5,5 +5,6 @@ SELECT json_build_object(
     'quorum', current_setting('synchronous_standby_names'),
     'awaited', current_setting('synchronized_standby_slots'),
     'port', current_setting('port')::int,
-    'slots', ARRAY(SELECT json_build_object('name', slot_name, 'failover', failover, 'active', active)
+    'slots', ARRAY(SELECT json_build_object('name', slot_name, 'failover', failover, 'active', active,
+            'is_lost', invalidation_reason IS NOT NULL)
         FROM pg_get_replication_slots() WHERE slot_type = 'logical' AND NOT temporary))

@@ -111,9 +111,10 @@ async fn observe_component(
     units: &Units,
 ) -> Observation {
     let (health, observed) = tokio::join!(health(host, record, units), role(host, name));
-    // Under load, a health check can fail by its own timeout. That must not pass for a stopped instance.
+    // Under load, a health check can fail by its own timeout. A database must not then pass for
+    // stopped, which invites a promotion.
     let health = match (health, &observed) {
-        (Known::Known(Health::Unhealthy { why }), None) => {
+        (Known::Known(Health::Unhealthy { why }), None) if name.as_str() == "postgres" => {
             Known::unknown(format!("it did not answer within {} s; {why}", LIMIT.as_secs()))
         }
         (health, _) => health,

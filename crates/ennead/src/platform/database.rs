@@ -21,6 +21,8 @@ use crate::session::Session;
 
 /// How long a request may take. One can wait for another, which creates a large extension.
 const REQUEST_MAX: Duration = Duration::from_mins(3);
+/// How long an instance may take to tell its role.
+const ROLE_MAX: Duration = Duration::from_secs(30);
 /// How long to wait before naming the instances that have not answered.
 const SILENT: Duration = Duration::from_secs(5);
 
@@ -35,14 +37,13 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
     }
     // A node that has left the spec may not have handed over yet.
     nodes.extend(servers.iter().filter(|name| !fleet.nodes.contains_key(*name)));
-    let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'leads' END";
-    let asked = nodes.iter().map(|node| async move { (*node, query(session, node, sql).await) });
+    let asked = nodes.iter().map(|node| async move { (*node, leads(session, node).await) });
     let (mut asked, mut silent) = (asked.collect::<FuturesUnordered<_>>(), nodes.clone());
     let mut failures = Vec::new();
     loop {
         match timeout(SILENT, asked.next()).await {
             // Do not wait for the others, which may take long to time out.
-            Ok(Some((node, Ok(role)))) if role.trim() == "leads" => return Ok(node.clone()),
+            Ok(Some((node, Ok(true)))) => return Ok(node.clone()),
             Ok(Some((node, answer))) => {
                 silent.retain(|it| *it != node);
                 // A node without a server is certainly not the primary.
@@ -57,6 +58,24 @@ pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError>
         }
     }
     Err(without_primary(&failures))
+}
+
+/// Returns whether a node's instance is the primary; an error if that is not known.
+async fn leads(session: &Session, node: &NodeName) -> Result<bool, CommandError> {
+    let run = async |command: Command| {
+        session.pool().run(node, &command.deadline(ROLE_MAX)).await.or_exit(Exit::ApplyFailed)
+    };
+    let role = run(postgres::query("SELECT pg_is_in_recovery()")).await?;
+    if role.success() {
+        return Ok(role.stdout_text().trim() == "f");
+    }
+
+    // It also succeeds if the instance runs, but has no connection left.
+    if run(Command::new("pg_isready").args(["--host", postgres::SOCKET_DIRECTORY])).await?.success()
+    {
+        return Err(CommandError::failed(format!("{node}: {}", Text::lossy(role.stderr_tail()))));
+    }
+    Ok(false)
 }
 
 /// Returns the error for when no instance has answered as the primary. These have not answered at all.

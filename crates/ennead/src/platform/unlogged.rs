@@ -1,18 +1,26 @@
 //! Unlogged tables, which neither replicas nor backups have the rows of.
 
+use std::time::Duration;
+
 use ennead_database::Text;
 use ennead_database::superuser::{Request, Surveyed, Unlogged};
+use ennead_host::clock::timeout;
 use ennead_model::NodeName;
 
 use super::database::ask;
 use crate::session::Session;
 
+const ANSWER_MAX: Duration = Duration::from_secs(15);
+
 /// Returns a sentence for each database that has such tables, or could not be asked.
 pub(crate) async fn warnings(session: &Session, primary: &NodeName) -> Vec<String> {
-    match ask::<Vec<Surveyed<Unlogged>>>(session, primary, &Request::UnloggedTables).await {
-        Ok(databases) => databases.iter().filter_map(warning).collect(),
-        Err(error) => vec![format!("it is not known which tables are unlogged: {}", error.message)],
-    }
+    let asked = ask::<Vec<Surveyed<Unlogged>>>(session, primary, &Request::UnloggedTables);
+    let why = match timeout(ANSWER_MAX, asked).await {
+        Some(Ok(databases)) => return databases.iter().filter_map(warning).collect(),
+        Some(Err(error)) => error.message,
+        None => format!("{primary} did not answer in time"),
+    };
+    vec![format!("it is not known which tables are unlogged: {why}")]
 }
 
 fn warning(Surveyed { database, found }: &Surveyed<Unlogged>) -> Option<String> {

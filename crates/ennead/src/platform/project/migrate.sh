@@ -32,7 +32,7 @@ SQL
 psql "${options[@]}" >> cancelled 2> /dev/null <<SQL &
 SET ROLE NONE;
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity JOIN pg_locks USING (pid)
-WHERE application_name = '$PWD' AND locktype <> 'advisory' AND waitstart < now() - interval '3 s' \\watch 0.25
+WHERE usename = session_user AND application_name = '$PWD' AND locktype <> 'advisory' AND waitstart < now() - interval '3 s' \\watch 0.25
 SQL
 trap 'kill $! 2> /dev/null || true' EXIT
 
