@@ -84,7 +84,9 @@ fn devices_of(image: &Utf8Path) -> Result<Vec<String>, Cause> {
 
 /// Writes everything to the file system that a directory is on.
 pub(crate) fn sync(directory: &Utf8Path) -> Result<(), Cause> {
-    let opened = rustix::fs::open(directory.as_str(), OFlags::DIRECTORY, Mode::empty());
+    // A server that starts meanwhile must not inherit it, or this disk could never be released.
+    let opened =
+        rustix::fs::open(directory.as_str(), OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty());
     opened.and_then(rustix::fs::syncfs).map_err(|error| Cause(format!("sync {directory}: {error}")))
 }
 
