@@ -63,8 +63,8 @@ fn requests_from_the_databases_own_server_get_a_warning() {
         let table = format!("[supabase]\nhost = \"api.example.com\"\nextensions = [{extension:?}]");
         Place::new("cli", &[preset("compact"), &table].concat()).ennead(&["check"])
     };
-    assert!(check("http").expect_code(0).out.contains("metadata service"));
-    assert!(!check("moddatetime").expect_code(0).out.contains("metadata service"));
+    assert!(check("http").expect_code(0).out.contains("reach all nodes"));
+    assert!(!check("moddatetime").expect_code(0).out.contains("reach all nodes"));
     assert!(check("pg_graphql").expect_code(3).out.contains("no extension"));
 }
 

@@ -33,11 +33,11 @@ pub(super) fn checks() -> Checks {
     });
     checks.after(&deployed, "forms of Next.js, Django and Rails", expect_forms);
     checks.after(&deployed, "pods reach a wildcard and a redirect by name", expect_names);
-    let pruned = checks.run("`--prune` removes the applications", |lab| {
+    let pruned = checks.after(&deployed, "`--prune` removes the applications", |lab| {
         lab.place.put("ennead.toml", spec.split_once("[apps.").unwrap().0);
         lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
     });
-    checks.run("Supabase's own client works", |lab| expect_supabase(&lab.place));
+    checks.after(&pruned, "Supabase's own client works", |lab| expect_supabase(&lab.place));
     checks.run("a Supabase project's functions run", expect_functions);
     checks.after(&pruned, "the next `up` removes the routes", |lab| {
         lab.up();
