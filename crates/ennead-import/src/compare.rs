@@ -206,7 +206,7 @@ impl fmt::Display for Difference {
             VIEW_ROWS => {
                 write!(
                     f,
-                    "filled anew: the materialized view {name} has {here} rows, and had {there}"
+                    "refreshed: the materialized view {name} has {here} rows, and had {there}"
                 )
             }
             _ if self.is_missing => write!(f, "missing here: {kind} {name}"),

@@ -11,7 +11,7 @@ own AS (SELECT DISTINCT ON (name) name, value FROM app, stored WHERE setrole IN 
 effective AS (
     SELECT false AS is_servers, name, value FROM own WHERE name NOT IN ('default_transaction_read_only', 'wal_sender_timeout')
     UNION ALL
-    -- A setting of this session's role hides the server's. The search path is then likely to be the default.
+    -- A setting of the connected role hides the server's. The search path is then likely to be the default.
     SELECT true, lower(name), CASE WHEN is_hidden THEN boot_val ELSE reset_val END
     FROM pg_settings, LATERAL (SELECT lower(name) IN (SELECT stored.name FROM stored WHERE pg_get_userbyid(setrole) = session_user)) it (is_hidden)
     WHERE lower(name) NOT IN (SELECT name FROM own)

@@ -34,13 +34,13 @@ pub(super) fn checks() -> Checks {
     checks.run("no output is cut off in silence", restores::export_to_a_full_disk);
     let copied = checks.run("a shop has an accident", restores::have_an_accident);
     checks.after(&copied, "shop: it is restored beside itself", restores::restore_beside);
-    let mended = checks.after(
+    let repaired = checks.after(
         &copied,
         "shop: views and keys use a restored table",
         restores::restore_a_damaged_table,
     );
     checks.after(&copied, "shop: a dropped table comes back", restores::restore_a_dropped_table);
-    checks.after(&mended, "shop: it is restored alone, in place", restores::restore_in_place);
+    checks.after(&repaired, "shop: it is restored alone, in place", restores::restore_in_place);
     checks.after(
         &copied,
         "what the superuser owns needs --superuser",

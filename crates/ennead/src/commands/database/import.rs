@@ -26,7 +26,7 @@ use crate::ui;
 enum Step {
     /// Watches the job that an earlier command has started.
     Watch,
-    /// Inspects the source, creates the database anew, and loads or follows.
+    /// Inspects the source, recreates the database, and loads or follows.
     Begin,
     /// Runs a part of `--finish`.
     Finish(Task),
@@ -228,7 +228,7 @@ async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<
     Err(obstacles.into_iter().fold(CommandError::blocked(message), CommandError::hint))
 }
 
-/// Creates the database anew, with the source's sort order and extensions, and starts the job.
+/// Recreates the database with the source's sort order and extensions, and starts the job.
 async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
     let (order, facts) = inspect(job, args).await?;
