@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{AppName, BucketName, DatabaseName};
+use crate::mount::Mount;
+use crate::names::{AppName, BucketName, DatabaseName, VolumeName};
 use crate::route::Route;
 
 /// The source of an application's image.
@@ -43,7 +44,7 @@ pub enum Pooling {
     Transaction,
 }
 
-/// A stateless application.
+/// An application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct App {
     pub name: AppName,
@@ -73,6 +74,9 @@ pub struct App {
     pub cpu_millis: u32,
     /// Disk for the files and the log of each replica, in GiB.
     pub disk_gib: u32,
+    /// Its persistent volumes. With any, it has at most one replica.
+    #[serde(default)]
+    pub volumes: BTreeMap<VolumeName, Mount>,
     /// The volumes of its image whose files may be lost.
     #[serde(default)]
     pub ephemeral: Vec<String>,

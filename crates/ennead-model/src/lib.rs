@@ -14,6 +14,7 @@ pub mod fleet;
 pub mod home;
 pub mod inventory;
 pub mod known;
+pub mod mount;
 pub mod names;
 pub mod order;
 pub mod outcome;
@@ -38,6 +39,7 @@ pub use inventory::{
     Observation, RecordFacts, ServerFacts, VolumeFacts, ZoneFacts,
 };
 pub use known::Known;
+pub use mount::{Mount, VolumeGroup};
 pub use names::{
     AppName, BucketName, ComponentName, DatabaseName, EntryName, NameError, NodeName, PersonName,
     RouteName, SiteName, TierName, VolumeName,

@@ -16,6 +16,7 @@ use rust_decimal::prelude::ToPrimitive as _;
 
 use crate::buckets::read_bucket_name;
 use crate::fleet::named;
+use crate::mounts::{fault_of_path, read_mounts};
 use crate::routes::{check_free, read_hosts, read_path};
 use crate::text::Section;
 
@@ -32,8 +33,6 @@ const DISK_GIB_MAX: u32 = 1000;
 /// No migration may run longer.
 const LOCK_TIMEOUT_S_MAX: u32 = 1800;
 const MEMORY_MIB_MAX: u32 = 1 << 20;
-/// Where replicas have files of the platform or the kernel.
-const PLATFORM_FOLDERS: [&str; 5] = ["/etc/ennead/", "/ennead/", "/proc/", "/sys/", "/dev/"];
 /// Maximum length of a role's name; PostgreSQL truncates longer ones.
 const NAME_BYTES_MAX: usize = 63;
 
@@ -111,6 +110,7 @@ fn read_app(
     }
     let database = table.text("database").and_then(|name| read_database(table, name));
     let cache = read_cache(table, &name);
+    let volumes = read_mounts(table);
     let environment = table.section("environment").map(|table| table.all_texts());
     let texts = |(name, text): (&str, &str)| (name.to_owned(), text.to_owned());
     let app = App {
@@ -120,7 +120,8 @@ fn read_app(
         internal: table.boolean("internal").unwrap_or(false),
         health: table.text("health").map(str::to_owned),
         metrics: table.text("metrics").and_then(|_| read_path(table, "metrics")),
-        replicas: read_number(table, "replicas", 0, REPLICAS_MAX).unwrap_or(REPLICAS),
+        replicas: read_replicas(table, !volumes.is_empty()),
+        volumes,
         memory_mib: read_number(table, "memory_mib", 16, MEMORY_MIB_MAX).unwrap_or(MEMORY_MIB),
         cpu_millis: read_cpu(table).unwrap_or(CPU_MILLIS),
         disk_gib: read_number(table, "disk_gib", 1, DISK_GIB_MAX).unwrap_or(DISK_GIB),
@@ -147,6 +148,16 @@ fn read_app(
     check_variables(table, &app);
     check_references(table, &app);
     Some(app)
+}
+
+fn read_replicas(table: &Section<'_, '_>, has_volumes: bool) -> u32 {
+    let replicas = read_number(table, "replicas", 0, REPLICAS_MAX);
+    if has_volumes && replicas > Some(1) {
+        let message = "an application with volumes has only one replica";
+        let hint = "remove `replicas`, or keep its files in a bucket; see docs/guide/volumes.md";
+        table.note(Finding::error("app-volume", table.place("replicas"), message).hint(hint));
+    }
+    replicas.unwrap_or(if has_volumes { 1 } else { REPLICAS })
 }
 
 fn read_source(table: &Section<'_, '_>) -> Option<AppSource> {
@@ -266,16 +277,8 @@ fn read_pooling(table: &Section<'_, '_>) -> Pooling {
 fn read_files(table: &Section<'_, '_>) -> BTreeMap<String, String> {
     let files = table.section("files").map(|files| files.all_texts()).unwrap_or_default();
     for (target, _) in &files {
-        let is_plain = |part: &str| !["", ".", ".."].contains(&part) && !part.contains(':');
-        let is_absolute =
-            target.strip_prefix('/').is_some_and(|path| path.split('/').all(is_plain));
-        let message = if !is_absolute {
-            format!("{target:.80} is not the whole path of a file in a replica")
-        } else if PLATFORM_FOLDERS.iter().any(|folder| format!("{target}/").starts_with(folder)) {
-            format!("{target:.80} is in a folder of the platform")
-        } else {
-            continue;
-        };
+        let Some(fault) = fault_of_path(target) else { continue };
+        let message = format!("{target:.80} {fault}");
         let hint = "write it as \"/etc/shop.conf\" = \"conf/shop.conf\"";
         table.note(Finding::error("app-file", table.place("files"), message).hint(hint));
     }

@@ -10,6 +10,7 @@ mod cloud;
 mod entries;
 mod fleet;
 pub mod import;
+mod mounts;
 mod operator;
 mod options;
 mod parse;

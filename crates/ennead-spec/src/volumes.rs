@@ -17,6 +17,9 @@ pub(crate) fn read_volumes(
     for (name, table) in section.sections() {
         let made = named(&table, VolumeName::new(name));
         let node = read_node(&table, fleet);
+        if table.value("size_gb").is_none() {
+            table.missing("size_gb", "size_gb = 100");
+        }
         let size_gb = read_size(&table);
         table.finish();
         let (Some(name), Some(node), Some(size_gb)) = (made, node, size_gb) else { continue };
@@ -46,10 +49,7 @@ fn read_node(table: &Section<'_, '_>, fleet: &Fleet) -> Option<NodeName> {
     None
 }
 
-fn read_size(table: &Section<'_, '_>) -> Option<u32> {
-    if table.value("size_gb").is_none() {
-        table.missing("size_gb", "size_gb = 100");
-    }
+pub(crate) fn read_size(table: &Section<'_, '_>) -> Option<u32> {
     let number = table.integer("size_gb")?;
     let size = u32::try_from(number).ok().filter(|size| VOLUME_GB.contains(size));
     if size.is_none() {

@@ -146,6 +146,22 @@ impl<'d, 't> Section<'d, 't> {
         self.section(key)
     }
 
+    /// Returns each entry of a table with arbitrary keys: a string, or else a table. Reports values
+    /// of other types.
+    pub(crate) fn texts_or_sections(&self) -> Vec<(&'d str, Result<&'d str, Section<'d, 't>>)> {
+        let entry = |key: &'d Spanned<DeString<'t>>, value: &'d Spanned<DeValue<'t>>| {
+            let (name, value): (&'d str, _) = (key.get_ref(), value.get_ref());
+            if let Some(table) = value.as_table() {
+                return Some((name, Err(Section::new(self.document, self.place(name), table))));
+            }
+            if value.as_str().is_none() {
+                self.note(wrong_type(self.place(name), "a string or a table", value));
+            }
+            Some((name, Ok(value.as_str()?)))
+        };
+        self.table.iter().filter_map(|(key, value)| entry(key, value)).collect()
+    }
+
     /// Returns each table inside this one with its name. Reports values of other types.
     pub(crate) fn sections(&self) -> Vec<(&'d str, Section<'d, 't>)> {
         let entry = |key: &'d Spanned<DeString<'t>>, value: &'d Spanned<DeValue<'t>>| {

@@ -250,8 +250,10 @@ fn refuse_volumes(app: &App, facts: &Value) -> Result<(), CommandError> {
             .chain(accepted())
             .any(|folder| Utf8Path::new(path) == Utf8Path::new(folder))
     };
-    let kept: Vec<&str> =
-        volumes.map(|(path, _)| path.as_str()).filter(|path| !may_be_lost(path)).collect();
+    // Only the same path counts: below a volume, the image's own would hide it.
+    let lasts = |path: &str| app.volumes.values().any(|it| Utf8Path::new(path) == it.path);
+    let paths = volumes.map(|(path, _)| path.as_str());
+    let kept: Vec<&str> = paths.filter(|path| !may_be_lost(path) && !lasts(path)).collect();
     if kept.is_empty() {
         return Ok(());
     }
@@ -260,8 +262,9 @@ fn refuse_volumes(app: &App, facts: &Value) -> Result<(), CommandError> {
         app.name,
         kept.join(", ")
     );
+    let example = format!("volumes = {{ {} = {:?} }}", app.name, kept[0]);
     let all: Vec<&str> = accepted().chain(kept).collect();
     Err(CommandError::usage(message)
-        .hint("keep files that must last in the database or in a bucket")
-        .hint(format!("then add this line to [apps.{}]: ephemeral = {all:?}", app.name)))
+        .hint(format!("to keep them, add a volume to [apps.{}]: {example}", app.name))
+        .hint(format!("if they may be lost, add this line: ephemeral = {all:?}")))
 }

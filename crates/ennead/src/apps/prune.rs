@@ -59,6 +59,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         database: variable(DATABASE_URL).and_then(|url| url.rsplit_once('/')?.1.parse().ok()),
         cache: variable("REDIS_URL").and_then(cache),
         pooling: Pooling::None,
+        volumes: BTreeMap::new(),
         ephemeral: Vec::new(),
         files: BTreeMap::new(),
         bucket: None,
