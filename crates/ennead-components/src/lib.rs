@@ -40,6 +40,8 @@ mod secret;
 pub mod supabase;
 pub mod tang;
 pub mod valkey;
+pub mod volume_backup;
+pub mod volumes;
 pub mod vpn;
 pub mod wireguard;
 
@@ -108,6 +110,9 @@ components! {
     kubelet,
     home,
     backup,
+    #[serde(rename = "volume-backup")]
+    volume_backup,
+    volumes,
     logs,
     journal,
     metrics,

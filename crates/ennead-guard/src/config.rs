@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use camino::Utf8PathBuf;
-use ennead_model::{NodeName, SiteName};
+use ennead_model::{NodeName, SiteName, VolumeGroup};
 use serde::{Deserialize, Serialize};
 
 use crate::timing::Timing;
@@ -41,6 +41,9 @@ pub struct Config {
     /// Kubernetes workers that this guard watches; empty unless an API server runs on its node.
     #[serde(default)]
     pub workers: BTreeMap<NodeName, Worker>,
+    /// The volumes of applications, if this guard watches any.
+    #[serde(default)]
+    pub volumes: Option<Volumes>,
     /// Whether to make this node's kernel refuse connections to a dead node. False if other nodes share the kernel, as
     /// in tests.
     #[serde(default = "yes")]
@@ -80,6 +83,18 @@ pub struct Worker {
     pub server: ServerId,
     /// Its private address.
     pub address: Ipv4Addr,
+}
+
+/// The persistent volumes of applications.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Volumes {
+    /// TCP port on which each worker lists the volumes that are attached to it.
+    pub port: u16,
+    /// The guards that watch the workers.
+    pub watchers: BTreeSet<NodeName>,
+    /// The volumes, by their names in the spec. Those of a group stay together.
+    pub groups: Vec<VolumeGroup>,
 }
 
 /// Access to etcd: its JSON gateway over TLS.

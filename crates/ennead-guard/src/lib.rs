@@ -16,6 +16,7 @@ pub mod fence;
 pub mod intent;
 pub mod message;
 pub mod react;
+pub mod rescue;
 pub mod votes;
 pub mod words;
 

@@ -101,10 +101,11 @@ pub(crate) fn make_directory(path: &Utf8Path, mode: u32, owner: Owner) -> io::Re
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         other => other?,
     }
-    // Whoever owns the parent could replace the directory with a link, and would be given the link's target.
+    // Whoever can write to the parent could put a link there, and would be given the link's target.
     let parent = path.parent().and_then(|parent| fs::metadata(parent).ok());
-    let is_foreign =
-        parent.is_some_and(|parent| ![0, Uid::effective().as_raw()].contains(&parent.uid()));
+    let is_foreign = parent.is_some_and(|parent| {
+        ![0, Uid::effective().as_raw()].contains(&parent.uid()) || parent.mode() & 0o022 != 0
+    });
     let flags = if is_foreign { nix::libc::O_NOFOLLOW } else { 0 } | nix::libc::O_DIRECTORY;
     let directory = fs::OpenOptions::new().read(true).custom_flags(flags).open(path)?;
     if let Some((uid, gid)) = owner {

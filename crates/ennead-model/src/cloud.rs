@@ -194,6 +194,13 @@ pub enum CloudAction {
         /// The server's name.
         server: String,
     },
+    /// A volume is not attached to a server. It must be unmounted there, or the server be off.
+    DetachVolume {
+        /// The volume's name.
+        name: String,
+        /// The server's name.
+        server: String,
+    },
     /// A primary DNS zone exists.
     CreateZone {
         name: String,
@@ -367,6 +374,7 @@ impl CloudAction {
             }
             Self::GrowVolume { name, size_gb } => format!("grow volume {name} to {size_gb} GB"),
             Self::AttachVolume { name, server } => format!("attach volume {name} to {server}"),
+            Self::DetachVolume { name, server } => format!("detach volume {name} from {server}"),
             Self::CreateZone { name, .. } => format!("create zone {name}"),
             Self::CreateRecords { zone, name, floating_ips, .. } => {
                 format!("point {name} in zone {zone} to {}", floating_ips.join(", "))

@@ -55,11 +55,13 @@ pub enum RefKind {
     FloatingIp,
     /// The cloud's ID of that floating IP: `@{floating-ip-id:ENTRY/SITE}`.
     FloatingIpId,
+    /// The cloud's ID of a volume: `@{volume-id:NAME}`. Known once the volume exists.
+    VolumeId,
 }
 
 impl RefKind {
     /// All kinds, with their names in references.
-    pub const ALL: [(Self, &'static str); 19] = [
+    pub const ALL: [(Self, &'static str); 20] = [
         (Self::Secret, "secret"),
         (Self::OtherSecret, "other-secret"),
         (Self::Scram, "scram"),
@@ -79,6 +81,7 @@ impl RefKind {
         (Self::CloudToken, "cloud-token"),
         (Self::FloatingIp, "floating-ip"),
         (Self::FloatingIpId, "floating-ip-id"),
+        (Self::VolumeId, "volume-id"),
     ];
 
     /// Returns whether the value is known only after a node's server has been created.
@@ -86,9 +89,10 @@ impl RefKind {
         matches!(self, Self::PublicIp | Self::ServerId | Self::Installation)
     }
 
-    /// Returns whether the value is known only after a server or floating IP has been created.
+    /// Returns whether the value is known only after a server, floating IP or volume has been created.
     pub fn is_of_the_cloud(self) -> bool {
-        self.is_of_server() || matches!(self, Self::FloatingIp | Self::FloatingIpId)
+        self.is_of_server()
+            || matches!(self, Self::FloatingIp | Self::FloatingIpId | Self::VolumeId)
     }
 
     /// Returns whether the value comes from the cloud or its configuration, not from the vault.

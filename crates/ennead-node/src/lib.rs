@@ -1,4 +1,4 @@
-//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, tunnel, probe, guard, entry.
+//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, probe, guard, entry.
 //!
 //! To carry out an order, the operator's machine starts `ennead` on the node over SSH. The program reads the order as
 //! JSON and writes a report. It makes no choices, because an order is complete. Its state is in `/var/lib/ennead` (see
@@ -22,6 +22,7 @@ mod reach;
 mod record;
 pub mod state;
 pub mod tunnel;
+pub mod volumes;
 
 pub use apply::{apply, confirm};
 pub use condition::{Tested, test};

@@ -198,6 +198,8 @@ fn read_fleet(
     }
     let for_data = ennead_components::postgres::volumes(&fleet, &options.postgres);
     fleet.volumes.extend(for_data.into_iter().map(|volume| (volume.name.clone(), volume)));
+    ennead_components::volumes::place(&mut fleet);
+    ennead_components::volume_backup::place(&mut fleet, &options.backup);
     Some(fleet)
 }
 

@@ -24,6 +24,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, FromArgMatches as _};
 use ennead_terminal::{error, exit_code, ui};
 
+use crate::cli::volume::NodeVolumesCommand;
 use crate::cli::{Cli, Command, NodeCommand};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
@@ -42,7 +43,10 @@ fn main() -> ExitCode {
     let is_daemon = matches!(
         &cli.command,
         Command::Node(
-            NodeCommand::Guard { .. } | NodeCommand::Entry { .. } | NodeCommand::Pools { .. }
+            NodeCommand::Guard { .. }
+                | NodeCommand::Entry { .. }
+                | NodeCommand::Pools { .. }
+                | NodeCommand::Volumes(NodeVolumesCommand::Run | NodeVolumesCommand::BackUp { .. })
         )
     );
     start_log(cli.global.verbose, is_daemon);
@@ -132,6 +136,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Drill(command) => commands::drill::run(&global, &command).await?,
         Command::Backup(args) => commands::backup::run(&global, &args).await?,
         Command::Restore(args) => commands::backup::restore::run(&global, &args).await?,
+        Command::Volume(command) => commands::volume::run(&global, &command).await?,
         Command::Down(args) => commands::down::run(&global, &args).await?,
         Command::Audit(command) => commands::audit::run(&global, &command).await?,
         Command::Vpn(command) => commands::vpn::run(&global, &command).await?,

@@ -7,7 +7,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 use rustix::fd::OwnedFd;
 use rustix::fs::{Mode, OFlags};
-use rustix::ioctl::{Opcode, Setter, opcode};
+use rustix::ioctl::{NoArg, Opcode, Setter, opcode};
 
 use super::cause::Cause;
 use super::loops;
@@ -18,6 +18,9 @@ const SHUTDOWN: Opcode = opcode::read::<u32>(b'X', 125);
 
 /// `EXT4_GOING_FLAGS_NOLOGFLUSH`: write neither the journal nor the data. XFS has the same number.
 const WITHOUT_FLUSH: u32 = 2;
+
+/// `FITHAW`. Source: Linux, `uapi/linux/fs.h`.
+const THAW: Opcode = opcode::read_write::<i32>(b'X', 120);
 
 /// An open directory of the file system that is stored in a file of the lab.
 ///
@@ -71,6 +74,10 @@ impl FileSystem {
         let stopped = unsafe {
             rustix::ioctl::ioctl(&self.directory, Setter::<SHUTDOWN, u32>::new(WITHOUT_FLUSH))
         };
+        // Processes that wait for a frozen file system cannot be killed. This fails for all others.
+        // SAFETY: the request ignores its argument.
+        unsafe { rustix::ioctl::ioctl(&self.directory, NoArg::<THAW>::new()) }.ok();
+
         stopped.map_err(|error| Cause(format!("stop the file system in {}: {error}", self.image)))
     }
 }

@@ -25,7 +25,7 @@ pub use store::Store;
 use crate::Component;
 use crate::component::ComponentError;
 
-pub(crate) use plan::ARCHIVE_COMMAND;
+pub(crate) use plan::{ARCHIVE_COMMAND, PASSPHRASE, is_on_volume};
 
 pub(crate) const NAME: &str = "backup";
 

@@ -20,7 +20,7 @@ use crate::{Context, Declaration, SecretRequest, Usage, bucket};
 /// contains `pgbackrest`.
 pub(crate) const ARCHIVE_COMMAND: &str = "/etc/pgbackrest/archive-push %p";
 /// The secret that encrypts the repositories.
-pub(super) const PASSPHRASE: &str = "backup-passphrase";
+pub(crate) const PASSPHRASE: &str = "backup-passphrase";
 const DIRECTORY: &str = "/etc/pgbackrest";
 const CONFIG_PATH: &str = "/etc/pgbackrest/pgbackrest.conf";
 const COPY_CONFIG_PATH: &str = "/etc/pgbackrest/copy.conf";
@@ -120,6 +120,8 @@ struct DropIn {
 struct VolumeService<'a> {
     directory: &'a str,
     user: &'a str,
+    /// The cloud's ID of the volume, or a pattern for it.
+    id: String,
     /// The volume's minimum size in bytes, whether the cloud counts in GB or GiB.
     bytes_min: u64,
 }
@@ -185,6 +187,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         let service = VolumeService {
             directory: REPOSITORY_DIRECTORY,
             user: USER,
+            id: crate::volumes::id_among_others(node, volume).unwrap_or_else(|| "*".to_owned()),
             bytes_min: u64::from(volume.size_gb) * 1_000_000_000,
         };
         declaration.files.push(file(VOLUME_PATH, render(&service)));
@@ -332,6 +335,11 @@ pub(super) fn volumes<'a>(
     node: &'a Node,
 ) -> impl Iterator<Item = &'a Volume> {
     context.fleet.volumes.values().filter(|volume| volume.node == node.name)
+}
+
+/// Returns whether a node keeps backups on a volume.
+pub(crate) fn is_on_volume(context: &Context<'_>, node: &Node) -> bool {
+    is_repository(node) && volumes(context, node).next().is_some()
 }
 
 fn timer_is_active(unit: &NodeAction) -> Option<Condition> {

@@ -20,6 +20,9 @@ pub struct Settings {
     pub has_database: bool,
     pub helpers: Vec<Helper>,
     pub volume_gb: Option<u32>,
+    /// The cloud's ID of that volume, if others may be attached too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume_id: Option<String>,
 }
 
 /// Another node, whose `tang` can unlock this one.

@@ -4,7 +4,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::{Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command};
 use crate::action::{file, succeeds, unit};
-use crate::{Context, Declaration, SecretRequest, postgres, tang};
+use crate::{Context, Declaration, SecretRequest, postgres, tang, volumes};
 
 /// Earlier versions unlocked the disks with these. They are deleted last, when the unit no longer needs them.
 const OLD_SCRIPTS: [&str; 2] = ["/etc/ennead/disks", "/etc/ennead/disk_keys.py"];
@@ -24,11 +24,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         name: other.name.to_string(),
         port: tang::PORT,
     };
+    let volume = postgres::volume_of(context, node);
     let settings = Settings {
         encrypted,
         has_database: node.components.contains(postgres::NAME),
         helpers: helpers.into_iter().map(helper).collect(),
-        volume_gb: postgres::volume_of(context, node).map(|volume| volume.size_gb),
+        volume_gb: volume.map(|volume| volume.size_gb),
+        volume_id: volume.and_then(|volume| volumes::id_among_others(node, volume)),
     };
     // Prints why the unit still waits, if it does.
     let no_problem = format!("! cat {PROBLEM_PATH} 2> /dev/null | grep . >&2");

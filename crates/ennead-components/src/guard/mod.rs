@@ -12,7 +12,7 @@ use ennead_model::ComponentName;
 
 use crate::Component;
 
-const NAME: &str = "guard";
+pub(crate) const NAME: &str = "guard";
 
 pub static COMPONENT: Component = Component {
     // After all that runs on its nodes: a node that is busy starting other programs may answer too late, and would be

@@ -4,13 +4,15 @@ use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing};
+use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing, VolumeGroup};
 
 use super::NAME;
 use crate::action::{directory, file, peers, secret_file, succeeds, udp, unit};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Priority, Usage, etcd, haproxy, kubelet, kubernetes, postgres};
+use crate::{
+    Context, Declaration, Priority, Usage, etcd, haproxy, kubelet, kubernetes, postgres, volumes,
+};
 
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
 const FOLDER: &str = "/etc/ennead/guard";
@@ -55,6 +57,10 @@ struct Config<'a> {
     vantages: Vec<(&'a str, &'a str)>,
     balancers: Vec<&'a str>,
     workers: Vec<Worker<'a>>,
+    /// Empty unless this guard watches the volumes of applications.
+    volume_groups: Vec<VolumeGroup>,
+    volumes_port: u16,
+    watchers: Vec<&'a str>,
     socket: Option<&'a str>,
     endpoints: Vec<String>,
     heirs: Vec<String>,
@@ -129,6 +135,8 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
     });
     let vantages = fleet.running(NAME).map(|guard| (guard.name.as_str(), guard.site.as_str()));
     let leaders = fleet.running(NAME).filter(|guard| holds_token(guard));
+    let watchers: Vec<&str> = volumes::watchers(fleet).map(|it| it.name.as_str()).collect();
+    let is_watcher = watchers.contains(&node.name.as_str());
     Config {
         node: node.name.as_str(),
         scope: &fleet.platform,
@@ -140,6 +148,9 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         vantages: vantages.collect(),
         balancers: fleet.running("haproxy").map(|balancer| balancer.name.as_str()).collect(),
         workers: workers(context, node),
+        volume_groups: if is_watcher { fleet.volume_groups() } else { Vec::new() },
+        volumes_port: volumes::PORT,
+        watchers,
         socket: node.components.contains("haproxy").then_some(haproxy::SOCKET),
         endpoints: endpoints(context, node),
         heirs: heirs(context, node),

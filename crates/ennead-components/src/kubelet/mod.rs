@@ -8,8 +8,8 @@ mod plan;
 mod room;
 mod spec;
 
-pub(crate) use plan::METRICS_PORT;
 pub use plan::PODS_ADDRESS;
+pub(crate) use plan::{KUBELET, METRICS_PORT};
 pub use spec::Options;
 
 use ennead_model::Node;

@@ -45,7 +45,7 @@ const DISK_GIB: u32 = 8;
 /// How many seconds a worker may take to become ready after its start. Measured on an idle machine: 2.
 const HEALTH_DEADLINE_S: u32 = 90;
 
-pub(super) const KUBELET: Purpose<'static> = Purpose {
+pub(crate) const KUBELET: Purpose<'static> = Purpose {
     name: NAME,
     common_name: "",
     usage: Usage::Both,

@@ -12,7 +12,9 @@ use super::container::{self, Resources, pod};
 use super::variables::{self, Piece};
 use super::{placement, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
-use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
+use crate::{
+    Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey, volumes,
+};
 
 /// Annotation with the time when a version of an application was deployed.
 pub const VERSION: &str = "ennead/version";
@@ -273,7 +275,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
     let metadata = json!({ "labels": mark(app, labels.clone()), "annotations": annotations });
     let mut template = json!({ "metadata": metadata, "spec": pod });
     placement::spread(&mut template, app, release.home);
-    json!({
+    let mut deployment = json!({
         "apiVersion": "apps/v1", "kind": "Deployment",
         "metadata": {
             "name": name, "labels": labels,
@@ -287,7 +289,9 @@ pub fn deployment(release: &Release<'_>) -> Value {
             "selector": { "matchLabels": labels },
             "template": template,
         },
-    })
+    });
+    volumes::pods::one_at_a_time(&mut deployment, app);
+    deployment
 }
 
 /// Returns the `CronJob` that runs a release on its schedule, never twice at the same time.
@@ -439,20 +443,23 @@ fn release_container(release: &Release<'_>) -> Value {
     });
 
     let app = release.app;
-    let resources = Resources {
-        cpu_request_millis: app.cpu_millis,
-        memory_request_mib: app.memory_mib,
-        memory_limit_mib: app.memory_mib,
-        disk_limit_gib: app.disk_gib,
-    };
-    let mut container =
-        container::new(app.name.as_str(), release.image, &resources, files.collect());
+    let mounts = files.chain(volumes::pods::mounts(app)).collect();
+    let mut container = container::new(app.name.as_str(), release.image, &resources(app), mounts);
     container["env"] = variables.into();
     container["envFrom"] = json!([{ "secretRef": { "name": secret_object_name(release) } }]);
     if let Some(command) = &release.app.command {
         container["command"] = json!(shell::run(&verbatim(&stoppable(command))));
     }
     container
+}
+
+fn resources(app: &App) -> Resources {
+    Resources {
+        cpu_request_millis: app.cpu_millis,
+        memory_request_mib: app.memory_mib,
+        memory_limit_mib: app.memory_mib,
+        disk_limit_gib: app.disk_gib,
+    }
 }
 
 /// Returns a value in which Kubernetes fills in the variables, so that passwords stay in the Secret.
@@ -481,6 +488,9 @@ fn release_pod(release: &Release<'_>, container: &Value) -> Value {
     if let Some(home) = release.home {
         placement::prefer(&mut pod, home);
     }
+    volumes::pods::add_to(&mut pod, release.app, |mounts| {
+        container::new("ennead-fill-volumes", release.image, &resources(release.app), mounts)
+    });
     pod
 }
 

@@ -16,7 +16,9 @@ pub fn home<'a>(fleet: &'a Fleet, app: &App) -> Option<&'a Home> {
     let has_data = app.database.is_some()
         || app.cache.is_some()
         || app.name.as_str().starts_with(supabase::PREFIX);
-    fleet.home_of(kubelet::NAME).filter(|_| has_data || app.port.is_none())
+    // With volumes, it runs wherever they are.
+    let can_move = app.volumes.is_empty();
+    fleet.home_of(kubelet::NAME).filter(|_| can_move && (has_data || app.port.is_none()))
 }
 
 /// Returns whether one of an application's replicas runs outside its home site, for the case that all others are lost.

@@ -70,6 +70,10 @@ impl Scope<'_> {
                 let id = self.volume_id(name).await?;
                 client.ensure_volume_at(id, self.server_id(server).await?).await?.changed
             }
+            CloudAction::DetachVolume { name, server } => {
+                let id = self.volume_id(name).await?;
+                client.ensure_volume_off(id, self.server_id(server).await?).await?
+            }
             CloudAction::DeleteFloatingIp { name } => {
                 self.withdraw(name).await?;
                 client.ensure_no_floating_ip(name, owner).await?

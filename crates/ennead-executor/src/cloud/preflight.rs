@@ -129,7 +129,7 @@ fn limits(
         dedicated.len(),
         dedicated.iter().sum::<u32>(),
         fleet.entries.values().map(|entry| entry.sites.len()).sum::<usize>(),
-        fleet.volumes.values().map(|volume| volume.size_gb).sum::<u32>(),
+        fleet.all_volumes().map(|(_, size_gb)| size_gb).sum::<u32>(),
     );
     let is_modest = count <= NEW_ACCOUNT_SERVERS && dedicated.is_empty();
     let finding = if is_modest { Finding::note } else { Finding::warning };

@@ -50,7 +50,7 @@ impl WantedNames {
             firewalls: wanted_firewalls(fleet, options).into_keys().collect(),
             servers: fleet.nodes.keys().map(ToString::to_string).collect(),
             floating_ips: addresses.collect(),
-            volumes: fleet.volumes.keys().map(|it| volume_name(&fleet.platform, it)).collect(),
+            volumes: fleet.all_volumes().map(|(it, _)| volume_name(&fleet.platform, it)).collect(),
             dns: names().map(|dns| dns.name.clone()).collect(),
             hosts: fleet.all_routes().flat_map(|route| route.hosts.clone()).collect(),
             zones: names().filter_map(|dns| dns.make_zone.clone()).collect(),

@@ -127,7 +127,7 @@ impl Client {
         }
     }
 
-    async fn free(&self, path: &str, verb: &str) -> Result<(), CloudError> {
+    pub(super) async fn free(&self, path: &str, verb: &str) -> Result<(), CloudError> {
         let request = Request::post(format!("{path}/actions/{verb}"));
         let action = self.send(request).await?.part("action")?;
         self.wait_until_succeeded(&[action], self.policy().action_max).await

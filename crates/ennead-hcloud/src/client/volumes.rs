@@ -65,6 +65,20 @@ impl Client {
         }
     }
 
+    /// Ensures that a volume is not attached to a server. Returns whether it was. If it is attached
+    /// to another one, it stays there.
+    pub async fn ensure_volume_off(&self, id: u64, server: u64) -> Result<bool, CloudError> {
+        let mut attempts = Attempts::new(self.policy());
+        let mut changed = false;
+        while self.find_id::<Volume>(id).await?.attached_to() == Some(server) {
+            changed = true;
+            if let Err(error) = self.free(&format!("/volumes/{id}"), "detach").await {
+                attempts.after(error).await?;
+            }
+        }
+        Ok(changed)
+    }
+
     /// Ensures that a volume has at least this size.
     pub async fn ensure_volume_size(
         &self,

@@ -25,7 +25,7 @@ use crate::problem::Problem;
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 const UNSEAL_DEADLINE: Duration = Duration::from_secs(20);
 
-pub(super) struct EncryptedFolder<'a> {
+pub(crate) struct EncryptedFolder<'a> {
     host: &'a dyn Host,
     /// Contains the folder and its seals.
     pub(super) root: &'a Utf8Path,
@@ -34,22 +34,22 @@ pub(super) struct EncryptedFolder<'a> {
 }
 
 impl<'a> EncryptedFolder<'a> {
-    pub(super) fn new(host: &'a dyn Host, root: &'a str) -> Self {
+    pub(crate) fn new(host: &'a dyn Host, root: &'a str) -> Self {
         let root = Utf8Path::new(root);
         Self { host, root, path: root.join("encrypted"), seals: root.join("seals") }
     }
 
-    pub(super) fn exists(&self) -> Result<bool, Problem> {
+    pub(crate) fn exists(&self) -> Result<bool, Problem> {
         Ok(files::exists(&self.path)?)
     }
 
     /// While the folder is locked, the names of its files are encrypted too.
-    pub(super) fn is_unlocked(&self) -> bool {
+    pub(crate) fn is_unlocked(&self) -> bool {
         self.path.join("key").exists()
     }
 
     /// Creates the folder with a new key. It gets its name only when the recovery key can unlock it.
-    pub(super) async fn create(&self, recovery_key: &str) -> Result<(), Problem> {
+    pub(crate) async fn create(&self, recovery_key: &str) -> Result<(), Problem> {
         let (root, staging) = (self.root, self.root.join("encrypted.new"));
         for folder in [&staging, &self.seals] {
             files::remove_all(folder)?;
@@ -75,7 +75,7 @@ impl<'a> EncryptedFolder<'a> {
     }
 
     /// Unlocks the folder with the recovery key, or else with the first helper that can.
-    pub(super) async fn unlock(
+    pub(crate) async fn unlock(
         &self,
         helpers: &[Helper],
         recovery_key: Option<&str>,

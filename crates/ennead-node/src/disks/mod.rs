@@ -21,7 +21,8 @@ use ennead_components::disks::{PROBLEM_PATH, SETTINGS_PATH, Seen, Settings};
 use ennead_host::clock::pause_for;
 use ennead_host::{Command, Host, HostError, files};
 
-use self::encrypted::EncryptedFolder;
+pub(crate) use self::encrypted::EncryptedFolder;
+pub(crate) use self::volume::{allow_encryption, device_path, grow_file_system, space};
 use crate::problem::Problem;
 
 /// Where the backing folders are, on the server's own disk and on the volume.
@@ -114,11 +115,8 @@ impl<'a> Disks<'a> {
         Ok(Self { host, settings: read_json(SETTINGS_PATH)?.ok_or_else(missing)? })
     }
 
-    /// Runs a program, and returns its output. Most take longer with more data, so only the order has a real deadline.
     async fn run(&self, program: &str, args: &[&str]) -> Result<String, Problem> {
-        let deadline = Duration::from_secs(COPY_DEADLINE_S.into());
-        let command = Command::new(program).args(args.iter().copied()).deadline(deadline);
-        Ok(self.host.run_ok(&command).await?.stdout_text())
+        run(self.host, program, args).await
     }
 
     fn encrypted_folders(&self) -> Result<Vec<EncryptedFolder<'a>>, Problem> {
@@ -135,7 +133,7 @@ impl<'a> Disks<'a> {
         self.mount_volume().await?;
         for folder in self.encrypted_folders()? {
             if !folder.exists()? {
-                self.allow_encryption(&self.device_of(folder.root).await?).await?;
+                allow_encryption(self.host, &self.device_of(folder.root).await?).await?;
                 folder.create(recovery_key).await?;
             }
         }
@@ -210,6 +208,14 @@ impl<'a> Disks<'a> {
     }
 }
 
+/// Runs a program, and returns its output. Most take longer with more data, so only the order has a
+/// real deadline.
+async fn run(host: &dyn Host, program: &str, args: &[&str]) -> Result<String, Problem> {
+    let deadline = Duration::from_secs(COPY_DEADLINE_S.into());
+    let command = Command::new(program).args(args.iter().copied()).deadline(deadline);
+    Ok(host.run_ok(&command).await?.stdout_text())
+}
+
 /// Adds a setting to the section `[Unit]` of a unit.
 fn drop_in(unit: &str, setting: &str) -> Result<(), HostError> {
     let folder = Utf8PathBuf::from(format!("/etc/systemd/system/{unit}.d"));
@@ -219,7 +225,7 @@ fn drop_in(unit: &str, setting: &str) -> Result<(), HostError> {
 }
 
 /// Reads a file of JSON; `None` if it does not exist.
-fn read_json<T: serde::de::DeserializeOwned>(path: &str) -> Result<Option<T>, Problem> {
+pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &str) -> Result<Option<T>, Problem> {
     let parsed = files::read(path.into())?.map(|bytes| serde_json::from_slice(&bytes));
     parsed.transpose().map_err(|error| Problem::new(format!("{path} is damaged: {error}")))
 }

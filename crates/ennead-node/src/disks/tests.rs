@@ -116,8 +116,13 @@ impl Node {
     }
 
     fn disks(&self, encrypted: bool) -> Disks<'_> {
-        let settings =
-            Settings { encrypted, has_database: true, volume_gb: Some(10), helpers: Vec::new() };
+        let settings = Settings {
+            encrypted,
+            has_database: true,
+            volume_gb: Some(10),
+            volume_id: None,
+            helpers: Vec::new(),
+        };
         Disks { host: self, settings }
     }
 

@@ -11,7 +11,7 @@ use camino::Utf8PathBuf;
 use ennead_guard::message::{ActionState, ApiAnswer, ServerStatus};
 use ennead_guard::{ActionId, ServerId};
 use ennead_hcloud::error::Retry;
-use ennead_hcloud::types::Action;
+use ennead_hcloud::types::{Action, Server};
 use ennead_hcloud::{Client, CloudError, RetryPolicy};
 use ennead_host::clock::{self, Stopwatch};
 use ennead_host::files;
@@ -214,12 +214,7 @@ impl Cloud {
             }
         };
         match client.server(server.0).await {
-            Ok(seen) if seen.id == server.0 => Some(match seen.status.as_str() {
-                "running" => ServerStatus::Running,
-                "off" => ServerStatus::Off,
-                "migrating" => ServerStatus::Migrating,
-                _ => ServerStatus::Changing,
-            }),
+            Ok(seen) if seen.id == server.0 => Some(status_of(&seen)),
             Ok(_) => None,
             // Only the cloud's own answers have a correlation id; an error page from a proxy has none.
             Err(CloudError::NotFound { at, .. }) if at.correlation.is_some() => {
@@ -290,6 +285,15 @@ pub(crate) fn read_token(path: &Utf8PathBuf) -> Result<SecretString, String> {
     }
     let text = files::read_text(path).map_err(|error| chain(&error))?.ok_or_else(missing)?;
     Ok(SecretString::from(text.trim().to_owned()))
+}
+
+pub(crate) fn status_of(server: &Server) -> ServerStatus {
+    match server.status.as_str() {
+        "running" => ServerStatus::Running,
+        "off" => ServerStatus::Off,
+        "migrating" => ServerStatus::Migrating,
+        _ => ServerStatus::Changing,
+    }
 }
 
 fn answer(answered: Result<Action, CloudError>) -> ApiAnswer {

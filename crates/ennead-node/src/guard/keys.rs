@@ -71,6 +71,21 @@ impl KeyNames {
         format!("{}maintenance", self.guard)
     }
 
+    /// Prefix of the guards' votes that a worker is dead.
+    pub(crate) fn silent(&self, worker: &NodeName) -> String {
+        format!("{}volumes/silent/{worker}/", self.guard)
+    }
+
+    /// Exists from the fence of a worker until it answers again, for at most ten minutes.
+    pub(crate) fn fenced(&self, worker: &NodeName) -> String {
+        format!("{}volumes/fenced/{worker}", self.guard)
+    }
+
+    /// The lock of the guard that moves volumes.
+    pub(crate) fn mover(&self) -> String {
+        format!("{}volumes/mover", self.guard)
+    }
+
     /// Prefix of the reactions for a node to carry out.
     pub(crate) fn reactions(&self, at: &NodeName) -> String {
         format!("{}reactions/{at}/", self.guard)

@@ -25,7 +25,7 @@
 //!
 //! Keys below `/ennead/guard/SCOPE/`: `leader` and `votes/NODE`, attached to the guard's own lease; `intent`;
 //! `acts/TERM-NUMBER`, each with a lease of ten minutes; `maintenance` and `maintenance/NODE`, written by people;
-//! `reactions/AT/NAME`, with a lease of a minute.
+//! `reactions/AT/NAME`, with a lease of a minute; `volumes/...`, for the volumes of applications.
 
 pub(crate) mod cloud;
 mod cluster;
@@ -49,6 +49,7 @@ mod tasks;
 pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
+mod volumes;
 mod workers;
 
 pub use load::{GuardError, load};

@@ -28,7 +28,7 @@ use super::load::{GuardError, certificates};
 use super::reach::Prober;
 use super::store::Store;
 use super::tasks::{TaskEvent, Tasks};
-use super::workers;
+use super::{volumes, workers};
 use crate::notify;
 use sd_notify::NotifyState;
 
@@ -72,6 +72,7 @@ pub async fn run(
         }
     });
     let workers = tokio::spawn(workers::watch(Arc::clone(&tasks)));
+    let volumes = tokio::spawn(volumes::watch(Arc::clone(&tasks)));
     let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
     let following = tokio::spawn(follow::follow(Arc::clone(&tasks)));
     let warming = Arc::clone(&tasks);
@@ -84,6 +85,7 @@ pub async fn run(
     notify(NotifyState::Stopping);
     answering.abort();
     workers.abort();
+    volumes.abort();
     leader.abort();
     following.abort();
     warming.abort();

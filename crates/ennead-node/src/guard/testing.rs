@@ -31,6 +31,7 @@ pub(crate) fn config(
         (name(node), database)
     };
     Config {
+        volumes: None,
         format_version: CONFIG_VERSION,
         node: name("own"),
         scope: "s".to_owned(),

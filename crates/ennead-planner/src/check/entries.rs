@@ -80,10 +80,14 @@ fn check_names(context: &Context<'_>) -> Vec<Finding> {
         let named = |site| floating_ip_name(&fleet.platform, &entry.name, site);
         entry.sites.iter().map(named).map(move |name| (place.clone(), "floating IP", name))
     });
-    let volumes = fleet
-        .volumes
-        .keys()
-        .map(|name| (format!("volumes.{name}"), "volume", volume_name(&fleet.platform, name)));
+    let of_nodes = fleet.volumes.keys().map(|name| (format!("volumes.{name}"), name));
+    let of_apps = fleet.app_volumes().into_keys().filter_map(|name| {
+        let app = fleet.apps.values().find(|app| app.volumes.contains_key(name))?;
+        Some((format!("apps.{}.volumes.{name}", app.name), name))
+    });
+    let volumes = of_nodes.chain(of_apps);
+    let volumes =
+        volumes.map(|(place, name)| (place, "volume", volume_name(&fleet.platform, name)));
     let mut seen: BTreeMap<(&str, String), String> = BTreeMap::new();
     let mut findings = Vec::new();
     for (place, kind, name) in addresses.chain(volumes) {

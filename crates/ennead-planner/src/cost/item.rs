@@ -72,8 +72,8 @@ pub fn items(fleet: &Fleet) -> BTreeMap<Item, u64> {
         let location = fleet.sites.get(site).map(|site| site.location.clone()).unwrap_or_default();
         add(Item::FloatingIpv4 { location }, 1);
     }
-    for volume in fleet.volumes.values() {
-        add(Item::VolumeGb, u64::from(volume.size_gb));
+    for (_, size_gb) in fleet.all_volumes() {
+        add(Item::VolumeGb, u64::from(size_gb));
     }
     items
 }

@@ -39,6 +39,8 @@ pub(super) struct CloudPart {
     pub(super) late: Vec<Step>,
     /// For each missing floating IP, by `ENTRY/SITE`, the step that creates it.
     pub(super) floating_ips: BTreeMap<String, StepId>,
+    /// For each missing volume, by its name in the spec, the step that creates it.
+    pub(super) volumes: BTreeMap<String, StepId>,
 }
 
 /// Plans all changes to the cloud, except for deleting the servers, floating IPs and volumes that are no longer in the

@@ -11,6 +11,7 @@ use ennead_model::{
 
 use super::cloud::{CloudPart, owner};
 use super::objects::{floating_ip_labels, floating_ip_name, platform_labels, volume_name};
+use super::placed_volumes::Placement;
 use super::step::{cloud_step, object_id, server_id};
 use super::{PlanInput, aliases};
 
@@ -28,6 +29,9 @@ pub(super) fn plan_beside_servers(input: &PlanInput<'_>, part: &mut CloudPart) {
     aliases::plan_aliases(input, part);
     for volume in input.fleet.volumes.values() {
         plan_volume(input, volume, part);
+    }
+    for volume in Placement::of(input).wanted(&mut part.blocked) {
+        plan_volume(input, &volume, part);
     }
 }
 
@@ -186,6 +190,7 @@ fn plan_volume(input: &PlanInput<'_>, volume: &Volume, part: &mut CloudPart) {
         };
         let id = object_id("volume", &name);
         part.steps.push(cloud_step(id.clone(), action, Vec::new(), "the volume does not exist"));
+        part.volumes.insert(volume.name.to_string(), id.clone());
         after.push(id);
     }
     after.extend(part.before(&node.name));
@@ -275,7 +280,7 @@ pub(super) fn plan_dropped_beside(input: &PlanInput<'_>) -> (Vec<Step>, Vec<Bloc
     });
     let addresses: Vec<String> = addresses.collect();
     let volumes: Vec<String> =
-        fleet.volumes.keys().map(|name| volume_name(&fleet.platform, name)).collect();
+        fleet.all_volumes().map(|(name, _)| volume_name(&fleet.platform, name)).collect();
     let dropped = cloud.floating_ips.iter().filter(|(name, _)| !addresses.contains(*name));
     let dropped = dropped.map(|(name, facts)| {
         let lost = format!(

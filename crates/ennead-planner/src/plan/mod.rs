@@ -30,10 +30,12 @@ mod entries;
 mod firewalls;
 mod hold;
 mod leave;
+mod move_volumes;
 mod nodes;
 pub mod objects;
 mod operate;
 mod order;
+mod placed_volumes;
 mod placement;
 mod price;
 mod recover;
@@ -54,6 +56,7 @@ use nodes::Standing;
 pub use doubt::is_only_doubt;
 pub use down::down_plan;
 pub use firewalls::{WantedFirewall, wanted_firewalls};
+pub use move_volumes::move_volume_plan;
 pub use operate::{MAINTENANCE, UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan};
 pub use placement::GROUP_SERVERS_MAX;
 pub use recover::{
@@ -102,16 +105,20 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
         }
     }
     whole.steps.extend(leave::leave_plan(input).steps);
+    whole.steps.extend(move_volumes::gather_plan(input).steps);
     whole.steps.extend(resize_plan(input).steps);
     whole
 }
 
 /// Returns the next plan. If there is nothing else to do, it removes components from nodes where the spec no longer has
-/// them. After that, it changes server types, if `may_switch_off` is true and no node is blocked.
+/// them, and brings together volumes that an application now shares. After that, it changes server types, if `may_switch_off` is true and no node is blocked.
 pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
     let mut next = plan(input);
     if next.is_empty() {
         next = leave::leave_plan(input);
+    }
+    if next.is_empty() {
+        next = move_volumes::gather_plan(input);
     }
     if !may_switch_off || !next.is_empty() {
         return next;

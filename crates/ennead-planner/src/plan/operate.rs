@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 use super::PlanInput;
 use super::leave::leaving;
 use super::nodes::LEADING_ROLES;
+use super::placed_volumes::Placement;
 use super::price::other_price;
 use super::retire::with_departing;
 
@@ -28,6 +29,9 @@ use super::retire::with_departing;
 pub const MAINTENANCE: &str = "maintenance";
 /// Value of the maintenance label of a node that is being updated.
 pub const UPDATE: &str = "update";
+
+/// The task that stops the applications of volumes, and unmounts those.
+pub(super) const RELEASE: &str = "release-volumes";
 
 /// Value of the maintenance label of a node whose server changes its type.
 const RESIZE: &str = "resize";
@@ -225,6 +229,8 @@ pub(super) struct Steps<'a> {
     health: BTreeMap<NodeName, Condition>,
     /// What the next step waits for, and its timeout in seconds.
     pub(super) gates: (Vec<Gate>, u32),
+    /// Where the volumes of applications are after the steps so far.
+    pub(super) volumes: Placement<'a>,
     list: Vec<Step>,
     pub(super) blocked: Vec<Blocked>,
 }
@@ -238,6 +244,7 @@ impl<'a> Steps<'a> {
             why: String::new(),
             health: BTreeMap::new(),
             gates: (Vec::new(), 0),
+            volumes: Placement::of(input),
             list: Vec::new(),
             blocked: Vec::new(),
         }
@@ -314,6 +321,7 @@ impl<'a> Steps<'a> {
     }
 
     pub(super) fn drain(&mut self, node: &Node) {
+        self.move_volumes_away(node);
         if let Some(at) = self.drained_from(node) {
             self.task(node, "drain", ("kubernetes", &at), DRAIN_S);
         }
@@ -387,9 +395,15 @@ impl<'a> Steps<'a> {
     /// Adds a step. Several for the same task differ in `what` after a slash. `deadline_s` is the timeout of a cloud action; the actions of an order have their own.
     pub(super) fn push(&mut self, node: &Node, what: &str, action: StepAction, deadline_s: u32) {
         let (gates, waits_s) = std::mem::take(&mut self.gates);
+        let task = what.split('/').next().unwrap_or(what);
         let restarts = matches!(
-            what,
-            "hand-over-primary" | "drain" | "reboot-if-needed" | "change-type" | "replace-database"
+            task,
+            "hand-over-primary"
+                | "drain"
+                | RELEASE
+                | "reboot-if-needed"
+                | "change-type"
+                | "replace-database"
         );
         let risk = match &action {
             StepAction::Cloud { action } if action.destroys() => Risk::Destroys,
@@ -399,10 +413,7 @@ impl<'a> Steps<'a> {
         self.list.push(Step {
             id: StepId(format!("{}/{what}", node.name)),
             action,
-            task: Some(Task {
-                node: node.name.clone(),
-                name: what.split('/').next().unwrap_or(what).to_owned(),
-            }),
+            task: Some(Task { node: node.name.clone(), name: task.to_owned() }),
             after: self.list.last().map(|step| step.id.clone()).into_iter().collect(),
             gates,
             risk,

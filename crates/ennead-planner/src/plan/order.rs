@@ -29,6 +29,7 @@ struct Arrangement<'a> {
     generation: u64,
     created: &'a BTreeMap<NodeName, StepId>,
     floating_ips: &'a BTreeMap<String, StepId>,
+    volumes: &'a BTreeMap<String, StepId>,
     nodes: &'a NodesPart,
 }
 
@@ -41,15 +42,17 @@ pub(super) fn arrange(
     nodes: &NodesPart,
     dropped: DroppedPart,
 ) -> Vec<Step> {
-    let CloudPart { steps: mut cloud_steps, last, created, late, floating_ips, .. } = cloud;
+    let CloudPart { steps: mut cloud_steps, last, created, late, floating_ips, volumes, .. } =
+        cloud;
     for step in &mut cloud_steps {
         step.after.extend(dropped.frees.get(&step.id).cloned());
     }
     let mut steps = dropped.early;
     steps.extend(cloud_steps);
     steps.extend(reach_steps(nodes, &last));
-    let (created, floating_ips) = (&created, &floating_ips);
-    let arrangement = Arrangement { context, components, generation, created, floating_ips, nodes };
+    let (created, floating_ips, volumes) = (&created, &floating_ips, &volumes);
+    let arrangement =
+        Arrangement { context, components, generation, created, floating_ips, volumes, nodes };
     let converge = arrangement.converge_steps();
     let all_converged: Vec<StepId> = converge.iter().map(|step| step.id.clone()).collect();
     steps.extend(converge);
@@ -183,7 +186,7 @@ impl Arrangement<'_> {
         }
     }
 
-    /// Returns the steps that create the servers and floating IPs whose addresses the order refers to.
+    /// Returns the steps that create the servers, floating IPs and volumes that the order refers to.
     fn addresses(&self, need: &Need) -> Vec<StepId> {
         let references = need.order.references().unwrap_or_default();
         let of_server = |reference: &Ref| match reference.kind {
@@ -193,6 +196,7 @@ impl Arrangement<'_> {
             RefKind::FloatingIp | RefKind::FloatingIpId => {
                 self.floating_ips.get(reference.name.as_str()).cloned()
             }
+            RefKind::VolumeId => self.volumes.get(reference.name.as_str()).cloned(),
             _ => None,
         };
         references.iter().filter_map(of_server).collect()

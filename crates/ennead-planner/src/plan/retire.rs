@@ -183,6 +183,7 @@ pub(super) fn retire_plan(
         steps.hand_over(node);
         if steps.has("kubelet", node) {
             steps.drain(node);
+            steps.release_remaining_volumes(node);
         }
     }
     if heir.is_some() {

@@ -44,6 +44,7 @@ pub(super) fn cloud_step(
         CloudAction::CreateServer { .. }
         | CloudAction::AttachNetwork { .. }
         | CloudAction::AttachVolume { .. }
+        | CloudAction::DetachVolume { .. }
         | CloudAction::PowerOn { .. }
         | CloudAction::AwaitMigration { .. } => SERVER_S,
         _ => SMALL_OBJECT_S,

@@ -102,7 +102,7 @@ impl Layout {
             guards: running("guard"),
             synchronous: synchronous.unwrap_or(usize::MAX),
             settings: Settings::of(options),
-            services: lay(fleet),
+            services: lay(fleet, options),
             entries: entries::lay(fleet),
         })
     }

@@ -77,6 +77,6 @@ pub fn maintain(layout: &Layout, server: usize) -> Outcomes {
     };
     outcomes.writes = outcomes.writes.worse(moved);
     outcomes.reads = outcomes.reads.worse(moved);
-    outcomes.services = services::judge(layout, alive);
+    outcomes.services = services::judge_planned(layout, alive);
     outcomes
 }

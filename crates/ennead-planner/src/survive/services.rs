@@ -1,11 +1,16 @@
 //! Determines what happens to the cache, the Kubernetes control plane and the applications after a loss.
 
-use ennead_components::{kubelet, valkey};
-use ennead_model::Fleet;
+use ennead_components::{Options, backup, kubelet, valkey, volumes};
+use ennead_model::{Fleet, Node};
 
 use super::layout::Layout;
 use super::outcome::{Outcome, Reason, Verdict};
 use super::set::Servers;
+
+/// Seconds until an application runs again on another worker. The goal for the lab.
+const VOLUME_MOVE_S: u32 = 60;
+/// Seconds between two backups of a volume.
+const VOLUME_BACKUP_S: u32 = 3600;
 
 /// The servers that a service needs to keep running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,6 +19,15 @@ pub enum Needs {
     One,
     /// More than half of all its servers, including lost ones.
     Majority,
+    /// Another server to move to, or else a backup.
+    Volumes {
+        /// The guards that vote on a dead worker.
+        watchers: Servers,
+        /// Those of them that can move volumes.
+        movers: Servers,
+        /// The servers that have backups, or that can do without: all if there is a bucket.
+        backups: Servers,
+    },
 }
 
 /// The properties of a service that matter here.
@@ -31,7 +45,7 @@ pub struct PlacedService {
 }
 
 /// Returns the services that a fleet runs.
-pub(super) fn lay(fleet: &Fleet) -> Vec<PlacedService> {
+pub(super) fn lay(fleet: &Fleet, options: &Options) -> Vec<PlacedService> {
     let laid = |name: &str, component: &str, needs, after_s, promised| {
         let nodes = fleet.nodes.values().enumerate();
         let servers = nodes.filter(|(_, node)| node.components.contains(component));
@@ -44,25 +58,75 @@ pub(super) fn lay(fleet: &Fleet) -> Vec<PlacedService> {
     // plane, they keep running.
     let all = [
         laid("applications", kubelet::NAME, Needs::One, 3, true),
+        lay_volumes(fleet, options),
         laid("cache", valkey::NAME, Needs::Majority, 13, false),
         laid("kubernetes", "kubernetes-etcd", Needs::Majority, 3, false),
     ];
     all.into_iter().flatten().collect()
 }
 
-/// Returns what happens to each service if only these servers are left and can reach each other.
-pub(super) fn judge(layout: &Layout, side: Servers) -> Vec<Verdict> {
-    layout.services.iter().enumerate().map(|(at, service)| alone(at, service, side)).collect()
+/// Returns the applications with volumes as a service. They are not promised, because a volume
+/// cannot leave its location; `check` warns if a promise needs that.
+fn lay_volumes(fleet: &Fleet, options: &Options) -> Option<PlacedService> {
+    let site = volumes::site(fleet).filter(|_| !fleet.app_volumes().is_empty())?;
+    let set = |nodes: Vec<&Node>| -> Servers {
+        let all = fleet.nodes.values().enumerate();
+        all.filter(|(_, node)| nodes.contains(node)).map(|(at, _)| at).collect()
+    };
+    let workers = set(fleet.running(volumes::NAME).filter(|it| it.site == site.name).collect());
+    let backups = match options.backup.bucket {
+        Some(_) => fleet.nodes.values().collect(),
+        None => backup::repository_nodes(fleet),
+    };
+
+    let needs = Needs::Volumes {
+        watchers: set(volumes::watchers(fleet).collect()),
+        movers: set(volumes::movers(fleet).collect()),
+        backups: set(backups),
+    };
+    let (name, servers) = ("applications with volumes".to_owned(), workers.iter().collect());
+    Some(PlacedService { name, servers, needs, after_s: VOLUME_MOVE_S, promised: false })
 }
 
-fn alone(at: usize, service: &PlacedService, side: Servers) -> Verdict {
+/// Returns what happens to each service if only these servers are left and can reach each other.
+pub(super) fn judge(layout: &Layout, side: Servers) -> Vec<Verdict> {
+    let services = layout.services.iter().enumerate();
+    services.map(|(at, service)| alone(layout, at, service, side)).collect()
+}
+
+/// Like [`judge`], while the other servers are in maintenance, which moves their volumes first.
+pub(super) fn judge_planned(layout: &Layout, side: Servers) -> Vec<Verdict> {
+    let mut verdicts = judge(layout, side);
+    for (service, verdict) in layout.services.iter().zip(&mut verdicts) {
+        verdict.outcome = match (service.needs, verdict.outcome) {
+            (Needs::Volumes { .. }, Outcome::ByHand) => {
+                Outcome::UpAfter { seconds: service.after_s }
+            }
+            (Needs::Volumes { .. }, Outcome::DataLost { .. }) => Outcome::Down,
+            (_, outcome) => outcome,
+        };
+    }
+    verdicts
+}
+
+fn alone(layout: &Layout, at: usize, service: &PlacedService, side: Servers) -> Verdict {
     let all = service.servers.len();
     let left = service.servers.iter().filter(|it| side.has(**it)).count();
     let majority = all / 2 + 1;
-    let needed = if service.needs == Needs::One { 1 } else { majority };
-    let outcome = match left {
+    let needed = if service.needs == Needs::Majority { majority } else { 1 };
+    let outcome = match (service.needs, left) {
         _ if left == all => Outcome::Up,
-        0 => Outcome::Down,
+        (Needs::Volumes { backups, .. }, 0) if !backups.and(side).is_empty() => {
+            Outcome::DataLost { up_to_s: VOLUME_BACKUP_S }
+        }
+        (_, 0) => Outcome::Down,
+        (Needs::Volumes { watchers, movers, .. }, _)
+            if watchers.and(side).len() < 2
+                || movers.and(side).is_empty()
+                || !layout.decides(side) =>
+        {
+            Outcome::ByHand
+        }
         _ if left < needed => Outcome::ByHand,
         _ => Outcome::UpAfter { seconds: service.after_s },
     };

@@ -44,7 +44,8 @@ impl Vault {
             | RefKind::CloudEndpoint
             | RefKind::CloudToken
             | RefKind::FloatingIp
-            | RefKind::FloatingIpId => None,
+            | RefKind::FloatingIpId
+            | RefKind::VolumeId => None,
         };
         value.map(Cow::Borrowed)
     }
@@ -79,7 +80,8 @@ impl Vault {
             | RefKind::CloudEndpoint
             | RefKind::CloudToken
             | RefKind::FloatingIp
-            | RefKind::FloatingIpId => Vec::new(),
+            | RefKind::FloatingIpId
+            | RefKind::VolumeId => Vec::new(),
         }
     }
 
@@ -173,6 +175,11 @@ impl Resolver {
     pub fn learn_floating_ip(&self, place: &str, address: Ipv4Addr, id: u64) {
         self.learn(Ref::new(RefKind::FloatingIp, place), address);
         self.learn(Ref::new(RefKind::FloatingIpId, place), id);
+    }
+
+    /// Records the cloud's ID of a volume, by the volume's name in the spec.
+    pub fn learn_volume(&self, name: &str, id: u64) {
+        self.learn(Ref::new(RefKind::VolumeId, name), id);
     }
 
     pub fn vault(&self) -> &Vault {

@@ -250,8 +250,8 @@ fn refuse_volumes(app: &App, facts: &Value) -> Result<(), CommandError> {
             .chain(accepted())
             .any(|folder| Utf8Path::new(path) == Utf8Path::new(folder))
     };
-    // Only the same path counts: below a volume, the image's own would hide it.
-    let lasts = |path: &str| app.volumes.values().any(|it| Utf8Path::new(path) == it.path);
+    let lasts =
+        |path: &str| app.volumes.values().any(|it| Utf8Path::new(path).starts_with(&it.path));
     let paths = volumes.map(|(path, _)| path.as_str());
     let kept: Vec<&str> = paths.filter(|path| !may_be_lost(path) && !lasts(path)).collect();
     if kept.is_empty() {

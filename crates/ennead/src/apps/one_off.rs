@@ -124,6 +124,8 @@ fn job(name: &str, template: &Template, args: &RunArgs, key: Option<&PersonName>
     pod["restartPolicy"] = "Never".into();
     pod["terminationGracePeriodSeconds"] = 1.into();
     pod["topologySpreadConstraints"] = Value::Null;
+    // It runs beside the replica whose volumes it shares.
+    pod["affinity"]["podAntiAffinity"] = Value::Null;
     // With the label `app`, it would get requests and count as a replica.
     let mut labels = template.metadata.labels.clone();
     labels.remove("app");

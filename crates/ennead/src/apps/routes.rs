@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ennead_components::{Context, find, haproxy, order_for, pgbouncer, pooler, valkey};
+use ennead_components::{
+    Context, find, haproxy, order_for, pgbouncer, pooler, valkey, volume_backup, volumes,
+};
 use ennead_host::clock;
 use ennead_model::{
     App, CloudAction, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId,
@@ -30,8 +32,9 @@ use crate::ui;
 
 const BALANCER: &str = "haproxy";
 const KNOW_APPS: [&str; 4] = [BALANCER, valkey::NAME, pgbouncer::NAME, pooler::NAME];
-/// These depend on the applications' extensions, but changing them may restart the database.
-const ONLY_BY_UP: [&str; 2] = ["postgres", "backup"];
+/// These depend on the applications' extensions or volumes, but changing them may restart the
+/// database, or needs a volume that only `up` buys.
+const ONLY_BY_UP: [&str; 5] = ["postgres", "backup", "guard", volumes::NAME, volume_backup::NAME];
 /// Timeout for a load balancer to find a new application's replicas.
 const NOTICED_MAX: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(200);

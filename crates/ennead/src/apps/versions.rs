@@ -112,11 +112,21 @@ impl<'a> Versions<'a> {
         })
     }
 
+    /// Like [`Self::settle`], for an application that may not be deployed.
+    pub(crate) async fn settle_if_deployed(&self) -> Result<(), CommandError> {
+        if self.look().await?.deployments.is_empty() {
+            return Ok(());
+        }
+        self.settle().await
+    }
+
     fn permit(&self, seen: &Objects, set: &Workload) -> Result<(), CommandError> {
         let settings = |workload: &Workload| {
             let mut template = workload.spec.template.clone();
             template.metadata.labels.remove(TEMPLATE_HASH);
-            template.spec.pointer_mut("/containers/0/image").map(serde_json::Value::take);
+            for image in ["/containers/0/image", "/initContainers/0/image"] {
+                template.spec.pointer_mut(image).map(serde_json::Value::take);
+            }
             (template.metadata.labels, template.spec)
         };
         if !self.keeps_settings || seen.deployments.first().map(settings) == Some(settings(set)) {
@@ -160,6 +170,13 @@ pub(crate) async fn scale(
     app: &AppName,
     replicas: u32,
 ) -> Result<(), CommandError> {
+    if replicas > 1 && !find(session.spec(), app)?.volumes.is_empty() {
+        return Err(CommandError::usage(format!(
+            "{app} has volumes, so it can have only one replica"
+        ))
+        .hint("see docs/guide/volumes.md"));
+    }
+
     let (replicas, deployment) = (format!("--replicas={replicas}"), format!("deployment/{app}"));
     change(session, app, "scale", async |versions| {
         versions.cluster.kubectl(&["scale", &replicas, &deployment]).await.map(drop)

@@ -9,7 +9,10 @@ const GROUPS: [(&str, &[&str]); 8] = [
         "Run applications",
         &["deploy", "apps", "rollback", "scale", "exec", "run", "import-compose", "deploy-keys"],
     ),
-    ("Work with data", &["psql", "database", "backup", "restore", "redis-cli", "supabase"]),
+    (
+        "Work with data",
+        &["psql", "database", "backup", "restore", "volume", "redis-cli", "supabase"],
+    ),
     ("Monitor", &["status", "console", "logs", "alerts", "report"]),
     ("Maintain and rehearse", &["update", "maintenance", "replace", "drill"]),
     ("Control access", &["secrets", "certs", "vpn", "audit"]),

@@ -10,6 +10,7 @@ pub(crate) mod first_run;
 pub(crate) mod groups;
 pub(crate) mod logs;
 pub(crate) mod secrets;
+pub(crate) mod volume;
 pub(crate) mod vpn;
 
 use std::str::FromStr;
@@ -28,6 +29,7 @@ pub(crate) use crate::cli::disks::NodeDisksCommand;
 use crate::cli::drill::DrillCommand;
 use crate::cli::logs::LogsArgs;
 use crate::cli::secrets::{CertsCommand, SecretsCommand};
+use crate::cli::volume::{NodeVolumesCommand, VolumeCommand};
 use crate::cli::vpn::VpnCommand;
 use crate::exit_code::Exit;
 
@@ -163,6 +165,9 @@ pub(crate) enum Command {
     Backup(BackupArgs),
     /// Restore all databases, one database or one table to an earlier time
     Restore(RestoreArgs),
+    /// List, move, back up and restore the volumes of applications
+    #[command(subcommand)]
+    Volume(VolumeCommand),
     /// Install Debian's updates, one node at a time, and reboot where needed
     Update(UpdateArgs),
     /// Take a node out of use, or put it back
@@ -469,6 +474,9 @@ pub(crate) enum NodeCommand {
     /// Unlock, mount and move the folders that are encrypted or on a volume
     #[command(subcommand)]
     Disks(NodeDisksCommand),
+    /// Mount, back up and restore the volumes of applications
+    #[command(subcommand)]
+    Volumes(NodeVolumesCommand),
     /// Print the line of authorized_keys for a deploy key
     AuthorizeKey {
         /// The account that it wants to log in to

@@ -21,7 +21,7 @@ use crate::deploy_keys::Grant;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::project::Migrations;
-use crate::platform::supabase;
+use crate::platform::{supabase, volumes};
 use crate::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
 
@@ -36,6 +36,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let apps = choose(session.spec(), &args.apps)?;
     tell_new_secrets(session.vault(), &apps, begun);
     let migrations = Migrations::for_deploy(&session, &apps)?;
+    volumes::require_mounted(&session, &apps).await?;
     // Building needs no lock, so others can change the platform in the meantime.
     let images = image::make_all(global, session.spec(), &apps, Some(session.vault())).await?;
     let _lock = session.lock("deploy", true).await?;

@@ -30,4 +30,5 @@ pub(crate) mod ssh;
 pub(crate) mod status;
 pub(crate) mod supabase;
 pub(crate) mod up;
+pub(crate) mod volume;
 pub(crate) mod vpn;

@@ -9,13 +9,14 @@ use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_import::{Event, job};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{commands, disks, entry, pools, probe};
+use ennead_node::{commands, disks, entry, pools, probe, volumes};
 use secrecy::ExposeSecret as _;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::net::UnixStream;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::cli::volume::NodeVolumesCommand;
 use crate::cli::{NodeAuditCommand, NodeCommand, NodeDisksCommand};
 use crate::deploy_keys::gateway;
 use crate::error::{CommandError, OrExit};
@@ -49,6 +50,7 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
             commands::audit_append().await.or_exit(Exit::Internal)?;
         }
         NodeCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
+        NodeCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
         NodeCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
         NodeCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
         NodeCommand::Database { socket_directory } => {
@@ -138,6 +140,28 @@ async fn run_disks(command: &NodeDisksCommand) -> Result<Exit, CommandError> {
         }
     }
     Ok(Exit::Done)
+}
+
+async fn run_volumes(command: &NodeVolumesCommand) -> Result<(), CommandError> {
+    let print = |text: String| text.lines().for_each(ui::line);
+    let done = match command {
+        NodeVolumesCommand::Run => volumes::run().await,
+        NodeVolumesCommand::Status => volumes::statuses().map(|all| ui::json(&all)),
+        NodeVolumesCommand::Check => volumes::check(),
+        NodeVolumesCommand::Metrics => volumes::metrics().map(print),
+        NodeVolumesCommand::Prepare => volumes::prepare(&read_input()?).await,
+        NodeVolumesCommand::Mount { volumes } => volumes::mount(volumes).await,
+        NodeVolumesCommand::Release { volumes } => volumes::release(volumes).await,
+        NodeVolumesCommand::BackUp { volume } => volumes::back_up(volume).await,
+        NodeVolumesCommand::Thaw { volume } => volumes::thaw(volume).await,
+        NodeVolumesCommand::Backups { volume } => {
+            volumes::backups(volume).await.map(|all| ui::json(&all))
+        }
+        NodeVolumesCommand::Restore => volumes::restore(&read_input()?).await,
+        NodeVolumesCommand::Repository { task } => volumes::run_task(*task).await,
+        NodeVolumesCommand::RepositoryMetrics => volumes::repository_metrics().await.map(print),
+    };
+    done.or_exit(Exit::ApplyFailed)
 }
 
 async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {

@@ -21,7 +21,7 @@ use crate::cli::{Global, UpArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::platform::operation::{failed, show};
-use crate::platform::{leaders, purchase, restore, status};
+use crate::platform::{leaders, new_volumes, purchase, restore, status};
 use crate::progress::{say_with_time, tell_while};
 use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
@@ -124,12 +124,19 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         if !is_done {
             return show(&seen.plan, args.json);
         }
-        seen.inventory = wait_for_replicas(&session, seen.inventory, &cancel).await;
     }
-    let inventory = seen.inventory;
-    session.confirm_rolled_out(&inventory)?;
+    session.confirm_rolled_out(&seen.inventory)?;
+    // Before the database: once that has tables, `--restore` is refused and could not continue.
+    let (prepared, failure) = Box::pin(new_volumes::prepare_all(&session, args.restore)).await?;
+    summary.changed += prepared;
     if args.restore {
         restore::onto_empty(global, args.allow_older, &cancel).await?;
+    }
+    failure?;
+
+    let mut inventory = if prepared > 0 { session.observe().await? } else { seen.inventory };
+    if summary.steps + prepared > 0 {
+        inventory = wait_for_replicas(&session, inventory, &cancel).await;
     }
     drop(lock);
     tell_left(&session, &inventory);

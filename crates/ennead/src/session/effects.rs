@@ -16,7 +16,7 @@ use ennead_model::RefResolver as _;
 use ennead_model::{
     CloudAction, Condition, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, RefKind,
 };
-use ennead_planner::plan::objects::floating_ip_name;
+use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_spec::vault::Resolver;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
@@ -125,6 +125,21 @@ impl<'a> RealEffects<'a> {
         Ok(())
     }
 
+    /// Requests those volumes in an order that were just created.
+    async fn learn_volumes(&self, order: &NodeOrder) -> Result<(), EffectError> {
+        for reference in order.references().map_err(effect_error)? {
+            if reference.kind != RefKind::VolumeId || self.resolver.resolve(&reference).is_ok() {
+                continue;
+            }
+            let Ok(volume) = reference.name.parse() else { continue };
+            let name = volume_name(&self.session.spec.platform, &volume);
+            if let Some(found) = self.client.volume_named(&name).await.map_err(effect_error)? {
+                self.resolver.learn_volume(&reference.name, found.id);
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the time from the start of the walk until the last node answered.
     pub(crate) fn answered(&self) -> Option<Duration> {
         self.answered.lock().ok().and_then(|answered| *answered)
@@ -190,6 +205,7 @@ impl Effects for RealEffects<'_> {
 
     async fn converge(&self, order: &NodeOrder) -> Result<NodeReport, EffectError> {
         self.learn_floating_ips(order).await?;
+        self.learn_volumes(order).await?;
         let fingerprints = self.resolver.fingerprints();
         let mut resolved = order.resolve(self.resolver.as_ref()).map_err(effect_error)?;
         resolved.digest = Some(order.digest_with(&fingerprints).map_err(effect_error)?);

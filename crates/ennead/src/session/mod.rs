@@ -308,6 +308,10 @@ impl Session {
                 }
             }
         }
+        let prefix = format!("{}-", self.spec.platform);
+        for (name, facts) in &cloud.volumes {
+            self.resolver.learn_volume(name.strip_prefix(&prefix).unwrap_or(name), facts.id);
+        }
         Inventory { format_version: INVENTORY_FORMAT_VERSION, cloud, nodes: BTreeMap::new() }
     }
 

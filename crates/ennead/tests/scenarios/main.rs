@@ -53,6 +53,8 @@ mod team;
 mod tutorial;
 mod update;
 mod visitor;
+mod volume_backups;
+mod volumes;
 
 use std::process::ExitCode;
 
@@ -84,6 +86,7 @@ const SCENARIOS: &[Scenario] = &[
     ("team", team::checks),
     ("tutorial", tutorial::checks),
     ("update", update::checks),
+    ("volumes", volumes::checks),
     ("stock-debian", stock_debian::checks),
 ];
 

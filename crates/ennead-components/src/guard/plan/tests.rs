@@ -24,6 +24,9 @@ fn the_daemon_understands_the_file() {
         address: [10, 0, 0, 1].into(),
     };
     let config = Config {
+        volume_groups: vec![["files".parse().unwrap(), "index".parse().unwrap()].into()],
+        volumes_port: 7434,
+        watchers: vec!["n1"],
         node: "n1",
         scope: "shop",
         echo_port: 7433,

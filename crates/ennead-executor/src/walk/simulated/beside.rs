@@ -73,6 +73,12 @@ impl State {
                 }
                 Ok(facts.server.replace(server).is_none())
             }
+            CloudAction::DetachVolume { name, server } => {
+                let server = self.server(server)?.id;
+                let found = self.cloud.volumes.get_mut(name);
+                let facts = found.ok_or_else(|| missing("volume", name))?;
+                Ok(facts.server.take_if(|at| *at == server).is_some())
+            }
             CloudAction::DeleteFloatingIp { name } => {
                 Ok(self.cloud.floating_ips.remove(name).is_some())
             }

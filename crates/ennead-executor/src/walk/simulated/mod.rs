@@ -271,6 +271,11 @@ impl State {
             let found = self.cloud.floating_ips.iter().find(|(name, _)| name.ends_with(&end));
             return found.map(|(_, facts)| sha256_hex(format!("{} {}", facts.ip, facts.id)));
         }
+        if reference.kind == RefKind::VolumeId {
+            let end = format!("-{}", reference.name);
+            let found = self.cloud.volumes.iter().find(|(name, _)| name.ends_with(&end));
+            return found.map(|(_, facts)| sha256_hex(facts.id.to_string()));
+        }
         if !reference.kind.is_of_server() {
             return Some(sha256_hex(reference.to_string()));
         }

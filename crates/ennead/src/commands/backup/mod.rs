@@ -13,6 +13,7 @@ use ennead_components::backup::archive::Gap;
 use ennead_components::backup::prove::{Outcome, Proof, prove_now};
 use ennead_components::backup::repository::{self};
 use ennead_components::backup::{Repository, Store};
+use ennead_components::volume_backup;
 use ennead_host::clock;
 use ennead_model::NodeName;
 use ennead_terminal::units::{ago, size};
@@ -25,6 +26,7 @@ use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
 use crate::platform::backups::{Listed, back_up, host, look, repositories, repository_names};
 use crate::platform::restore_target::parse_time;
+use crate::platform::volumes;
 use crate::progress::say_with_time;
 use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
@@ -137,6 +139,19 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
         ui::line(format!("{name}: {}", proof.as_ref().map_or_else(String::clone, proof_text)));
         if !is_whole {
             failed.push(name.as_str());
+        }
+    }
+    for node in session.spec().fleet.running(volume_backup::NAME) {
+        let name = &node.name;
+        match volumes::run_task(session, name, volume_backup::Task::Prove).await {
+            Ok(()) => ui::line(format!(
+                "{name}: the backups of volumes are {}",
+                ui::paint("whole", Tone::Good)
+            )),
+            Err(why) => {
+                ui::line(format!("{name}: {}: {why}", ui::paint("FAILED", Tone::Bad)));
+                failed.extend((!failed.contains(&name.as_str())).then_some(name.as_str()));
+            }
         }
     }
     if failed.is_empty() {

@@ -1,0 +1,180 @@
+//! Keeps the backups of applications' volumes, with restic. See `README.md`.
+
+mod plan;
+
+use std::collections::BTreeSet;
+
+use ennead_host::Host;
+use ennead_model::{Catalogue, Fleet, Node, VolumeName, sha256_hex};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+pub use crate::NoOptions as Options;
+use crate::component::{ComponentError, Facts, Observed, place_on};
+use crate::{Component, backup};
+
+pub const NAME: &str = "volume-backup";
+/// The port of restic's REST server.
+pub const PORT: u16 = 8433;
+/// Has the [`Settings`], as JSON.
+pub const SETTINGS_PATH: &str = "/etc/ennead/volume-backup.json";
+/// Has the secret `backup-passphrase`.
+pub const PASSPHRASE_PATH: &str = "/etc/ennead/volume-backup/secrets/passphrase";
+/// Has the secret part of the bucket's key, on the node that copies backups there.
+pub const BUCKET_SECRET_PATH: &str = "/etc/ennead/volume-backup/secrets/bucket";
+/// Has a repository for each volume, as the component's units see it.
+pub const REPOSITORIES: &str = "/var/lib/ennead-volume-backups";
+/// The same directory for everyone else. It is with the database's backups, also on a volume.
+const DIRECTORY: &str = "/var/lib/pgbackrest/.volumes";
+
+/// The disk of a server type that is newer than the table. An estimate.
+const UNKNOWN_DISK_GB: u64 = 160;
+
+pub static COMPONENT: Component = Component {
+    after: &["wireguard", "disks", "backup"],
+    observe: |host| Box::pin(observe(host)),
+    warnings,
+    ..Component::new(NAME, &plan::declare)
+};
+
+/// What a node needs to know about its repositories.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Settings {
+    pub volumes: BTreeSet<VolumeName>,
+    pub retention_days: u32,
+    /// The bucket, on the node that copies backups there.
+    pub bucket: Option<Bucket>,
+}
+
+/// Where copies of the repositories are.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Bucket {
+    /// `https://HOST/BUCKET/PREFIX`; the volume's name follows.
+    pub url: String,
+    pub region: String,
+    /// The access key's public part.
+    pub key: String,
+    /// Whether its certificate is from the platform's CA.
+    pub is_in_lab: bool,
+}
+
+/// Work on all repositories of a node. Each task is a unit, and runs without privileges.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Task {
+    /// Creates the repositories and their logins.
+    Prepare,
+    /// Copies backups to the bucket, and those that the node lacks from there.
+    Copy,
+    /// Removes the backups that are older than `retention_days`.
+    Expire,
+    /// Reads, decrypts and verifies every backup.
+    Prove,
+}
+
+impl Task {
+    pub const ALL: [Self; 4] = [Self::Prepare, Self::Copy, Self::Expire, Self::Prove];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Prepare => "prepare",
+            Self::Copy => "copy",
+            Self::Expire => "expire",
+            Self::Prove => "prove",
+        }
+    }
+
+    pub fn unit(self) -> String {
+        format!("ennead-volume-repository@{}.service", self.name())
+    }
+
+    /// Returns the name of the file with its last [`Report`], beside the repositories.
+    pub fn report_name(self) -> String {
+        format!(".{}.json", self.name())
+    }
+
+    /// Returns its last report on a node; `None` if it has never run.
+    ///
+    /// # Errors
+    /// The node does not answer.
+    pub async fn report(self, host: &dyn Host) -> Result<Option<Report>, ComponentError> {
+        let path = format!("{DIRECTORY}/{}", self.report_name());
+        let read = host.read(path.as_str().into()).await?;
+        Ok(read.and_then(|bytes| serde_json::from_slice(&bytes).ok()))
+    }
+}
+
+/// How a [`Task`] ended.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Report {
+    pub at: Timestamp,
+    /// What failed, one line for each volume.
+    pub errors: Vec<String>,
+}
+
+/// The key to the backups of one volume. It says nothing about the keys of other volumes.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct BackupKey(String);
+
+impl BackupKey {
+    /// The secret that all keys are derived from.
+    pub const SECRET: &str = backup::PASSPHRASE;
+
+    /// Derives a volume's key. The passphrase is random, so a plain digest is enough.
+    pub fn derive(passphrase: &str, volume: &VolumeName) -> Self {
+        Self(sha256_hex(format!("volume {volume}\n{passphrase}")))
+    }
+
+    /// Returns the password that encrypts the repository.
+    pub fn password(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns the password for the REST server, which must not be able to decrypt anything.
+    pub fn login(&self) -> String {
+        sha256_hex(format!("login\n{}", self.0))
+    }
+}
+
+impl std::fmt::Debug for BackupKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("BackupKey")
+    }
+}
+
+/// Adds the component to the nodes that make the database's backups, if an application has a
+/// volume, and removes it otherwise.
+pub fn place(fleet: &mut Fleet, options: &backup::Options) {
+    let repositories = backup::repositories(fleet, options);
+    let nodes = repositories.iter().map(|repository| repository.node.name.clone());
+    let nodes = nodes.filter(|_| !fleet.app_volumes().is_empty()).collect();
+    place_on(NAME, &nodes, &mut fleet.nodes);
+}
+
+/// Returns how many GB of a node's disk the repositories may use. Without a limit, an application
+/// could leave no room for the database's backups.
+pub(crate) fn room_gb(fleet: &Fleet, node: &Node) -> u64 {
+    let volume = fleet.volumes.values().find(|volume| volume.node == node.name);
+    let volume = volume.filter(|_| backup::repository_nodes(fleet).contains(&node));
+    let own = || Some(Catalogue::embedded().server_type(&node.server_type)?.disk_gb);
+    volume.map(|it| it.size_gb.into()).or_else(own).unwrap_or(UNKNOWN_DISK_GB) / 3
+}
+
+async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
+    let mut facts = Facts::new();
+    for task in [Task::Copy, Task::Expire, Task::Prove] {
+        let error = task.report(host).await?.and_then(|report| report.errors.into_iter().next());
+        facts.extend(error.map(|error| (task.name().to_owned(), ennead_host::one_line(&error))));
+    }
+    Ok(Observed { facts, ..Observed::default() })
+}
+
+fn warnings(node: &str, facts: &Facts) -> Vec<String> {
+    let warning = |(task, error)| {
+        format!(
+            "{node} could not {task} the backups of {error}; see `journalctl -u \
+             ennead-volume-repository@{task}` there"
+        )
+    };
+    facts.iter().map(warning).collect()
+}

@@ -1,0 +1,26 @@
+# Rules of Prometheus about the volumes of applications. README.md says what to do for each.
+groups:
+  - name: volumes
+    rules:
+      - alert: VolumeUnavailable
+        # Workers report every two minutes.
+        expr: max by (volume) (ennead_volume_mounted) == 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "no worker has mounted the volume {{ $labels.volume }}"
+          runbook: "`ennead volume list` says where it is; `ennead volume move {{ $labels.volume }}` takes it from a dead worker"
+      - alert: VolumeNearlyFull
+        expr: max by (volume) (ennead_volume_used_ratio) > 0.85
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the volume {{ $labels.volume }} is {{ $value | humanizePercentage }} full"
+          runbook: "raise its `size_gb`, then run `ennead up`"
+      - alert: VolumeBackupOld
+        expr: time() - max by (volume) (ennead_volume_backup_end_seconds) > 3 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "the volume {{ $labels.volume }} has had no complete backup for three hours"
+          runbook: "`ennead volume backup {{ $labels.volume }}` says why"

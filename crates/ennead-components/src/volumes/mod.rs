@@ -1,0 +1,113 @@
+//! The persistent volumes of applications, on the workers that mount them. See `README.md`.
+
+mod check;
+mod node;
+mod plan;
+pub mod pods;
+
+use ennead_host::{Command, Host};
+use ennead_model::{Fleet, Node, Ref, RefKind, Site, Volume};
+
+pub use node::{
+    KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, State, Status, Wanted, backup_unit,
+};
+
+pub use crate::NoOptions as Options;
+use crate::component::{ComponentError, Facts, Observed, place_on};
+use crate::{Component, guard, kubelet, kubernetes};
+
+pub const NAME: &str = "volumes";
+/// Usage of a volume in percent from which `status` warns.
+const USED_WARNING: u64 = 85;
+
+pub static COMPONENT: Component = Component {
+    after: &["disks", "kubelet", "volume-backup"],
+    check: check::check,
+    kept_secrets: &[(
+        plan::KEY,
+        "a new key could not unlock the volumes; it is useless without one of them or a snapshot",
+    )],
+    observe: |host| Box::pin(observe(host)),
+    warnings,
+    ..Component::new(NAME, &plan::declare)
+};
+
+/// Adds the component to every worker if an application has a volume, and removes it otherwise.
+pub fn place(fleet: &mut Fleet) {
+    let is_needed = !fleet.app_volumes().is_empty();
+    let workers = fleet.running(kubelet::NAME).filter(|_| is_needed);
+    place_on(NAME, &workers.map(|node| node.name.clone()).collect(), &mut fleet.nodes);
+}
+
+/// Returns the site in which new volumes are created: the home site, or the first with a worker.
+pub fn site(fleet: &Fleet) -> Option<&Site> {
+    let is_away = |node: &&Node| fleet.is_away(kubelet::NAME, node);
+    fleet.site_of(fleet.running(kubelet::NAME).min_by_key(is_away)?)
+}
+
+/// Returns the guards that watch the workers, and vote on whether one is dead.
+pub fn watchers(fleet: &Fleet) -> impl Iterator<Item = &Node> {
+    fleet.running(guard::NAME).filter(|node| node.components.contains(kubernetes::NAME))
+}
+
+/// Returns the watchers that can move a volume, because they have the cloud's token.
+pub fn movers(fleet: &Fleet) -> impl Iterator<Item = &Node> {
+    watchers(fleet).filter(|node| guard::holds_token(node))
+}
+
+/// Returns the cloud's ID of a node's own volume, if volumes of applications may be attached
+/// beside it. Otherwise, it is the only one.
+pub(crate) fn id_among_others(node: &Node, volume: &Volume) -> Option<String> {
+    node.components.contains(NAME).then(|| Ref::new(RefKind::VolumeId, &volume.name).to_string())
+}
+
+/// Returns the command `ennead node volumes VERB`.
+pub fn command(verb: &str) -> Command {
+    Command::new("/usr/local/bin/ennead").args(["node", NAME, verb])
+}
+
+/// Returns the volumes that are attached to a worker.
+///
+/// # Errors
+/// The worker does not answer, or does not have the component.
+pub async fn statuses(host: &dyn Host) -> Result<Vec<Status>, ComponentError> {
+    let output = host.run_ok(&command("status")).await?;
+    serde_json::from_slice(&output.stdout)
+        .map_err(|error| ComponentError::Answer { component: NAME, what: error.to_string() })
+}
+
+async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
+    let mut facts = Facts::new();
+    for status in statuses(host).await? {
+        facts.insert(status.name.to_string(), status.state.to_string());
+        facts.extend(problem(&status).map(|it| (format!("{}.problem", status.name), it)));
+    }
+    Ok(Observed { facts, ..Observed::default() })
+}
+
+/// Returns what is wrong with a volume, and what to do.
+fn problem(status: &Status) -> Option<String> {
+    let name = &status.name;
+    let problem = match &status.state {
+        State::New | State::Released => "is not mounted; run `ennead up`".to_owned(),
+        State::Restoring => {
+            format!("waits for a restore; if none is running, run `ennead volume restore {name}`")
+        }
+        State::Unavailable(why) => format!("cannot be mounted: {why}"),
+        State::Mounted => match (status.used_percent(), &status.backup_error) {
+            (Some(used @ USED_WARNING..), _) => {
+                format!("is {used} % full; raise its `size_gb`, then run `ennead up`")
+            }
+            (_, Some(why)) => {
+                format!("was not backed up: {why}; try `ennead volume backup {name}`")
+            }
+            _ => return None,
+        },
+    };
+    Some(format!("the volume {name} {problem}"))
+}
+
+fn warnings(node: &str, facts: &Facts) -> Vec<String> {
+    let problems = facts.iter().filter(|(name, _)| name.ends_with(".problem"));
+    problems.map(|(_, problem)| format!("{node}: {problem}")).collect()
+}

@@ -1,0 +1,98 @@
+//! What the component, `ennead node volumes` and the operator's commands tell each other.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::Ipv4Addr;
+
+use camino::Utf8PathBuf;
+use ennead_model::{NodeName, VolumeName};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// Has the [`Settings`], as JSON.
+pub const SETTINGS_PATH: &str = "/etc/ennead/volumes.json";
+/// Has the secret that unlocks the volumes.
+pub const KEY_PATH: &str = "/etc/ennead/volumes/key";
+/// Has a symbolic link to the files of each volume. Pods mount these links. While a volume is
+/// away, its link leads nowhere, so no container can start on an empty directory.
+pub const LINKS: &str = "/var/lib/ennead-volumes";
+/// The TCP port on which a worker tells guards which volumes are attached to it, as a JSON list.
+pub const PORT: u16 = 7434;
+
+/// Returns the unit that backs up a volume.
+pub fn backup_unit(volume: &VolumeName) -> String {
+    format!("ennead-volume-backup@{volume}.service")
+}
+
+/// What a worker needs to know about the volumes.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Settings {
+    pub node: NodeName,
+    pub address: Ipv4Addr,
+    /// All volumes of the platform's applications. Any of them may arrive.
+    pub volumes: BTreeMap<VolumeName, Wanted>,
+    /// The nodes that keep backups, the nearest first.
+    pub repositories: Vec<(NodeName, Ipv4Addr)>,
+    pub retention_days: u32,
+    /// The URL of the worker's Kubernetes API, and kubelet's certificate and key for it.
+    pub api: String,
+    pub login: [Utf8PathBuf; 2],
+}
+
+/// A volume as the spec wants it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Wanted {
+    /// The cloud's ID, which is part of the device's name.
+    pub id: String,
+    pub size_gb: u32,
+}
+
+/// A volume that is attached to a worker.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Status {
+    pub name: VolumeName,
+    pub state: State,
+    /// Used and free bytes, while it is mounted.
+    pub space: Option<(u64, u64)>,
+    pub is_empty: bool,
+    /// Whether it has the key to its backups.
+    pub has_backup_key: bool,
+    /// When it was last backed up, or found empty.
+    pub backed_up: Option<Timestamp>,
+    /// Why the last backup on this worker failed, if it did.
+    pub backup_error: Option<String>,
+}
+
+impl Status {
+    pub fn used_percent(&self) -> Option<u64> {
+        let (used, free) = self.space?;
+        (100 * used).checked_div(used + free)
+    }
+}
+
+/// What a volume is ready for. Applications get it only while it is [`State::Mounted`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Mounted,
+    /// `ennead up` has yet to prepare it.
+    New,
+    /// The worker gives it up, for a move.
+    Released,
+    /// A restore has begun, and not ended.
+    Restoring,
+    /// It cannot be mounted or unlocked, for this reason.
+    Unavailable(String),
+}
+
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Mounted => "mounted",
+            Self::New => "new",
+            Self::Released => "released",
+            Self::Restoring => "restoring",
+            Self::Unavailable(_) => "unavailable",
+        })
+    }
+}

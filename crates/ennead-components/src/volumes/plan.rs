@@ -1,0 +1,73 @@
+//! What a worker needs to mount volumes and to back them up.
+
+use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
+
+use super::{KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, Wanted};
+use crate::action::{directory, file, peers, secret_file, succeeds, tcp, unit};
+use crate::kubernetes::API_PORT;
+use crate::{Context, Declaration, Priority, SecretRequest, guard, kubelet, volume_backup};
+
+/// The secret that unlocks the volumes.
+pub(super) const KEY: &str = "volumes-key";
+const UNIT: &str = "ennead-volumes.service";
+const UNIT_PATH: &str = "/etc/systemd/system/ennead-volumes.service";
+const BACKUP_UNIT_PATH: &str = "/etc/systemd/system/ennead-volume-backup@.service";
+/// The applications of a volume that has left the spec have a minute to stop.
+const HEALTH_DEADLINE_S: u32 = 120;
+/// Memory of the daemon and of restic, in MiB. An estimate.
+const MEMORY_MIB: u32 = 128;
+
+pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
+    let key = Ref::new(RefKind::Secret, KEY);
+    let version = format!("# Written by ennead {}.\n", env!("CARGO_PKG_VERSION"));
+
+    Declaration {
+        packages: ["e2fsprogs", "jose", "restic"].map(str::to_owned).to_vec(),
+        directories: vec![
+            directory("/etc/ennead/volumes", "root", "root", 0o700),
+            directory(LINKS, "root", "root", 0o700),
+        ],
+        secrets: vec![SecretRequest::generated(KEY, "unlocks the volumes of applications")],
+        files: vec![
+            file(SETTINGS_PATH, format!("{:#}\n", serde_json::json!(settings(context, node)))),
+            secret_file(KEY_PATH, key.to_string(), "root", "root"),
+            file(UNIT_PATH, version + include_str!("templates/ennead-volumes.service")),
+            file(BACKUP_UNIT_PATH, include_str!("templates/ennead-volume-backup@.service")),
+        ],
+        // Guards switch the worker off if it does not answer.
+        priorities: vec![(UNIT.to_owned(), Priority::Heartbeat)],
+        units: vec![unit(UNIT, OnChange::Restart, &[SETTINGS_PATH.into(), UNIT_PATH.into()])],
+        ports: vec![tcp(PORT, peers(&[guard::NAME]), "which volumes a worker has")],
+        health: Some(Condition::All {
+            of: vec![
+                Condition::UnitActive { unit: UNIT.to_owned() },
+                succeeds(&["/usr/local/bin/ennead", "node", "volumes", "check"]),
+            ],
+        }),
+        health_deadline_s: HEALTH_DEADLINE_S,
+        memory_mib: MEMORY_MIB,
+        samples: "    /usr/local/bin/ennead node volumes metrics || true".to_owned(),
+        alerts: include_str!("alerts.yml").to_owned(),
+        ..Declaration::default()
+    }
+}
+
+fn settings(context: &Context<'_>, node: &Node) -> Settings {
+    let volumes = context.fleet.app_volumes().into_iter().map(|(name, size_gb)| {
+        (name.clone(), Wanted { id: Ref::new(RefKind::VolumeId, name).to_string(), size_gb })
+    });
+
+    let mut repositories: Vec<&Node> = context.fleet.running(volume_backup::NAME).collect();
+    // A backup that is only on the worker itself would be lost with it.
+    repositories.sort_by_key(|other| (other.site != node.site, other.name == node.name));
+
+    Settings {
+        node: node.name.clone(),
+        address: node.address,
+        volumes: volumes.collect(),
+        repositories: repositories.iter().map(|it| (it.name.clone(), it.address)).collect(),
+        retention_days: context.options.backup.retention_days,
+        api: format!("https://127.0.0.1:{API_PORT}"),
+        login: [kubelet::KUBELET.cert_path(), kubelet::KUBELET.key_path()],
+    }
+}

@@ -1,0 +1,187 @@
+//! Decides how the volumes of applications leave a dead worker. See
+//! `docs/decisions/0010-volumes-move-after-a-power-off.md`.
+//!
+//! Each step follows from what the cloud says now, so any guard can continue after any other.
+
+use std::collections::BTreeMap;
+
+use ennead_model::{NodeName, VolumeGroup, VolumeName};
+
+use crate::message::ServerStatus;
+use crate::words::ServerId;
+
+/// A worker, as the cloud and the guards see it.
+#[derive(Debug, Clone)]
+pub struct Worker {
+    pub server: ServerId,
+    pub location: String,
+    pub status: ServerStatus,
+    /// False while an operation, such as an update, has it.
+    pub is_in_use: bool,
+    /// Whether its daemon for volumes answers this guard.
+    pub answers: bool,
+    /// Whether it is silent to every guard that runs, and those are at least two.
+    pub is_dead: bool,
+    /// Whether a guard has asked for its power-off, and it has not answered since.
+    pub is_fenced: bool,
+}
+
+/// A volume, as the cloud sees it.
+#[derive(Debug, Clone)]
+pub struct Volume {
+    pub id: u64,
+    pub location: String,
+    pub server: Option<ServerId>,
+    /// Whether nobody else is about to attach it, if it is not attached.
+    pub is_abandoned: bool,
+}
+
+/// What to do next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Have the worker switched off, if the limits for fencing allow it.
+    Fence(NodeName),
+    Detach(VolumeName, NodeName),
+    Attach(VolumeName, NodeName),
+    /// Switch on a worker that was fenced.
+    PowerOn(NodeName),
+}
+
+/// Returns the next step; `None` if all is well, or nothing can be done.
+pub fn next_step(
+    groups: &[VolumeGroup],
+    volumes: &BTreeMap<VolumeName, Volume>,
+    workers: &BTreeMap<NodeName, Worker>,
+) -> Option<Step> {
+    let steps = groups.iter().filter_map(|group| step_of(group, volumes, workers));
+    // One that somebody else has switched off stays off.
+    let fenced = workers.iter().filter(|(_, it)| it.is_fenced && it.status == ServerStatus::Off);
+    let steps = steps.chain(fenced.map(|(name, _)| Step::PowerOn(name.clone())));
+
+    // Fences come last, so that one that fails holds up nothing else.
+    steps.min_by_key(|step| matches!(step, Step::Fence(_)))
+}
+
+fn step_of(
+    group: &VolumeGroup,
+    volumes: &BTreeMap<VolumeName, Volume>,
+    workers: &BTreeMap<NodeName, Worker>,
+) -> Option<Step> {
+    let step = |name: &VolumeName| {
+        let volume = volumes.get(name)?;
+        // Without a worker to take it, nothing is gained. That also leaves a site alone that is
+        // only cut off.
+        let target = target(group, volume, volumes, workers)?;
+
+        let Some(server) = volume.server else {
+            return volume.is_abandoned.then(|| Step::Attach(name.clone(), target.clone()));
+        };
+        let (holder, worker) = workers.iter().find(|(_, worker)| worker.server == server)?;
+        match worker.status {
+            ServerStatus::Off => Some(Step::Detach(name.clone(), holder.clone())),
+            ServerStatus::Running if worker.is_dead && worker.is_in_use => {
+                Some(Step::Fence(holder.clone()))
+            }
+            _ => None,
+        }
+    };
+    group.iter().find_map(step)
+}
+
+/// Returns the worker that should get a volume: one with a part of its group, or else the one with
+/// the fewest volumes.
+fn target<'w>(
+    group: &VolumeGroup,
+    volume: &Volume,
+    volumes: &BTreeMap<VolumeName, Volume>,
+    workers: &'w BTreeMap<NodeName, Worker>,
+) -> Option<&'w NodeName> {
+    let can_take = |(_, worker): &(_, &Worker)| {
+        worker.location == volume.location
+            && worker.status == ServerStatus::Running
+            && worker.is_in_use
+            && worker.answers
+    };
+    let rank = |(_, worker): &(_, &Worker)| {
+        let own = || volumes.iter().filter(|(_, volume)| volume.server == Some(worker.server));
+        (!own().any(|(name, _)| group.contains(name)), own().count())
+    };
+    workers.iter().filter(can_take).min_by_key(rank).map(|(name, _)| name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct World {
+        volumes: BTreeMap<VolumeName, Volume>,
+        workers: BTreeMap<NodeName, Worker>,
+    }
+
+    impl World {
+        /// The volumes `a` and `b` are on `w1`, which is dead. `w2` and `w3` are well.
+        fn new() -> Self {
+            let worker = |id: u64| Worker {
+                server: ServerId(id),
+                location: "here".to_owned(),
+                status: ServerStatus::Running,
+                is_in_use: true,
+                answers: id != 1,
+                is_dead: id == 1,
+                is_fenced: false,
+            };
+            let (location, server) = ("here".to_owned(), Some(ServerId(1)));
+            let volume = Volume { id: 0, location, server, is_abandoned: true };
+            Self {
+                volumes: ["a", "b"].map(|name| (name.parse().unwrap(), volume.clone())).into(),
+                workers: [1, 2, 3].map(|id| (format!("w{id}").parse().unwrap(), worker(id))).into(),
+            }
+        }
+
+        fn worker(&mut self, name: &str) -> &mut Worker {
+            self.workers.get_mut(name).unwrap()
+        }
+
+        fn next(&self) -> Option<Step> {
+            next_step(&[self.volumes.keys().cloned().collect()], &self.volumes, &self.workers)
+        }
+    }
+
+    #[test]
+    fn a_group_moves_to_one_worker_and_only_after_the_power_off() {
+        let mut world = World::new();
+        assert_eq!(world.next(), Some(Step::Fence("w1".parse().unwrap())));
+        for unconfirmed in [ServerStatus::Changing, ServerStatus::Migrating] {
+            world.worker("w1").status = unconfirmed;
+            assert_eq!(world.next(), None);
+        }
+
+        world.worker("w1").status = ServerStatus::Off;
+        world.worker("w1").is_fenced = true;
+        loop {
+            let (volume, server) = match world.next().unwrap() {
+                Step::PowerOn(_) => break,
+                Step::Detach(volume, _) => (volume, None),
+                Step::Attach(volume, worker) => (volume, Some(world.workers[&worker].server)),
+                Step::Fence(_) => panic!("it is off already"),
+            };
+            world.volumes.get_mut(&volume).unwrap().server = server;
+        }
+        assert!(world.volumes.values().all(|volume| volume.server == Some(ServerId(2))));
+    }
+
+    #[test]
+    fn a_worker_is_left_alone_in_doubt_or_if_nobody_could_take_over() {
+        let changes: [fn(&mut World); 4] = [
+            |world| world.worker("w1").is_dead = false,
+            |world| world.worker("w1").is_in_use = false,
+            |world| (world.worker("w2").answers, world.worker("w3").is_in_use) = (false, false),
+            |world| world.volumes.values_mut().for_each(|it| it.location = "far".to_owned()),
+        ];
+        for change in changes {
+            let mut world = World::new();
+            change(&mut world);
+            assert_eq!(world.next(), None);
+        }
+    }
+}

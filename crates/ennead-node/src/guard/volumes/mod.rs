@@ -1,0 +1,166 @@
+//! Moves the volumes of applications away from a dead worker. [`ennead_guard::rescue`] decides.
+//!
+//! Every guard beside an API server asks the workers which volumes they have. Their answers only
+//! say when to look at the cloud, whose requests are limited.
+
+mod mover;
+mod records;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ennead_guard::config::Volumes;
+use ennead_host::clock::{Stopwatch, pause_for, timeout};
+use ennead_model::{NodeName, VolumeName};
+use futures::future::join_all;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
+
+use super::tasks::Tasks;
+
+/// Interval between questions to a worker, and timeout for its answer.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// How long a worker must be silent before a guard votes that it is dead. A power-off ends all of
+/// its pods, so this is far longer than a busy machine stalls.
+const SILENT_MIN: Duration = Duration::from_secs(15);
+/// While a volume is missing, the cloud is asked this often: at first, and after [`PATIENCE`].
+const LOOK_EVERY: [Duration; 2] = [Duration::from_secs(4), Duration::from_mins(1)];
+const PATIENCE: Duration = Duration::from_secs(90);
+const ANSWER_BYTES_MAX: u64 = 1 << 16;
+
+/// What a worker said.
+enum Answer {
+    Volumes(BTreeSet<VolumeName>),
+    /// Its daemon does not run, but the worker does.
+    Refused,
+    Silent,
+}
+
+/// What this guard has heard from the workers.
+#[derive(Debug, Default)]
+struct Heard {
+    /// The workers whose daemons answer.
+    answering: BTreeSet<NodeName>,
+    /// Since when workers are silent.
+    silent: BTreeMap<NodeName, Stopwatch>,
+    /// When the cloud last showed silent workers as off or changing.
+    not_running: BTreeMap<NodeName, Stopwatch>,
+    /// Since when no worker has listed a volume.
+    missing: BTreeMap<VolumeName, Stopwatch>,
+}
+
+struct Watch<'a> {
+    tasks: &'a Tasks,
+    volumes: &'a Volumes,
+    heard: Mutex<Heard>,
+}
+
+/// Watches the volumes. Returns at once if there are none, otherwise never.
+pub(crate) async fn watch(tasks: Arc<Tasks>) {
+    let Some(volumes) = &tasks.config.volumes else { return };
+    let watch = Watch { tasks: &tasks, volumes, heard: Mutex::default() };
+    tokio::join!(watch.listen(), watch.rescue_missing());
+}
+
+impl Watch<'_> {
+    fn heard(&self) -> MutexGuard<'_, Heard> {
+        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Asks the workers, and votes on those that are silent.
+    async fn listen(&self) {
+        let workers = &self.tasks.config.workers;
+        let mut voted = BTreeSet::new();
+        loop {
+            let asked = join_all(workers.values().map(|it| ask(it.address, self.volumes.port)));
+            let (answers, ()) = tokio::join!(asked, pause_for(INTERVAL));
+            let dead = self.note(workers.keys().zip(answers));
+
+            for worker in dead.union(&voted) {
+                if let Err(error) = self.vote(worker, dead.contains(worker)).await {
+                    tracing::debug!(%worker, %error, "the vote on a worker was not written");
+                }
+            }
+            voted = dead;
+        }
+    }
+
+    /// Takes the workers' answers. Returns those that have been silent for long.
+    fn note<'n>(
+        &self,
+        answers: impl Iterator<Item = (&'n NodeName, Answer)>,
+    ) -> BTreeSet<NodeName> {
+        let mut heard = self.heard();
+        let before = std::mem::take(&mut *heard);
+        let mut listed = BTreeSet::new();
+        let since = |watch: Option<&Stopwatch>| watch.copied().unwrap_or_else(Stopwatch::start);
+
+        for (worker, answer) in answers {
+            match answer {
+                Answer::Volumes(volumes) => {
+                    heard.answering.insert(worker.clone());
+                    listed.extend(volumes);
+                }
+                Answer::Refused => {}
+                Answer::Silent => {
+                    heard
+                        .not_running
+                        .extend(before.not_running.get(worker).map(|at| (worker.clone(), *at)));
+                    heard.silent.insert(worker.clone(), since(before.silent.get(worker)));
+                }
+            }
+        }
+
+        let missing = self.volumes.groups.iter().flatten().filter(|name| !listed.contains(*name));
+        heard.missing =
+            missing.map(|name| (name.clone(), since(before.missing.get(name)))).collect();
+
+        let dead = heard.silent.iter().filter(|(_, since)| since.elapsed() >= SILENT_MIN);
+        dead.map(|(worker, _)| worker.clone()).collect()
+    }
+
+    /// Looks at the cloud while a volume is missing, or a worker is silent: another one may claim
+    /// to have its volumes.
+    async fn rescue_missing(&self) {
+        let config = &self.tasks.config;
+        if !config.leaders.contains(&config.node) {
+            return;
+        }
+
+        let (mut looked, mut reported) = (None::<Stopwatch>, String::new());
+        loop {
+            pause_for(INTERVAL / 4).await;
+            let newest = {
+                let heard = self.heard();
+                heard.missing.values().chain(heard.silent.values()).map(Stopwatch::elapsed).min()
+            };
+            let Some(newest) = newest else { continue };
+            if looked.is_some_and(|at| at.elapsed() < LOOK_EVERY[usize::from(newest > PATIENCE)]) {
+                continue;
+            }
+
+            let problem = Box::pin(self.rescue()).await.err().unwrap_or_default();
+            if !problem.is_empty() && problem != reported {
+                tracing::warn!("volumes cannot move: {problem}");
+            }
+            (looked, reported) = (Some(Stopwatch::start()), problem);
+        }
+    }
+}
+
+async fn ask(address: Ipv4Addr, port: u16) -> Answer {
+    let read = async {
+        let mut text = Vec::new();
+        let stream = TcpStream::connect((address, port)).await?;
+        stream.take(ANSWER_BYTES_MAX).read_to_end(&mut text).await.map(|_| text)
+    };
+
+    match timeout(INTERVAL, read).await {
+        Some(Ok(text)) => serde_json::from_slice(&text).map_or(Answer::Refused, Answer::Volumes),
+        Some(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
+        _ => Answer::Silent,
+    }
+}

@@ -1,0 +1,204 @@
+//! Carries out the steps that move volumes, while this guard has the lock for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ennead_components::kubernetes::kubectl;
+use ennead_components::volumes::pods::label;
+use ennead_guard::ServerId;
+use ennead_guard::message::{ActionState, ApiAnswer, ServerStatus};
+use ennead_guard::rescue::{Step, Volume, Worker, next_step};
+use ennead_hcloud::{Client, RetryPolicy};
+use ennead_host::clock::{Stopwatch, timeout, wait_until};
+use ennead_host::{Host as _, LocalHost};
+use ennead_model::inventory::LABEL_MAINTENANCE;
+use ennead_model::{NodeName, VolumeName};
+
+use super::Watch;
+use super::records::LOCK_TIME;
+use crate::guard::cloud::{read_token, status_of};
+use crate::problem::chain;
+
+/// How long a volume must be missing before a guard attaches it. Until then, an operation may be
+/// moving it.
+const ABANDONED_AFTER: Duration = Duration::from_secs(40);
+/// Requests end this long before the lock does, so that none arrives after another guard's.
+const LOCK_MARGIN: Duration = Duration::from_secs(10);
+/// How long a worker that was off may stay silent: a boot, and the time between two looks.
+const BOOT_MAX: Duration = Duration::from_mins(3);
+const CONFIRM_MAX: Duration = Duration::from_secs(30);
+const CONFIRM_EVERY: Duration = Duration::from_secs(1);
+const COMMAND_MAX: Duration = Duration::from_secs(5);
+
+/// What the cloud and the guards say.
+struct Seen {
+    volumes: BTreeMap<VolumeName, Volume>,
+    workers: BTreeMap<NodeName, Worker>,
+}
+
+impl Watch<'_> {
+    /// Takes every step that is possible now. Returns why one failed.
+    pub(super) async fn rescue(&self) -> Result<(), String> {
+        let seen = timeout(LOCK_TIME, self.look(&self.client(RetryPolicy::default())?)).await;
+        if self.step(&seen.ok_or("the cloud does not answer")??).is_none() {
+            return Ok(());
+        }
+
+        let locked = Stopwatch::start();
+        let Some(lease) = self.lock().await.map_err(|error| chain(&error))? else { return Ok(()) };
+        let left = || LOCK_TIME.saturating_sub(LOCK_MARGIN).saturating_sub(locked.elapsed());
+        let moved = timeout(left(), self.take_steps(left)).await;
+
+        // After a timeout, a request may still be on its way, so the lock has to expire.
+        let moved = moved.ok_or("the cloud is slow, so the next guard continues")?;
+        self.tasks.store.revoke(lease).await;
+        moved
+    }
+
+    fn client(&self, policy: RetryPolicy) -> Result<Client, String> {
+        let cloud = &self.tasks.config.cloud;
+        Client::new(&cloud.endpoint, &read_token(&cloud.token)?, policy).map_err(|it| chain(&it))
+    }
+
+    async fn take_steps(&self, left: impl Fn() -> Duration + Copy) -> Result<(), String> {
+        let client = self.client(RetryPolicy::default())?;
+        // A server that refuses a detach may just be starting again, so it is looked at first.
+        let once = self.client(RetryPolicy { tries_max: 1, ..RetryPolicy::default() })?;
+        let mut detached = BTreeSet::new();
+
+        loop {
+            let mut seen = self.look(&client).await?;
+            for (name, volume) in &mut seen.volumes {
+                volume.is_abandoned |= detached.contains(name);
+            }
+            let Some(step) = self.step(&seen) else { return Ok(()) };
+            // A guard that was stalled must not act on what it saw before.
+            if left().is_zero() {
+                return Err("the lock has expired".to_owned());
+            }
+
+            let server = |worker: &NodeName| seen.workers[worker].server;
+            match step {
+                Step::Fence(worker) => self.fence(&worker, server(&worker), left).await?,
+                Step::Detach(volume, worker) => {
+                    tracing::info!(%volume, %worker, "detaching it, because the worker is off");
+                    let detach =
+                        once.ensure_volume_off(seen.volumes[&volume].id, server(&worker).0);
+                    let (done, ()) = tokio::join!(detach, forget_pods(&worker, &volume));
+                    done.map_err(|error| chain(&error))?;
+                    detached.insert(volume);
+                }
+                Step::PowerOn(worker) => {
+                    client
+                        .ensure_running(server(&worker).0)
+                        .await
+                        .map_err(|error| chain(&error))?;
+                    tracing::info!(%worker, "switched it on again");
+                }
+                Step::Attach(volume, worker) => {
+                    let attached =
+                        client.ensure_volume_at(seen.volumes[&volume].id, server(&worker).0);
+                    attached.await.map_err(|error| chain(&error))?;
+                    tracing::info!(%volume, %worker, "attached it");
+                }
+            }
+        }
+    }
+
+    fn step(&self, seen: &Seen) -> Option<Step> {
+        next_step(&self.volumes.groups, &seen.volumes, &seen.workers)
+    }
+
+    async fn look(&self, client: &Client) -> Result<Seen, String> {
+        let config = &self.tasks.config;
+        let ours = format!("managed-by=ennead,platform={}", config.scope);
+        // In this order: the status of a server must not be older than the attachment.
+        let volumes = client.volumes(&ours).await.map_err(|error| chain(&error))?;
+        let servers = client.servers(&ours).await.map_err(|error| chain(&error))?;
+        let mut seen = Seen { volumes: BTreeMap::new(), workers: BTreeMap::new() };
+
+        for name in self.volumes.groups.iter().flatten() {
+            let in_cloud = format!("{}-{name}", config.scope);
+            let Some(found) = volumes.iter().find(|it| it.name == in_cloud) else { continue };
+            let is_missed =
+                self.heard().missing.get(name).is_some_and(|it| it.elapsed() > ABANDONED_AFTER);
+            let volume = Volume {
+                id: found.id,
+                location: found.location.name.clone(),
+                server: found.attached_to().map(ServerId),
+                is_abandoned: is_missed,
+            };
+            seen.volumes.insert(name.clone(), volume);
+        }
+
+        for name in config.workers.keys() {
+            let Some(found) = servers.iter().find(|it| it.name == name.as_str()) else { continue };
+            let status = status_of(found);
+            let (answers, is_silent, may_boot) = {
+                let mut heard = self.heard();
+                if status != ServerStatus::Running {
+                    heard.not_running.insert(name.clone(), Stopwatch::start());
+                }
+                let may_boot =
+                    heard.not_running.get(name).is_some_and(|it| it.elapsed() < BOOT_MAX);
+                (heard.answering.contains(name), heard.silent.contains_key(name), may_boot)
+            };
+            let worker = Worker {
+                server: ServerId(found.id),
+                location: found.location.name.clone(),
+                status,
+                is_in_use: !found.labels.contains_key(LABEL_MAINTENANCE),
+                answers,
+                is_dead: is_silent && !may_boot && self.is_dead(name).await?,
+                is_fenced: is_silent && self.was_fenced(name).await?,
+            };
+            seen.workers.insert(name.clone(), worker);
+        }
+        Ok(seen)
+    }
+
+    /// Has a worker switched off, and waits until the cloud says that it is.
+    async fn fence(
+        &self,
+        worker: &NodeName,
+        server: ServerId,
+        left: impl Fn() -> Duration,
+    ) -> Result<(), String> {
+        self.count_fence(worker).await?;
+        tracing::warn!(%worker, "switching it off: it has volumes, and answers no guard");
+
+        let cloud = &self.tasks.cloud;
+        let mut answer = cloud.power_off(server, &left).await;
+        if matches!(answer, ApiAnswer::Refused(_)) {
+            // The first request may have met a dead connection.
+            answer = cloud.power_off(server, &left).await;
+        }
+        let (ApiAnswer::Accepted(action) | ApiAnswer::WasOff(action)) = answer else {
+            return Err(format!("the cloud did not accept the power-off of {worker}: {answer:?}"));
+        };
+
+        let is_off = || async {
+            let is_off = cloud.action(action).await == ActionState::Success
+                && cloud.server(server).await == Some(ServerStatus::Off);
+            is_off.then_some(()).ok_or_else(String::new)
+        };
+        let confirmed = wait_until(CONFIRM_MAX, CONFIRM_EVERY, is_off).await;
+        confirmed.map_err(|_| format!("the cloud has not confirmed that {worker} is off"))
+    }
+}
+
+/// Tells Kubernetes that a worker which is off has no volume and no pods. If this fails, the
+/// worker's taint or its own daemon does the same later.
+async fn forget_pods(worker: &NodeName, volume: &VolumeName) {
+    let unlabel =
+        kubectl().args(["label", "node", worker.as_str(), &format!("{}-", label(volume))]);
+    let on_worker = format!("--field-selector=spec.nodeName={worker}");
+    let delete = kubectl().args(["delete", "pods", &on_worker, "--force", "--wait=false"]);
+
+    for command in [unlabel, delete] {
+        if let Err(error) = LocalHost::new("this node").run_ok(&command.deadline(COMMAND_MAX)).await
+        {
+            tracing::warn!(%worker, %error, "Kubernetes was not told that it is off");
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! What the guards write into etcd about volumes. Every key has a lease, so none needs cleaning up.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ennead_guard::LeaseId;
+use ennead_guard::timing::ACTS_WINDOW_MS;
+use ennead_guard::votes::WITNESSES_MIN;
+use ennead_model::NodeName;
+
+use super::Watch;
+use crate::guard::etcd::{Compare, EtcdError, Keys, Part, Txn};
+use crate::problem::chain;
+
+/// How long a vote lasts unless it is written again, in seconds.
+const VOTE_S: u64 = 8;
+/// How long one guard may move volumes before another takes over from it.
+pub(super) const LOCK_TIME: Duration = Duration::from_secs(60);
+
+impl Watch<'_> {
+    /// Writes or withdraws this guard's vote that a worker is dead.
+    pub(super) async fn vote(&self, worker: &NodeName, is_dead: bool) -> Result<(), EtcdError> {
+        let store = &self.tasks.store;
+        let key = format!("{}{}", store.keys.silent(worker), store.own);
+
+        let then = if is_dead {
+            let (lease, _) = store.etcd.grant(VOTE_S).await?;
+            vec![Part::Put { key, value: String::new(), lease: Some(lease.0) }]
+        } else {
+            [key, store.keys.fenced(worker)].map(|key| Part::Delete(Keys::One(key))).into()
+        };
+        store.etcd.txn(&Txn { then, ..Txn::default() }).await.map(drop)
+    }
+
+    /// Returns whether every watcher that runs has voted that a worker is dead, and enough do.
+    pub(super) async fn is_dead(&self, worker: &NodeName) -> Result<bool, String> {
+        let keys = &self.tasks.store.keys;
+        let running = self.names_below(keys.votes()).await?;
+        let voted = self.names_below(keys.silent(worker)).await?;
+
+        let others = self.volumes.watchers.iter().filter(|watcher| *watcher != worker);
+        let mut running = others.filter(|watcher| running.contains(watcher.as_str()));
+        Ok(voted.len() >= WITNESSES_MIN && running.all(|watcher| voted.contains(watcher.as_str())))
+    }
+
+    async fn names_below(&self, prefix: String) -> Result<BTreeSet<String>, String> {
+        let question = Txn::reading(vec![Part::Names(Keys::Prefix(prefix.clone()))]);
+        let answer = self.tasks.store.etcd.txn(&question).await.map_err(|error| chain(&error))?;
+        let keys = answer.range(0).unwrap_or_default().iter().filter_map(|entry| entry.key());
+        Ok(keys.filter_map(|key| Some(key.strip_prefix(&prefix)?.to_owned())).collect())
+    }
+
+    /// Takes the right to move volumes for [`LOCK_TIME`]; `None` if another guard has it.
+    pub(super) async fn lock(&self) -> Result<Option<LeaseId>, EtcdError> {
+        let store = &self.tasks.store;
+        let (lease, _) = store.etcd.grant(LOCK_TIME.as_secs()).await?;
+
+        let key = store.keys.mover();
+        let put =
+            Part::Put { key: key.clone(), value: store.own.to_string(), lease: Some(lease.0) };
+        let txn =
+            Txn { compare: vec![Compare::CreatedAt(key, 0)], then: vec![put], ..Txn::default() };
+        Ok(store.etcd.txn(&txn).await?.succeeded.then_some(lease))
+    }
+
+    /// Counts the fence of a worker among those of all guards. Fails with the reason if it is not
+    /// allowed.
+    pub(super) async fn count_fence(&self, worker: &NodeName) -> Result<(), String> {
+        let store = &self.tasks.store;
+        let reading = store.read_cluster().await?;
+        if reading.seen.maintenance {
+            return Err(format!("{worker} is dead, but maintenance is declared"));
+        }
+        // A host that confirms nothing must not use up the fences that the database may need.
+        if self.was_fenced(worker).await? {
+            return Err(format!("the cloud has not confirmed that {worker} is off"));
+        }
+        if reading.seen.acts >= self.tasks.config.timing.acts_max {
+            let acts = reading.seen.acts;
+            return Err(format!(
+                "{worker} is dead, but the guards fenced {acts} times in the last ten minutes"
+            ));
+        }
+
+        let (lease, _) =
+            store.etcd.grant(ACTS_WINDOW_MS / 1_000).await.map_err(|error| chain(&error))?;
+        let act = format!("{}{worker}-{}", store.keys.acts(), reading.revision);
+        let put = |key| Part::Put { key, value: store.own.to_string(), lease: Some(lease.0) };
+        let txn = Txn {
+            compare: vec![Compare::NoneWrittenAfter(store.keys.acts(), reading.revision)],
+            then: vec![put(act), put(store.keys.fenced(worker))],
+            ..Txn::default()
+        };
+        let is_counted = store.etcd.txn(&txn).await.map_err(|error| chain(&error))?.succeeded;
+        is_counted.then_some(()).ok_or_else(|| "another fence has just begun".to_owned())
+    }
+
+    /// Returns whether a guard has asked for the power-off of a worker since it fell silent.
+    pub(super) async fn was_fenced(&self, worker: &NodeName) -> Result<bool, String> {
+        let key = self.tasks.store.keys.fenced(worker);
+        Ok(self.names_below(key).await?.contains(""))
+    }
+}

@@ -1,0 +1,162 @@
+//! Backs up a volume, in two passes.
+//!
+//! The first copies nearly everything while applications write. The second copies what has changed
+//! since, while the file system is frozen: writes wait, reads go on. So a backup is what a power
+//! cut would have left, from which databases such as SQLite recover.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ennead_components::leaf::CA_PATH;
+use ennead_components::volume_backup::PORT;
+use ennead_components::volumes::{Settings, State};
+use ennead_host::clock::Stopwatch;
+use ennead_host::{Command, Host as _, files};
+use ennead_model::VolumeName;
+
+use super::restic::{self, Backup, Kind, Listing, Repository, SOME_FILES_UNREADABLE};
+use super::volume::Volume;
+use super::{Result, VolumeError, call, host, settings};
+
+/// How long writes may wait for the second pass.
+const FROZEN_MAX: Duration = Duration::from_secs(30);
+/// restic encrypts what it stores there.
+const CACHE: &str = "/var/cache/ennead-volumes";
+
+/// Backs up a mounted volume to every repository that answers, and records the result.
+pub async fn back_up(name: &VolumeName) -> Result<()> {
+    let settings = settings()?;
+    let volume = Volume::named(&settings, name)?;
+    let _lock = files::lock(&volume.lock_path())?;
+
+    let done = back_up_everywhere(&settings, &volume).await;
+    match &done {
+        Ok(()) => drop(files::remove(&volume.backup_error_path())?),
+        Err(error) => files::write(&volume.backup_error_path(), error.to_string())?,
+    }
+    done
+}
+
+async fn back_up_everywhere(settings: &Settings, volume: &Volume<'_>) -> Result<()> {
+    let state = volume.state()?;
+    if state != State::Mounted {
+        return Err(VolumeError(format!("it is {state}")));
+    }
+    // After a loss, a backup of the new, empty volume must not become the newest.
+    if volume.is_empty()? {
+        return volume.note_backup();
+    }
+
+    let restic = restic_for(volume)?;
+    let repositories = repositories(settings, volume, &restic);
+    let listing = Listing::of(&repositories).await?;
+    let mut errors = listing.errors;
+
+    let mut first = None;
+    for (repository, _) in &listing.answers {
+        // Files may vanish while applications run.
+        let live = pass(repository, volume, Kind::Live);
+        match repository.run(&live, &[SOME_FILES_UNREADABLE]).await {
+            Ok(_) => {
+                first = Some(repository);
+                break;
+            }
+            Err(error) => errors.push(error),
+        }
+    }
+    let Some(first) = first else { return Err(errors.swap_remove(0)) };
+
+    // Only once, also if it fails: writes wait for it.
+    let frozen = frozen_pass(first, volume).await;
+    if listing.answers.len() > 1 {
+        let copied = Listing::of(&repositories).await?.replicate(settings.retention_days).await;
+        errors.extend(copied.err());
+    }
+    frozen?;
+
+    // A repository that is down has its own alerts, and catches up with the next backup.
+    volume.note_backup()?;
+    errors.first().map_or(Ok(()), |error| Err(VolumeError(format!("one copy is missing: {error}"))))
+}
+
+async fn frozen_pass(repository: &Repository<'_>, volume: &Volume<'_>) -> Result<()> {
+    // Freezing writes everything out. Most of that can happen before.
+    call("sync", &["--file-system", volume.root.as_str()]).await?;
+    let frozen = Stopwatch::start();
+    call("fsfreeze", &["--freeze", volume.root.as_str()]).await?;
+    let second = pass(repository, volume, Kind::Frozen).deadline(FROZEN_MAX);
+    let copied = repository.run(&second, &[]).await;
+    call("fsfreeze", &["--unfreeze", volume.root.as_str()]).await?;
+
+    tracing::info!("writes to {} waited for {} ms", volume.name, frozen.elapsed().as_millis());
+    copied.map(drop)
+}
+
+/// Returns the command that copies a volume's files once.
+pub(super) fn pass(repository: &Repository<'_>, volume: &Volume<'_>, kind: Kind) -> Command {
+    // With the worker's name as the host, restic would read everything again after a move.
+    let backup = ["backup", "--quiet", "--no-scan", "--host=volume", "--tag", kind.tag(), "."];
+    restic::inside(&volume.data(), repository.patient(&backup))
+}
+
+/// Lets writes to a volume go on, if it is frozen.
+pub async fn thaw(name: &VolumeName) -> Result<()> {
+    let settings = settings()?;
+    let volume = Volume::named(&settings, name)?;
+    if volume.is_mounted() {
+        // This fails if it is not frozen, as is usual.
+        host().run(&Command::new("fsfreeze").args(["--unfreeze", volume.root.as_str()])).await?;
+    }
+    Ok(())
+}
+
+/// Returns the backups of a mounted volume, oldest first, and why repositories did not answer.
+pub async fn backups(name: &VolumeName) -> Result<(Vec<Backup>, Vec<String>)> {
+    let settings = settings()?;
+    let volume = Volume::named(&settings, name)?;
+    let restic = restic_for(&volume)?;
+    let repositories = repositories(&settings, &volume, &restic);
+    let listing = Listing::of(&repositories).await?;
+
+    let mut backups = BTreeMap::new();
+    for (repository, snapshots) in &listing.answers {
+        for snapshot in snapshots {
+            let backup = backups.entry(snapshot.time).or_insert_with(|| Backup {
+                time: snapshot.time,
+                kind: snapshot.kind(),
+                bytes: snapshot.summary.total_bytes_processed,
+                repositories: Vec::new(),
+            });
+            backup.repositories.push(repository.name.to_owned());
+        }
+    }
+
+    // A first pass matters only if its second one is missing.
+    let mut backups: Vec<Backup> = backups.into_values().collect();
+    let next_kinds: Vec<Kind> = backups.iter().skip(1).map(|next| next.kind).collect();
+    let mut next_kinds = next_kinds.into_iter();
+    backups.retain(|backup| (next_kinds.next(), backup.kind) != (Some(Kind::Frozen), Kind::Live));
+    Ok((backups, listing.errors.iter().map(ToString::to_string).collect()))
+}
+
+/// Returns restic with the login that is stored on the volume.
+pub(super) fn restic_for(volume: &Volume<'_>) -> Result<Command> {
+    let key = volume.backup_key()?;
+    let restic = restic::program(&key).args(["--cacert", CA_PATH, "--cache-dir", CACHE]);
+    Ok(restic
+        .env("RESTIC_REST_USERNAME", volume.name.as_str())
+        .env("RESTIC_REST_PASSWORD", key.login()))
+}
+
+pub(super) fn repositories<'a>(
+    settings: &'a Settings,
+    volume: &Volume<'_>,
+    restic: &'a Command,
+) -> Vec<Repository<'a>> {
+    let nodes = settings.repositories.iter();
+    let repositories = nodes.map(|(node, address)| {
+        let location = format!("rest:https://{address}:{PORT}/{}/", volume.name);
+        Repository { name: node.as_str(), location, restic }
+    });
+    repositories.collect()
+}

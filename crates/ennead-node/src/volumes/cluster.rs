@@ -1,0 +1,143 @@
+//! The worker's own labels and pods in Kubernetes. It logs in as kubelet, which may change no others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_components::leaf::CA_PATH;
+use ennead_components::volumes::Settings;
+use ennead_components::volumes::pods::{LABEL_PREFIX, label};
+use ennead_host::files;
+use ennead_model::VolumeName;
+use reqwest::Method;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
+
+use crate::guard::etcd::TlsFiles;
+use crate::problem::chain;
+
+const ANSWER_MAX: Duration = Duration::from_secs(10);
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+type Labels = BTreeMap<String, String>;
+
+#[derive(Deserialize)]
+struct Object {
+    metadata: Metadata,
+    #[serde(default)]
+    spec: Spec,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Metadata {
+    name: String,
+    #[serde(default)]
+    labels: Labels,
+    deletion_timestamp: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Spec {
+    #[serde(default)]
+    node_selector: Labels,
+}
+
+#[derive(Deserialize)]
+struct List {
+    items: Vec<Object>,
+}
+
+/// A pod on this worker that has not ended.
+pub(super) struct Pod {
+    pub(super) name: String,
+    pub(super) volumes: BTreeSet<VolumeName>,
+    pub(super) is_stopping: bool,
+}
+
+/// The Kubernetes API. Errors are sentences.
+pub(super) struct Cluster<'a> {
+    settings: &'a Settings,
+}
+
+impl<'a> Cluster<'a> {
+    pub(super) fn of(settings: &'a Settings) -> Self {
+        Self { settings }
+    }
+
+    /// Returns the volumes for which the worker gets pods.
+    pub(super) async fn labelled(&self) -> Result<BTreeSet<VolumeName>, String> {
+        let node: Object = self.send(Method::GET, &self.node_path(), None).await?;
+        Ok(volumes_in(&node.metadata.labels))
+    }
+
+    /// Makes the worker get the pods of exactly these volumes.
+    pub(super) async fn label(&self, wanted: &BTreeSet<VolumeName>) -> Result<(), String> {
+        let now = self.labelled().await?;
+        let change =
+            |name| (label(name), if wanted.contains(name) { json!("") } else { Value::Null });
+        let labels: BTreeMap<String, Value> =
+            now.symmetric_difference(wanted).map(change).collect();
+
+        if !labels.is_empty() {
+            let patch = json!({ "metadata": { "labels": labels } });
+            self.send::<IgnoredAny>(Method::PATCH, &self.node_path(), Some(patch)).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn pods(&self) -> Result<Vec<Pod>, String> {
+        let node = &self.settings.node;
+        let own = format!("spec.nodeName={node},status.phase!=Succeeded,status.phase!=Failed");
+        let list: List =
+            self.send(Method::GET, &format!("{PODS}?fieldSelector={own}"), None).await?;
+
+        let pod = |Object { metadata, spec }| Pod {
+            name: metadata.name,
+            volumes: volumes_in(&spec.node_selector),
+            is_stopping: metadata.deletion_timestamp.is_some(),
+        };
+        Ok(list.items.into_iter().map(pod).collect())
+    }
+
+    /// Begins to stop a pod, with its usual grace period.
+    pub(super) async fn stop(&self, pod: &Pod) -> Result<(), String> {
+        let path = format!("{PODS}/{}", pod.name);
+        self.send::<IgnoredAny>(Method::DELETE, &path, None).await.map(drop)
+    }
+
+    fn node_path(&self) -> String {
+        format!("/api/v1/nodes/{}", self.settings.node)
+    }
+
+    async fn send<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        patch: Option<Value>,
+    ) -> Result<T, String> {
+        // Requests are rare, and certificates are renewed while the daemon runs.
+        let read = |path: &Utf8Path| {
+            let read = files::read(path).map_err(|error| chain(&error))?;
+            read.ok_or_else(|| format!("{path} is missing"))
+        };
+        let [cert, key] = &self.settings.login;
+        let tls = TlsFiles { ca: read(CA_PATH.into())?, cert: read(cert)?, key: read(key)? };
+
+        let mut request =
+            tls.http(ANSWER_MAX)?.request(method, format!("{}{path}", self.settings.api));
+        if let Some(patch) = patch {
+            request = request
+                .header("Content-Type", "application/merge-patch+json")
+                .body(patch.to_string());
+        }
+        let answer = async { request.send().await?.error_for_status()?.json().await };
+        answer.await.map_err(|error| format!("Kubernetes does not answer: {}", chain(&error)))
+    }
+}
+
+fn volumes_in(labels: &Labels) -> BTreeSet<VolumeName> {
+    labels.keys().filter_map(|label| label.strip_prefix(LABEL_PREFIX)?.parse().ok()).collect()
+}

@@ -1,0 +1,177 @@
+//! The worker's daemon. It mounts the volumes that are attached, gets their pods from Kubernetes,
+//! gives up those that are released, and starts backups.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ennead_components::volumes::{PORT, Settings, State, backup_unit};
+use ennead_host::clock::{self, Stopwatch, pause_for};
+use ennead_host::files;
+use ennead_model::VolumeName;
+use jiff::SignedDuration;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpListener;
+
+use super::cluster::Cluster;
+use super::volume::{MOUNTS, RUNTIME, Volume, mounted};
+use super::{Result, VolumeError, call, settings};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Interval of the checks that cost something, while nothing changes.
+const SELDOM: Duration = Duration::from_mins(1);
+const BACKUP_EVERY: SignedDuration = SignedDuration::from_hours(1);
+/// Long, because each attempt may make writes wait.
+const BACKUP_RETRY: Duration = Duration::from_mins(30);
+
+/// Runs until it is killed. Returns only if it cannot start.
+pub async fn run() -> Result<()> {
+    let settings = settings()?;
+    files::make_private_directory(MOUNTS.into())?;
+    files::make_private_directory(RUNTIME.into())?;
+    Volume::all(&settings).try_for_each(|volume| volume.link())?;
+
+    let listener = TcpListener::bind((settings.address, PORT)).await.map_err(|error| {
+        VolumeError(format!("cannot listen on {}:{PORT}: {error}", settings.address))
+    })?;
+    tokio::spawn(answer_guards(listener, settings.clone()));
+
+    let mut daemon = Daemon { settings: &settings, told: None, backups: BTreeMap::new() };
+    loop {
+        if let Err(error) = daemon.converge().await {
+            tracing::warn!("{error}");
+            pause_for(INTERVAL * 4).await;
+        }
+        pause_for(INTERVAL).await;
+    }
+}
+
+/// Tells whoever connects which volumes are attached. An answer also shows that programs still run.
+async fn answer_guards(listener: TcpListener, settings: Settings) {
+    loop {
+        let Ok((mut stream, _)) = listener.accept().await else {
+            pause_for(INTERVAL).await;
+            continue;
+        };
+        let attached = Volume::all(&settings).filter(Volume::is_attached);
+        let names: Vec<&VolumeName> = attached.map(|volume| volume.name).collect();
+        if let Err(error) = stream.write_all(serde_json::json!(names).to_string().as_bytes()).await
+        {
+            tracing::debug!(%error, "a guard did not wait for the answer");
+        }
+    }
+}
+
+struct Daemon<'a> {
+    settings: &'a Settings,
+    /// The volumes that Kubernetes was last found to agree on, and when.
+    told: Option<(BTreeSet<VolumeName>, Stopwatch)>,
+    /// When a backup of each volume was last started.
+    backups: BTreeMap<VolumeName, Stopwatch>,
+}
+
+impl Daemon<'_> {
+    async fn converge(&mut self) -> Result<()> {
+        let mut served = BTreeSet::new();
+        // Also those that are no longer in the spec.
+        let mut unwanted = mounted()?;
+
+        for volume in Volume::all(self.settings) {
+            if !volume.is_attached() {
+                files::remove(&volume.release_mark())?;
+                files::remove(&volume.problem_path())?;
+                files::remove(&volume.backup_error_path())?;
+            } else if !volume.is_stale() && volume.state()? != State::Released {
+                unwanted.retain(|name| name != volume.name.as_str());
+                report(&volume, volume.open().await)?;
+                served.extend((volume.state()? == State::Mounted).then(|| volume.name.clone()));
+            }
+        }
+
+        let is_current = |(told, at): &(_, Stopwatch)| *told == served && at.elapsed() < SELDOM;
+        if self.told.as_ref().is_some_and(is_current) && unwanted.is_empty() {
+            return Ok(());
+        }
+
+        let in_use = self.tell_kubernetes(&served).await.map_err(VolumeError);
+        for name in &unwanted {
+            let closed = close(name, &in_use).await;
+            match Volume::all(self.settings).find(|volume| volume.name.as_str() == name) {
+                Some(volume) => report(&volume, closed)?,
+                None => closed?,
+            }
+        }
+        if in_use?.is_subset(&served) {
+            self.look_after(&served).await;
+            self.told = Some((served, Stopwatch::start()));
+        }
+        Ok(())
+    }
+
+    /// Gets pods for these volumes only, and stops those of others. Returns the volumes that still
+    /// have pods.
+    async fn tell_kubernetes(
+        &self,
+        served: &BTreeSet<VolumeName>,
+    ) -> std::result::Result<BTreeSet<VolumeName>, String> {
+        let cluster = Cluster::of(self.settings);
+        // First, or the successor of a pod would come here too.
+        cluster.label(served).await?;
+
+        let pods = cluster.pods().await?;
+        for pod in pods.iter().filter(|pod| !pod.is_stopping && !pod.volumes.is_subset(served)) {
+            tracing::info!(pod = pod.name, "stopping it, because this worker gives up its volume");
+            cluster.stop(pod).await?;
+        }
+        Ok(pods.into_iter().flat_map(|pod| pod.volumes).collect())
+    }
+
+    /// Grows file systems, and starts the backups that are due. Neither affects other volumes.
+    async fn look_after(&mut self, served: &BTreeSet<VolumeName>) {
+        for volume in Volume::all(self.settings).filter(Volume::is_mounted) {
+            // Also one that is being restored, which may have run out of room.
+            let mut ended = vec![volume.grow().await];
+            if served.contains(volume.name) {
+                ended.push(self.start_backup(&volume).await);
+            }
+            for error in ended.into_iter().filter_map(Result::err) {
+                tracing::warn!(volume = %volume.name, "{error}");
+            }
+        }
+    }
+
+    async fn start_backup(&mut self, volume: &Volume<'_>) -> Result<()> {
+        let is_due = volume
+            .backed_up()?
+            .is_none_or(|at| clock::now().duration_since(at).abs() >= BACKUP_EVERY);
+        let has_tried = self.backups.get(volume.name).is_some_and(|at| at.elapsed() < BACKUP_RETRY);
+        if !is_due || has_tried || self.settings.repositories.is_empty() {
+            return Ok(());
+        }
+
+        self.backups.insert(volume.name.clone(), Stopwatch::start());
+        call("systemctl", &["start", "--no-block", &backup_unit(volume.name)]).await
+    }
+}
+
+/// Unmounts a volume once its pods have ended.
+async fn close(name: &str, in_use: &Result<BTreeSet<VolumeName>>) -> Result<()> {
+    match in_use {
+        Err(error) => Err(VolumeError(error.to_string())),
+        Ok(in_use) if in_use.contains(name) => Err(VolumeError("its pods are stopping".to_owned())),
+        Ok(_) => call("umount", &[&format!("{MOUNTS}/{name}")]).await,
+    }
+}
+
+/// Records what keeps a volume from its state, for those who wait for it. Logs each reason once.
+fn report(volume: &Volume<'_>, done: Result<()>) -> Result<()> {
+    let path = volume.problem_path();
+    match done {
+        Ok(()) => drop(files::remove(&path)?),
+        Err(VolumeError(why)) if files::read_text(&path)?.as_ref() != Some(&why) => {
+            tracing::warn!(volume = %volume.name, "{why}");
+            files::write(&path, why)?;
+        }
+        Err(_) => {}
+    }
+    Ok(())
+}

@@ -1,0 +1,209 @@
+//! `ennead node volumes`: the persistent volumes of applications. The README of the component
+//! `volumes` has the design.
+//!
+//! Only the daemon mounts, unmounts and tells Kubernetes. Commands leave a mark for it, and wait for
+//! the state that they asked for. So each can be killed at any point.
+
+mod backup;
+mod cluster;
+mod daemon;
+mod repository;
+mod restic;
+mod restore;
+mod volume;
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use ennead_components::volume_backup::BackupKey;
+use ennead_components::volumes::{SETTINGS_PATH, Settings, State, Status, backup_unit};
+use ennead_host::clock::wait_until;
+use ennead_host::{Command, Host as _, HostError, LocalHost, files};
+use ennead_model::VolumeName;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+pub use self::backup::{back_up, backups, thaw};
+use self::cluster::Cluster;
+pub use self::daemon::run;
+pub use self::repository::{repository_metrics, run_task};
+pub use self::restic::{Backup, Kind};
+pub use self::restore::{Restore, restore};
+use self::volume::Volume;
+use crate::problem::Problem;
+
+/// Timeout for the daemon to follow a mark. An application has a minute to stop.
+const FOLLOW_MAX: Duration = Duration::from_mins(4);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Why a command failed: a sentence for the operator.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct VolumeError(String);
+
+type Result<T> = std::result::Result<T, VolumeError>;
+
+impl From<Problem> for VolumeError {
+    fn from(problem: Problem) -> Self {
+        Self(problem.error)
+    }
+}
+
+impl From<HostError> for VolumeError {
+    fn from(error: HostError) -> Self {
+        Problem::from(error).into()
+    }
+}
+
+/// The input of [`prepare`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Prepare {
+    pub volume: VolumeName,
+    /// `None` if the platform has no backups.
+    pub backup_key: Option<BackupKey>,
+    /// Whether an empty volume waits for a restore before applications get it.
+    pub awaits_restore: bool,
+}
+
+/// Returns the volumes that are attached to this worker.
+pub fn statuses() -> Result<Vec<Status>> {
+    // The worker may have only just got the component.
+    let Some(settings) = read_json::<Settings>(SETTINGS_PATH)? else { return Ok(Vec::new()) };
+    Volume::all(&settings).filter(Volume::is_attached).map(|volume| volume.status()).collect()
+}
+
+/// Fails while a volume that has left the spec is mounted, so that `up` does not delete it yet.
+pub fn check() -> Result<()> {
+    let settings = settings()?;
+    let dropped =
+        volume::mounted()?.into_iter().find(|it| !settings.volumes.contains_key(it.as_str()));
+    dropped.map_or(Ok(()), |name| Err(VolumeError(format!("the volume {name} is still mounted"))))
+}
+
+/// Returns metrics in the text format of Prometheus.
+pub fn metrics() -> Result<String> {
+    let (settings, statuses) = (settings()?, statuses()?);
+    let mut text = String::new();
+
+    for name in settings.volumes.keys() {
+        let status = statuses.iter().find(|it| it.name == *name && it.state == State::Mounted);
+        let used = status.and_then(Status::used_percent);
+        let backed_up = status.filter(|_| !settings.repositories.is_empty());
+        let backed_up = backed_up.map(|it| it.backed_up.map_or(0, jiff::Timestamp::as_second));
+
+        for (metric, value) in [
+            ("mounted", Some(u8::from(status.is_some()).to_string())),
+            ("used_ratio", used.map(|percent| format!("{percent}e-2"))),
+            ("backup_end_seconds", backed_up.map(|seconds| seconds.to_string())),
+        ] {
+            if let Some(value) = value {
+                // Writing to a String cannot fail.
+                writeln!(text, "ennead_volume_{metric}{{volume=\"{name}\"}} {value}").ok();
+            }
+        }
+    }
+    Ok(text)
+}
+
+/// Makes an attached volume usable: encrypts a new one, and stores the key to its backups on it.
+/// Never changes the applications' files.
+pub async fn prepare(request: &Prepare) -> Result<()> {
+    let settings = settings()?;
+    let volume = Volume::named(&settings, &request.volume)?;
+
+    files::remove(&volume.release_mark())?;
+    let is_mounted = || async { volume.is_mounted().then_some(()).ok_or_else(|| volume.problem()) };
+    wait(&volume, "is not mounted", is_mounted).await?;
+
+    volume.initialize(request.backup_key.as_ref(), request.awaits_restore).await?;
+    mount(std::slice::from_ref(&request.volume)).await
+}
+
+/// Waits until the volumes are attached and mounted, and Kubernetes knows it. One that is new or
+/// half restored only has to be there.
+pub async fn mount(names: &[VolumeName]) -> Result<()> {
+    let settings = settings()?;
+    let cluster = Cluster::of(&settings);
+
+    for name in names {
+        let volume = Volume::named(&settings, name)?;
+        files::remove(&volume.release_mark())?;
+
+        let is_ready = || async {
+            match volume.state().map_err(|error| error.0)? {
+                State::Unavailable(why) => Err(why),
+                State::Mounted if !cluster.labelled().await?.contains(name) => {
+                    Err("Kubernetes does not know it yet".to_owned())
+                }
+                _ => Ok(()),
+            }
+        };
+        wait(&volume, "is not mounted", is_ready).await?;
+    }
+    Ok(())
+}
+
+/// Stops the applications of those volumes that are attached, and unmounts them. They stay
+/// unmounted until they are detached, or until [`mount`].
+pub async fn release(names: &[VolumeName]) -> Result<()> {
+    let settings = settings()?;
+    let volumes = names.iter().map(|name| Volume::named(&settings, name));
+    let mut volumes = volumes.collect::<Result<Vec<_>>>()?;
+    volumes.retain(Volume::is_attached);
+
+    for volume in &volumes {
+        files::write(&volume.release_mark(), "")?;
+        call("systemctl", &["stop", &backup_unit(volume.name)]).await?;
+    }
+    for volume in &volumes {
+        let is_free = || async { volume.is_unused().then_some(()).ok_or_else(|| volume.problem()) };
+        wait(volume, "is still in use", is_free).await.map_err(|error| {
+            let name = volume.name;
+            VolumeError(format!(
+                "{error}. `ennead volume move {name} --power-off` does not wait for it"
+            ))
+        })?;
+    }
+    Ok(())
+}
+
+/// Waits until `check` succeeds. `failure` says what is wrong with the volume if it never does.
+async fn wait<F: Future<Output = std::result::Result<(), String>>>(
+    volume: &Volume<'_>,
+    failure: &str,
+    check: impl FnMut() -> F,
+) -> Result<()> {
+    wait_until(FOLLOW_MAX, PAUSE, check).await.map_err(|late| {
+        VolumeError(format!(
+            "the volume {} {failure}: {}; see `journalctl -u ennead-volumes` on the worker",
+            volume.name, late.last_seen
+        ))
+    })
+}
+
+fn host() -> LocalHost {
+    LocalHost::new("this node")
+}
+
+/// Runs a program that ends within minutes.
+async fn call(program: &str, args: &[&str]) -> Result<()> {
+    let command = Command::new(program).args(args.iter().copied()).deadline(FOLLOW_MAX);
+    host().run_ok(&command).await?;
+    Ok(())
+}
+
+fn settings() -> Result<Settings> {
+    read_json(SETTINGS_PATH)?.ok_or_else(|| missing(SETTINGS_PATH))
+}
+
+fn read_secret(path: &str) -> Result<String> {
+    files::read_text(path.into())?.ok_or_else(|| missing(path))
+}
+
+fn missing(path: &str) -> VolumeError {
+    VolumeError(format!("{path} is missing: `ennead up` writes it"))
+}
+
+fn read_json<T: DeserializeOwned>(path: &str) -> Result<Option<T>> {
+    Ok(crate::disks::read_json(path)?)
+}

@@ -1,0 +1,207 @@
+//! Runs restic. Passwords are in its environment, which only its own user and root can read.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_components::COPY_DEADLINE_S;
+use ennead_components::volume_backup::BackupKey;
+use ennead_host::{Command, Host as _, Output};
+use futures::future::join_all;
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::{Result, VolumeError, host};
+
+/// Timeout for listing backups. Without it, restic would retry a dead server for minutes.
+const LIST_MAX: Duration = Duration::from_secs(30);
+/// Runs a program in a directory below which the kernel follows no symbolic link. An application
+/// could replace any of its directories with one, at any time.
+const WITHOUT_LINKS: &str =
+    r#"mount --bind -o nosymfollow,nodev,nosuid "$0" "$0" && cd "$0" && exec "$@""#;
+/// Exit codes of restic. Source: its manual, "Scripting".
+pub(super) const SOME_FILES_UNREADABLE: i32 = 3;
+const NO_REPOSITORY: i32 = 10;
+
+/// How a backup was made. This is its tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// While applications wrote. Files may not fit together.
+    Live,
+    /// While the volume was frozen: the state of one moment.
+    Frozen,
+    /// What a restore replaced.
+    BeforeRestore,
+}
+
+impl Kind {
+    pub fn tag(self) -> &'static str {
+        match self {
+            Self::Live => "live",
+            Self::Frozen => "frozen",
+            Self::BeforeRestore => "before-restore",
+        }
+    }
+}
+
+/// A backup, with the nodes that have a copy.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Backup {
+    /// When it began. Its copies have the same time.
+    pub time: Timestamp,
+    pub kind: Kind,
+    /// The size of its files.
+    pub bytes: u64,
+    pub repositories: Vec<String>,
+}
+
+/// A backup in one repository, as restic lists it.
+#[derive(Debug, Deserialize)]
+pub(super) struct Snapshot {
+    pub(super) id: String,
+    pub(super) time: Timestamp,
+    #[serde(default)]
+    tags: Vec<String>,
+    #[serde(default)]
+    pub(super) summary: Summary,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Summary {
+    pub(super) total_bytes_processed: u64,
+}
+
+impl Snapshot {
+    pub(super) fn kind(&self) -> Kind {
+        let is_tagged = |kind: &Kind| self.tags.iter().any(|tag| tag == kind.tag());
+        [Kind::Frozen, Kind::BeforeRestore].into_iter().find(is_tagged).unwrap_or(Kind::Live)
+    }
+}
+
+/// The repository of one volume, on a node or in the bucket.
+pub(super) struct Repository<'a> {
+    /// What messages call it.
+    pub(super) name: &'a str,
+    /// Its path or URL, without a login.
+    pub(super) location: String,
+    /// restic, with the options and the environment that all repositories of this volume need.
+    pub(super) restic: &'a Command,
+}
+
+/// Returns restic with a volume's password.
+pub(super) fn program(key: &BackupKey) -> Command {
+    let passwords = ["RESTIC_PASSWORD", "RESTIC_FROM_PASSWORD"];
+    let restic = Command::new("restic").deadline(Duration::from_secs(COPY_DEADLINE_S.into()));
+    passwords.into_iter().fold(restic, |restic, name| restic.env(name, key.password()))
+}
+
+/// Makes a command run in a directory, and follow no symbolic link there.
+pub(super) fn inside(directory: &Utf8Path, command: Command) -> Command {
+    // With private mounts, it would keep other volumes mounted that the worker gives up meanwhile.
+    let enter = [
+        "--mount",
+        "--propagation=slave",
+        "sh",
+        "-c",
+        WITHOUT_LINKS,
+        directory.as_str(),
+        &command.program,
+    ];
+    let args = enter.map(str::to_owned).into_iter().chain(command.args.clone()).collect();
+    Command { program: "unshare".to_owned(), args, ..command }
+}
+
+impl Repository<'_> {
+    pub(super) fn command(&self, args: &[&str]) -> Command {
+        self.restic.clone().args(["--repo", &self.location]).args(args.iter().copied())
+    }
+
+    /// Like [`Self::command`], but waits for maintenance of the repository to end.
+    pub(super) fn patient(&self, args: &[&str]) -> Command {
+        self.command(args).arg("--retry-lock=30m")
+    }
+
+    /// Runs a command. The exit codes in `accepted` are no failure.
+    pub(super) async fn run(&self, command: &Command, accepted: &[i32]) -> Result<Output> {
+        let name = self.name;
+        let output = host().run(command).await.map_err(|error| match error {
+            ennead_host::HostError::Deadline { .. } => VolumeError(format!(
+                "{name}: restic did not end within {} s",
+                command.deadline.as_secs()
+            )),
+            other => other.into(),
+        })?;
+
+        if output.success() || accepted.contains(&output.status) {
+            return Ok(output);
+        }
+        Err(VolumeError(format!("{name}: {}", ennead_host::one_line(&output.stderr_tail()))))
+    }
+
+    pub(super) async fn create_if_missing(&self) -> Result<()> {
+        let config = self.command(&["cat", "config", "--no-lock"]).deadline(LIST_MAX);
+        if self.run(&config, &[NO_REPOSITORY]).await?.status == NO_REPOSITORY {
+            self.run(&self.command(&["init"]), &[]).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn snapshots(&self) -> Result<Vec<Snapshot>> {
+        let list = self.command(&["snapshots", "--json", "--no-lock"]).deadline(LIST_MAX);
+        serde_json::from_slice(&self.run(&list, &[]).await?.stdout).map_err(|error| {
+            VolumeError(format!("{}: restic's list of backups is malformed: {error}", self.name))
+        })
+    }
+}
+
+/// The repositories that answer, with their backups, and the errors of the others.
+pub(super) struct Listing<'r> {
+    pub(super) answers: Vec<(&'r Repository<'r>, Vec<Snapshot>)>,
+    pub(super) errors: Vec<VolumeError>,
+}
+
+impl<'r> Listing<'r> {
+    /// Asks all repositories. Fails if none answers.
+    pub(super) async fn of(repositories: &'r [Repository<'r>]) -> Result<Self> {
+        let mut listing = Self { answers: Vec::new(), errors: Vec::new() };
+        let listed = join_all(repositories.iter().map(Repository::snapshots)).await;
+        for (repository, snapshots) in repositories.iter().zip(listed) {
+            match snapshots {
+                Ok(snapshots) => listing.answers.push((repository, snapshots)),
+                Err(error) => listing.errors.push(error),
+            }
+        }
+
+        if listing.answers.is_empty() {
+            let none = || VolumeError("the platform has no backups".to_owned());
+            return Err(listing.errors.into_iter().next().unwrap_or_else(none));
+        }
+        Ok(listing)
+    }
+
+    /// Gives each repository the backups that only others have. Leaves out those that are about to
+    /// expire, or they would go back and forth for ever.
+    pub(super) async fn replicate(&self, retention_days: u32) -> Result<()> {
+        let times = self.answers.iter().flat_map(|(_, all)| all).map(|snapshot| snapshot.time);
+        let now = ennead_host::clock::now();
+        let Some(newest) = times.filter(|time| *time <= now).max() else { return Ok(()) };
+        let retention = SignedDuration::from_hours(24 * i64::from(retention_days));
+
+        for (target, own) in &self.answers {
+            let mut has: BTreeSet<Timestamp> = own.iter().map(|snapshot| snapshot.time).collect();
+            for (source, snapshots) in &self.answers {
+                let is_needed = |it: &&Snapshot| {
+                    newest.duration_since(it.time) < retention && has.insert(it.time)
+                };
+                let ids: Vec<&str> = snapshots.iter().filter(is_needed).map(|it| &*it.id).collect();
+                if !ids.is_empty() {
+                    let copy =
+                        target.patient(&["copy", "--quiet", "--from-repo", &source.location]);
+                    target.run(&copy.args(ids), &[]).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,243 @@
+//! One volume on a worker: its device, its mount, and what is stored on it.
+//!
+//! ```text
+//! /mnt/ennead-volumes/NAME/encrypted/data         what applications see; missing on a new volume
+//!                                    backup-key
+//!                                    backed-up    when
+//!                                    restoring    exists until a restore has ended
+//! /run/ennead-volumes/NAME.*                      what only this worker knows, until it reboots
+//! ```
+//! Running platforms have these files: keep their names.
+
+use std::os::unix::fs::{MetadataExt as _, symlink};
+
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::volume_backup::BackupKey;
+use ennead_components::volumes::{KEY_PATH, LINKS, Settings, State, Status, Wanted};
+use ennead_host::{Host as _, clock, files};
+use ennead_model::VolumeName;
+use rustix::fs::{Mode, OFlags};
+
+use super::{Result, VolumeError, call, host, read_json, read_secret};
+use crate::disks::{EncryptedFolder, allow_encryption, device_path, grow_file_system, space};
+
+pub(super) const MOUNTS: &str = "/mnt/ennead-volumes";
+pub(super) const RUNTIME: &str = "/run/ennead-volumes";
+
+/// A volume of the spec, which may be attached to this worker.
+pub(super) struct Volume<'a> {
+    pub(super) name: &'a VolumeName,
+    wanted: &'a Wanted,
+    /// The mount point.
+    pub(super) root: Utf8PathBuf,
+}
+
+impl<'a> Volume<'a> {
+    pub(super) fn all(settings: &'a Settings) -> impl Iterator<Item = Self> {
+        let root = |name: &VolumeName| Utf8Path::new(MOUNTS).join(name.as_str());
+        settings.volumes.iter().map(move |(name, wanted)| Self { name, wanted, root: root(name) })
+    }
+
+    pub(super) fn named(settings: &'a Settings, name: &VolumeName) -> Result<Self> {
+        let unknown = format!("this worker does not know the volume {name}: run `ennead up`");
+        Self::all(settings).find(|volume| volume.name == name).ok_or(VolumeError(unknown))
+    }
+
+    fn stored(&self, name: &str) -> Utf8PathBuf {
+        self.root.join("encrypted").join(name)
+    }
+
+    fn runtime(&self, extension: &str) -> Utf8PathBuf {
+        format!("{RUNTIME}/{}.{extension}", self.name).into()
+    }
+
+    /// Returns the directory that applications mount.
+    pub(super) fn data(&self) -> Utf8PathBuf {
+        self.stored("data")
+    }
+
+    pub(super) fn restore_mark(&self) -> Utf8PathBuf {
+        self.stored("restoring")
+    }
+
+    pub(super) fn release_mark(&self) -> Utf8PathBuf {
+        self.runtime("released")
+    }
+
+    /// Returns the lock that backups and restores hold.
+    pub(super) fn lock_path(&self) -> Utf8PathBuf {
+        self.runtime("lock")
+    }
+
+    /// Returns the file in which the daemon says what it waits for.
+    pub(super) fn problem_path(&self) -> Utf8PathBuf {
+        self.runtime("problem")
+    }
+
+    pub(super) fn backup_error_path(&self) -> Utf8PathBuf {
+        self.runtime("backup-error")
+    }
+
+    pub(super) fn problem(&self) -> String {
+        let fallback = if self.is_attached() {
+            "ennead-volumes.service has not got to it"
+        } else {
+            "it is not attached"
+        };
+        files::read_text(&self.problem_path()).ok().flatten().unwrap_or_else(|| fallback.to_owned())
+    }
+
+    pub(super) fn is_attached(&self) -> bool {
+        Utf8Path::new(&device_path(&self.wanted.id)).exists()
+    }
+
+    pub(super) fn is_mounted(&self) -> bool {
+        mounted_device(&self.root).is_some()
+    }
+
+    /// Returns whether the mount is left over from a device that was detached.
+    pub(super) fn is_stale(&self) -> bool {
+        let attached = Utf8Path::new(&device_path(&self.wanted.id)).metadata().ok();
+        mounted_device(&self.root).is_some_and(|it| Some(it) != attached.map(|it| it.rdev()))
+    }
+
+    /// Returns whether nothing has mounted it, not even a container.
+    pub(super) fn is_unused(&self) -> bool {
+        // The kernel refuses this for a device that is mounted in any namespace.
+        let flags = OFlags::RDONLY | OFlags::EXCL | OFlags::CLOEXEC;
+        !self.is_attached()
+            || rustix::fs::open(device_path(&self.wanted.id), flags, Mode::empty()).is_ok()
+    }
+
+    pub(super) fn state(&self) -> Result<State> {
+        let host = host();
+        let folder = EncryptedFolder::new(&host, self.root.as_str());
+
+        Ok(if files::exists(&self.release_mark())? {
+            State::Released
+        } else if !self.is_mounted() || self.is_stale() || folder.exists()? && !folder.is_unlocked()
+        {
+            State::Unavailable(self.problem())
+        } else if !files::exists(&self.data())? {
+            State::New
+        } else if files::exists(&self.restore_mark())? {
+            State::Restoring
+        } else {
+            State::Mounted
+        })
+    }
+
+    pub(super) fn status(&self) -> Result<Status> {
+        let state = self.state()?;
+        let is_open = matches!(state, State::Mounted | State::Restoring);
+        let space = is_open.then(|| space(&self.root)).transpose()?;
+
+        Ok(Status {
+            name: self.name.clone(),
+            state,
+            space: space.map(|space| (space.used, space.free)),
+            is_empty: is_open && self.is_empty()?,
+            has_backup_key: is_open && files::exists(&self.stored("backup-key"))?,
+            backed_up: if is_open { self.backed_up()? } else { None },
+            backup_error: files::read_text(&self.backup_error_path())?,
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> Result<bool> {
+        let entries = self.data().read_dir();
+        let failed = |error| VolumeError(format!("cannot list the volume {}: {error}", self.name));
+        Ok(entries.map_err(failed)?.next().is_none())
+    }
+
+    pub(super) fn backup_key(&self) -> Result<BackupKey> {
+        let lacks = || format!("the volume {} has no key for backups: run `ennead up`", self.name);
+        read_json(self.stored("backup-key").as_str())?.ok_or_else(|| VolumeError(lacks()))
+    }
+
+    pub(super) fn backed_up(&self) -> Result<Option<jiff::Timestamp>> {
+        Ok(files::read_text(&self.stored("backed-up"))?.and_then(|text| text.parse().ok()))
+    }
+
+    pub(super) fn note_backup(&self) -> Result<()> {
+        Ok(files::write(&self.stored("backed-up"), clock::now().to_string())?)
+    }
+
+    /// Creates the link that pods mount.
+    pub(super) fn link(&self) -> Result<()> {
+        let link = Utf8Path::new(LINKS).join(self.name.as_str());
+        if link.is_symlink() {
+            return Ok(());
+        }
+        symlink(self.data(), &link)
+            .map_err(|error| VolumeError(format!("cannot create {link}: {error}")))
+    }
+
+    /// Mounts and unlocks it.
+    pub(super) async fn open(&self) -> Result<()> {
+        let host = host();
+        if !self.is_mounted() {
+            let device = device_path(&self.wanted.id);
+            files::make_private_directory(&self.root)?;
+            allow_encryption(&host, &device).await?;
+            call("mount", &["-o", "discard,nodev,nosuid", &device, self.root.as_str()]).await?;
+        }
+
+        let folder = EncryptedFolder::new(&host, self.root.as_str());
+        if folder.exists()? && !folder.is_unlocked() {
+            let unlocked = folder.unlock(&[], Some(&read_secret(KEY_PATH)?)).await;
+            let why =
+                "the secret volumes-key does not unlock it: use the secrets that it was made with";
+            unlocked.map_err(|_| VolumeError(why.to_owned()))?;
+        }
+        Ok(())
+    }
+
+    /// Lets the file system fill the volume.
+    pub(super) async fn grow(&self) -> Result<()> {
+        Ok(grow_file_system(&host(), &device_path(&self.wanted.id), self.wanted.size_gb).await?)
+    }
+
+    /// Adds what a mounted volume lacks. The applications' directory comes last, because with it
+    /// they get the volume.
+    pub(super) async fn initialize(
+        &self,
+        key: Option<&BackupKey>,
+        awaits_restore: bool,
+    ) -> Result<()> {
+        let (host, secret) = (host(), read_secret(KEY_PATH)?);
+        let folder = EncryptedFolder::new(&host, self.root.as_str());
+        if !folder.exists()? {
+            folder.create(&secret).await?;
+        }
+        self.open().await?;
+
+        if let Some(key) = key {
+            files::write_private(&self.stored("backup-key"), serde_json::json!(key).to_string())?;
+        }
+        let is_new = !files::exists(&self.data())?;
+        if awaits_restore && (is_new || self.is_empty()?) {
+            files::write(&self.restore_mark(), "")?;
+        }
+        if is_new {
+            self.note_backup()?;
+            // Images have users of their own. On the worker, only root gets this far.
+            let staged = self.stored("data.new");
+            host.make_directory(&staged, "root", "root", 0o777).await?;
+            call("mv", &["--no-target-directory", staged.as_str(), self.data().as_str()]).await?;
+        }
+        call("sync", &["--file-system", self.root.as_str()]).await
+    }
+}
+
+/// Returns the names of the mounted volumes, also of those that have left the spec.
+pub(super) fn mounted() -> Result<Vec<String>> {
+    let mut names = files::list(MOUNTS.into())?;
+    names.retain(|name| mounted_device(&Utf8Path::new(MOUNTS).join(name)).is_some());
+    Ok(names)
+}
+
+/// Returns the number of the device that is mounted at a directory, if any.
+fn mounted_device(directory: &Utf8Path) -> Option<u64> {
+    let device = |path: &Utf8Path| path.metadata().ok().map(|metadata| metadata.dev());
+    device(directory).filter(|own| Some(*own) != device(Utf8Path::new(MOUNTS)))
+}

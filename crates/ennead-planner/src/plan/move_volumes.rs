@@ -1,0 +1,190 @@
+//! Moves the volumes of applications to another worker.
+//!
+//! A volume is detached only after its worker has unmounted it, or has been switched off.
+
+use std::collections::BTreeSet;
+
+use ennead_components::{ALL, volumes};
+use ennead_model::{
+    Blocked, CloudAction, Node, NodeAction, NodeName, Plan, StepAction, VolumeGroup, VolumeName,
+};
+
+use super::PlanInput;
+use super::objects::volume_name;
+use super::operate::{HAND_OVER_S, MAINTENANCE, RELEASE, Steps, as_it_is};
+use super::retire::RETIREMENT;
+
+/// Timeout in seconds for mounting or unmounting. Applications have a minute to stop.
+const MOUNT_S: u32 = 300;
+
+/// Moves a volume, and those that stay with it, to the worker `to` or to the best other one. If its
+/// worker does not answer, or with `powers_off`, that is switched off first.
+pub fn move_volume_plan(
+    input: &PlanInput<'_>,
+    volume: &VolumeName,
+    to: Option<&NodeName>,
+    powers_off: bool,
+) -> Plan {
+    let fleet = as_it_is(input, ALL);
+    let mut steps = Steps::new(input, &fleet);
+    let groups = fleet.volume_groups();
+    let Some(group) = groups.iter().find(|group| group.contains(volume)) else {
+        return steps.plan();
+    };
+
+    let now = steps.volumes.servers.get(volume).cloned();
+    let is_wanted = |name: &NodeName| to.map_or(Some(name) != now.as_ref(), |to| to == name);
+    let target = steps.takers(group).into_iter().find(|node| is_wanted(&node.name));
+    let is_missing = group.iter().any(|volume| steps.volumes.facts(volume).is_none());
+
+    if let Some(target) = target.filter(|_| !is_missing) {
+        steps.why = format!("the volume {volume} moves to {}", target.name);
+        steps.move_group(target, group, target, powers_off);
+    } else {
+        let location = steps.volumes.location(group);
+        let why = match to {
+            _ if is_missing => "it does not exist yet".to_owned(),
+            Some(to) => format!("{to} is not a worker in {location} that answers and is in use"),
+            None => format!("no other worker in {location} answers and is in use"),
+        };
+        let hint = if is_missing { "run `ennead up`" } else { "see `ennead status`" }.to_owned();
+        steps.blocked.push(Blocked { what: format!("volume/{volume}"), why, hint, destroys: None });
+    }
+    steps.plan()
+}
+
+/// Brings together the volumes that an application now mounts together.
+pub(super) fn gather_plan(input: &PlanInput<'_>) -> Plan {
+    let fleet = as_it_is(input, ALL);
+    let mut steps = Steps::new(input, &fleet);
+    "an application mounts volumes that are on different workers".clone_into(&mut steps.why);
+
+    for group in fleet.volume_groups() {
+        let servers = group.iter().filter_map(|volume| steps.volumes.servers.get(volume));
+        let servers: BTreeSet<&NodeName> = servers.collect();
+        if servers.len() < 2 || !servers.iter().all(|server| steps.answers(server)) {
+            continue;
+        }
+
+        let location = steps.volumes.location(&group);
+        let is_elsewhere =
+            |it: &&VolumeName| steps.volumes.facts(it).is_some_and(|it| it.location != location);
+        if let Some(volume) = group.iter().find(is_elsewhere) {
+            steps.blocked.push(Blocked {
+                what: format!("volume/{volume}"),
+                why: format!(
+                    "it is mounted together with a volume in {location}, and cannot move there"
+                ),
+                hint: "see docs/guide/volumes.md#move-to-another-location".to_owned(),
+                destroys: None,
+            });
+        } else if let Some(target) = steps.takers(&group).first().copied() {
+            steps.move_group(target, &group, target, false);
+        }
+    }
+    steps.plan()
+}
+
+impl<'a> Steps<'a> {
+    /// Moves the volumes of a worker that is taken out of use. Those that no other worker can take
+    /// stay, and the reason of the next steps says so.
+    pub(super) fn move_volumes_away(&mut self, node: &Node) {
+        for group in self.groups_on(node) {
+            match self.takers(&group).into_iter().find(|other| other.name != node.name) {
+                Some(target) => self.move_group(node, &group, target, false),
+                None => {
+                    let (why, names) = (&self.why, list(&group, ", "));
+                    self.why = format!(
+                        "{why}; no other worker can take the volume {names}, so its applications pause"
+                    );
+                }
+            }
+        }
+    }
+
+    /// Unmounts the volumes that are still on a worker whose server is about to go.
+    pub(super) fn release_remaining_volumes(&mut self, node: &Node) {
+        for group in self.groups_on(node) {
+            self.on_worker(node, &node.name, RELEASE, "release", &group);
+        }
+    }
+
+    fn groups_on(&self, node: &Node) -> Vec<VolumeGroup> {
+        let is_there = |volume: &VolumeName| self.volumes.servers.get(volume) == Some(&node.name);
+        let mut groups = self.context.fleet.volume_groups();
+        groups.retain(|group| self.answers(&node.name) && group.iter().any(is_there));
+        groups
+    }
+
+    /// Returns the workers that can take a group now, the best first.
+    fn takers(&self, group: &VolumeGroup) -> Vec<&'a Node> {
+        let mut workers = self.volumes.workers_for(group);
+        workers.retain(|node| {
+            let server = self.input.inventory.cloud.servers.get(node.name.as_str());
+            // Other operations put their node back before they take out the next.
+            let is_out =
+                server.is_some_and(|it| matches!(it.maintenance(), Some(MAINTENANCE | RETIREMENT)));
+            !is_out && self.has(volumes::NAME, node)
+        });
+        workers
+    }
+
+    /// Moves the volumes of a group that are not on `target`. The steps belong to `node`'s task.
+    fn move_group(&mut self, node: &Node, group: &VolumeGroup, target: &Node, powers_off: bool) {
+        let holders = group.iter().filter_map(|volume| self.volumes.servers.get(volume));
+        let holders: BTreeSet<NodeName> =
+            holders.filter(|it| **it != target.name).cloned().collect();
+        for holder in holders {
+            if self.answers(&holder) && !powers_off {
+                self.on_worker(node, &holder, RELEASE, "release", group);
+            } else {
+                let action = CloudAction::PowerOff { server: holder.to_string() };
+                self.in_cloud(node, &format!("power-off/{holder}"), action);
+            }
+        }
+
+        for volume in group {
+            let name = volume_name(&self.context.fleet.platform, volume);
+            let holder = self.volumes.servers.insert(volume.clone(), target.name.clone());
+            if holder.as_ref() == Some(&target.name) {
+                continue;
+            }
+            if let Some(holder) = holder {
+                let action =
+                    CloudAction::DetachVolume { name: name.clone(), server: holder.to_string() };
+                self.in_cloud(node, &format!("detach-volume/{volume}"), action);
+            }
+            let action = CloudAction::AttachVolume { name, server: target.name.to_string() };
+            self.in_cloud(node, &format!("attach-volume/{volume}"), action);
+        }
+
+        self.on_worker(node, &target.name, "mount-volumes", "mount", group);
+    }
+
+    fn in_cloud(&mut self, node: &Node, what: &str, action: CloudAction) {
+        self.push(node, what, StepAction::Cloud { action }, HAND_OVER_S);
+    }
+
+    fn on_worker(
+        &mut self,
+        node: &Node,
+        worker: &NodeName,
+        task: &str,
+        verb: &str,
+        group: &VolumeGroup,
+    ) {
+        let action = NodeAction::Command {
+            argv: volumes::command(verb).args(group.iter().map(VolumeName::as_str)).into_argv(),
+            stdin: None,
+            user: "root".to_owned(),
+            unless: None,
+            deadline_s: MOUNT_S,
+        };
+        let what = format!("{task}/{worker}/{}", list(group, "+"));
+        self.order(node, &what, (volumes::NAME, worker), action);
+    }
+}
+
+fn list(group: &VolumeGroup, separator: &str) -> String {
+    group.iter().map(VolumeName::as_str).collect::<Vec<_>>().join(separator)
+}

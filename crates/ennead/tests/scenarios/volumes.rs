@@ -1,0 +1,229 @@
+//! An application keeps its files through deploys, moves and the loss of its worker.
+
+use std::process::Command;
+use std::time::Instant;
+
+use super::checks::Checks;
+use super::lab::{Platform, TestLab, in_repository, wait_until};
+use super::volume_backups;
+use crate::support::{command_output, preset};
+
+const DOCKERFILE: &str = r#"FROM python:3.13-slim
+COPY notebook.py /
+RUN mkdir /data && echo shipped > /data/from-the-image
+USER 1234
+VOLUME /data
+CMD ["python", "/notebook.py"]
+"#;
+
+/// Two applications that share a volume. The second joins another one to it.
+const APPS: &str = r#"
+[apps.notebook]
+source = "notebook"
+port = 8000
+path = "/"
+memory_mib = 128
+migrate = "touch /data/migrated"
+volumes = { notes = "/data" }
+
+[apps.reader]
+source = "notebook"
+command = "sleep 100000 & wait"
+memory_mib = 32
+ephemeral = ["/data"]
+volumes = { notes = "/notes", spare = "/spare" }
+"#;
+
+pub(super) const WORKERS: [&str; 2] = ["starter-app-1", "starter-app-2"];
+
+pub(super) fn checks() -> Checks {
+    let spec = preset("starter").replace(r#""logs", "#, "") + APPS;
+    let mut checks = Checks::on(Platform::new("volumes", &spec));
+    checks.require("the base images are built", |_| {
+        let made = Command::new(in_repository("scripts/base-images")).output().unwrap();
+        assert!(made.status.success(), "{made:?}");
+    });
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("applications, `migrate` and `run` share an encrypted volume", deploy);
+
+    checks.run("a new version and an evicted replica wait for the one before", replace_replicas);
+    checks.run("`volume move` and `maintenance` move the volumes", move_on_purpose);
+    checks.run("an interrupted move is undone by `up`", interrupt_a_move);
+    checks.run("the guards move them after a power loss", |lab| {
+        survive(lab, |worker| lab.power(&[worker], "poweroff", "off"));
+    });
+    checks.run("the guards fence a worker that hangs, and it comes back", hang);
+    checks.run("nothing moves while the cloud confirms no power-off", lose_the_host);
+    volume_backups::add(&mut checks);
+    checks.run("`replace` moves the volumes first", replace_the_worker);
+    checks.run("a volume is deleted only by name, and only `up` buys one", delete_and_add);
+    checks.run("`up --restore` brings the volumes back from the bucket", volume_backups::lose_all);
+    checks
+}
+
+fn deploy(lab: &TestLab) {
+    std::fs::create_dir_all(lab.place.path().join("notebook")).unwrap();
+    lab.place.put("notebook/Dockerfile", DOCKERFILE);
+    lab.place.put("notebook/notebook.py", include_str!("notebook.py"));
+    lab.place.ennead(&["deploy"]).expect_code(0);
+    store(lab, "first", "a file");
+
+    let read = "cat /notes/files/first /notes/from-the-image /notes/migrated; touch /spare/file";
+    let seen = lab.place.ennead(&["run", "reader", "--", "sh", "-ec", read]).expect_code(0).out;
+    assert_eq!(seen, "a fileshipped\n");
+    lab.place.ennead(&["run", "notebook", "--", "ls", "/data/files/first"]).expect_code(0);
+
+    let flags = lab.on_ok(&holder(lab), "lsattr -l /var/lib/ennead-volumes/notes/files");
+    assert!(flags.contains("Encrypted"), "{flags}");
+    lab.expect_settled();
+}
+
+fn replace_replicas(lab: &TestLab) {
+    lab.place.edit_spec("memory_mib = 128", "memory_mib = 129");
+    lab.place.ennead(&["deploy", "notebook"]).expect_code(0);
+    lab.place.ennead(&["kubectl", "delete", "pod", "--selector=app=notebook"]).expect_code(0);
+    expect_file(lab, "first", "a file");
+}
+
+fn move_on_purpose(lab: &TestLab) {
+    let first = holder(lab);
+    lab.place.ennead(&["volume", "move", "nodes"]).expect_code(2).expect_hint("notes, spare");
+    lab.place.ennead(&["volume", "move", "notes"]).expect_code(0);
+    let second = holder(lab);
+    assert_ne!(first, second);
+    expect_file(lab, "first", "a file");
+
+    lab.place.ennead(&["maintenance", &second]).expect_code(0);
+    assert_eq!(holder(lab), first);
+    expect_file(lab, "first", "a file");
+    lab.place.ennead(&["volume", "move", "notes"]).expect_error("no other worker");
+    lab.place.ennead(&["maintenance", &second, "--end"]).expect_code(0);
+    lab.expect_settled();
+}
+
+fn interrupt_a_move(lab: &TestLab) {
+    let worker = holder(lab);
+    lab.on_ok(&worker, "ennead node volumes release notes spare");
+    // The link leads nowhere, so a container would fail instead of starting with no files.
+    lab.on(&worker, "mkdir -p /var/lib/ennead-volumes/notes/").expect_code(1);
+    let status = lab.place.ennead(&["status"]);
+    assert!(status.out.contains("the volume notes is not mounted"), "{}", status.out);
+
+    lab.expect_up();
+    expect_file(lab, "first", "a file");
+}
+
+/// Stores a file, breaks its worker, and finds the file on another. Returns the broken worker.
+fn survive(lab: &TestLab, harm: impl FnOnce(&str)) -> String {
+    let (worker, text) = (holder(lab), format!("{:?}", Instant::now()));
+    store(lab, "last", &text);
+
+    let begun = Instant::now();
+    harm(&worker);
+    wait_until("the application is back", || get(lab, "last") == text);
+    println!("back after {:.1?}", begun.elapsed());
+
+    assert_ne!(holder(lab), worker);
+    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    lab.expect_up();
+    expect_file(lab, "last", &text);
+    worker
+}
+
+fn hang(lab: &TestLab) {
+    survive(lab, |worker| {
+        lab.place.ennead(&["lab", "fault", "freeze", "--servers", worker]).expect_code(0);
+        let log = |node| lab.on_ok(node, "journalctl -u ennead-guard --since -2min");
+        let guards = ["starter-ctrl-1", "starter-ctrl-2", "starter-ctrl-3"];
+        wait_until("a guard switches it on again", || {
+            guards.iter().any(|node| log(node).contains("switched it on again"))
+        });
+    });
+}
+
+fn lose_the_host(lab: &TestLab) {
+    let worker = holder(lab);
+    lab.on_ok("starter-ctrl-1", "ennead node guard --forget-acts");
+    lab.place.ennead(&["lab", "fault", "dead-host", "--servers", &worker]).expect_code(0);
+
+    let log = |node| lab.on_ok(node, "journalctl -u ennead-guard --since -2min");
+    let guards = ["starter-ctrl-1", "starter-ctrl-2", "starter-ctrl-3"];
+    wait_until("the guards give up", || {
+        guards.iter().any(|it| log(it).contains("has not confirmed"))
+    });
+    assert_eq!(holder(lab), worker);
+
+    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    expect_file(lab, "first", "a file");
+    lab.expect_up();
+}
+
+fn replace_the_worker(lab: &TestLab) {
+    let worker = holder(lab);
+    lab.place.ennead(&["replace", &worker, "--yes"]).expect_code(0);
+    assert_ne!(holder(lab), worker);
+    expect_file(lab, "first", "a file");
+
+    // The next backup gives the new server the earlier ones too.
+    lab.place.ennead(&["volume", "backup", "notes"]).expect_code(0);
+    let backups = lab.place.ennead(&["volume", "backups", "notes", "--json"]).json();
+    assert_eq!(backups[0]["repositories"].as_array().unwrap().len(), 2, "{backups}");
+}
+
+fn delete_and_add(lab: &TestLab) {
+    let spec = lab.place.spec();
+    lab.place.ennead(&["volume", "backup", "spare"]).expect_code(0);
+    lab.place.edit_spec(r#", spare = "/spare""#, "");
+    lab.place.ennead(&["deploy", "reader"]).expect_code(0);
+    lab.place.ennead(&["up"]).expect_hint("--allow-destroy starter-spare");
+    lab.place.ennead(&["up", "--allow-destroy", "starter-spare"]).expect_code(0);
+
+    lab.place.put("ennead.toml", &(spec + "# The volume is back.\n"));
+    lab.place.ennead(&["deploy"]).expect_hint("run `ennead up`");
+    // It has backups, so no application gets it empty.
+    lab.place.ennead(&["up"]).expect_hint("ennead volume restore spare");
+    lab.place.ennead(&["deploy"]).expect_error("waits for a restore");
+    lab.place.ennead(&["volume", "restore", "spare", "--yes", "spare"]).expect_code(0);
+    lab.place.ennead(&["deploy", "reader"]).expect_code(0);
+    lab.place.ennead(&["exec", "reader", "--", "ls", "/spare/file"]).expect_code(0);
+}
+
+/// Returns the worker that the volumes are attached to, according to the cloud.
+pub(super) fn holder(lab: &TestLab) -> String {
+    let url = format!("{}/volumes", lab.place.endpoint());
+    let text = command_output("curl", &["-s", "--oauth2-bearer", &lab.place.token(), &url]);
+    let all: serde_json::Value = serde_json::from_str(&text).unwrap();
+
+    let servers: Vec<_> =
+        all["volumes"].as_array().unwrap().iter().map(|it| &it["server"]).collect();
+    assert!(servers.iter().all(|server| *server == servers[0]), "{all}");
+    lab.place.servers().into_iter().find(|(id, ..)| servers[0] == id).unwrap().1
+}
+
+fn request(lab: &TestLab, path: &str, more: &[&str]) -> String {
+    let resolve = format!("app.example.com:443:{}", lab.address());
+    let url = format!("https://app.example.com/{path}");
+    let options = ["-sk", "--noproxy", "*", "--max-time", "5", "--resolve", &resolve, &url];
+    command_output("curl", &[&options[..], more].concat())
+}
+
+pub(super) fn get(lab: &TestLab, path: &str) -> String {
+    request(lab, path, &[])
+}
+
+#[track_caller]
+pub(super) fn store(lab: &TestLab, name: &str, text: &str) {
+    assert_eq!(request(lab, name, &["-XPUT", "--data-binary", text]), "stored");
+}
+
+/// Waits for the application. It must have the file, and a whole database with one writer at a time.
+#[track_caller]
+pub(super) fn expect_file(lab: &TestLab, name: &str, text: &str) {
+    let mut verdict = String::new();
+    wait_until("the application answers", || {
+        verdict = request(lab, "verdict", &["--fail"]);
+        !verdict.is_empty()
+    });
+    assert_eq!(verdict, "ok");
+    assert_eq!(get(lab, name), text);
+}
