@@ -52,6 +52,9 @@ pub struct App {
     pub source: AppSource,
     /// The shell command that runs instead of the image's own.
     pub command: Option<String>,
+    /// The arguments for the image's ENTRYPOINT, instead of its CMD.
+    #[serde(default)]
+    pub args: Vec<String>,
     /// Its schedule in cron syntax, in UTC. `None` if it always runs.
     pub schedule: Option<String>,
     /// Its HTTP port. `None` for a worker, which receives no requests.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ennead_components::kubernetes::apps::{DATABASE_URL, DIRECT_URL, migration_role};
+use ennead_components::kubernetes::apps::{DIRECT_URL, migration_role};
 use ennead_components::postgres::is_reserved;
 use ennead_components::supabase::may_have_key;
 use ennead_components::vpn::gateways;
@@ -141,6 +141,7 @@ fn read_app(
         migrate: table.text("migrate").map(str::to_owned),
         lock_timeout_s: read_number(table, "lock_timeout_s", 0, LOCK_TIMEOUT_S_MAX),
         command: table.text("command").map(str::to_owned),
+        args: read_args(table),
         schedule,
         // `source` is checked last, so that mistakes in the other keys are reported even if it is missing.
         source: source?,
@@ -176,6 +177,17 @@ fn read_source(table: &Section<'_, '_>) -> Option<AppSource> {
         table.note(Finding::error("app-two-images", table.place("image"), message));
     }
     Some(AppSource::Image(image.to_owned()))
+}
+
+fn read_args(table: &Section<'_, '_>) -> Vec<String> {
+    let args = table.texts("args");
+    if !args.is_empty() && table.value("command").is_some() {
+        let message = "cannot be combined with `command`, which replaces the image's ENTRYPOINT";
+        let hint = "remove `command` to keep the ENTRYPOINT, or write the arguments into `command`";
+        table.note(Finding::error("app-args", table.place("args"), message).hint(hint));
+    }
+
+    args.into_iter().map(|(_, word)| word.to_owned()).collect()
 }
 
 fn read_build_secrets(table: &Section<'_, '_>) -> Vec<String> {
@@ -225,14 +237,14 @@ fn check_variables(table: &Section<'_, '_>, app: &App) {
             && name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
     };
     let mut seen: BTreeSet<&str> = BTreeSet::new();
-    seen.extend(app.database.iter().flat_map(|_| [DATABASE_URL, DIRECT_URL]));
-    seen.extend(app.cache.as_ref().map(|_| "REDIS_URL"));
     let secrets = app.secrets.iter().map(|name| (name, "secrets"));
     for (name, key) in secrets.chain(app.environment.keys().map(|name| (name, "environment"))) {
         let message = if !is_name(name) {
             "is not the name of an environment variable"
+        } else if name == DIRECT_URL && app.database.is_some() {
+            "cannot be replaced, because deploys use it: replace DATABASE_URL, or choose another name"
         } else if !seen.insert(name) {
-            "is set twice"
+            "is set twice: remove it from `secrets` or from `environment`"
         } else {
             continue;
         };

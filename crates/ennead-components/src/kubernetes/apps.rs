@@ -347,21 +347,24 @@ pub fn migration(release: &Release<'_>) -> Option<Value> {
     let mut release = release.clone();
     if let Some((name, url)) = release.app.database.as_ref().zip(migration_url(&release)) {
         // Migrations use session-level locks and settings, which the pooler does not keep.
-        release.secrets.extend([DATABASE_URL, DIRECT_URL].map(|it| (it.to_owned(), url.clone())));
         let host = url.rsplit('@').next().and_then(|it| it.split(':').next());
-        let parts = [
+        let direct = [
             ("PGUSER", migration_role(name)),
             ("PGHOST", host.unwrap_or_default().to_owned()),
             ("PGPORT", haproxy::DIRECT_PORT.to_string()),
+            (DATABASE_URL, url.clone()),
+            (DIRECT_URL, url),
         ];
-        let is_ours = |(key, _): &(&str, String)| !release.app.secrets.iter().any(|it| it == key);
-        release
-            .secrets
-            .extend(parts.into_iter().filter(is_ours).map(|(key, value)| (key.to_owned(), value)));
+        for (name, value) in direct {
+            if !release.app.secrets.iter().any(|own| own == name) {
+                release.secrets.insert(variables::key(&release.secrets, name), value);
+            }
+        }
     }
     let release = &release;
     let mut container = release_container(release);
     container["command"] = json!(shell::run(&verbatim(command)));
+    container["args"] = json!([]);
     let mut pod = release_pod(release, &container);
     pod["restartPolicy"] = "Never".into();
     let job = json!({
@@ -449,6 +452,8 @@ fn release_container(release: &Release<'_>) -> Value {
     container["envFrom"] = json!([{ "secretRef": { "name": secret_object_name(release) } }]);
     if let Some(command) = &release.app.command {
         container["command"] = json!(shell::run(&verbatim(&stoppable(command))));
+    } else if !app.args.is_empty() {
+        container["args"] = app.args.iter().map(|word| verbatim(word)).collect();
     }
     container
 }
@@ -467,7 +472,7 @@ fn for_kubernetes(release: &Release<'_>, value: &str) -> String {
     let convert = |piece| match (piece, release.app.port) {
         (Piece::Text(text), _) => verbatim(text),
         (Piece::Variable(variables::PORT), Some(port)) => port.to_string(),
-        (Piece::Variable(name), _) => format!("$({name})"),
+        (Piece::Variable(name), _) => format!("$({})", variables::key(&release.secrets, name)),
     };
     variables::pieces(value).into_iter().map(convert).collect()
 }

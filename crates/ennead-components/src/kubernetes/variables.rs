@@ -1,5 +1,7 @@
 //! `${NAME}` in the values of an application's environment.
 
+use std::collections::BTreeMap;
+
 use ennead_model::{App, Finding};
 
 use super::apps::platform_variables;
@@ -34,7 +36,28 @@ pub fn pieces(mut value: &str) -> Vec<Piece<'_>> {
     pieces
 }
 
-/// Reports variables that the application does not get: their names would arrive as text.
+/// Copies the platform's variables that `environment` replaces to other keys. Otherwise, the
+/// meaning of `${NAME}` would depend on the order in which Kubernetes sets the variables.
+pub fn keep_replaced(app: &App, secrets: &mut BTreeMap<String, String>) {
+    for name in app.environment.keys() {
+        if let Some(value) = secrets.get(name).cloned() {
+            secrets.insert(key_of_copy(name), value);
+        }
+    }
+}
+
+/// Returns the key under which a release's secrets have the value for `${NAME}`.
+pub(super) fn key(secrets: &BTreeMap<String, String>, name: &str) -> String {
+    let copy = key_of_copy(name);
+    if secrets.contains_key(&copy) { copy } else { name.to_owned() }
+}
+
+fn key_of_copy(name: &str) -> String {
+    format!("ENNEAD_PLATFORM_{name}")
+}
+
+/// Reports variables that the application does not get: their names would arrive as text. Also
+/// reports empty values that would hide the platform's.
 pub(super) fn check(context: &Context<'_>, app: &App) -> Vec<Finding> {
     let mut known: Vec<String> =
         platform_variables(context, app, |_| String::new()).into_keys().collect();
@@ -48,13 +71,20 @@ pub(super) fn check(context: &Context<'_>, app: &App) -> Vec<Finding> {
     };
     let mut findings = Vec::new();
     for (key, value) in &app.environment {
+        let place = format!("apps.{}.environment", app.name);
+        if value.is_empty() && known.contains(key) && !app.secrets.contains(key) {
+            let message =
+                format!("{key} is empty, and would hide the value that the platform sets");
+            let hint = "remove it to get the platform's value, or give it one of your own";
+            findings.push(Finding::error("empty-variable", &place, message).hint(hint));
+        }
+
         for piece in pieces(value) {
             let Piece::Variable(name) = piece else { continue };
             if !known.iter().any(|other| other == name) {
                 let message =
                     format!("{key} contains ${{{name:.60}}}, which the platform does not set");
-                let place = format!("apps.{}.environment", app.name);
-                findings.push(Finding::error("unknown-variable", place, message).hint(&hint));
+                findings.push(Finding::error("unknown-variable", &place, message).hint(&hint));
             }
         }
     }

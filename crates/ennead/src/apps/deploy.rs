@@ -93,6 +93,7 @@ fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     let mut known = secrets.clone();
     known.extend(app.port.map(|port| (variables::PORT.to_owned(), port.to_string())));
     let mut environment = known.clone();
+    variables::keep_replaced(app, &mut secrets);
     for (name, value) in &app.environment {
         let expanded = expand(session, value, &known)?;
         // Kubernetes fills in the other values itself.

@@ -108,7 +108,8 @@ fn job(name: &str, template: &Template, args: &RunArgs, key: Option<&PersonName>
     let mut pod = template.spec.clone();
     let container = &mut pod["containers"][0];
     if let Some(fields) = container.as_object_mut() {
-        fields.retain(|key, _| !key.ends_with("Probe") && key != "lifecycle" && key != "ports");
+        let of_replicas = ["args", "lifecycle", "ports"];
+        fields.retain(|key, _| !key.ends_with("Probe") && !of_replicas.contains(&key.as_str()));
     }
     if let Some(mib) = args.memory_mib {
         for kind in ["requests", "limits"] {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::SecretKind;
-use ennead_components::kubernetes::apps::{DATABASE_URL, migration_name};
+use ennead_components::kubernetes::apps::migration_name;
 use ennead_model::{App, AppSource, Backends, Pooling, Route};
 
 use super::cluster::Cluster;
@@ -44,6 +44,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         name: name.parse().ok()?,
         source: AppSource::Image(String::new()),
         command: None,
+        args: Vec::new(),
         schedule: None,
         port: None,
         route,
@@ -56,7 +57,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         disk_gib: 0,
         environment: BTreeMap::new(),
         secrets: Vec::new(),
-        database: variable(DATABASE_URL).and_then(|url| url.rsplit_once('/')?.1.parse().ok()),
+        database: variable("PGDATABASE").and_then(|name| name.parse().ok()),
         cache: variable("REDIS_URL").and_then(cache),
         pooling: Pooling::None,
         volumes: BTreeMap::new(),

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::{DIRECT_URL, Origin, Release};
+use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin, Release};
+use ennead_components::kubernetes::variables::keep_replaced;
 use ennead_host::FakeHost;
 use ennead_host::fake::output;
 use ennead_model::Node;
@@ -206,4 +207,27 @@ async fn a_silent_registry_does_not_hold_up_a_deploy() {
     };
     let pushed = push_to_all(&spec.fleet.apps["shop"], nodes.clone(), Duration::ZERO, push).await;
     pushed.unwrap();
+}
+
+#[test]
+fn a_migration_builds_a_replaced_url_from_its_own_login_and_gets_no_args() {
+    let spec = spec(
+        "database = 'shop'\nmigrate = 'up'\nargs = ['serve']\n\
+         environment = { DATABASE_URL = '${DATABASE_URL}?a=1', LATER = '${DATABASE_URL}' }",
+    );
+    let app = &spec.fleet.apps["shop"];
+    let urls = [DIRECT_URL, apps::DATABASE_URL];
+    let mut secrets = urls.map(|name| (name.to_owned(), "postgresql://u:p@h/shop".into())).into();
+    keep_replaced(app, &mut secrets);
+    let (version, host, origin) = (String::new(), String::new(), Origin::default());
+    let release =
+        Release { app, image: "shop", version, origin, host, home: None, authorities: "", secrets };
+
+    let [secret, job] = [0, 1].map(|at| apps::migration(&release).unwrap()["items"][at].take());
+    let container = &job["spec"]["template"]["spec"]["containers"][0];
+    let original = "ENNEAD_PLATFORM_DATABASE_URL";
+    assert_eq!(secret["stringData"][original], "postgresql://shop_migrate:p@h/shop");
+    assert_eq!(container["env"][0]["value"], format!("$({original})?a=1"));
+    assert_eq!(container["env"][1]["value"], format!("$({original})"));
+    assert_eq!(container["args"], json!([]));
 }
