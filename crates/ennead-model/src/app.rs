@@ -59,6 +59,9 @@ pub struct App {
     pub schedule: Option<String>,
     /// Its HTTP port. `None` for a worker, which receives no requests.
     pub port: Option<u16>,
+    /// The TCP ports that other applications reach under its name.
+    #[serde(default)]
+    pub ports: Vec<u16>,
     /// Which users' requests it receives.
     pub route: Option<Route>,
     /// Whether only people on the VPN, and other internal applications, can reach it.

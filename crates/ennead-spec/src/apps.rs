@@ -116,6 +116,7 @@ fn read_app(
     let app = App {
         name,
         port: port.and_then(|port| u16::try_from(port).ok()),
+        ports: read_ports(table, port),
         route,
         internal: table.boolean("internal").unwrap_or(false),
         health: table.text("health").map(str::to_owned),
@@ -201,6 +202,28 @@ fn read_build_secrets(table: &Section<'_, '_>) -> Vec<String> {
         None
     };
     table.texts("build_secrets").into_iter().filter_map(read).collect()
+}
+
+/// Reads `ports`. `http` is the value of `port`, which other applications reach as port 80.
+fn read_ports(table: &Section<'_, '_>, http: Option<u32>) -> Vec<u16> {
+    let mut ports = Vec::new();
+    for (place, number) in table.integers("ports") {
+        let message = match u16::try_from(number) {
+            Err(_) | Ok(0) => format!("{number} is no port: write a number from 1 to 65535"),
+            Ok(port) if ports.contains(&port) => format!("{port} is listed twice: remove one"),
+            Ok(80) if http.is_some() => "80 leads to `port` already: remove it".to_owned(),
+            Ok(_) if table.value("schedule").is_some() => {
+                "an application with ports runs all the time: remove `ports` or `schedule`"
+                    .to_owned()
+            }
+            Ok(port) => {
+                ports.push(port);
+                continue;
+            }
+        };
+        table.note(Finding::error("app-ports", place, message));
+    }
+    ports
 }
 
 fn read_route(table: &Section<'_, '_>, name: &AppName, taken: &mut BTreeSet<u16>) -> Option<Route> {

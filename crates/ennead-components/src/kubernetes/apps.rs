@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 pub(crate) use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::reference::references;
-use ennead_model::{App, Backends, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
+use ennead_model::{App, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::container::{self, Resources, pod};
+use super::service::PORT_NAME;
+pub use super::service::service;
 use super::variables::{self, Piece};
 use super::{placement, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
@@ -25,8 +27,6 @@ pub const ORIGIN: &str = "ennead/origin";
 pub const DRAIN_S: u32 = 3;
 /// Grace period in seconds, drain time included: a replica that has not exited by then is killed.
 const STOP_MAX_S: u32 = 60;
-/// Name of the container port. Services refer to it, so that each version can use a different number.
-const PORT_NAME: &str = "http";
 const FILES_VOLUME: &str = "files";
 /// Label of the pods of internal applications.
 const INTERNAL: &str = "ennead/internal";
@@ -261,6 +261,8 @@ pub fn deployment(release: &Release<'_>) -> Value {
     if let Some(port) = app.port {
         container["ports"] = json!([{ "containerPort": port, "name": PORT_NAME }]);
         shell::add_probes(&mut container, app, port, &release.host);
+    } else if let Some(port) = app.ports.first() {
+        shell::add_tcp_probes(&mut container, *port);
     }
     // A changed secret makes a new version.
     let mut annotations = release.annotations();
@@ -513,26 +515,6 @@ fn stoppable(command: &str) -> String {
 /// Escapes `$`, because Kubernetes replaces `$(NAME)` and `$$`.
 pub fn verbatim(text: &str) -> String {
     text.replace('$', "$$")
-}
-
-/// Returns the service of an application. Other applications reach the service by name, and load balancers through a
-/// port of each worker that has a replica. The next higher port answers health checks, which tell load balancers
-/// whether a worker has a replica. Kubernetes offers such a port only for services of the type `LoadBalancer`.
-pub fn service(app: &App) -> Option<Value> {
-    app.port?;
-    let mut entry = json!({ "port": 80, "targetPort": PORT_NAME });
-    let mut spec = json!({ "type": "ClusterIP", "selector": { "app": app.name }, "trafficDistribution": "PreferSameZone" });
-    if let Some(Backends::App(port)) = app.route.as_ref().map(|route| &route.backends) {
-        entry["nodePort"] = (*port).into();
-        spec["type"] = "LoadBalancer".into();
-        spec["externalTrafficPolicy"] = "Local".into();
-        spec["healthCheckNodePort"] = (port + 1).into();
-    }
-    spec["ports"] = json!([entry]);
-    Some(json!({
-        "apiVersion": "v1", "kind": "Service",
-        "metadata": { "name": app.name, "labels": { "app": app.name } }, "spec": spec,
-    }))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod observe;
 pub mod placement;
 mod plan;
 mod secrets;
+mod service;
 pub mod shell;
 mod spec;
 mod spread;

@@ -98,3 +98,17 @@ pub(super) fn add_probes(container: &mut Value, app: &App, port: u16, host: &str
     // Errors are no reason to restart, because the database may be down. Two minutes without a response are.
     container["livenessProbe"] = timed(status_below(ANY_STATUS), 30, PROBE_MAX_S, 4);
 }
+
+/// Adds health checks to the container of an application that has only TCP ports.
+pub(super) fn add_tcp_probes(container: &mut Value, port: u16) {
+    let connect = |period: u32, failures: u32| {
+        json!({
+            "tcpSocket": { "port": port }, "timeoutSeconds": 2,
+            "periodSeconds": period, "failureThreshold": failures,
+        })
+    };
+
+    container["startupProbe"] = connect(1, START_MAX_S);
+    // Seldom, because many servers log each connection that ends without a login.
+    container["readinessProbe"] = connect(10, 3);
+}

@@ -49,6 +49,7 @@ fn of_key(key: &Key) -> Value {
         "string" | "boolean" | "number" => json!({ "type": key.kind }),
         "integer" => json!({ "type": "integer", "minimum": 0 }),
         "strings" => list(json!({ "type": "string" })),
+        "integers" => list(json!({ "type": "integer" })),
         "components" => list(json!({ "enum": components })),
         "location" => json!({ "enum": locations }),
         "string or strings" => {

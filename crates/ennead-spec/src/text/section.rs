@@ -83,10 +83,7 @@ impl<'d, 't> Section<'d, 't> {
 
     /// Returns a whole number; `None` if it is absent. Reports a value of another type.
     pub(crate) fn integer(&self, key: &'static str) -> Option<i64> {
-        self.typed(key, "a whole number", |value| {
-            let number = value.as_integer()?;
-            i64::from_str_radix(number.as_str(), number.radix()).ok()
-        })
+        self.typed(key, "a whole number", whole_number)
     }
 
     /// Returns a number as it is written, without `_`; `None` if it is absent. Reports a value of another type.
@@ -115,6 +112,22 @@ impl<'d, 't> Section<'d, 't> {
                     self.note(wrong_type(place.clone(), "a string", item.get_ref()));
                 }
                 Some((place, text?))
+            })
+            .collect()
+    }
+
+    /// Like [`Self::texts`], for whole numbers.
+    pub(crate) fn integers(&self, key: &'static str) -> Vec<(String, i64)> {
+        let list = self.typed(key, "a list of whole numbers", DeValue::as_array);
+        let items = list.into_iter().flat_map(|list| list.iter().enumerate());
+        items
+            .filter_map(|(index, item)| {
+                let place = format!("{}[{index}]", self.place(key));
+                let number = whole_number(item.get_ref());
+                if number.is_none() {
+                    self.note(wrong_type(place.clone(), "a whole number", item.get_ref()));
+                }
+                Some((place, number?))
             })
             .collect()
     }
@@ -214,6 +227,11 @@ impl<'d, 't> Section<'d, 't> {
 }
 
 /// The value itself is not shown: it may be a secret that was put in the wrong place.
+fn whole_number(value: &DeValue<'_>) -> Option<i64> {
+    let number = value.as_integer()?;
+    i64::from_str_radix(number.as_str(), number.radix()).ok()
+}
+
 fn wrong_type(place: String, wanted: &str, value: &DeValue<'_>) -> Finding {
     let found = type_word(value);
     let message = if wanted == found {

@@ -47,6 +47,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         args: Vec::new(),
         schedule: None,
         port: None,
+        ports: Vec::new(),
         route,
         internal: false,
         health: None,
