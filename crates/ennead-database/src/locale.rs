@@ -47,6 +47,11 @@ pub enum SortOrder {
 }
 
 impl SortOrder {
+    /// Returns the order in which one locale of the C library both sorts and classifies letters.
+    pub fn libc(locale: &Locale) -> Self {
+        Self::Libc { collate: locale.in_utf8(), ctype: locale.in_utf8() }
+    }
+
     /// Returns its options for `CREATE DATABASE`.
     pub fn options(&self) -> Sql {
         match self {

@@ -97,6 +97,9 @@ pub struct App {
     pub database: Option<DatabaseName>,
     #[serde(default)]
     pub pooling: Pooling,
+    /// The locale of the C library by which that database sorts text. `None` accepts any.
+    #[serde(default)]
+    pub collation: Option<String>,
     /// The extensions that a deploy creates in that database.
     #[serde(default)]
     pub extensions: Vec<String>,

@@ -137,6 +137,7 @@ fn read_app(
             .into_iter()
             .map(|(_, name)| name.to_owned())
             .collect(),
+        collation: table.text("collation").map(str::to_owned),
         cache,
         bucket: read_bucket_name(table, &fleet.buckets),
         migrate: table.text("migrate").map(str::to_owned),

@@ -21,6 +21,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = timing(context);
     findings.extend(instances(context));
     findings.extend(named_extensions(context));
+    findings.extend(super::collation::check(context));
     findings.extend(settings(context));
     findings.extend(super::shares::check(context));
     findings.extend(super::storage::check(context));

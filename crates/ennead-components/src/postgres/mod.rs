@@ -3,6 +3,7 @@
 mod apply;
 mod check;
 mod client;
+pub mod collation;
 mod copy;
 pub mod drill;
 pub mod extensions;

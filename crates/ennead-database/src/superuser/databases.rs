@@ -20,6 +20,8 @@ pub enum OldPassword {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Application {
     pub database: DatabaseName,
+    /// Applies only if the database does not exist yet.
+    pub order: SortOrder,
     /// The role of replicas. Each password has its own.
     pub login: Identifier,
     /// The role of migrations.
@@ -34,11 +36,11 @@ impl Application {
         instance: &Instance<'_>,
         shares: &Shares,
     ) -> Result<(), Error> {
-        let Self { database, login, migrator, password, old_password } = self;
+        let Self { database, order, login, migrator, password, old_password } = self;
         let postgres = &instance.postgres;
         instance.take_turn().await?;
         refuse_adoption(instance, database).await?;
-        ensure(instance, database, &SortOrder::Platform).await?;
+        ensure(instance, database, order).await?;
 
         for role in [login, migrator] {
             ensure_role(postgres, role).await?;

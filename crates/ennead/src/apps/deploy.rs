@@ -74,6 +74,7 @@ pub(crate) async fn one(
         let primary = database::primary(session).await?;
         refuse_unfinished(session, &primary, name).await?;
         database::ensure(session, &primary, name, &password, OldPassword::Keep).await?;
+        database::require_collation(session, &primary, name).await?;
     }
     let settings = settings(session, app)?;
     let origin = super::origin::of(session.spec_path(), app).await;

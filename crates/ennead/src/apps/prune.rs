@@ -66,6 +66,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         files: BTreeMap::new(),
         bucket: None,
         extensions: Vec::new(),
+        collation: None,
         migrate: None,
         lock_timeout_s: None,
     })

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{login_role, migration_role};
-use ennead_components::postgres::Late;
+use ennead_components::postgres::{Late, collation};
 use ennead_components::{postgres, supabase};
-use ennead_database::superuser::{Application, Extension, OldPassword, Request, Shares};
-use ennead_database::{Identifier, Password, Text};
+use ennead_database::superuser::{Application, Blueprint, Extension, OldPassword, Request, Shares};
+use ennead_database::{Identifier, Password, SortOrder, Text};
 use ennead_host::Command;
 use ennead_model::{DatabaseName, NodeName};
 use futures::StreamExt as _;
@@ -169,6 +169,7 @@ pub(crate) async fn ensure(
     let role = |role: String| identifier(&format!("{role:.63}"));
     let application = Application {
         database: name.clone(),
+        order: collation::required(&session.spec().fleet, name).unwrap_or_default(),
         login: role(login_role(name, password))?,
         migrator: role(migration_role(name))?,
         password: Password::new(password),
@@ -183,6 +184,38 @@ pub(crate) async fn ensure(
         create_extension(session, primary, name, extension).await?;
     }
     Ok(())
+}
+
+/// Fails if a database does not have the collation that the spec requires.
+pub(crate) async fn require_collation(
+    session: &Session,
+    primary: &NodeName,
+    name: &DatabaseName,
+) -> Result<(), CommandError> {
+    let Some(wanted) = collation::required(&session.spec().fleet, name) else { return Ok(()) };
+    let found: Blueprint = ask(session, primary, &Request::Describe(name.clone())).await?;
+    if found.order == wanted {
+        return Ok(());
+    }
+
+    let found = match &found.order {
+        SortOrder::Libc { collate, ctype } => format!("LC_COLLATE {collate} and LC_CTYPE {ctype}"),
+        SortOrder::Builtin(locale) => format!("PostgreSQL's built-in collation {locale}"),
+        icu @ (SortOrder::Platform | SortOrder::Icu(_)) => {
+            format!("ICU's collation {}", icu.name())
+        }
+    };
+    let message = format!(
+        "the database {name} has {found}, but the spec asks for the collation {}, and PostgreSQL \
+         cannot change that",
+        wanted.name()
+    );
+    Err(CommandError::blocked(message)
+        .hint("to keep the database as it is, remove `collation`")
+        .hint(format!(
+            "if its data may be lost, run `ennead database drop {name}`, and deploy again"
+        ))
+        .hint("to convert it, see docs/guide/database.md#choose-a-collation"))
 }
 
 /// Creates an extension in a database, unless it exists.

@@ -13,6 +13,26 @@ use crate::support::{Answer, Place};
 
 const OTHERS: &str = "[apps.other]\nsource = \"visits\"\nreplicas = 0\n\n\
     [apps.nightly]\nsource = \"visits\"\nschedule = \"0 3 1 1 *\"\ncommand = \"echo night work\"\n";
+/// Servers that answer only if they get their `args`. The first has no HTTP port.
+const SERVERS: &str = r#"
+[apps.plain]
+source = "plain"
+replicas = 1
+args = ["httpd", "-f", "-p", "7000", "-h", "/www"]
+ports = [7000]
+database = "plain"
+collation = "C"
+migrate = 'case $DATABASE_URL in postgres://plain_migrate:*) ;; *) exit 1 ;; esac'
+environment = { DATABASE_URL = "postgres://${PGUSER}:${PGPASSWORD}@${PGHOST}:${PGPORT}/${PGDATABASE}" }
+
+[apps.routed]
+source = "plain"
+replicas = 1
+args = ["httpd", "-f", "-p", "7001", "-h", "/www"]
+port = 7001
+path = "/routed"
+ports = [7001]
+"#;
 const SHELL: [&str; 4] = ["--", "/ennead/busybox", "sh", "-c"];
 
 /// A checkout, and a key.
@@ -26,6 +46,7 @@ pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("team", platform));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("a Compose file is imported, deployed, and answers", import);
+    checks.run("arguments, a replaced URL, TCP ports and a collation work", plain_server);
     checks.require("a key is added", |lab| Ci::add(lab, "github"));
     let shipped = checks
         .run("it deploys, and the version says what it is", |lab| ship(&Ci::new(lab, "github")));
@@ -101,6 +122,32 @@ fn import(lab: &TestLab) {
         .expect_code(0);
     place.ennead(&["deploy"]).expect_code(0);
     assert_eq!(visit_at(&lab.address(), 60), "1 visits\n");
+}
+
+fn plain_server(lab: &TestLab) {
+    let (place, before) = (&lab.place, lab.place.spec());
+    std::fs::create_dir_all(place.path().join("plain")).unwrap();
+    place.put("plain/index.html", "plain\n");
+    let dockerfile = "FROM scratch\nCOPY index.html /www/\nENTRYPOINT [\"/ennead/busybox\"]\n";
+    place.put("plain/Dockerfile", dockerfile);
+    place.put("ennead.toml", &format!("{before}{SERVERS}"));
+    place.ennead(&["deploy", "plain", "routed"]).expect_code(0);
+
+    let script = "for to in plain:7000 routed:7001 routed; do \
+        /ennead/busybox wget -qO- http://$to/; done; echo ${DATABASE_URL%%:*}";
+    let ran = place.ennead(&[&["run", "plain"], &SHELL[..], &[script]].concat());
+    assert_eq!(ran.expect_code(0).out, "plain\nplain\nplain\npostgres\n");
+
+    let node_ports = "--output=jsonpath={.items[*].spec.ports[?(@.port!=80)].nodePort}";
+    let open = place.ennead(&["kubectl", "get", "services", node_ports]).expect_code(0).out;
+    assert_eq!(open.trim(), "", "workers offer further ports");
+
+    // The error names what the database has, and so shows how it was created.
+    place.edit_spec("collation = \"C\"", "collation = \"C.UTF-8\"");
+    place.ennead(&["deploy", "plain"]).expect_code(4).expect_error("LC_COLLATE C and LC_CTYPE C,");
+
+    place.put("ennead.toml", &before);
+    place.ennead(&["deploy", "--prune"]).expect_code(0);
 }
 
 fn ship(ci: &Ci) {

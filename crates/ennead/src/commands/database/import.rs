@@ -1,12 +1,12 @@
 //! `ennead database import`. The state of the database decides each step: see [`next`].
 
+use ennead_components::postgres::collation;
 use ennead_database::superuser::{
     Comparison, ImportState, Preparation, Request, Room, Subscription,
 };
 use ennead_host::terminal;
 use ennead_import::job::{Order, Task};
 use ennead_import::{Facts, OPEN_SOURCE, Source};
-use ennead_model::DatabaseName;
 use ennead_terminal::units::size;
 use secrecy::ExposeSecret as _;
 
@@ -152,7 +152,7 @@ async fn inspect(job: &Job<'_>, args: &ImportArgs) -> Result<(Order, Facts), Com
     let mut order = job.order(Task::Skim, source, args.app_role.clone())?;
     if args.file.is_some() {
         let facts = tell_while("reading the dump", job.inspect(&order)).await?;
-        describe(job.name, &facts);
+        describe(job, &facts);
         require_fit(job, args, &facts).await?;
     }
 
@@ -165,7 +165,7 @@ async fn inspect(job: &Job<'_>, args: &ImportArgs) -> Result<(Order, Facts), Com
     };
     let facts = tell_while(what, job.inspect(&order)).await?;
     if args.file.is_none() {
-        describe(job.name, &facts);
+        describe(job, &facts);
     } else {
         facts.notes.iter().for_each(|note| ui::say(note.as_str()));
     }
@@ -180,15 +180,17 @@ async fn inspect(job: &Job<'_>, args: &ImportArgs) -> Result<(Order, Facts), Com
     Ok((order, facts))
 }
 
-fn describe(name: &DatabaseName, facts: &Facts) {
+fn describe(job: &Job<'_>, facts: &Facts) {
+    let name = job.name;
     let extensions: Vec<&str> = facts.extensions.iter().map(|it| it.name.as_str()).collect();
     let extensions = if extensions.is_empty() { "none".to_owned() } else { extensions.join(", ") };
     let size = size(facts.bytes);
     ui::say(format!("{name}: {size}; extensions: {extensions}. Owners and grants are left out."));
 
-    ui::say(match &facts.order {
-        Some(order) => format!("Text is sorted by {}.", order.name()),
-        None => "The dump has neither the database's sort order nor its settings, so the platform's apply; \
+    ui::say(match (collation::required(&job.session.spec().fleet, name), &facts.order) {
+        (Some(order), _) => format!("Text is sorted by {}, as the spec's `collation` says.", order.name()),
+        (None, Some(order)) => format!("Text is sorted by {}.", order.name()),
+        (None, None) => "The dump has neither the database's sort order nor its settings, so the platform's apply; \
                  `pg_dump --create` includes them."
             .to_owned(),
     });
@@ -228,7 +230,7 @@ async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<
     Err(obstacles.into_iter().fold(CommandError::blocked(message), CommandError::hint))
 }
 
-/// Recreates the database with the source's sort order and extensions, and starts the job.
+/// Recreates the database with the right sort order and the source's extensions, and starts the job.
 async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
     let (order, facts) = inspect(job, args).await?;
@@ -237,7 +239,7 @@ async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<()
         database: name.clone(),
         seen,
         follows: args.follow,
-        order: facts.order.unwrap_or_default(),
+        order: collation::required(&session.spec().fleet, name).or(facts.order).unwrap_or_default(),
         settings: facts.settings,
         app_role: args.app_role.clone(),
         source_ca: order.source.as_ref().and_then(Source::ca).map(str::to_owned),
