@@ -58,14 +58,19 @@ impl Project<'_> {
         }
     }
 
-    /// Returns whether an application of the spec has this `database` or `cache`.
-    fn is_taken(&self, key: &str, name: &str) -> bool {
+    /// Asks if an application of the spec has this name in its `database`, `cache` or `volumes`.
+    fn refuse_taken(&self, key: &str, name: &str, table: &mut Table) {
         let spec: toml::Table = self.spec.parse().unwrap_or_default();
         let mut apps = spec.get("apps").and_then(toml::Value::as_table).into_iter().flatten();
-        apps.any(|(app, table)| match table.get(key) {
+        let is_taken = apps.any(|(app, keys)| match keys.get(key) {
             Some(toml::Value::Boolean(true)) => app == name,
-            value => value.and_then(toml::Value::as_str) == Some(name),
-        })
+            value => value.is_some_and(|it| it.as_str() == Some(name) || it.get(name).is_some()),
+        });
+        if is_taken {
+            table.ask(format!(
+                "the spec has {name} in `{key}` already: rename it, unless both are to share it"
+            ));
+        }
     }
 }
 

@@ -12,6 +12,8 @@ pub(super) struct Table {
     pub(super) secrets: BTreeSet<String>,
     /// Paths beside the spec, by their path in the container.
     pub(super) files: BTreeMap<String, String>,
+    /// Paths in the container, by the names of their volumes.
+    pub(super) volumes: BTreeMap<String, String>,
     pub(super) undecided: Vec<String>,
     pub(super) notes: Vec<String>,
 }
@@ -50,6 +52,9 @@ impl Table {
     pub(super) fn render(mut self, name: &str) -> String {
         if !self.secrets.is_empty() {
             self.set("secrets", self.secrets.iter().cloned().collect::<Vec<_>>());
+        }
+        if !self.volumes.is_empty() {
+            self.set("volumes", self.volumes.clone());
         }
         let mut text = format!("[apps.{name}]\n");
         for (key, value) in &self.settings {

@@ -28,6 +28,7 @@ pub(super) fn page(tables: &[Table]) -> String {
 fn facts(key: &Key) -> String {
     let kind = match key.kind.as_str() {
         "strings" => "list of strings".to_owned(),
+        "integers" => "list of integers".to_owned(),
         "components" => "list of components".to_owned(),
         "string or strings" => "string or list of strings".to_owned(),
         choices if choices.starts_with('"') => choices.replace(", ", " or "),

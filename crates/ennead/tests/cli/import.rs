@@ -8,10 +8,13 @@ const CASES: [(&str, &[&str], &[&str]); 6] = [
         "worker-and-beat.yaml",
         &[
             "migrate = \"python manage.py migrate\"",
-            "CELERY_BROKER_URL = \"${REDIS_URL}\"",
+            "CELERY_BROKER_URL = \"${REDIS_URL}/0\"",
+            "DATABASE_URL = \"postgres://${PGUSER}:${PGPASSWORD}@",
+            "args = [\"celery\", \"-A\", \"shop\", \"beat\"]",
             "extensions = [\"vector\"]",
             "LOG_LEVEL = \"info\"",
-            "files in /app/media do not last",
+            "volumes = { shop-media = \"/app/media\" }",
+            ". is not mounted at /app",
         ],
         &["becomes the database shop;"],
     ),
@@ -19,12 +22,14 @@ const CASES: [(&str, &[&str], &[&str]); 6] = [
         "behind-a-proxy.yaml",
         &[
             "health = \"/healthz\"",
-            "API_URL = \"http://shop-api/v1\"",
+            "API_URL = \"http://shop-api:8080/v1\"",
             "DB_PASSWORD = \"${PGPASSWORD}\"",
             "@{secret:shop-sentry-key}",
             "it was behind proxy, and is private here",
+            "ports = [8080]",
+            "the service proxy is left out",
         ],
-        &["proxy: left out"],
+        &[],
     ),
     (
         "build-arguments.yaml",
@@ -35,25 +40,26 @@ const CASES: [(&str, &[&str], &[&str]); 6] = [
             "admin:1.4",
             "build.ssh",
         ],
-        &["shop-site: left out: develop"],
+        &[],
     ),
     (
         "profiles-and-anchors.yaml",
         &["PRICE = \"$5\"\nQUEUES", "cache = \"shop-cache\""],
-        &["mail: left out, because its profile", "bucket"],
+        &["mail: left out as in Compose"],
     ),
     (
         "in-parts.yaml",
         &[
-            "command = \"sh -c 'exec mailer'\"",
+            "the address of db is in PGHOST",
             "MAILER_store__host = \"${PGHOST}\"",
             "MAILER_store__pass = \"${PGPASSWORD}\"",
             "MAILER_store__ssl_mode = \"verify-full\"",
             "secrets = [\"ADMIN_PASSWORD\"]",
-            "the cache needs a user name",
-            "leads to port 9001 of web",
+            "the cache needs a password",
+            "ports = [9001]",
+            "they have no value: MAIL_PASSWORD",
         ],
-        &["adminer: left out", "left unset, because .env has no value: MAIL_PASSWORD"],
+        &[],
     ),
     ("Procfile", &["migrate = \"rails db:migrate\"", "[apps.shop-web]"], &[]),
 ];
@@ -137,6 +143,38 @@ fn files_are_merged_as_compose_does() {
 }
 
 #[test]
+fn what_is_not_converted_is_asked_and_the_servers_password_is_never_printed() {
+    let file = include_str!("../compose/other-servers.yaml");
+    let place = guest(&[("compose.yaml", file)]);
+    let answer = place.ennead(&["import-compose", "guest", "--public", "web=a.example.com"]);
+    let answer = answer.expect_code(0);
+
+    for part in [
+        "collation = \"C\"",
+        "image = \"mariadb:11\"\nports = [3306]",
+        "volumes = { guest-old = \"/var/lib/mysql\" }",
+        "OLD_HOST = \"guest-old\"",
+        "SOCKET_URL leads to the developer's machine",
+        "DELIMITER = \"a\\u0001b\"",
+        "the service schema is left out",
+        "settings of db are left out: what its image adds, its command, TZ;",
+        "SHOP_DB is left out",
+        "LOGIN is left out",
+        "the command of web is left out",
+        "they have no value: SESSION_SECRET",
+        "no variables name all of the login at db",
+        "base is not mounted at /code",
+    ] {
+        assert!(answer.out.contains(part), "{part} in {}", answer.out);
+    }
+    assert!(!format!("{answer:?}").contains("hunter2"), "{answer:?}");
+
+    add(&place, &answer.out);
+    let again = place.ennead(&["import-compose", "guest"]).expect_code(0).out;
+    assert!(again.contains("the spec has guest-old in `volumes` already"), "{again}");
+}
+
+#[test]
 fn a_project_gets_nothing_that_is_not_its_own() {
     let file = "name: crm\nservices:\n  db: { image: postgres }\n  web:\n    image: web\n    env_file: [../own.env, link.env]\n    \
         volumes: ['../own.env:/own']\n    environment: { A: '@{secret:other}', B: '${HOME}', C: '@${X-}{secret:other}', URL: 'postgres://db/crm' }";
@@ -185,4 +223,19 @@ fn secrets_are_imported_together_or_not_at_all() {
     );
     let again = place.ennead_with_input(&["secrets", "set", "counter-api-token"], "second");
     assert!(again.err.contains("has this value already"), "{again:?}");
+}
+
+#[test]
+fn answers_that_cannot_work_are_refused() {
+    let place = Place::new("import", preset("compact"));
+    let first = "[apps.first]\nimage = 'a'\ndatabase = 'shop'\ncollation = 'C'";
+    for (line, code) in [
+        ("environment = { DATABASE_URL = '' }", "[empty-variable]"),
+        ("collation = 'C.UTF-8'", "another application asks for C in shop"),
+        ("collation = 'de_DE.UTF-8'", "no such locale"),
+    ] {
+        add(&place, &format!("{first}\n[apps.second]\nimage = 'a'\ndatabase = 'shop'\n{line}"));
+        let answer = format!("{:?}", place.ennead(&["check"]));
+        assert!(answer.contains(code), "{line}: {answer}");
+    }
 }

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use super::Compose;
-use super::service::{Kind, Service};
-use super::template::plain;
+use super::service::Service;
+use super::template::Text;
 
 /// Prefixes that mark the next word as a host name, even without a port.
 const LEADS: [&str; 9] =
@@ -15,7 +15,6 @@ pub(super) struct Address<'a> {
     pub(super) port: Option<u16>,
     /// Where host and port stand in the text.
     pub(super) place: Range<usize>,
-    pub(super) is_http: bool,
 }
 
 fn is_letter(letter: char) -> bool {
@@ -50,31 +49,33 @@ impl Compose<'_> {
     pub(super) fn called(&self, host: &str) -> Option<&Service> {
         let mut links = self.services.iter().flat_map(|service| service.list("links"));
         let linked = links.find_map(|link| link.as_str()?.strip_suffix(host)?.strip_suffix(':'));
-        let mut named =
-            self.services.iter().filter(|service| service.is_called(linked.unwrap_or(host)));
-        let service = named.next()?;
-        // A pooler stands for the database behind it.
-        let behind = self.services.iter().find(|other| {
-            service.program() == "pgbouncer"
-                && other.kind() == Kind::Database
-                && other.program() != "pgbouncer"
-        });
-        behind.or(Some(service))
+        self.services.iter().find(|service| service.is_called(linked.unwrap_or(host)))
     }
 
-    /// Returns the addresses of services in a text without marks.
+    /// Returns the addresses of services in a text.
     pub(super) fn addresses(&self, text: &str) -> Vec<Address<'_>> {
         let address = |(host, port, place): (&str, Option<u16>, Range<usize>)| {
             let is_http =
                 ["http://", "ws://"].iter().any(|scheme| text[..place.start].ends_with(scheme));
-            Some(Address { service: self.called(host)?, port, place, is_http })
+            Some(Address {
+                service: self.called(host)?,
+                port: port.or(is_http.then_some(80)),
+                place,
+            })
         };
         hosts(text).into_iter().filter_map(address).collect()
     }
 
+    /// Returns whether one of an application's variables leads to a service.
+    pub(super) fn names(&self, app: &Service, other: &Service) -> bool {
+        let mut targets =
+            app.environment.iter().flat_map(|(name, value)| self.targets(name, value));
+        targets.any(|target| target.name == other.name)
+    }
+
     /// Returns the services that a variable leads to.
-    pub(super) fn targets(&self, name: &str, value: &str) -> Vec<&Service> {
-        let value = plain(value);
+    pub(super) fn targets(&self, name: &str, value: &Text) -> Vec<&Service> {
+        let value = value.plain();
         let bare = self.called(&value).filter(|_| super::parts::is_address(name));
         self.addresses(&value).into_iter().map(|address| address.service).chain(bare).collect()
     }

@@ -3,17 +3,26 @@
 use ennead_components::postgres::is_reserved;
 
 use super::Compose;
+use super::long_form::text;
 use super::parts::{Part, address_stems, readings};
 use super::secrets::{has, is_boolean};
 use super::service::{Kind, Service};
-use super::template::{Piece, hidden, pieces, plain};
+use super::template::Text;
 use crate::import::Table;
 
 const LOGIN: &str = "${PGUSER}:${PGPASSWORD}@${PGHOST}:${PGPORT}/${PGDATABASE}";
 const JDBC: &str = "jdbc:postgresql://${PGHOST}:${PGPORT}/${PGDATABASE}?user=${PGUSER}&password=${PGPASSWORD}\
     &sslmode=verify-full&sslrootcert=/etc/ennead/ca.pem";
-const PAIRS: &str =
-    "host=${PGHOST} port=${PGPORT} user=${PGUSER} password=${PGPASSWORD} dbname=${PGDATABASE}";
+/// Images whose extensions the platform has.
+const PLAIN_IMAGES: &str = "postgres pgvector/pgvector postgis/postgis redis valkey/valkey";
+/// How the variables start that a server reads.
+const SETTINGS: &str = "POSTGRES PG LANG LC_ TZ REDIS VALKEY";
+/// Those for which the platform has its own values.
+const REPLACED: &str =
+    "POSTGRES_USER POSTGRES_PASSWORD POSTGRES_DB POSTGRES_HOST POSTGRES_PORT PGDATA";
+/// Options of `initdb` that every database has here, and those that `collation = "C"` stands for.
+const USUAL_OPTIONS: &str = "--encoding=UTF-8 --encoding=UTF8 --data-checksums";
+const C_OPTIONS: &str = "--locale=C --no-locale --lc-collate=C --lc-ctype=C";
 
 /// An application's use of a database or cache of the project.
 pub(super) struct Backing<'a> {
@@ -25,16 +34,10 @@ pub(super) struct Backing<'a> {
 impl<'a> Compose<'a> {
     /// Returns the server of a kind that an application uses, or the first of several.
     pub(super) fn backing(&'a self, app: &'a Service, kind: Kind) -> Option<Backing<'a>> {
-        let named = app.environment().flat_map(|(name, value)| self.targets(name, value));
-        let of_command = self.addresses(&super::command::words(app).join(" "));
-        let of_command = of_command.into_iter().map(|address| address.service);
+        let named = app.environment.iter().flat_map(|(name, value)| self.targets(name, value));
         let awaited = self.services.iter().filter(|other| app.depends_on(other));
-        let has_its_variables = app.environment().any(|(name, _)| name.starts_with("POSTGRES_"));
-        let databases = self.services.iter().filter(|other| other.kind() == Kind::Database);
-        let implied = databases.filter(|_| has_its_variables);
-        let mut candidates = named.chain(of_command).chain(awaited).chain(implied);
-        let server = candidates.find(|other| other.kind() == kind)?;
-        Some(Backing { compose: self, app, server: self.called(&server.name)? })
+        let server = named.chain(awaited).find(|other| other.kind() == kind)?;
+        Some(Backing { compose: self, app, server })
     }
 }
 
@@ -43,11 +46,8 @@ impl Backing<'_> {
         self.server.kind() == Kind::Database
     }
 
-    /// An application has one cache, which stands for all of the project's.
-    fn is_target(&self, name: &str, value: &str) -> bool {
-        self.compose.targets(name, value).iter().any(|target| {
-            target.name == self.server.name || !self.is_database() && target.kind() == Kind::Cache
-        })
+    fn is_target(&self, name: &str, value: &Text) -> bool {
+        self.compose.targets(name, value).iter().any(|target| target.name == self.server.name)
     }
 
     /// Returns which part of the server's address a variable is.
@@ -58,40 +58,38 @@ impl Backing<'_> {
             "redis valkey"
         };
         let is_ours = |stem: &String| {
-            let addresses = self.app.environment().filter(|(name, value)| {
-                address_stems(name).contains(stem) && !plain(value).is_empty()
+            let addresses = self.app.environment.iter().filter(|(name, value)| {
+                address_stems(name).contains(stem) && !value.plain().is_empty()
             });
             let leads: Vec<bool> =
                 addresses.map(|(name, value)| self.is_target(name, value)).collect();
-            let is_other = |word| self.is_database() && stem.contains(word);
-            let is_usual = usual.split(' ').any(|end| stem.ends_with(end))
-                && !["mysql", "maria", "mongo", "redis", "influx", "clickhouse"]
-                    .into_iter()
-                    .any(is_other);
+            let others = ["mysql", "maria", "mongo", "redis", "influx", "clickhouse"];
+            let is_other = self.is_database() && others.iter().any(|word| stem.contains(word));
+            let is_usual = usual.split(' ').any(|end| stem.ends_with(end)) && !is_other;
             leads.contains(&true) || leads.is_empty() && is_usual
         };
         readings(name).into_iter().find(|(stem, _)| is_ours(stem)).map(|(_, part)| part)
     }
 
     fn has_part(&self, part: Part) -> bool {
-        self.app.environment().any(|(name, _)| self.part(name) == Some(part))
+        self.app.environment.iter().any(|(name, _)| self.part(name) == Some(part))
     }
 
     /// Returns the database that a variable names.
-    fn database_in(&self, name: &str, value: &str) -> Option<String> {
-        let text = plain(value);
+    fn database_in(&self, name: &str, value: &Text) -> Option<String> {
+        let text = value.shown();
         let named = match text.split_once("://") {
             Some((_, rest)) if self.is_target(name, value) => {
                 rest.rsplit('@').next()?.split_once('/')?.1.split('?').next()?
             }
-            None if self.part(name) == Some(Part::Name) && hidden(value).is_none() => &text,
+            None if self.part(name) == Some(Part::Name) => &text,
             _ => return None,
         };
-        (!named.is_empty()).then(|| named.to_owned())
+        (!named.is_empty() && !named.contains('$')).then(|| named.to_owned())
     }
 
     fn named_database(&self) -> Option<String> {
-        self.app.environment().find_map(|(name, value)| self.database_in(name, value))
+        self.app.environment.iter().find_map(|(name, value)| self.database_in(name, value))
     }
 
     /// Returns the name of the application's database on the platform.
@@ -101,16 +99,15 @@ impl Backing<'_> {
         let (same, others): (Vec<_>, Vec<_>) =
             users.partition(|user| user.server.name == self.server.name);
         let own = self.named_database().or_else(|| same.iter().find_map(Backing::named_database));
-        let own =
-            own.or_else(|| self.server.variable("POSTGRES_DB").map(plain)).unwrap_or_default();
+        let own = own.or_else(|| self.server.variable("POSTGRES_DB")).unwrap_or_default();
         let own = if others.is_empty() { own } else { format!("{}-{own}", self.server.name) };
         let name = compose.project.prefixed(&own).replace('-', "_");
         if is_reserved(&name) { format!("app_{name}_db") } else { name }
     }
 
     /// Returns the value that a variable gets; `None` if it has nothing to do with the server, or cannot be converted.
-    pub(super) fn convert(&self, name: &str, value: &str) -> Option<String> {
-        let (text, part) = (plain(value), self.part(name));
+    pub(super) fn convert(&self, name: &str, value: &Text) -> Option<String> {
+        let (text, part) = (value.plain(), self.part(name));
         let [host, port, user, password] = if self.is_database() {
             ["${PGHOST}", "${PGPORT}", "${PGUSER}", "${PGPASSWORD}"]
         } else {
@@ -125,61 +122,56 @@ impl Backing<'_> {
                 _ => None,
             };
         }
-        let is_servers_password =
-            matches!(pieces(value)[..], [Piece::Secret { .. } | Piece::Unset(_)])
-                && self.server.variable("POSTGRES_PASSWORD") == Some(value);
-        Some(
-            match part {
-                Some(Part::Host) => host,
-                Some(Part::Port) => port,
-                Some(Part::User) => user,
-                Some(Part::Password) => password,
-                Some(Part::Name) if !self.is_database() && text.parse::<u32>().is_ok() => {
-                    "${REDIS_DB}"
-                }
-                _ if !self.is_database() => return None,
-                Some(Part::Url) if text.is_empty() && hidden(value).is_some() => "${DATABASE_URL}",
-                Some(Part::Name) => "${PGDATABASE}",
-                Some(Part::Tls) if text == "0" => "1",
-                Some(Part::Tls) if text == "False" => "True",
-                Some(Part::Tls) if is_boolean(&text) || text.is_empty() => "true",
-                Some(Part::Tls | Part::TlsMode) => "verify-full",
-                _ if is_servers_password => password,
-                _ => return None,
-            }
-            .to_owned(),
-        )
+        let is_servers_password = value.hidden().count() > 0
+            && self.server.environment.get("POSTGRES_PASSWORD") == Some(value);
+        let converted = match part {
+            Some(Part::Host) => host,
+            Some(Part::Port) => port,
+            Some(Part::User) => user,
+            Some(Part::Password) => password,
+            _ if !self.is_database() => return None,
+            Some(Part::Url) if text.is_empty() && value.hidden().count() > 0 => "${DATABASE_URL}",
+            Some(Part::Name) => "${PGDATABASE}",
+            Some(Part::Tls) if text == "0" => "1",
+            Some(Part::Tls) if text == "False" => "True",
+            Some(Part::Tls) if is_boolean(&text) || text.is_empty() => "true",
+            Some(Part::Tls | Part::TlsMode) => "verify-full",
+            _ if is_servers_password => password,
+            _ => return None,
+        };
+        Some(converted.to_owned())
     }
 
-    fn url(&self, name: &str, value: &str) -> Option<String> {
-        let text = plain(value);
-        let Some((scheme, rest)) = text.split_once("://") else {
-            return (self.is_database() && text.contains("host=") && !text.contains(';'))
-                .then(|| PAIRS.to_owned());
+    fn url(&self, name: &str, value: &Text) -> Option<String> {
+        let text = value.plain();
+        let (scheme, rest) = text.split_once("://")?;
+        let address = rest.rsplit('@').next()?;
+        let (address, query) = address.split_once('?').unwrap_or((address, ""));
+        // Any other option could be a part of the login.
+        let is_replaced = |option: &str| {
+            let key = option.split('=').next().unwrap_or_default();
+            key.is_empty()
+                || key.starts_with("ssl")
+                || has("user password", key)
+                || option == "schema=public"
         };
-        if !self.is_database() {
-            return (scheme == "redis").then(|| "${REDIS_URL}".to_owned());
-        }
-        if self.database_in(name, value).is_some_and(|own| Some(own) != self.named_database()) {
+        if !query.split('&').all(is_replaced) || scheme.contains(['{', ' ']) {
             return None;
         }
-        let query = rest.rsplit('@').next()?.split_once('?').map_or("", |(_, query)| query);
-        let is_kept = |option: &&str| {
-            let key = option.split('=').next().unwrap_or_default();
-            !key.is_empty()
-                && !key.starts_with("ssl")
-                && !has("user password", key)
-                && *option != "schema=public"
-        };
-        let options: Vec<&str> = query.split('&').filter(is_kept).collect();
-        let is_plain = |text: &str| !text.contains(['{', ' ']);
-        Some(match (scheme, options.join("&").as_str()) {
-            (scheme, options) if !is_plain(scheme) || !is_plain(options) => return None,
-            ("jdbc:postgresql", "") => JDBC.to_owned(),
-            ("jdbc:postgresql", options) => format!("{JDBC}&{options}"),
-            ("postgres" | "postgresql", "") => "${DATABASE_URL}".to_owned(),
-            (scheme, "") => format!("{scheme}://{LOGIN}"),
-            (scheme, options) => format!("{scheme}://{LOGIN}?{options}"),
+
+        if !self.is_database() {
+            let path = address.find('/').map_or("", |at| &address[at..]);
+            let is_plain = scheme == "redis" && path.chars().skip(1).all(|it| it.is_ascii_digit());
+            return is_plain.then(|| format!("${{REDIS_URL}}{path}"));
+        }
+
+        let is_same =
+            self.database_in(name, value).is_none_or(|own| Some(own) == self.named_database());
+        is_same.then(|| match scheme {
+            "jdbc:postgresql" => JDBC.to_owned(),
+            "postgresql" => "${DATABASE_URL}".to_owned(),
+            // Some programs tell their drivers by the scheme, even `postgres` from `postgresql`.
+            other => format!("{other}://{LOGIN}"),
         })
     }
 
@@ -191,39 +183,63 @@ impl Backing<'_> {
         } else {
             ("cache", project.prefixed(server), "REDIS_URL")
         };
-        if project.is_taken(key, &name) {
-            table.ask(format!(
-                "the spec has the {key} {name} already: rename it, unless both are to share it"
-            ));
-        }
+        project.refuse_taken(key, &name, table);
         table.set(key, name);
-        let is_named = self.app.environment().any(|(name, value)| self.is_target(name, value));
-        if !is_named && !self.has_part(Part::Host) && !self.has_part(Part::Url) {
-            table.ask(format!("no variable leads to {server}, and that host does not exist here: make sure that the program reads {url}, or give it ${{{url}}} in its own variable"));
-        }
-        if self.is_database() {
-            self.add_database(table);
-        } else if self.has_part(Part::Host) {
-            table.ask("the cache needs a user name, a password and the number of its database: give the program ${REDIS_URL}, or else ${REDIS_USERNAME}, ${REDIS_PASSWORD} and ${REDIS_DB}");
-        }
-    }
 
-    fn add_database(&self, table: &mut Table) {
-        let server = &self.server.name;
-        match self.server.program() {
-            "pgvector" => table.set("extensions", vec!["vector"]),
-            "postgis" => table.set("extensions", vec!["postgis"]),
-            "postgres" | "postgresql" | "pgautoupgrade" => {}
-            _ => table
-                .ask(format!("{server} is no plain PostgreSQL: list what it adds in `extensions`")),
+        let is_named = self.app.environment.iter().any(|(name, value)| self.is_target(name, value));
+        let has_login = [Part::User, Part::Password, Part::Name].map(|part| self.has_part(part));
+        if !is_named && !self.has_part(Part::Host) && !self.has_part(Part::Url) {
+            table.ask(format!("no variable leads to {server}, and that host does not exist here: make sure that the program reads {url}, or give it the address in its own variables, or as @{{env:NAME}} in `files`"));
+        } else if self.has_part(Part::Host) && self.is_database() && has_login.contains(&false) {
+            table.ask(format!("no variables name all of the login at {server}, and the program's defaults do not exist here: give it ${{PGUSER}}, ${{PGPASSWORD}} and ${{PGDATABASE}}; it cannot connect to the database `postgres`"));
+        } else if self.has_part(Part::Host) && !self.has_part(Part::Password) {
+            table.ask(
+                "the cache needs a password: give the program ${REDIS_PASSWORD} or ${REDIS_URL}",
+            );
         }
-        let mut mounts =
-            self.server.list("volumes").iter().filter_map(|volume| volume["target"].as_str());
-        if mounts.any(|target| target.starts_with("/docker-entrypoint-initdb.d")) {
-            table.ask(format!("the scripts that set up {server} do not run here: the database and its user exist; put the rest into `extensions` or `migrate`"));
-        }
-        if self.has_part(Part::Host) && !self.has_part(Part::TlsMode) && !self.has_part(Part::Tls) {
-            table.note("the database needs TLS: if the program ignores PGSSLMODE, turn it on in its own settings");
+
+        if self.is_database() {
+            match self.server.program() {
+                "pgvector" => table.set("extensions", vec!["vector"]),
+                "postgis" => table.set("extensions", vec!["postgis"]),
+                _ => {}
+            }
+            if sorts_by_bytes(self.server) {
+                table.set("collation", "C");
+            }
+            let has_tls = self.has_part(Part::TlsMode) || self.has_part(Part::Tls);
+            if self.has_part(Part::Host) && !has_tls {
+                table.note("the database needs TLS: if the program ignores PGSSLMODE, turn it on in its own settings");
+            }
         }
     }
+}
+
+/// Returns whether a server's options for `initdb` choose the collation `C`, and nothing else.
+fn sorts_by_bytes(server: &Service) -> bool {
+    let options =
+        server.variable("POSTGRES_INITDB_ARGS").unwrap_or_default().replace(['"', '\''], "");
+    let mut rest =
+        options.split_whitespace().filter(|option| !has(USUAL_OPTIONS, option)).peekable();
+    rest.peek().is_some() && rest.all(|option| has(C_OPTIONS, option))
+}
+
+/// Returns what a database's or cache's server has that the platform's does not get. It names no
+/// values, which may be secret.
+pub(super) fn lost_settings(server: &Service) -> Vec<String> {
+    let image = text(&server.keys["image"]).trim_start_matches("docker.io/");
+    let image = image.trim_start_matches("library/").split([':', '@']).next().unwrap_or_default();
+    let own_image = (!has(PLAIN_IMAGES, image)).then(|| "what its image adds".to_owned());
+    let command = server.words().first().map(|_| "its command".to_owned());
+
+    let variables = server.environment.keys().filter(|name| {
+        SETTINGS.split(' ').any(|start| name.starts_with(start))
+            && !has(REPLACED, name)
+            && (*name != "POSTGRES_INITDB_ARGS" || !sorts_by_bytes(server))
+    });
+    let mounts = server.list("volumes").iter().chain(server.list("configs"));
+    let mounts = mounts.map(|mount| text(&mount["target"]).to_owned()).filter(|target| {
+        !["/var/lib/", "/data", "/etc/localtime"].iter().any(|it| target.starts_with(it))
+    });
+    own_image.into_iter().chain(command).chain(variables.cloned()).chain(mounts).collect()
 }

@@ -5,8 +5,8 @@ use std::cell::Cell;
 use camino::{Utf8Path, Utf8PathBuf};
 use serde_json::{Map, Value, json};
 
-use super::long_form::{entries, expand, items, text, under};
-use super::template::{Variables, interpolate, shown};
+use super::long_form::{entries, expand, items, pairs, text, under};
+use super::template::{Piece, Text, Variables, interpolate};
 use super::yaml::{self, Layer, clear, merge};
 use crate::import::env_file::assignments;
 use crate::import::{Project, joined};
@@ -27,8 +27,9 @@ impl<'a> Loader<'a> {
     /// Returns the variables in the project's `.env`.
     pub(super) fn variables(&self) -> Result<Variables, String> {
         let mut variables = self.env_file(".env", &Variables::new(), false)?.unwrap_or_default();
-        variables.entry("COMPOSE_PROJECT_NAME".to_owned()).or_insert(self.project.name.to_owned());
-        variables.entry("PWD".to_owned()).or_insert(".".to_owned());
+        for (name, value) in [("COMPOSE_PROJECT_NAME", self.project.name), ("PWD", ".")] {
+            variables.entry(name.to_owned()).or_insert(Piece::Literal(value.to_owned()).into());
+        }
         Ok(variables)
     }
 
@@ -73,7 +74,7 @@ impl<'a> Loader<'a> {
             format!("{file} is not a file in the project's folder; `--folder` names a wider one")
         })?;
         let mut layer = yaml::read(&text).map_err(|why| format!("{file}: {why}"))?;
-        fill_in(&mut layer.value, variables).map_err(|why| format!("{file}: {why}"))?;
+        fill_in(&mut layer.value, &[], variables).map_err(|why| format!("{file}: {why}"))?;
         let services = layer.value.get_mut("services").and_then(Value::as_object_mut);
         for (name, service) in services.into_iter().flatten() {
             if service.is_null() {
@@ -85,7 +86,7 @@ impl<'a> Loader<'a> {
         }
         let configs = layer.value.get_mut("configs").and_then(Value::as_object_mut);
         for path in configs.into_iter().flatten().filter_map(|(_, config)| config.get_mut("file")) {
-            *path = joined(folder, &shown(self::text(path))).as_str().into();
+            *path = joined(folder, self::text(path)).as_str().into();
         }
         Ok(layer)
     }
@@ -110,7 +111,7 @@ impl<'a> Loader<'a> {
         self.count()?;
         let other = text(&extends["service"]);
         let mut base = if let Some(file) = extends["file"].as_str() {
-            let file = joined(folder, &shown(file));
+            let file = joined(folder, file);
             let folder = file.parent().unwrap_or(folder);
             self.extended(&self.layer(&file, folder, variables)?, other, folder, variables)?
         } else {
@@ -132,7 +133,7 @@ impl<'a> Loader<'a> {
     ) -> Result<Value, String> {
         let include = under("path", include);
         let paths = |key: &str| -> Vec<Utf8PathBuf> {
-            items(&include[key]).iter().map(|path| joined(above, &shown(text(path)))).collect()
+            items(&include[key]).iter().map(|path| joined(above, text(path))).collect()
         };
         let (files, folder) = (paths("path"), paths("project_directory"));
         let folder = folder.first().map(Utf8PathBuf::as_path);
@@ -160,7 +161,7 @@ impl<'a> Loader<'a> {
         let (mut own, mut known) = (Variables::new(), outer.clone());
         for line in assignments(&text).map_err(|why| format!("{path}: {why}"))? {
             let value = match line.template {
-                Some(_) if is_raw => line.raw,
+                Some(_) if is_raw => Piece::Literal(line.raw).into(),
                 Some(template) => interpolate(&template, &known)
                     .map_err(|why| format!("{path}: line {}: {why}", line.number))?,
                 None => inherited(&line.name, outer),
@@ -173,7 +174,7 @@ impl<'a> Loader<'a> {
         Ok(Some(own))
     }
 
-    /// Gives a service the variables of its `env_file`, and values for those that it only names.
+    /// Gives a service the variables of its `env_file`.
     fn finish(&self, service: &mut Value, variables: &Variables) -> Result<(), String> {
         let mut environment = Variables::new();
         let files = service.get_mut("env_file").and_then(Value::as_array_mut);
@@ -185,33 +186,42 @@ impl<'a> Loader<'a> {
                 None => file["is_missing"] = (file["required"] != "false").into(),
             }
         }
-        let resolved = |pairs: &Value| -> Variables {
-            let value = |name: &str, value: &Value| {
-                value.as_str().map_or_else(|| inherited(name, variables), str::to_owned)
-            };
-            entries(pairs).map(|(name, own)| (name.clone(), value(name, own))).collect()
-        };
-        environment.extend(resolved(&service["environment"]));
-        service["environment"] = json!(environment);
-        if let Some(args) = service.pointer_mut("/build/args") {
-            *args = json!(resolved(args));
-        }
+        let mut environment = json!(environment);
+        merge(&mut environment, service["environment"].take(), "");
+        service["environment"] = environment;
         Ok(())
     }
 }
 
 /// Returns the value of a variable that is named without one.
-fn inherited(name: &str, variables: &Variables) -> String {
+fn inherited(name: &str, variables: &Variables) -> Text {
     interpolate(&format!("${{{name}-}}"), variables).unwrap_or_default()
 }
 
-fn fill_in(value: &mut Value, variables: &Variables) -> Result<(), String> {
-    match value {
-        Value::String(text) => *text = interpolate(text, variables)?,
-        Value::Array(items) => items.iter_mut().try_for_each(|item| fill_in(item, variables))?,
-        Value::Object(map) => {
+/// Replaces the variables below a path of keys. Values that may contain secrets become a [`Text`].
+/// All others stay strings, which name secret variables instead of containing their values.
+fn fill_in(value: &mut Value, path: &[&str], variables: &Variables) -> Result<(), String> {
+    let of_service = if let ["services", _, below @ ..] = path { below } else { &[] };
+    if matches!(of_service, ["environment"] | ["build", "args"]) {
+        *value = pairs(value);
+    }
+
+    match (of_service, &mut *value) {
+        (["environment", name] | ["build", "args", name], own) => {
+            let filled = own.as_str().map(|own| interpolate(own, variables)).transpose()?;
+            *own = json!(filled.unwrap_or_else(|| inherited(name, variables)));
+        }
+        (["command" | "entrypoint"], Value::String(line)) => {
+            *value = json!(interpolate(line, variables)?);
+        }
+        (_, Value::String(text)) => *text = interpolate(text, variables)?.shown(),
+        (_, Value::Array(items)) => {
+            items.iter_mut().try_for_each(|item| fill_in(item, path, variables))?;
+        }
+        (_, Value::Object(map)) => {
             for (key, value) in map {
-                fill_in(value, variables).map_err(|why| format!("{key}: {why}"))?;
+                let path = [path, &[key.as_str()]].concat();
+                fill_in(value, &path, variables).map_err(|why| format!("{key}: {why}"))?;
             }
         }
         _ => {}

@@ -3,7 +3,6 @@
 use camino::Utf8Path;
 use serde_json::{Map, Value, json};
 
-use super::template::{plain, shown};
 use crate::import::joined;
 
 pub(super) fn text(value: &Value) -> &str {
@@ -30,22 +29,14 @@ pub(super) fn expand(service: &mut Value, folder: &Utf8Path) {
             *value = convert(value);
         }
     };
-    let path = |value: &Value| Value::from(joined(folder, &shown(text(value))).as_str());
+    let path = |value: &Value| Value::from(joined(folder, text(value)).as_str());
     change("/build", &|build| under("context", build));
     change("/build/context", &|context| {
         if is_remote(text(context)) { context.clone() } else { path(context) }
     });
     change("/extends", &|extends| under("service", extends));
-    for pointer in
-        ["/environment", "/labels", "/deploy/labels", "/build/args", "/depends_on", "/networks"]
-    {
+    for pointer in ["/labels", "/deploy/labels", "/depends_on", "/networks"] {
         change(pointer, &pairs);
-    }
-    for pointer in ["/command", "/entrypoint"] {
-        change(pointer, &|command| match command.as_str() {
-            Some(line) => json!(shlex::split(line).unwrap_or_else(|| vec![line.to_owned()])),
-            None => command.clone(),
-        });
     }
     change("/env_file", &|files| {
         let file = |file| {
@@ -58,7 +49,7 @@ pub(super) fn expand(service: &mut Value, folder: &Utf8Path) {
     for pointer in ["/configs", "/secrets"] {
         change(pointer, &|list| items(list).iter().map(|item| under("source", item)).collect());
     }
-    change("/ports", &|list| items(list).iter().flat_map(ports).collect());
+    change("/ports", &|list| items(list).iter().map(port).collect());
     change("/volumes", &|list| items(list).iter().map(|item| volume(item, folder)).collect());
 }
 
@@ -71,43 +62,37 @@ pub(super) fn under(key: &str, value: &Value) -> Value {
     if value.is_object() { value.clone() } else { json!({ key: value }) }
 }
 
-fn pairs(value: &Value) -> Value {
+pub(super) fn pairs(value: &Value) -> Value {
     let Some(lines) = value.as_array() else { return value.clone() };
     let pair = |line| match text(line).split_once('=') {
-        Some((name, value)) => (shown(name), value.into()),
-        None => (shown(text(line)), Value::Null),
+        Some((name, value)) => (name.to_owned(), value.into()),
+        None => (text(line).to_owned(), Value::Null),
     };
     lines.iter().map(pair).collect::<Map<_, _>>().into()
 }
 
-/// Of a range, returns both ends.
-fn ports(port: &Value) -> Vec<Value> {
-    let field = |key: &str| plain(text(&port[key]));
-    let line = if let Some(line) = port.as_str() {
-        plain(line)
-    } else {
-        let [address, published, target, protocol] =
-            ["host_ip", "published", "target", "protocol"].map(field);
-        format!("{address}:{published}:{target}/{protocol}")
+fn port(port: &Value) -> Value {
+    let (target, protocol) = match port.as_str().and_then(|line| line.rsplit(':').next()) {
+        Some(end) => end.split_once('/').unwrap_or((end, "tcp")),
+        None => (text(&port["target"]), port["protocol"].as_str().unwrap_or("tcp")),
     };
-    let (line, protocol) = line.split_once('/').unwrap_or((&line, ""));
-    let protocol = if protocol.is_empty() { "tcp" } else { protocol };
-    let mut parts = line.rsplitn(3, ':');
-    let [targets, published, address] = [(); 3].map(|()| parts.next().unwrap_or_default());
-    let address = address.trim_matches(['[', ']']);
-    let port = |(target, published): (&str, &str)| json!({ "target": target, "published": published, "host_ip": address, "protocol": protocol });
-    targets.split('-').zip(published.split('-').cycle()).map(port).collect()
+    json!({ "target": target, "protocol": protocol })
 }
 
 fn volume(volume: &Value, folder: &Utf8Path) -> Value {
-    let [kind, source, target] = if let Some(line) = volume.as_str() {
-        let line = shown(line);
-        let (source, rest) = line.split_once(':').unwrap_or(("", &line));
+    let mut volume = volume.clone();
+    if !volume.is_object() {
+        let (source, rest) = text(&volume).split_once(':').unwrap_or(("", text(&volume)));
+        let (target, modes) = rest.split_once(':').unwrap_or((rest, ""));
         let kind = if source.starts_with(['.', '/', '~', '$']) { "bind" } else { "volume" };
-        [kind, source, rest.split(':').next().unwrap_or(rest)].map(str::to_owned)
-    } else {
-        ["type", "source", "target"].map(|key| shown(text(&volume[key])))
-    };
-    let source = if kind == "bind" { joined(folder, &source).into_string() } else { source };
-    json!({ "type": kind, "source": source, "target": joined("/".into(), &target).as_str() })
+        let read_only = modes.split(',').any(|mode| mode == "ro").to_string();
+        volume =
+            json!({ "type": kind, "source": source, "target": target, "read_only": read_only });
+    }
+
+    if volume["type"] == "bind" {
+        volume["source"] = joined(folder, text(&volume["source"])).as_str().into();
+    }
+    volume["target"] = joined("/".into(), text(&volume["target"])).as_str().into();
+    volume
 }

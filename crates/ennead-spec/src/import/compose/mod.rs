@@ -1,5 +1,5 @@
 //! Converts a Compose project: `load` reads its files as Compose does, and the other modules fill in a table for each
-//! application. What they cannot convert safely becomes a question in `undecided`.
+//! application. One rule holds: what they drop or do not understand becomes a question in `undecided`.
 
 mod addresses;
 mod backing;
@@ -18,22 +18,21 @@ mod yaml;
 use std::collections::BTreeMap;
 
 use camino::Utf8PathBuf;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use self::load::Loader;
 use self::long_form::{entries, items, text};
 use self::secrets::has;
 use self::service::{Kind, Service};
-use self::template::plain;
+use self::template::{Text, Variables};
 use super::{Imported, Project, Table};
 
 /// Keys of a service that are converted, or that mean nothing here.
 const HANDLED: &str = "image build command entrypoint environment env_file ports expose volumes configs secrets \
-    depends_on links profiles mem_limit scale healthcheck deploy labels restart container_name networks";
+    depends_on links profiles mem_limit scale healthcheck deploy labels restart container_name networks \
+    hostname logging develop pull_policy tty stdin_open";
 const HANDLED_IN_BUILD: &str = "context dockerfile target args";
-/// Keys without which a program may not work.
-const NEEDED: &str = "user working_dir privileged cap_add devices gpus network_mode pid volumes_from extra_hosts \
-    post_start build.dockerfile_inline build.additional_contexts build.secrets build.ssh";
 /// Compose sets no limit, and few programs that were written without one fit into our default.
 const MEMORY_MIB: i64 = 1024;
 
@@ -41,7 +40,16 @@ struct Compose<'a> {
     project: &'a Project<'a>,
     public: &'a BTreeMap<String, String>,
     services: Vec<Service>,
-    configs: Value,
+    whole: Value,
+}
+
+/// What becomes of a service.
+enum Fate {
+    Application,
+    /// With a note on what it has become.
+    Converted(String),
+    /// With the reason, and what to do.
+    LeftOut(&'static str),
 }
 
 /// Converts Compose files, of which later ones override earlier ones. `public` has a host or a path for each service
@@ -54,34 +62,34 @@ pub fn compose(
     let loader = Loader::new(project);
     let variables = loader.variables()?;
     let whole = loader.load(files, ".".into(), &variables)?;
-    let profiles = variables.get("COMPOSE_PROFILES").map_or("", String::as_str);
+    let profiles = variables.get("COMPOSE_PROFILES").map(Text::plain).unwrap_or_default();
     let service = |(name, keys): (&String, &Value)| {
         let own = items(&keys["profiles"]);
         let is_chosen = |chosen: &str| chosen == "*" || own.iter().any(|own| own == chosen.trim());
         let is_active = own.is_empty() || profiles.split(',').any(is_chosen);
-        Service { name: name.clone(), keys: keys.clone(), is_active }
+        let environment = Variables::deserialize(&keys["environment"]).unwrap_or_default();
+        Service { name: name.clone(), keys: keys.clone(), environment, is_active }
     };
     let services = entries(&whole["services"]).map(service).collect();
-    let compose = Compose { project, public, services, configs: whole["configs"].clone() };
+    let compose = Compose { project, public, services, whole };
     if let Some(name) = public.keys().find(|name| !compose.apps().any(|app| app.name == **name)) {
         let apps: Vec<&str> = compose.apps().map(|app| app.name.as_str()).collect();
-        return Err(format!(
-            "--public names {name}, but the applications are: {}",
-            apps.join(", ")
-        ));
+        let apps = apps.join(", ");
+        return Err(format!("--public names {name}, but the applications are: {apps}"));
     }
+    if compose.apps().next().is_none() {
+        return Err("no service becomes an application: the files have only databases, caches, proxies or inactive services".to_owned());
+    }
+
     let mut imported = Imported::default();
     for service in &compose.services {
         match compose.fate(service) {
-            Some(fate) => imported.notes.push(format!("{}: {fate}", service.name)),
-            None => imported.add(&project.prefixed(&service.name), compose.table(service)?),
+            Fate::Application => {
+                imported.add(&project.prefixed(&service.name), compose.table(service)?);
+            }
+            Fate::Converted(how) => imported.notes.push(format!("{}: {how}", service.name)),
+            Fate::LeftOut(_) => {}
         }
-    }
-    if imported.tables.is_empty() {
-        return Err(["no service becomes an application".to_owned(), imported.notes.join("\n")]
-            .join("\n")
-            .trim()
-            .to_owned());
     }
     imported.notes.push(format!("unless the files say otherwise, each application gets one replica and {MEMORY_MIB} MiB: set `replicas = 2` where two can run at once, and lower `memory_mib` where less will do"));
     Ok(imported)
@@ -102,118 +110,149 @@ impl Compose<'_> {
 
     /// Returns the application whose migration a service is: one that waits for its end, and has the same image.
     fn migrated_by(&self, service: &Service) -> Option<&Service> {
-        let is_same = |app: &Service| match service.keys.get("build") {
-            Some(build) => app.keys["build"] == *build,
-            None => app.keys["image"] == service.keys["image"],
-        };
-        let app = self.apps().find(|app| app.waits_for(service) && is_same(app));
-        app.filter(|_| !command::words(service).is_empty())
+        let app = self.apps().find(|app| app.waits_for(service) && app.has_image_of(service));
+        app.filter(|_| !service.words().is_empty())
     }
 
-    /// Returns what becomes of a service that is no application.
-    fn fate(&self, service: &Service) -> Option<String> {
+    fn fate(&self, service: &Service) -> Fate {
         let backings = self.apps().filter_map(|app| self.backing(app, service.kind()));
         let mut backings = backings.filter(|backing| backing.server.name == service.name);
-        Some(match service.kind() {
+        match service.kind() {
             Kind::Database | Kind::Cache => match backings.next() {
-                Some(_) if service.kind() == Kind::Cache => "becomes the cache".to_owned(),
-                Some(backing) => format!("becomes the database {0}; `ennead database import {0}` brings its data in", backing.database()),
-                None if service.kind() == Kind::Cache => "left out: an application that uses it gets one cache for all".to_owned(),
-                None => "left out, because no application gets it as `database` or `cache`".to_owned(),
+                Some(_) if service.kind() == Kind::Cache => {
+                    Fate::Converted("becomes the cache".to_owned())
+                }
+                Some(backing) => Fate::Converted(format!(
+                    "becomes the database {0}; `ennead database import {0}` brings its data in. Programs that first connect to the database `postgres` cannot use it",
+                    backing.database()
+                )),
+                None => Fate::LeftOut(
+                    "no application gets it, and each has one `database` and one `cache`: set those where they are needed",
+                ),
             },
-            _ if !service.is_active => "left out, because its profile is not in COMPOSE_PROFILES of .env".to_owned(),
-            Kind::Proxy => "left out, because the platform has its own proxy; compare `path` and `host` with its rules, and put files that it served into an image".to_owned(),
-            Kind::Store if service.program() == "minio" => "left out; describe a bucket under [buckets.NAME], and set `bucket`".to_owned(),
-            Kind::Store => "left out, because the platform has no such server; use a hosted one".to_owned(),
-            Kind::Tool => "left out, because it is a tool for developers or administrators".to_owned(),
+            _ if !service.is_active => Fate::Converted(
+                "left out as in Compose, because its profile is not in COMPOSE_PROFILES of .env"
+                    .to_owned(),
+            ),
+            Kind::Proxy => Fate::LeftOut(
+                "the platform has its own proxy: compare `path` and `host` with its rules, and put files that it served into an image",
+            ),
             Kind::Application if self.is_once(service) => match self.migrated_by(service) {
-                Some(app) => format!("becomes `migrate` of {}", self.project.prefixed(&app.name)),
-                None => "left out, because it runs only once".to_owned(),
+                Some(app) => Fate::Converted(format!(
+                    "becomes `migrate` of {}",
+                    self.project.prefixed(&app.name)
+                )),
+                None => Fate::LeftOut(
+                    "it runs only once: do its work in `migrate`, or with `ennead run`",
+                ),
             },
-            Kind::Application => return None,
-        })
+            Kind::Application => Fate::Application,
+        }
+    }
+
+    /// Says what has to be written in place of a service's host name.
+    fn whereabouts(&self, service: &Service) -> String {
+        let name = &service.name;
+        match service.kind() {
+            _ if self.is_app(service) => format!(
+                "{name} is {} here, and must list the port in its `ports`",
+                self.project.prefixed(name)
+            ),
+            Kind::Database => format!("the address of {name} is in PGHOST and PGPORT here"),
+            Kind::Cache => format!("the address of {name} is in REDIS_URL here"),
+            _ => format!("{name} does not exist here"),
+        }
     }
 
     fn table(&self, service: &Service) -> Result<Table, String> {
         let mut table = Table::default();
         self.add_image(service, &mut table)?;
-        if let Some(command) = self.command(service, "command", &mut table) {
-            table.set("command", command);
-        }
+        self.add_command(service, &mut table);
         self.add_route(service, &mut table);
+        self.add_mounts(service, &mut table);
         add_size(service, &mut table);
         self.add_variables(service, &mut table);
         self.add_migration(service, &mut table);
-        self.add_mounts(service, &mut table);
-        for other in self.services.iter().filter(|other| service.depends_on(other)) {
-            let mut targets =
-                service.environment().flat_map(|(name, value)| self.targets(name, value));
-            if targets.any(|target| target.name == other.name) {
-                continue;
-            }
-            if other.kind() == Kind::Store {
-                table.ask(format!(
-                    "it depends on {}, which is left out: lead it to what replaces that",
-                    other.name
-                ));
-            } else if self.is_app(other) && self.port(other).is_some() {
-                table.note(format!(
-                    "if it calls {}, that is http://{} here",
-                    other.name,
-                    self.project.prefixed(&other.name)
-                ));
-            }
+        self.ask_about_others(service, &mut table);
+
+        let own = entries(&service.keys).map(|(key, _)| key.clone());
+        let own = own.filter(|key| !has(HANDLED, key) && !key.starts_with("x-"));
+        let of_build =
+            entries(&service.keys["build"]).filter(|(key, _)| !has(HANDLED_IN_BUILD, key));
+        let mut lost: Vec<String> =
+            own.chain(of_build.map(|(key, _)| format!("build.{key}"))).collect();
+        if !service.keys["healthcheck"].is_null() && table.has("port") && !table.has("health") {
+            lost.push("healthcheck".to_owned());
         }
-        add_left_out(service, &mut table);
+        if !lost.is_empty() {
+            table.ask(format!("make sure that it can do without Compose's {}", lost.join(", ")));
+        }
         Ok(table)
     }
 
-    fn add_migration(&self, service: &Service, table: &mut Table) {
+    /// Asks about the services that an application needs, and about those that it speaks for: a
+    /// service without a table has its questions in that of the application that is closest to it.
+    fn ask_about_others(&self, app: &Service, table: &mut Table) {
+        for other in &self.services {
+            let closest = self.apps().find(|it| it.has_image_of(other) || it.depends_on(other));
+            let closest = closest.or_else(|| self.apps().next());
+            let (name, lost) = (&other.name, backing::lost_settings(other));
+
+            let is_unnamed = app.depends_on(other) && !self.names(app, other);
+            match self.fate(other) {
+                Fate::Application if is_unnamed && !app.has_image_of(other) => {
+                    table.ask(format!("it depends on {name}, but no variable leads there: if the program knows that name, change it: {}", self.whereabouts(other)));
+                }
+                _ if closest.is_none_or(|closest| closest.name != app.name) => {}
+                Fate::LeftOut(why) => {
+                    table.ask(format!("the service {name} is left out, because {why}"));
+                }
+                Fate::Converted(_)
+                    if matches!(other.kind(), Kind::Database | Kind::Cache) && !lost.is_empty() =>
+                {
+                    table.ask(format!("these settings of {name} are left out: {}; if they are needed, see `extensions`, `collation`, `migrate` and [components]", lost.join(", ")));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn add_migration(&self, app: &Service, table: &mut Table) {
         let mut commands = Vec::new();
-        for once in self.services.iter().filter(|other| service.waits_for(other)) {
-            match self.migrated_by(once) {
-                Some(app) if app.name == service.name => commands.extend(self.command(once, "migrate", table)),
-                Some(_) => {}
-                None => table.ask(format!("{} ran before it, and is left out: do its work in `migrate`, or once with `ennead run`", once.name)),
+        let is_own = |once: &&Service| self.migrated_by(once).is_some_and(|it| it.name == app.name);
+        for once in self.services.iter().filter(is_own) {
+            commands.extend(self.migration(once, table));
+            if once.environment.iter().any(|(name, own)| app.environment.get(name) != Some(own))
+                || once.list("volumes").iter().any(|own| !app.list("volumes").contains(own))
+            {
+                table.ask(format!("`migrate` gets this application's variables and volumes, but {} had others: make sure that it can do without them", once.name));
             }
         }
         if !commands.is_empty() {
             return table.set("migrate", commands.join(" && "));
         }
+
         // Nobody knows what a published image does when it starts, but those usually migrate.
         let is_migrated = self.services.iter().any(|other| self.migrated_by(other).is_some())
-            || command::words(service).join(" ").contains("migrat");
+            || app.words().join(" ").contains("migrat");
         if table.has("database") && table.has("source") && table.has("port") && !is_migrated {
             table.ask("nothing in the files creates its tables: set `migrate`, unless the program does that when it starts");
         }
     }
 }
 
-fn add_left_out(service: &Service, table: &mut Table) {
-    let own = entries(&service.keys).map(|(key, _)| key.clone());
-    let own = own.filter(|key| !has(HANDLED, key) && !key.starts_with("x-"));
-    let of_build = entries(&service.keys["build"]).filter(|(key, _)| !has(HANDLED_IN_BUILD, key));
-    let (needed, mut others): (Vec<String>, Vec<String>) = own
-        .chain(of_build.map(|(key, _)| format!("build.{key}")))
-        .partition(|key| has(NEEDED, key));
-    if !service.keys["healthcheck"].is_null() && !table.has("health") {
-        others.push("healthcheck".to_owned());
-    }
-    if !needed.is_empty() {
-        table.ask(format!("make sure that it can do without Compose's {}", needed.join(", ")));
-    }
-    if !others.is_empty() {
-        table.note(format!("left out: {}", others.join(", ")));
-    }
-}
-
 fn add_size(service: &Service, table: &mut Table) {
     let either = |pointer: &str, key: &str| {
-        plain(text(service.keys.pointer(pointer).unwrap_or(&service.keys[key])))
+        text(service.keys.pointer(pointer).unwrap_or(&service.keys[key]))
     };
     // Two replicas could do their work, or their migrations, twice.
-    table.set("replicas", either("/deploy/replicas", "scale").parse::<i64>().unwrap_or(1));
-    let memory = mebibytes(&either("/deploy/resources/limits/memory", "mem_limit"));
+    let replicas = either("/deploy/replicas", "scale").parse::<i64>().unwrap_or(1);
+    table.set("replicas", replicas);
+    if replicas > 1 && !table.volumes.is_empty() {
+        table.ask("an application with volumes has one replica: lower `replicas`, or keep its files in a bucket");
+    }
+
+    let memory = mebibytes(either("/deploy/resources/limits/memory", "mem_limit"));
     table.set("memory_mib", memory.filter(|memory| *memory > 0).unwrap_or(MEMORY_MIB));
     // Our `cpu` is what a replica is sure to get, not a limit.
     let cores = either("/deploy/resources/reservations/cpus", "").parse::<f64>();
@@ -226,9 +265,7 @@ fn mebibytes(size: &str) -> Option<i64> {
     let shift = ["", "k", "m", "g"]
         .iter()
         .rposition(|unit| size.get(number.len()..).is_some_and(|rest| rest.starts_with(unit)))?;
-    let bytes = number
-        .parse::<rust_decimal::Decimal>()
-        .ok()?
-        .checked_mul((1_u64 << (10 * shift)).into())?;
+    let number: rust_decimal::Decimal = number.parse().ok()?;
+    let bytes = number.checked_mul((1_u64 << (10 * shift)).into())?;
     i64::try_from(bytes).ok().map(|bytes| bytes >> 20)
 }

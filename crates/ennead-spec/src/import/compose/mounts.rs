@@ -1,57 +1,82 @@
 //! Converts what a service mounts. Only the operator can say that files may be lost.
 
+use camino::Utf8Path;
 use serde_json::Value;
 
 use super::Compose;
-use super::long_form::text;
-use super::secrets::{has, has_password};
+use super::long_form::{entries, text};
+use super::secrets::has;
 use super::service::Service;
-use super::template::shown;
 use crate::import::Table;
 
 /// Kubernetes holds no more in one object.
 const FILE_BYTES_MAX: usize = 1 << 19;
 
+fn unnamed(path: &str) -> String {
+    format!(
+        "{path} is a volume without a name: add it, or a directory above it, to `volumes`; if its files may be lost, add it to `ephemeral`"
+    )
+}
+
 impl Compose<'_> {
     pub(super) fn add_mounts(&self, service: &Service, table: &mut Table) {
         for volume in service.list("volumes") {
-            self.add_volume(service, volume, table);
+            self.add_volume(volume, table);
         }
+
+        let lines = self.dockerfile(service).unwrap_or_default();
+        let declared = lines.lines().filter_map(|line| line.strip_prefix("VOLUME "));
+        for path in declared.flat_map(|list| list.split(['[', ']', '"', ',', ' '])) {
+            let is_kept = table.volumes.values().any(|it| Utf8Path::new(path).starts_with(it));
+            if path.starts_with('/') && !is_kept {
+                table.ask(unnamed(path));
+            }
+        }
+
         for config in service.list("configs") {
-            let name = shown(text(&config["source"]));
-            let target = config["target"].as_str().map_or(format!("/{name}"), shown);
-            if !self.add_file(text(&self.configs[&name]["file"]), &target, table) {
+            let name = text(&config["source"]);
+            let target = config["target"].as_str().map_or(format!("/{name}"), str::to_owned);
+            if !self.add_file(text(&self.whole["configs"][name]["file"]), &target, table) {
                 table.ask(format!("the config {name} is not a file in the project's folder: write one, and add it to `files` as {target}"));
             }
         }
         for secret in service.list("secrets") {
-            let name = shown(text(&secret["source"]));
-            table.ask(format!("/run/secrets/{name} is left out: give the program a variable instead, or add a file with @{{secret:NAME}} in it to `files`"));
+            table.ask(format!("/run/secrets/{} is left out: give the program a variable instead, or add a file with @{{env:NAME}} in it to `files`", text(&secret["source"])));
         }
     }
 
-    fn add_volume(&self, service: &Service, volume: &Value, table: &mut Table) {
+    fn add_volume(&self, volume: &Value, table: &mut Table) {
         let [kind, source, target] = ["type", "source", "target"].map(|key| text(&volume[key]));
-        let build = &service.keys["build"];
-        let is_code = !build.is_null() && source == build["context"].as_str().unwrap_or(".");
-        if kind == "tmpfs"
+        let is_needless = kind == "tmpfs"
             || has("/etc/localtime /etc/timezone", target)
-            || target.ends_with("/node_modules")
-        {
+            || target.ends_with("/node_modules");
+        if is_needless || kind == "bind" && self.add_file(source, target, table) {
             return;
         }
-        if kind == "bind" && is_code {
-            table.note(format!("its source is not mounted at {target}: the image must contain it"));
-        } else if camino::Utf8Path::new(source).extension() == Some("sock") {
-            table.ask(format!("it uses {source}, which applications do not get"));
-        } else if kind != "bind" || !self.add_file(source, target, table) {
-            let given = if kind == "bind" {
-                format!("if it reads {source} there, list those files in `files`; ")
-            } else {
-                String::new()
-            };
-            table.ask(format!("files in {target} do not last here: {given}if they may be lost, add `ephemeral = [{target:?}]`; else set `bucket`, and make the program use it"));
+        if source.is_empty() {
+            return table.ask(unnamed(target));
         }
+
+        // Docker creates a directory that is missing, so the project has no code or settings there.
+        let is_new = !(self.project.contains)(source) && !target.starts_with("/etc/");
+        let is_data = (is_new || target.starts_with("/var/lib/") || target == "/data")
+            && !source.starts_with(['/', '~', '$'])
+            && Utf8Path::new(source).extension().is_none()
+            && volume["read_only"] != "true";
+        let name = self.project.prefixed(source);
+        if kind == "bind" && (!is_data || source == ".") || table.volumes.contains_key(&name) {
+            return table.ask(format!("{source} is not mounted at {target}: code or configuration must be in the image or in `files`; if the program keeps data there or below, add that directory to `volumes`"));
+        }
+
+        let mut options = entries(&self.whole["volumes"][source]).chain(entries(&volume["volume"]));
+        if options.any(|(key, _)| has("driver_opts external subpath", key))
+            || volume["read_only"] == "true"
+        {
+            table.ask(format!("the options of the volume {source} are left out: make sure that it can do with all of a new, writable volume"));
+        }
+        self.project.refuse_taken("volumes", &name, table);
+        table.note("its volumes start empty, with 10 GB each, and get no replication: see docs/guide/volumes.md");
+        table.volumes.insert(name, target.to_owned());
     }
 
     /// Returns whether `source` is a text file of the project.
@@ -66,14 +91,12 @@ impl Compose<'_> {
         let lines =
             content.lines().filter(|line| line.len() < 2000 && !line.trim_start().starts_with('#'));
         for address in lines.flat_map(|line| self.addresses(line)) {
-            table.ask(format!(
-                "{path} names the host {}, which does not exist here",
-                address.service.name
-            ));
+            let whereabouts = self.whereabouts(address.service);
+            table.ask(format!("{path} names another service: {whereabouts}"));
         }
-        if has_password(&content) || content.contains("PRIVATE KEY") {
+        if self.reveals(&[], &content) || content.contains("PRIVATE KEY") {
             table.ask(format!(
-                "{path} seems to contain a password or key: write @{{secret:NAME}} in its place"
+                "{path} seems to contain a password or key: write @{{env:NAME}} in its place"
             ));
         }
         table.files.insert(target.to_owned(), path);

@@ -41,6 +41,11 @@ pub(super) fn address_stems(name: &str) -> Vec<String> {
     addresses.map(|(stem, _)| stem).collect()
 }
 
+/// Returns whether two names belong together like `QUEUE_PORT` and `QUEUE_HOST`.
+pub(super) fn is_port_of(port: &str, host: &str) -> bool {
+    address_stems(host).into_iter().any(|stem| readings(port).contains(&(stem, Part::Port)))
+}
+
 pub(super) fn is_address(name: &str) -> bool {
     !address_stems(name).is_empty()
 }

@@ -1,5 +1,7 @@
 //! Tells passwords from settings, by their names and their looks.
 
+use super::Compose;
+
 const ENDINGS: &str = "password passwd pass pwd pw passphrase secret secrets token tokens key keys \
     salt pepper credentials";
 /// Last words of names whose values are secret.
@@ -44,7 +46,7 @@ fn is_random(value: &str) -> bool {
 /// Returns whether a text has a password in a URL, after `password=` or `password:`, or after an option such as `--token`.
 /// A variable in its place does not count.
 pub(super) fn has_password(text: &str) -> bool {
-    let is_value = |value: &str| !value.is_empty() && !value.starts_with(['$', '\u{1}', '-', '{']);
+    let is_value = |value: &str| !value.is_empty() && !value.starts_with(['$', '-', '{']);
     let in_url = |rest: &str| {
         let login = rest.split(['/', ' ', '\n']).next().and_then(|host| host.rsplit_once('@'));
         let parts = login.and_then(|(login, _)| login.split_once(':'));
@@ -61,4 +63,17 @@ pub(super) fn has_password(text: &str) -> bool {
     };
     text.split("://").skip(1).any(in_url)
         || text.lines().filter(|line| !line.trim_start().starts_with('#')).any(in_line)
+}
+
+impl Compose<'_> {
+    /// Returns whether a text has the password of a database's server. One that is also a name in
+    /// the project, such as `postgres`, cannot be told from that name.
+    pub(super) fn has_servers_password(&self, text: &str) -> bool {
+        self.services.iter().any(|server| {
+            let [password, user, database] = ["POSTGRES_PASSWORD", "POSTGRES_USER", "POSTGRES_DB"]
+                .map(|name| server.variable(name).unwrap_or_default());
+            let is_name = ["", "postgres", &user, &database].contains(&password.as_str());
+            !is_name && self.called(&password).is_none() && text.contains(&password)
+        })
+    }
 }

@@ -1,10 +1,11 @@
 //! A service of a Compose project, in the long form.
 
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::long_form::{entries, items, text};
 use super::secrets::has;
-use super::template::{plain, shown};
+use super::template::{Text, Variables};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -12,32 +13,26 @@ pub(super) enum Kind {
     Database,
     Cache,
     Proxy,
-    /// Another server that keeps files.
-    Store,
-    /// An admin page, or an aid for development or for running Docker.
-    Tool,
 }
 
 /// Names of images, without registry and tag.
-const KINDS: [(Kind, &str); 5] = [
-    (Kind::Database, "postgres postgresql postgis pgvector pgvecto-rs pgautoupgrade pgbouncer"),
+const KINDS: [(Kind, &str); 3] = [
+    (
+        Kind::Database,
+        "postgres postgresql postgis pgvector pgvecto-rs pgautoupgrade pgbouncer timescaledb timescaledb-ha",
+    ),
     (Kind::Cache, "redis valkey redis-stack redis-stack-server keydb dragonfly"),
     (Kind::Proxy, "nginx traefik caddy haproxy nginx-proxy acme-companion certbot cloudflared"),
-    (
-        Kind::Store,
-        "mysql mariadb mongo minio mc rabbitmq elasticsearch opensearch timescaledb timescaledb-ha \
-         clickhouse clickhouse-server kafka cp-kafka zookeeper cp-zookeeper memcached",
-    ),
-    (
-        Kind::Tool,
-        "adminer pgadmin4 pgweb phpmyadmin mongo-express redis-commander redisinsight mailpit mailhog \
-         maildev mailcatcher watchtower autoheal portainer portainer-ce dozzle postgres-backup-local",
-    ),
 ];
+
+/// Ports that Compose files leave out, because the image and its clients agree on them.
+const SERVERS: [(u16, &str); 4] =
+    [(3306, "mysql mariadb"), (5672, "rabbitmq"), (11211, "memcached"), (27017, "mongo")];
 
 pub(super) struct Service {
     pub(super) name: String,
     pub(super) keys: Value,
+    pub(super) environment: Variables,
     /// Whether it runs with the project's profiles.
     pub(super) is_active: bool,
 }
@@ -51,15 +46,31 @@ impl Service {
 
     pub(super) fn kind(&self) -> Kind {
         let listed = KINDS.iter().find(|(_, programs)| has(programs, self.program()));
-        // Such an image is built, or has another name, but only the server itself keeps files there.
-        let mut targets = self.list("volumes").iter().map(|volume| text(&volume["target"]));
-        match listed {
-            Some((kind, _)) => *kind,
-            None if targets.any(|target| target.starts_with("/var/lib/postgresql")) => {
-                Kind::Database
-            }
-            None => Kind::Application,
-        }
+        listed.map_or(Kind::Application, |(kind, _)| *kind)
+    }
+
+    /// Returns its usual port, if it is a well-known server that does not speak HTTP.
+    pub(super) fn server_port(&self) -> Option<u16> {
+        SERVERS.iter().find(|(_, programs)| has(programs, self.program())).map(|(port, _)| *port)
+    }
+
+    pub(super) fn has_image_of(&self, other: &Service) -> bool {
+        let key = if self.keys["build"].is_null() { "image" } else { "build" };
+        self.keys[key] == other.keys[key]
+    }
+
+    /// Returns the words of `entrypoint` and `command`, with `${NAME}` for what is secret or missing.
+    pub(super) fn words(&self) -> Vec<String> {
+        let words = |key| {
+            let own: Vec<String> = self.texts(key).iter().map(Text::shown).collect();
+            let split = own.first().filter(|_| !self.keys[key].is_array());
+            split.and_then(|line| shlex::split(line)).unwrap_or(own)
+        };
+        ["entrypoint", "command"].into_iter().flat_map(words).collect()
+    }
+
+    pub(super) fn texts(&self, key: &str) -> Vec<Text> {
+        self.list(key).iter().filter_map(|item| Text::deserialize(item).ok()).collect()
     }
 
     pub(super) fn list(&self, key: &str) -> &[Value] {
@@ -75,27 +86,22 @@ impl Service {
         self.name == host || names.any(|name| name == host)
     }
 
-    /// Values may have marks: see [`super::template`].
-    pub(super) fn environment(&self) -> impl Iterator<Item = (&str, &str)> {
-        entries(&self.keys["environment"]).map(|(name, value)| (name.as_str(), text(value)))
-    }
-
-    pub(super) fn variable(&self, name: &str) -> Option<&str> {
-        self.keys["environment"][name].as_str()
+    pub(super) fn variable(&self, name: &str) -> Option<String> {
+        self.environment.get(name).map(Text::plain)
     }
 
     /// Returns the value of its first Traefik label whose name has this end.
-    pub(super) fn label(&self, end: &str) -> Option<String> {
+    pub(super) fn label(&self, end: &str) -> Option<&str> {
         let mut labels =
             entries(&self.keys["labels"]).chain(entries(&self.keys["deploy"]["labels"]));
         let label = labels.find(|(name, _)| name.starts_with("traefik.") && name.ends_with(end));
-        label.map(|(_, value)| shown(text(value)))
+        label.map(|(_, value)| text(value))
     }
 
     /// Returns the port and path that its health check requests.
     pub(super) fn health(&self) -> Option<(u16, String)> {
         let line: Vec<&str> = items(&self.keys["healthcheck"]["test"]).iter().map(text).collect();
-        let line = shown(&line.join(" "));
+        let line = line.join(" ");
         let is_http = line.contains("http://") || line.contains("curl") || line.contains("wget");
         let mut words = line.split([' ', '\'', '"', ';', '`']).filter(|_| is_http);
         words.find_map(|word| {
@@ -109,7 +115,7 @@ impl Service {
     }
 
     pub(super) fn depends_on(&self, other: &Service) -> bool {
-        let mut links = self.list("links").iter().map(|link| plain(text(link)));
+        let mut links = self.list("links").iter().map(text);
         self.keys["depends_on"].get(&other.name).is_some()
             || links.any(|link| link.split(':').next() == Some(&other.name))
     }

@@ -1,80 +1,79 @@
-//! Compose's `${VARIABLES}`. Secret and missing ones leave a mark in the text, so that they are known wherever they end up.
+//! Compose's `${VARIABLES}`. Secret and missing ones stay known wherever they end up.
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use super::secrets::is_secret;
 
-pub(super) type Variables = BTreeMap<String, String>;
+pub(super) type Variables = BTreeMap<String, Text>;
 
-/// A mark is `START kind name VALUE value END`.
-const START: char = '\u{1}';
-const VALUE: char = '\u{2}';
-const END: char = '\u{3}';
+const BYTES_MAX: usize = 1 << 20;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Piece<'a> {
-    Text(&'a str),
-    Secret {
-        name: &'a str,
-        value: &'a str,
-    },
+/// A value whose variables have been replaced.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Text {
+    pub(super) pieces: Vec<Piece>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Piece {
+    Literal(String),
+    /// A variable's name and its value.
+    Secret(String, String),
     /// `${NAME:-}` without a value.
-    Optional(&'a str),
-    /// `${NAME}` without a value.
-    Unset(&'a str),
-    /// `${NAME:?}` without a value.
-    Required(&'a str),
+    Optional,
+    /// `${NAME}` or `${NAME:?}` without a value.
+    Unset(String),
 }
 
-pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
-    let mut parts = text.split(START);
-    let mut all = vec![Piece::Text(parts.next().unwrap_or_default())];
-    for part in parts {
-        let (mark, after) = part.split_once(END).unwrap_or((part, ""));
-        let (name, value) = mark.split_once(VALUE).unwrap_or((mark, ""));
-        all.push(match name.split_at_checked(1).unwrap_or_default() {
-            ("o", name) => Piece::Optional(name),
-            ("u", name) => Piece::Unset(name),
-            ("r", name) => Piece::Required(name),
-            (_, name) => Piece::Secret { name, value },
-        });
-        all.push(Piece::Text(after));
-    }
-    all.retain(|piece| *piece != Piece::Text(""));
-    all
-}
-
-/// Returns the text as Compose has it, with the values of secrets.
-pub(super) fn plain(text: &str) -> String {
-    let value = |piece| match piece {
-        Piece::Text(value) | Piece::Secret { value, .. } => value,
-        _ => "",
-    };
-    pieces(text).into_iter().map(value).collect()
-}
-
-/// Returns the text with `${NAME}` in place of secret and missing variables.
-pub(super) fn shown(text: &str) -> String {
-    let show = |piece| match piece {
-        Piece::Text(text) => text.to_owned(),
-        Piece::Optional(_) => String::new(),
-        Piece::Secret { name, .. } | Piece::Unset(name) | Piece::Required(name) => {
-            format!("${{{name}}}")
+impl Text {
+    /// Adds a piece, and joins literal ones.
+    fn push(&mut self, piece: Piece) {
+        match (self.pieces.last_mut(), piece) {
+            (_, Piece::Literal(more)) if more.is_empty() => {}
+            (Some(Piece::Literal(last)), Piece::Literal(more)) => *last += &more,
+            (_, piece) => self.pieces.push(piece),
         }
-    };
-    pieces(text).into_iter().map(show).collect()
+    }
+
+    /// Returns it as Compose has it, with the values of secrets.
+    pub(super) fn plain(&self) -> String {
+        let values = self.pieces.iter().map(|piece| match piece {
+            Piece::Literal(value) | Piece::Secret(_, value) => value.as_str(),
+            Piece::Optional | Piece::Unset(_) => "",
+        });
+        values.collect()
+    }
+
+    /// Returns it with `${NAME}` in place of secret and missing variables.
+    pub(super) fn shown(&self) -> String {
+        let shown = self.pieces.iter().map(|piece| match piece {
+            Piece::Literal(text) => text.clone(),
+            Piece::Optional => String::new(),
+            Piece::Secret(name, _) | Piece::Unset(name) => format!("${{{name}}}"),
+        });
+        shown.collect()
+    }
+
+    /// Returns its variables that are secret or missing.
+    pub(super) fn hidden(&self) -> impl Iterator<Item = &str> {
+        self.pieces.iter().filter_map(|piece| match piece {
+            Piece::Secret(name, _) | Piece::Unset(name) => Some(name.as_str()),
+            Piece::Literal(_) | Piece::Optional => None,
+        })
+    }
+
+    /// Returns the secret variable that is all of it.
+    pub(super) fn secret(&self) -> Option<&str> {
+        if let [Piece::Secret(name, _)] = &self.pieces[..] { Some(name) } else { None }
+    }
 }
 
-/// Returns the first variable in a text that is secret or missing.
-pub(super) fn hidden(text: &str) -> Option<&str> {
-    pieces(text).into_iter().find_map(|piece| match piece {
-        Piece::Secret { name, .. } | Piece::Unset(name) | Piece::Required(name) => Some(name),
-        Piece::Text(_) | Piece::Optional(_) => None,
-    })
-}
-
-fn mark(kind: char, name: &str, value: &str) -> String {
-    format!("{START}{kind}{name}{VALUE}{}{END}", plain(value))
+impl From<Piece> for Text {
+    fn from(piece: Piece) -> Self {
+        Self { pieces: vec![piece] }
+    }
 }
 
 fn is_letter(letter: char) -> bool {
@@ -82,26 +81,30 @@ fn is_letter(letter: char) -> bool {
 }
 
 /// Replaces the variables in a text. The error does not quote the text, which may be secret.
-pub(super) fn interpolate(text: &str, variables: &Variables) -> Result<String, String> {
-    if text.matches("${").count() > 200 || text.len() > 1 << 20 {
+pub(super) fn interpolate(text: &str, variables: &Variables) -> Result<Text, String> {
+    if text.matches("${").count() > 200 || text.len() > BYTES_MAX {
         return Err("a value is too long".to_owned());
     }
-    let (mut done, mut rest) = (String::new(), text);
+
+    let (mut done, mut rest) = (Text::default(), text);
     while let Some((before, after)) = rest.split_once('$') {
-        done += before;
+        done.push(Piece::Literal(before.to_owned()));
         let (inside, after) = if let Some(braced) = after.strip_prefix('{') {
             split_at_brace(braced).ok_or("a `${` is not closed; write `$$` for a dollar sign")?
         } else if after.starts_with(|first: char| is_letter(first) && !first.is_ascii_digit()) {
             after.split_at(after.find(|letter| !is_letter(letter)).unwrap_or(after.len()))
         } else {
-            done.push('$');
+            done.push(Piece::Literal("$".to_owned()));
             rest = after.strip_prefix('$').unwrap_or(after);
             continue;
         };
-        done += &substitute(inside, variables)?;
+        substitute(inside, variables)?.pieces.into_iter().for_each(|piece| done.push(piece));
         rest = after;
     }
-    if done.len() > 1 << 20 { Err("a value is too long".to_owned()) } else { Ok(done + rest) }
+    done.push(Piece::Literal(rest.to_owned()));
+
+    let fits = done.pieces.len() <= 1000 && done.plain().len() <= BYTES_MAX;
+    if fits { Ok(done) } else { Err("a value is too long".to_owned()) }
 }
 
 /// Splits a text at the brace that closes one before its start.
@@ -119,23 +122,24 @@ fn split_at_brace(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Returns the value of what stands between `${` and `}`.
-fn substitute(inside: &str, variables: &Variables) -> Result<String, String> {
+fn substitute(inside: &str, variables: &Variables) -> Result<Text, String> {
     let (name, modifier) =
         inside.split_at(inside.find(|letter| !is_letter(letter)).unwrap_or(inside.len()));
     let value = variables.get(name);
-    let value = value.filter(|value| !modifier.starts_with(':') || !plain(value).is_empty());
+    let value = value.filter(|value| !modifier.starts_with(':') || !value.plain().is_empty());
     let modifier = modifier.strip_prefix(':').unwrap_or(modifier);
+    let secret = |value| Text::from(Piece::Secret(name.to_owned(), value));
+
     let value = match (modifier.split_at_checked(1).unwrap_or((modifier, "")), value) {
         (("" | "-" | "?", _), Some(value)) => value.clone(),
         (("+", other), Some(_)) => return interpolate(other, variables),
-        (("-", "") | ("+", _), None) => return Ok(mark('o', name, "")),
+        (("-", "") | ("+", _), None) => Piece::Optional.into(),
         (("-", default), None) => interpolate(default, variables)?,
-        (("", _), None) => return Ok(mark('u', name, "")),
-        (("?", _), None) if is_secret(name, "unknown") => return Ok(mark('s', name, "")),
-        (("?", _), None) => return Ok(mark('r', name, "")),
+        (("?", _), None) if is_secret(name, "unknown") => secret(String::new()),
+        (("" | "?", _), None) => Piece::Unset(name.to_owned()).into(),
         _ => return Err(format!("Compose has no such form of ${{{name}...}}")),
     };
-    Ok(if is_secret(name, &plain(&value)) { mark('s', name, &value) } else { value })
+    Ok(if is_secret(name, &value.plain()) { secret(value.plain()) } else { value })
 }
 
 #[cfg(test)]
@@ -145,11 +149,12 @@ mod tests {
     #[test]
     fn variables_are_replaced_as_compose_does() {
         let variables = [("A", "a"), ("EMPTY", ""), ("API_KEY", "hunter2")];
-        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let literal = |text: &str| Piece::Literal(text.to_owned()).into();
+        let variables = variables.map(|(name, value)| (name.to_owned(), literal(value))).into();
         let text = "$A ${B:-${C:-${A}}}. ${EMPTY-x}${EMPTY:-y} ${A:+z}${B:+z} $$A $1 $API_KEY $B";
         let done = interpolate(text, &variables).unwrap();
-        assert_eq!(plain(&done), "a a. y z $A $1 hunter2 ");
-        assert_eq!(shown(&done), "a a. y z $A $1 ${API_KEY} ${B}");
+        assert_eq!(done.plain(), "a a. y z $A $1 hunter2 ");
+        assert_eq!(done.shown(), "a a. y z $A $1 ${API_KEY} ${B}");
         assert!(interpolate("${A", &variables).is_err());
     }
 }

@@ -108,7 +108,7 @@ pub(super) fn merge(earlier: &mut Value, later: Value, key: &str) {
             }
         }
         (Value::Array(earlier), Value::Array(later))
-            if !["command", "entrypoint", "test"].contains(&key) =>
+            if !["command", "entrypoint", "test", "pieces"].contains(&key) =>
         {
             for item in later {
                 let is_same = |old: &&mut Value| {
