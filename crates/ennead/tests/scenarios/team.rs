@@ -146,7 +146,8 @@ fn plain_server(lab: &TestLab) {
     place.edit_spec("collation = \"C\"", "collation = \"C.UTF-8\"");
     place.ennead(&["deploy", "plain"]).expect_code(4).expect_error("LC_COLLATE C and LC_CTYPE C,");
 
-    place.put("ennead.toml", &before);
+    // A deploy refuses exactly the spec that a later one has replaced.
+    place.put("ennead.toml", &format!("{before}\n"));
     place.ennead(&["deploy", "--prune"]).expect_code(0);
 }
 
