@@ -11,6 +11,7 @@ pub mod artifact;
 pub mod backup;
 pub mod base;
 pub mod bucket;
+pub mod cache_proxy;
 pub mod component;
 pub mod declaration;
 pub mod disks;
@@ -107,6 +108,8 @@ components! {
     kubernetes_etcd,
     kubernetes,
     pooler,
+    #[serde(rename = "cache-proxy")]
+    cache_proxy,
     kubelet,
     home,
     backup,

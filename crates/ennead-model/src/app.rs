@@ -103,7 +103,7 @@ pub struct App {
     /// The extensions that a deploy creates in that database.
     #[serde(default)]
     pub extensions: Vec<String>,
-    /// The namespace of its keys in the cache. Applications with the same namespace share their keys.
+    /// The name of its cache. Applications with the same name share their keys.
     pub cache: Option<AppName>,
     /// The bucket that the `AWS_*` variables point to.
     #[serde(default)]

@@ -15,13 +15,12 @@ use crate::action::{
     unit_off,
 };
 use crate::artifact::KUBE;
-use crate::haproxy::CUT_SESSIONS;
 use crate::kubernetes::k3s::JOIN_PORT;
 use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
-    Certificate, Context, Declaration, Disruption, Interface, Peers, Priority, Usage,
+    Certificate, Context, Declaration, Disruption, Interface, Peers, Priority, Usage, cache_proxy,
     components_of, pooler, registry, valkey,
 };
 
@@ -124,10 +123,6 @@ struct NamesUnit {
 #[derive(Template)]
 #[template(path = "kubelet/templates/kube-api.cfg", escape = "none")]
 struct LocalBalancer<'a> {
-    names: &'a str,
-    caches: Vec<&'a Node>,
-    cache_port: u16,
-    replicas_least: usize,
     port: u16,
     join_port: Option<u16>,
     servers: Vec<&'a Node>,
@@ -241,8 +236,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
             udp(PORT, peers(&[NAME]), "the network of the pods"),
             udp(53, Peers::Own, "names for pods").for_containers(),
             tcp(53, Peers::Own, "names for pods").for_containers(),
-            // Half of what `kube-api.cfg` allows.
-            tcp(valkey::PORT, Peers::Own, "the cache for pods").for_containers_up_to(1500),
         ],
         interfaces: interfaces(),
         metrics: endpoints(),
@@ -357,18 +350,13 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         file(&path(&format!("{}.conf", purpose.name)), Login::text(&api, purpose))
     };
     let service = |name: &str, text| file(&format!("{SYSTEM}/{name}.service"), text);
-    let caches: Vec<&Node> = context.fleet.running(valkey::NAME).collect();
-    let cache = (!caches.is_empty()).then(|| valkey::host(context));
+    let cache = node.components.contains(cache_proxy::NAME).then(|| valkey::host(context));
     let pooler = node
         .components
         .contains(pooler::NAME)
         .then(|| [pooler::host(context), crate::leaf::sessions_name(context)]);
     let local = cache.into_iter().chain(pooler.into_iter().flatten()).collect();
     let balancer = LocalBalancer {
-        names: PODS_ADDRESS,
-        caches,
-        cache_port: valkey::PORT,
-        replicas_least: valkey::replicas_least(context),
         port: API_PORT,
         join_port: is_k3s.then_some(JOIN_PORT),
         servers: context.fleet.running(kubernetes::NAME).collect(),
@@ -393,7 +381,6 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
         script(&path("fit-machine"), include_str!("templates/fit-machine")),
         file(&path("kube-proxy.yaml"), render(&ProxyConfig { pods: cluster_prefix() })),
         file(&path("Corefile"), render(&Names { address, local })),
-        file(&path("cut-sessions.lua"), CUT_SESSIONS),
         file(&path("kube-api.cfg"), render(&balancer)),
         file(&format!("{IMAGES_DIRECTORY}/hosts.toml"), render(&images)),
         file("/etc/containerd/config.toml", include_str!("templates/containerd.toml")),
@@ -416,7 +403,7 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
     files
 }
 
-/// Pods reach the cache through the first, and resolve names with the second.
+/// kubelet reports through the first, and pods resolve names with the second.
 fn priorities() -> Vec<(String, Priority)> {
     ["kube-api", "kube-dns"].map(|name| (format!("{name}.service"), Priority::Query)).into()
 }
@@ -436,7 +423,7 @@ fn units(is_k3s: bool) -> Vec<NodeAction> {
         ["/etc/containerd/config.toml", "/etc/systemd/system/containerd.service.d/ennead.conf"];
     let mut units = vec![
         of("kube-pods", &["pods.ip", "pods.fdb", "pods.nft"], None),
-        of("kube-api", &["kube-api.cfg", "cut-sessions.lua"], Some(METRICS)),
+        of("kube-api", &["kube-api.cfg"], Some(METRICS)),
         unit("containerd.service", OnChange::Restart, &containerd.map(Into::into)),
     ];
     if !is_k3s {

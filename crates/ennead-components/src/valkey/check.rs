@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ennead_model::Finding;
 
-use super::{NAME, QUORUM_NODES, users};
+use super::{Cache, NAME, QUORUM_NODES, caches};
 use crate::Context;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -18,13 +18,16 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
                 .hint("list valkey on three nodes"),
         );
     }
-    let memory_mib = context.options.valkey.memory_mib;
-    let needed = u64::from(memory_mib) << 20;
-    let small = nodes.iter().find(|node| needed * 4 > node.memory_bytes * 3);
-    if let Some(node) = small.filter(|_| memory_mib > 0) {
-        let message =
-            format!("{memory_mib} MiB is more than three quarters of the memory of {}", node.name);
-        findings.push(Finding::error("valkey-memory", "components.valkey.memory_mib", message));
+
+    let (memory_mib, total_mib) = (context.options.valkey.memory_mib, super::memory_mib(context));
+    let needed = u64::from(total_mib) << 20;
+    if let Some(node) = nodes.iter().find(|node| needed * 4 > node.memory_bytes * 3) {
+        let name = &node.name;
+        let message = format!(
+            "caches take {total_mib} MiB, more than three quarters of the memory of {name}"
+        );
+        let finding = Finding::error("valkey-memory", "components.valkey.memory_mib", message);
+        findings.push(finding.hint("each cache gets memory_mib: lower it, or use larger servers"));
     }
     if memory_mib == 0 {
         findings.push(Finding::error(
@@ -33,14 +36,15 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             "memory_mib must be at least 1",
         ));
     }
+
     let mut taken = BTreeMap::new();
-    for name in users::names(context) {
+    for Cache { name, port } in caches(context.fleet) {
         let place = format!("apps.{name}.cache");
         if nodes.is_empty() {
             let finding = Finding::error("cache-without", place, "no node runs valkey");
             findings.push(finding.hint("add valkey to the components of a tier"));
-        } else if let Some(other) = taken.insert(users::database(name), name) {
-            let message = format!("{name} and {other} would share one database of the cache");
+        } else if let Some(other) = taken.insert(port, name.clone()) {
+            let message = format!("the caches {name} and {other} would both get port {port}");
             let hint = "give one of them another name: cache = \"NAME\"";
             findings.push(Finding::error("cache-shared", place, message).hint(hint));
         }

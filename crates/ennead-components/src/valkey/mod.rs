@@ -1,24 +1,23 @@
-//! The cache: a Valkey primary with replicas, and Valkey Sentinel for failover. See `README.md`.
+//! The caches: for each a Valkey primary with replicas, and Sentinel for failover. See `README.md`.
 
 mod apply;
+mod caches;
 mod check;
+mod instance;
 mod observe;
 mod plan;
 mod spec;
-mod users;
+mod upgrade;
 
-pub use plan::console;
+pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches};
+pub(crate) use caches::{cache_secret, host, variables};
+pub use instance::console;
+pub use observe::leads;
 pub use spec::Options;
-pub use users::ADMIN_SECRET;
-pub(crate) use users::cache_secret;
-pub(crate) use users::host;
-pub(crate) use users::variables;
 
 use crate::{Component, Context};
 
 pub const NAME: &str = "valkey";
-/// The port of Valkey, and of the load balancer on each worker that leads to it.
-pub const PORT: u16 = 6379;
 /// Minimum number of nodes for failover: after the loss of one, a majority is left.
 const QUORUM_NODES: usize = 3;
 
@@ -27,6 +26,12 @@ const QUORUM_NODES: usize = 3;
 pub(crate) fn replicas_least(context: &Context<'_>) -> usize {
     let nodes = context.fleet.running(NAME).count();
     if nodes < QUORUM_NODES { 0 } else { (nodes - 1) / 2 }
+}
+
+/// Returns the memory of all caches on a node, in MiB. There is always room for the first.
+fn memory_mib(context: &Context<'_>) -> u32 {
+    let count = u32::try_from(caches(context.fleet).len()).unwrap_or(u32::MAX);
+    context.options.valkey.memory_mib.saturating_mul(count.max(1))
 }
 
 pub static COMPONENT: Component = Component {

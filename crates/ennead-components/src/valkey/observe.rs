@@ -1,45 +1,55 @@
-//! Observes whether this node's instance is the primary.
+//! Observes of which caches this node has the primary.
 
-use std::collections::BTreeMap;
+use ennead_host::Host;
+use ennead_model::Observation;
+use futures::future::try_join_all;
 
-use ennead_host::{Command, Host};
-
-use super::apply::Local;
-use super::plan::USAGE_PATH;
+use super::Cache;
+use super::instance::{Local, Seen};
 use crate::component::{ComponentError, Facts, Observed};
 
-/// The fact with the application that uses most of a full cache.
-const FILLED_BY: &str = "filled_by";
+/// The fact with the caches whose primary is here.
+const PRIMARY_OF: &str = "primary_of";
+/// The fact with those of them that are nearly full.
+const FULL: &str = "full";
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let seen = Local::new(host).await?.inspect_own().await?;
-    let (role, mut facts) = if seen.is_primary {
-        ("primary", BTreeMap::from([("replicas".to_owned(), seen.replicas.to_string())]))
-    } else {
-        ("replica", BTreeMap::new())
+    let local = Local::new(host).await?;
+    let caches = &local.nodes.caches;
+    let seen = try_join_all(caches.iter().map(|cache| local.inspect_own(cache))).await?;
+
+    let led = || caches.iter().zip(&seen).filter(|(_, seen)| seen.is_primary);
+    let names = |pick: fn(&Seen) -> bool| {
+        let picked = led().filter(|(_, seen)| pick(seen)).map(|(cache, _)| cache.name.as_str());
+        picked.collect::<Vec<_>>().join(",")
     };
-    if seen.is_primary && seen.is_full {
-        let usage = host.run(&Command::new(USAGE_PATH)).await.map(|it| it.stdout_text());
-        facts.extend(largest(&usage.unwrap_or_default()).map(|app| (FILLED_BY.to_owned(), app)));
-    }
-    Ok(Observed { role: Some(role.to_owned()), facts, ..Observed::default() })
+    let replicas = led().map(|(_, seen)| seen.replicas).min();
+    let facts = [
+        (PRIMARY_OF, names(|_| true)),
+        (FULL, names(|seen| seen.is_full)),
+        ("replicas", replicas.map(|count| count.to_string()).unwrap_or_default()),
+    ];
+    let facts = facts.into_iter().filter(|(_, value)| !value.is_empty());
+
+    let role = if replicas.is_some() { "primary" } else { "replica" };
+    Ok(Observed {
+        role: (!caches.is_empty()).then(|| role.to_owned()),
+        facts: facts.map(|(name, value)| (name.to_owned(), value)).collect(),
+        ..Observed::default()
+    })
 }
 
-/// Returns the application with the most bytes, from lines such as `metric{app="shop"} 120`.
-fn largest(usage: &str) -> Option<String> {
-    let read = |line: &str| {
-        let (app, bytes) = line.split_once('"')?.1.split_once("\"} ")?;
-        Some((bytes.parse::<u64>().ok()?, app.to_owned()))
-    };
-    usage.lines().filter_map(read).max().map(|(_, app)| app)
+/// Returns whether the observed node has a cache's primary. Its role only says that it has some.
+pub fn leads(seen: &Observation, cache: &Cache) -> bool {
+    seen.facts.get(PRIMARY_OF).is_some_and(|names| names.split(',').any(|it| it == cache.name))
 }
 
 pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
-    let full = |app| {
+    let full = |name| {
         format!(
-            "the cache is full, mostly with keys of {app}, so keys of all applications are evicted; raise `memory_mib` of \
-             [components.valkey], or let {app} store less"
+            "the cache of {name} is full, so its keys are evicted or its writes fail; raise \
+             `memory_mib` of [components.valkey], or let {name} store less"
         )
     };
-    facts.get(FILLED_BY).map(full).into_iter().collect()
+    facts.get(FULL).into_iter().flat_map(|names| names.split(',')).map(full).collect()
 }

@@ -104,7 +104,9 @@ impl Node {
         let mut database = self.database.lock().unwrap();
         let is_meant = args.iter().any(|unit| unit == "patroni.service");
         match args[0].as_str() {
-            "show" if database.is_running => return output(0, "active\n", ""),
+            "list-units" if database.is_running => {
+                return output(0, "patroni.service loaded\n", "");
+            }
             "stop" if is_meant => {
                 assert!(args.iter().any(|unit| unit == "backup@1.service"), "{args:?}");
                 database.is_running = false;

@@ -14,7 +14,7 @@ const WRITERS: [(&str, &str); 5] = [
     (DATABASE, "patroni.service"),
     ("/var/lib/etcd", "etcd.service"),
     ("/var/lib/etcd", "kubernetes-etcd.service"),
-    ("/var/lib/valkey", "valkey-server.service"),
+    ("/var/lib/valkey", "valkey-server*.service"),
     ("/var/lib/valkey", "ennead-sentinel.service"),
 ];
 const NEVER_STOPPED: [&str; 2] = ["ssh.service", "systemd-journald.service"];
@@ -34,10 +34,10 @@ impl Disks<'_> {
             }
         }
         for (_, unit) in WRITERS.into_iter().filter(|(written, _)| folder == *written) {
-            let show = ["show", "--value", "--property=ActiveState", unit];
-            if matches!(self.run("systemctl", &show).await?.trim(), "active" | "activating") {
-                units.insert(unit.to_owned());
-            }
+            let list = ["list-units", "--plain", "--no-legend", "--state=active,activating", unit];
+            let running = self.run("systemctl", &list).await?;
+            let names = running.lines().filter_map(|row| row.split_whitespace().next());
+            units.extend(names.map(str::to_owned));
         }
         let own = service_of(own);
         units.retain(|unit| !NEVER_STOPPED.contains(&unit.as_str()) && Some(unit) != own.as_ref());

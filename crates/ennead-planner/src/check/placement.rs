@@ -37,10 +37,11 @@ fn check_component(
     let name = component.name;
     let place = format!("components.{name}");
     let nodes: Vec<&Node> = context.fleet.running(name).collect();
-    // Quorums have their own, stricter checks, and the pooler follows the workers.
+    // Quorums have their own, stricter checks, and the proxies follow the workers.
     let counted = component.quorum(context).is_none()
         && !component.everywhere(context)
-        && name != ennead_components::pooler::NAME;
+        && name != ennead_components::pooler::NAME
+        && name != ennead_components::cache_proxy::NAME;
     match nodes.as_slice() {
         [] if places.has(&place) => {
             let message = format!("no node runs {name}, so these options have no effect");

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use ennead_components::SecretKind;
 use ennead_components::kubernetes::apps::migration_name;
+use ennead_components::{SecretKind, valkey};
 use ennead_model::{App, AppSource, Backends, Pooling, Route};
 
 use super::cluster::Cluster;
@@ -39,7 +39,6 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         let name = name.parse().ok()?;
         Some(Route { name, hosts, path, strip_path: false, cors: false, api_key: false, backends })
     });
-    let cache = |url: String| url.strip_prefix("redis://app-")?.split_once(':')?.0.parse().ok();
     Some(App {
         name: name.parse().ok()?,
         source: AppSource::Image(String::new()),
@@ -59,7 +58,7 @@ fn app(seen: &Objects, name: &str) -> Option<App> {
         environment: BTreeMap::new(),
         secrets: Vec::new(),
         database: variable("PGDATABASE").and_then(|name| name.parse().ok()),
-        cache: variable("REDIS_URL").and_then(cache),
+        cache: variable(valkey::NAME_VARIABLE).and_then(|name| name.parse().ok()),
         pooling: Pooling::None,
         volumes: BTreeMap::new(),
         ephemeral: Vec::new(),
@@ -101,7 +100,7 @@ pub(crate) async fn remove(
     }
     if let Some(cache) = app.cache.as_ref().filter(|_| others().all(|it| it.cache != app.cache)) {
         ui::say(format!(
-            "{name}: its keys stay in the cache. An application with `cache = \"{cache}\"` gets them."
+            "{name}: its cache stops, but the keys stay on disk. An application with `cache = \"{cache}\"` gets them."
         ));
     }
     if let Some(database) =

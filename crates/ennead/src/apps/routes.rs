@@ -1,5 +1,5 @@
-//! Configures nodes for applications: routes on load balancers and their DNS records, open ports on workers, users in the
-//! cache.
+//! Configures nodes for applications: routes on load balancers and their DNS records, open ports on
+//! workers, and caches.
 //!
 //! `deploy` changes nothing else on nodes, because the operator has not seen the full plan.
 
@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ennead_components::{
-    Context, find, haproxy, order_for, pgbouncer, pooler, valkey, volume_backup, volumes,
+    Context, cache_proxy, find, haproxy, kubelet, order_for, pgbouncer, pooler, valkey,
+    volume_backup, volumes,
 };
 use ennead_host::clock;
 use ennead_model::{
-    App, CloudAction, Fleet, Inventory, Node, NodeName, Plan, Step, StepAction, StepId,
+    App, CloudAction, Fleet, Inventory, Node, NodeName, NodeOrder, Plan, Step, StepAction, StepId,
 };
 use ennead_planner::plan::{PlanInput, plan};
 use ennead_spec::Spec;
@@ -31,10 +32,13 @@ use crate::session::{AuditRun, Session};
 use crate::ui;
 
 const BALANCER: &str = "haproxy";
-const KNOW_APPS: [&str; 4] = [BALANCER, valkey::NAME, pgbouncer::NAME, pooler::NAME];
 /// These depend on the applications' extensions or volumes, but changing them may restart the
 /// database, or needs a volume that only `up` buys.
 const ONLY_BY_UP: [&str; 5] = ["postgres", "backup", "guard", volumes::NAME, volume_backup::NAME];
+const KNOW_APPS: [&str; 5] =
+    [BALANCER, valkey::NAME, cache_proxy::NAME, pgbouncer::NAME, pooler::NAME];
+/// These list the caches of their nodes, and change only together with them.
+const FOLLOW_CACHES: [&str; 3] = ["firewall", "metrics", "prometheus"];
 /// Timeout for a load balancer to find a new application's replicas.
 const NOTICED_MAX: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -65,7 +69,7 @@ impl Stages<'_> {
             return Ok(false);
         }
         session.require_newest().await?;
-        require_poolers(&session.spec().fleet, &inventory)?;
+        require_proxies(&session.spec().fleet, &inventory)?;
         refuse_to_cut_off(&known_to_nodes(cluster, kept).await?)?;
         let needed = only_for_apps(session.spec(), &inventory, whole.clone(), |_| true);
         if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
@@ -116,15 +120,37 @@ impl Stages<'_> {
     }
 }
 
-/// Fails if a worker has no pooler yet, because its new replicas could not reach their databases.
-fn require_poolers(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandError> {
-    let lacks = |node: &&Node| {
-        inventory.answers(&node.name)
-            && inventory.observation(node.name.as_str(), pooler::NAME).is_none()
+/// Fails if a worker has no pooler or no proxy yet: its new replicas could not reach their data.
+fn require_proxies(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandError> {
+    for component in [pooler::NAME, cache_proxy::NAME] {
+        let lacks = |node: &&Node| {
+            inventory.answers(&node.name)
+                && inventory.observation(node.name.as_str(), component).is_none()
+        };
+        if let Some(node) = fleet.running(component).find(lacks) {
+            let message = format!("{} has no {component} yet", node.name);
+            return Err(CommandError::blocked(message).hint("run `ennead up` first"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns what to do after `up`, if it is about to give each cache a Valkey of its own.
+pub(crate) fn new_cache_addresses(fleet: &Fleet, inventory: &Inventory) -> Option<String> {
+    let runs = |component| {
+        let has = |node: &Node| inventory.observation(node.name.as_str(), component).is_some();
+        fleet.running(component).any(has)
     };
-    fleet.running(pooler::NAME).find(lacks).map_or(Ok(()), |node| {
-        Err(CommandError::blocked(format!("{} has no pooler yet", node.name))
-            .hint("run `ennead up` first"))
+    let is_shared = runs(valkey::NAME) && runs(kubelet::NAME) && !runs(cache_proxy::NAME);
+
+    let apps = fleet.apps.values().filter(|app| app.cache.is_some());
+    let names: Vec<&str> = apps.map(|app| app.name.as_str()).collect();
+    (is_shared && !names.is_empty()).then(|| {
+        format!(
+            "Caches keep their keys, but get new addresses. Running replicas cannot reach them \
+             until you run `ennead deploy {}`.",
+            names.join(" ")
+        )
     })
 }
 
@@ -149,7 +175,7 @@ pub(crate) async fn require_all_apps(
     }
 }
 
-/// Returns which of these applications have a route, or a user in the cache.
+/// Returns which of these applications have a route, or a cache.
 async fn known_to_nodes(cluster: &Cluster, apps: &[String]) -> Result<Vec<String>, CommandError> {
     if apps.is_empty() {
         return Ok(Vec::new());
@@ -247,6 +273,19 @@ fn only_for_apps(
     pick: fn(&str) -> bool,
 ) -> Plan {
     let without = Fleet { apps: BTreeMap::new(), ..spec.fleet.clone() };
+    let mut without_caches = spec.fleet.clone();
+    without_caches.apps.values_mut().for_each(|app| app.cache = None);
+
+    let mut components = plan.steps.iter().filter_map(Step::component);
+    let changes_caches =
+        components.any(|it| [valkey::NAME, cache_proxy::NAME].contains(&it.as_str()));
+    let follows_caches = |order: &NodeOrder| {
+        let name = order.component.as_str();
+        let is_beside = spec.fleet.running(valkey::NAME).any(|node| node.name == order.node);
+        // Pods get the memory that caches leave.
+        changes_caches && (FOLLOW_CACHES.contains(&name) || name == kubelet::NAME && is_beside)
+    };
+
     let is_for_apps = |step: &Step| {
         let StepAction::Converge { order } = &step.action else { return false };
         let order_in = |fleet: &Fleet| {
@@ -259,7 +298,9 @@ fn only_for_apps(
         !order.once
             && !ONLY_BY_UP.contains(&order.component.as_str())
             && pick(order.component.as_str())
-            && (knows_apps || order_in(&spec.fleet) != order_in(&without))
+            && (knows_apps
+                || follows_caches(order)
+                || order_in(&without_caches) != order_in(&without))
     };
     let orders = plan.steps.iter().filter(|step| is_for_apps(step));
     let nodes: BTreeSet<NodeName> = orders.filter_map(Step::node).cloned().collect();
@@ -299,7 +340,17 @@ mod tests {
         let part = only_for_apps(&spec, &inventory, whole, |_| true);
         let sent: BTreeSet<&str> =
             part.steps.iter().filter_map(|step| Some(step.component()?.as_str())).collect();
-        assert_eq!(sent, BTreeSet::from(["firewall", "haproxy", "pgbouncer", "pooler", "valkey"]));
+        let expected = [
+            "cache-proxy",
+            "firewall",
+            "haproxy",
+            "metrics",
+            "pgbouncer",
+            "pooler",
+            "prometheus",
+            "valkey",
+        ];
+        assert_eq!(sent, BTreeSet::from(expected));
         assert_eq!(part.steps.iter().filter(|step| is_alias(step)).count(), 1);
         let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
         assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));

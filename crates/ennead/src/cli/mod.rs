@@ -328,6 +328,9 @@ pub(crate) struct SshArgs {
 /// Arguments of `redis-cli`.
 #[derive(Debug, Args)]
 pub(crate) struct RedisCliArgs {
+    /// The cache to open, if there are several
+    #[arg(long, value_name = "NAME")]
+    pub(crate) cache: Option<String>,
     /// Arguments for valkey-cli, for example `GET key` or `--stat`
     #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
     pub(crate) arguments: Vec<String>,

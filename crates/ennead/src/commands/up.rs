@@ -109,6 +109,9 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     }
     leaders::require_a_majority(&session, &seen.inventory).await?;
     leaders::require_a_primary(&session, &seen.inventory).await?;
+    // Said twice: the run may be interrupted, or too long for anyone to see its first lines.
+    let to_deploy = routes::new_cache_addresses(&session.spec().fleet, &seen.inventory);
+    to_deploy.iter().for_each(ui::say);
     if !seen.plan.steps.is_empty() {
         let (audit, mut tally) =
             (session.begin_audit("up", Some(&seen.plan)).await?, nothing_yet());
@@ -140,6 +143,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     }
     drop(lock);
     tell_left(&session, &inventory);
+    to_deploy.iter().for_each(ui::say);
     Ok(finish(summary, &session, &inventory, watch, args.json))
 }
 

@@ -118,7 +118,7 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
     let question = [
         named("hits", &format!("100 * {hits} / ({hits} + {misses})")),
         named("memory", "100 * max(redis_memory_used_bytes / redis_memory_max_bytes)"),
-        named("keys", "max(sum by (instance) (redis_db_keys))"),
+        named("keys", "sum(max by (cache, db) (redis_db_keys))"),
         named("clients", "sum(redis_connected_clients)"),
         named("evicted", "sum(increase(redis_evicted_keys_total[1h]))"),
     ];

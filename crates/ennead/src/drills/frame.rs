@@ -61,11 +61,20 @@ pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
             return Err("not everything is healthy".to_owned());
         }
         // An old primary that has just come back says that it is healthy too.
-        for component in [postgres::COMPONENT.name, valkey::NAME] {
-            let roles = roles(inventory, component);
-            let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
-            if !roles.is_empty() && primaries != 1 {
-                return Err(format!("{component} has {primaries} primaries"));
+        let roles = roles(inventory, postgres::COMPONENT.name);
+        let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
+        if !roles.is_empty() && primaries != 1 {
+            return Err(format!("postgres has {primaries} primaries"));
+        }
+
+        let fleet = &session.spec().fleet;
+        for cache in valkey::caches(fleet) {
+            let seen = |node: &Node| inventory.observation(node.name.as_str(), valkey::NAME);
+            let seen = fleet.running(valkey::NAME).filter_map(seen);
+            // A cache that was never deployed has none.
+            let primaries = seen.filter(|it| valkey::leads(it, &cache)).count();
+            if primaries > 1 {
+                return Err(format!("the cache of {} has {primaries} primaries", cache.name));
             }
         }
         Ok(())

@@ -1,5 +1,7 @@
 //! Everyday changes of secrets and applications, on the platform of `intruder`.
 
+use ennead_components::kubelet::PODS_ADDRESS;
+
 use super::checks::Checks;
 use super::deploy::REDIS;
 use super::intruder::{begin, in_pod, sql};
@@ -46,6 +48,7 @@ pub(super) fn checks() -> Checks {
     checks.run("a key that opens the backups is not deployed", open_the_backups);
     checks.run("pods follow the name servers of their node", change_name_servers);
     checks.run("a full cache names the application", fill_the_cache);
+    checks.run("a deploy adds a plain Redis, which evicts no keys of others", add_a_cache);
     checks.run("an application is renamed without an error", rename);
     checks.run("the cache's own password changes with the authority", |lab| {
         let password = || lab.on_ok("rest", "cat /etc/valkey/admin.password");
@@ -54,7 +57,7 @@ pub(super) fn checks() -> Checks {
             lab.place.ennead(&["certs", "rotate", "--ca"]).expect_code(0);
             lab.expect_up();
         }
-        assert!(!lab.on_ok("rest", "cat /etc/valkey/users.acl").contains(old.trim()));
+        assert!(!lab.on_ok("rest", "cat /etc/valkey/users-good.acl").contains(old.trim()));
         lab.place.ennead(&["redis-cli", "--", "PING"]).expect_code(0);
     });
     checks.after(&job, "a job that always fails raises an alert", |lab| {
@@ -141,11 +144,46 @@ fn change_name_servers(lab: &TestLab) {
 fn fill_the_cache(lab: &TestLab) {
     in_pod(lab, REDIS, "SETRANGE big 62000000 x");
     let status = lab.place.ennead(&["status"]);
-    assert!([status.out, status.err].concat().contains("mostly with keys of evil"));
+    assert!([status.out, status.err].concat().contains("the cache of evil is full"));
     wait_until("the alert fires", || {
-        lab.place.ennead(&["alerts"]).out.contains("mostly with keys of evil")
+        lab.place.ennead(&["alerts"]).out.contains("the cache of evil is")
     });
     in_pod(lab, REDIS, "DEL big");
+}
+
+fn add_a_cache(lab: &TestLab) {
+    let ask = |commands: &str| {
+        let run = ["exec", "moved", "--", "/ennead/busybox", "sh", "-c", REDIS, commands];
+        lab.place.ennead(&run).expect_code(0).out
+    };
+    let admin = |cache: &str, command: &[&str]| {
+        let run = [&["redis-cli", "--cache", cache, "--"], command].concat();
+        lab.place.ennead(&run).expect_code(0).out
+    };
+    let spec = lab.place.spec();
+    in_pod(lab, REDIS, "SET kept yes EX 3600");
+
+    lab.place.edit_spec("[apps.moved]\n", "[apps.moved]\ncache = true\n");
+    lab.place.ennead(&["deploy", "moved"]).expect_code(0);
+    assert_eq!(ask(r"SELECT 15\r\nSET last 1").matches("+OK").count(), 4);
+    assert!(ask("GET kept").contains("$-1"), "it reads another cache");
+
+    // Some programs append a database to the address. A node has a client that can read one.
+    let print = ["exec", "moved", "--", "/ennead/busybox", "sh", "-c", "echo $REDIS_URL/0"];
+    let url = lab.place.ennead(&print).expect_code(0).out;
+    let url = url.trim().replace("cache.siege.internal", PODS_ADDRESS);
+    let url = url.replace("//:", "//default:");
+    assert_eq!(lab.on_ok("rest", &format!("valkey-cli -u {url} SET first 1")).trim(), "OK");
+
+    let fill = |key| format!(r"SETRANGE {key} 9000000 x\r\nEXPIRE {key} 3600\r\n");
+    ask(&((0..10).map(fill).collect::<String>() + "PING"));
+    assert!(!admin("moved", &["INFO", "stats"]).contains("evicted_keys:0"));
+    assert!(in_pod(lab, REDIS, "GET kept").contains("yes"));
+
+    lab.place.put("ennead.toml", &spec);
+    lab.place.ennead(&["deploy", "moved"]).expect_code(0);
+    assert_ne!(lab.on("rest", "systemctl is-active valkey-server@moved").code, 0);
+    assert_eq!(admin("evil", &["GET", "kept"]).trim(), "yes");
 }
 
 fn rename(lab: &TestLab) {
@@ -161,7 +199,8 @@ fn rename(lab: &TestLab) {
     }
     let ended = deploy.wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success() && said.contains("its keys stay in the cache"), "{said}");
+    assert!(ended.status.success() && said.contains("the keys stay on disk"), "{said}");
     assert_eq!(failed, [""; 0]);
+    assert_ne!(lab.on("rest", "systemctl is-active valkey-server@evil").code, 0);
     lab.expect_up();
 }

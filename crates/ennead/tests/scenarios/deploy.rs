@@ -29,9 +29,8 @@ cache = true
 "#;
 /// Sends a command to the cache, like a client that knows only `REDIS_URL`.
 pub(super) const REDIS: &str = r#"
-url=${REDIS_URL#redis://}; user=${url%@*}; place=${url#*@}
-printf "AUTH ${user%:*} ${user#*:}\r\nSELECT ${place#*/}\r\n$0\r\nQUIT\r\n" |
-  /ennead/busybox nc -w 3 ${place%:*} 6379
+url=${REDIS_URL#redis://:}; place=${url#*@}
+printf "AUTH ${url%@*}\r\n$0\r\nQUIT\r\n" | /ennead/busybox nc -w 3 ${place%:*} ${place#*:}
 "#;
 /// A network policy that allows no connections to the replicas.
 const POLICY: &str = "apiVersion: networking.k8s.io/v1
@@ -91,7 +90,7 @@ impl TestLab {
         self.place.put("page/Dockerfile", &format!("{DOCKERFILE}{SERVE}\n"));
     }
 
-    /// An application can use the cache, but cannot open the databases of others.
+    /// An application can use its cache, but cannot administer it.
     #[track_caller]
     pub(super) fn expect_cache(&self, command: &str, answer: &str) {
         let ask = |command: &str| {
@@ -99,7 +98,7 @@ impl TestLab {
             self.place.ennead(&run).out
         };
         wait_until("the cache answers", || ask(command).contains(answer));
-        assert!(ask("SELECT 1").contains("NOPERM"), "another database is open");
+        assert!(ask("CONFIG GET primaryauth").contains("NOPERM"), "its settings are open");
     }
 
     /// A registry that deletes untagged images keeps the running one. Another registry loses all images. Returns the

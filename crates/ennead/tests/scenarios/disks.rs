@@ -11,8 +11,8 @@ const ENCRYPTED: &str = "[components.disks]\nencrypted = true\n\n[components.gua
 const VOLUMES: &str = "[components.postgres]\nvolume_gb = 10\n\n[components.guard]";
 
 pub(super) fn checks() -> Checks {
-    let spec = include_str!("core.toml");
-    let mut checks = Checks::on(Platform::new("disks", spec));
+    let spec = [include_str!("core.toml"), "cache = true\n"].concat();
+    let mut checks = Checks::on(Platform::new("disks", &spec));
     checks.require("the platform comes up", |lab| {
         lab.expect_up();
         deploy(lab);

@@ -35,7 +35,7 @@ pub(super) fn begin() -> Checks {
     let platform = preset("compact").replace("add = [\"kubernetes\"]\n", "");
     let platform = platform.replace(r#""guard", "valkey"]"#, r#""guard", "valkey", "kubernetes"]"#);
     // With the pooler, a far worker cannot take over the users of `app-node-loss`: see limits.md.
-    let visits = VISITS.replace("pooling = \"transaction\"", "replicas = 4");
+    let visits = VISITS.replace("pooling = \"transaction\"", "replicas = 4\ncache = true");
     let spec = [&platform, APPS, &visits].concat();
 
     let mut checks = Checks::on(Platform::with_options("far", &spec, &["--distance", "real"]));
@@ -94,7 +94,8 @@ fn come_home(lab: &TestLab) {
     lab.place.ennead(&["redis-cli", "--", "SET", "kept", "yes"]).expect_code(0);
     // Until their next start, the instances at home cannot win.
     let priority = |node: &str, value: u32| {
-        let client = "valkey-cli --tls --cacert /etc/ennead/ca.pem --user admin";
+        let client = "valkey-cli --tls --cacert /etc/ennead/ca.pem --user admin \
+            -p $(sed -n 's/^tls-port //p' /etc/valkey/valkey-visits.conf)";
         lab.on_ok(node, &format!("REDISCLI_AUTH=$(cat /etc/valkey/admin.password) {client} CONFIG SET replica-priority {value}"));
     };
     let cache = || {
@@ -105,7 +106,7 @@ fn come_home(lab: &TestLab) {
         let primary = cache();
         let is_away = primary.as_deref() == Some(AWAY);
         if let Some(primary) = primary.filter(|_| !is_away) {
-            lab.on_ok(&primary, "systemctl restart valkey-server");
+            lab.on_ok(&primary, "systemctl restart valkey-server@visits");
         }
         is_away
     });

@@ -17,7 +17,7 @@ const STORAGE: &str =
     "\n[components.disks]\nencrypted = true\n\n[components.postgres]\nvolume_gb = 10\n";
 
 pub(super) fn checks() -> Checks {
-    let spec = [include_str!("core.toml"), STORAGE].concat();
+    let spec = [include_str!("core.toml"), "cache = true\n", STORAGE].concat();
     let mut checks = Checks::on(Platform::new("power", &spec));
     checks.require("the first `up` loses power four times", first_up);
     checks.require("an application comes back after a cut right after its deploy", |lab| {
@@ -88,7 +88,8 @@ fn first_up(lab: &TestLab) {
 /// Leaves zeros at the end of the log, as a cut does that comes between its new size and its data.
 fn tear_the_log_of_the_cache(lab: &TestLab) {
     lab.place.ennead(&["redis-cli", "--", "set", "kept", "yes"]).expect_code(0);
-    let tear = "head -c 100 /dev/zero >> $(ls /var/lib/valkey/data/appendonlydir/*.incr.aof)";
+    let tear =
+        "head -c 100 /dev/zero >> $(ls /var/lib/valkey/caches/visits/appendonlydir/*.incr.aof)";
     lab.on_ok(WORKER, &format!("pkill -STOP -x valkey-server; {tear}; sync -f /var/lib/valkey"));
 
     lab.cut_power(&[WORKER]);

@@ -17,7 +17,7 @@ const DASHBOARD: &str = r#"{"uid": "visits", "title": "Visits", "panels": [{"typ
 
 /// Returns the first check of `quiet` and `routine`.
 pub(super) fn begin() -> Checks {
-    let spec = [preset("compact"), VISITS, NEVER_DEPLOYED].concat();
+    let spec = [preset("compact"), VISITS, "cache = true\n", NEVER_DEPLOYED].concat();
     let mut checks = Checks::on(Platform::new("compact", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks

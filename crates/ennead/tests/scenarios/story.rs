@@ -23,7 +23,7 @@ pub(super) fn checks() -> Checks {
     });
     checks.after(&deployed, "replicas are confined", TestLab::expect_confined);
     let cached = checks.after(&deployed, "an application uses the cache", |lab| {
-        lab.expect_cache("SET job kept", "+OK\r\n+OK\r\n+OK\r\n+OK");
+        lab.expect_cache("SET job kept", "+OK\r\n+OK\r\n+OK");
     });
     checks.after(&deployed, "logs are found, also while a store is down", TestLab::expect_logs);
     checks.after(&deployed, "the search page shows a request", TestLab::expect_request_on_page);
@@ -44,7 +44,7 @@ pub(super) fn checks() -> Checks {
     checks.after(&cached, "the cache has kept its data", |lab| {
         lab.expect_cache("GET job", "kept");
         for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
-            let hung = "journalctl -u valkey-server --grep 'timeout connecting'";
+            let hung = "journalctl -u valkey-server@page --grep 'timeout connecting'";
             assert_eq!(lab.on(node, hung).code, 1, "the cache of {node} waited for the tunnels");
         }
     });

@@ -8,7 +8,7 @@ use super::State;
 const CLIENTS: [(&str, &[&str]); 4] = [
     ("etcd", &["etcd", "postgres"]),
     ("postgres", &["postgres", "haproxy"]),
-    ("valkey", &["valkey", "kubelet"]),
+    ("valkey", &["valkey", "cache-proxy"]),
     ("kubernetes", &["kubelet"]),
 ];
 

@@ -1,4 +1,4 @@
-//! `ennead drill cache-node-loss`: the cache's primary loses power while a client writes.
+//! `ennead drill cache-node-loss`: the first cache's primary loses power while a client writes.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -31,13 +31,18 @@ pub(crate) async fn run(
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
+    let fleet = &session.spec().fleet;
+    let Some(cache) = valkey::caches(fleet).into_iter().next() else {
+        return Err(CommandError::usage("the drill needs a cache, but no application has one")
+            .hint("set `cache = true` for an application, then run `ennead deploy`"));
+    };
+
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
     let inventory = session.observe().await?;
-    let fleet = &session.spec().fleet;
     let is_lost = |node: &&Node| {
         let seen = inventory.observation(node.name.as_str(), valkey::NAME);
-        let is_primary = seen.and_then(|it| it.role.as_deref()) == Some("primary");
+        let is_primary = seen.is_some_and(|it| valkey::leads(it, &cache));
         target.map_or(is_primary, |target| node.name == *target)
     };
     let lost = fleet.running(valkey::NAME).find(is_lost).map(|it| &it.name);
@@ -48,12 +53,13 @@ pub(crate) async fn run(
         )
         .hint("`ennead status` shows what each node runs"));
     };
-    audited(&session, drill, Box::pin(rehearse(&session, drill, lost, client))).await
+    audited(&session, drill, Box::pin(rehearse(&session, drill, cache.port, lost, client))).await
 }
 
 async fn rehearse(
     session: &Session,
     drill: &Drill,
+    port: u16,
     lost: &NodeName,
     client: &NodeName,
 ) -> Result<bool, CommandError> {
@@ -61,10 +67,10 @@ async fn rehearse(
     let secret = Ref::new(RefKind::Secret, valkey::ADMIN_SECRET);
     let password = session.vault().resolve(&secret).or_exit(Exit::Internal)?;
     let key = format!("ennead-drill-{}", now().as_second());
-    // Like a pod: without TLS, through the worker's own load balancer.
+    // Like a pod: without TLS, through the worker's own proxy.
     let ask = async |command: &str| {
         let lines = format!("AUTH admin {password}\r\n{command}\r\nQUIT\r\n");
-        let port = valkey::PORT.to_string();
+        let port = port.to_string();
         let nc = Command::new("busybox").args(["nc", "-w", "2", kubelet::PODS_ADDRESS, &port]);
         let output = host.run(&nc.stdin(lines).deadline(ANSWER_DEADLINE)).await;
         output.map(|it| it.stdout_text()).map_err(|error| error.to_string())

@@ -1,0 +1,21 @@
+//! The proxy that leads a worker's pods to the primaries of their caches. See `README.md`.
+
+mod plan;
+
+use ennead_model::Node;
+
+pub use crate::NoOptions as Options;
+use crate::component::place_on;
+use crate::{Component, kubelet, valkey};
+
+pub const NAME: &str = "cache-proxy";
+
+pub static COMPONENT: Component = Component {
+    after: &["base", "wireguard", "valkey"],
+    place: |_, nodes| {
+        let has_valkey = nodes.values().any(|node| node.components.contains(valkey::NAME));
+        let needs = |node: &&Node| has_valkey && node.components.contains(kubelet::NAME);
+        place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
+    },
+    ..Component::new(NAME, &plan::declare)
+};

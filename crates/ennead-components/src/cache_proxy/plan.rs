@@ -1,0 +1,87 @@
+//! What the proxy needs on a worker.
+
+use askama::Template;
+use ennead_model::{Condition, Node, NodeAction, OnChange};
+
+use crate::action::{directory, file, tcp, unit, unit_off};
+use crate::haproxy::CUT_SESSIONS;
+use crate::kubelet::PODS_ADDRESS;
+use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::render::render;
+use crate::valkey::{self, Cache};
+use crate::{Context, Declaration, Peers, Priority, Usage};
+
+const USER: &str = "ennead-cache-proxy";
+const UNIT: &str = "ennead-cache-proxy.service";
+const DIRECTORY: &str = "/etc/ennead-cache-proxy";
+const CONFIG_PATH: &str = "/etc/ennead-cache-proxy/haproxy.cfg";
+const CUT_PATH: &str = "/etc/ennead-cache-proxy/cut-sessions.lua";
+/// How many connections a worker's pods may have with one cache. One pod may have half of them.
+const CONNECTIONS_MAX: u32 = 3000;
+
+/// No port accepts it. It makes the order change with the authority, so that the proxy reloads.
+const OWN: Purpose<'static> = Purpose {
+    name: super::NAME,
+    common_name: super::NAME,
+    usage: Usage::Server,
+    directory: DIRECTORY,
+    owner: "root",
+    group: "root",
+};
+
+#[derive(Template)]
+#[template(path = "cache_proxy/templates/haproxy.cfg", escape = "none")]
+struct Config<'a> {
+    caches: &'a [Cache],
+    servers: Vec<&'a Node>,
+    replicas_least: usize,
+}
+
+#[derive(Template)]
+#[template(path = "cache_proxy/templates/proxy.service", escape = "none")]
+struct Service;
+
+pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
+    let caches = valkey::caches(context.fleet);
+    let config = Config {
+        caches: &caches,
+        servers: context.fleet.running(valkey::NAME).collect(),
+        replicas_least: valkey::replicas_least(context),
+    };
+
+    let watches = [CONFIG_PATH, CUT_PATH, CA_PATH].map(Into::into);
+    let mut units = vec![unit(UNIT, OnChange::Reload, &watches)];
+    if !node.components.contains("haproxy") {
+        // The package starts this unit.
+        units.insert(0, unit_off("haproxy.service"));
+    }
+
+    let port = |cache: &Cache| {
+        tcp(cache.port, Peers::Own, "a cache for pods").for_containers_up_to(CONNECTIONS_MAX / 2)
+    };
+    let listens =
+        |cache: &Cache| Condition::Tcp { address: format!("{PODS_ADDRESS}:{}", cache.port) };
+    let runs = Condition::UnitActive { unit: UNIT.to_owned() };
+
+    Declaration {
+        packages: vec!["haproxy".to_owned(), "iproute2".to_owned()],
+        users: vec![NodeAction::User {
+            name: USER.to_owned(),
+            home: "/nonexistent".into(),
+            groups: Vec::new(),
+        }],
+        directories: vec![directory(DIRECTORY, "root", "root", 0o755)],
+        certificates: vec![leaf(context, node, &OWN)],
+        files: vec![
+            file(CONFIG_PATH, render(&config)),
+            file(CUT_PATH, CUT_SESSIONS),
+            file(&format!("/etc/systemd/system/{UNIT}"), render(&Service)),
+        ],
+        priorities: vec![(UNIT.to_owned(), Priority::Query)],
+        units,
+        ports: caches.iter().map(port).collect(),
+        health: Some(Condition::All { of: caches.iter().map(listens).chain([runs]).collect() }),
+        health_deadline_s: 30,
+        ..Declaration::default()
+    }
+}

@@ -1,0 +1,203 @@
+//! Talks to the instances and Sentinels from a node.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_host::{Command, FileWrite, Host};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::plan::{NODES_PATH, PASSWORD_PATH, SENTINEL_PORT};
+use super::{Cache, NAME, upgrade};
+use crate::component::ComponentError;
+use crate::leaf::CA_PATH;
+
+/// How long one instance may take to answer.
+const ANSWER_DEADLINE: Duration = Duration::from_secs(3);
+
+/// What the commands on a node know of the platform.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Nodes {
+    /// This node's address.
+    pub own: Ipv4Addr,
+    /// All addresses, those in the home site first. The first is the primary of a new cache.
+    pub all: Vec<Ipv4Addr>,
+    /// How many replicas a primary needs to accept writes.
+    pub replicas_least: usize,
+    /// A node gets a new version of this program before the order that upgrades it.
+    #[serde(default = "upgrade::shared_only")]
+    pub caches: Vec<Cache>,
+}
+
+pub(super) fn failure(what: impl Into<String>) -> ComponentError {
+    ComponentError::Answer { component: NAME, what: what.into() }
+}
+
+/// Returns a shell script in which `$client` is `valkey-cli` as the administrator. It reads the
+/// password from a file, so no argument contains it.
+fn with_client(script: &str) -> Command {
+    let client = format!("valkey-cli --tls --cacert {CA_PATH} --user admin");
+    let script =
+        format!("export REDISCLI_AUTH=$(cat {PASSWORD_PATH}); client='{client}'; {script}");
+    Command::new("sh").args(["-c", &script, "valkey-cli"])
+}
+
+/// Returns the command `valkey-cli` for an instance or a Sentinel.
+pub(super) fn client(address: Ipv4Addr, port: u16) -> Command {
+    let place = ["-h".to_owned(), address.to_string(), "-p".to_owned(), port.to_string()];
+    with_client(r#"exec $client -t 1 "$@""#).args(place)
+}
+
+pub(super) fn sentinel(address: Ipv4Addr) -> Command {
+    client(address, SENTINEL_PORT)
+}
+
+/// Returns the command that opens a console on a cache's primary, from any node with an instance.
+pub fn console(cache: &Cache, arguments: &[String]) -> Command {
+    let script = r#"client="$client -p $1"; shift
+        primary=$($client INFO replication | tr -d '\r' | sed -n 's/^master_host://p')
+        exec $client -h "${primary:-127.0.0.1}" "$@""#;
+    with_client(script).arg(cache.port.to_string()).args(arguments)
+}
+
+/// The state that an instance reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Seen {
+    pub address: Ipv4Addr,
+    pub is_primary: bool,
+    /// Whether a replica is connected to its primary.
+    pub follows: bool,
+    /// The primary of a replica.
+    pub source: Option<Ipv4Addr>,
+    /// Whether Sentinels prefer this replica to those in other sites.
+    pub is_preferred: bool,
+    /// Number of replicas that follow.
+    pub replicas: usize,
+    /// Whether it has used nine tenths of its memory.
+    pub is_full: bool,
+    /// Replication offset in bytes.
+    pub offset: u64,
+    /// Lowest offset among the replicas that still answer, as the primary knows it. Sentinel
+    /// prefers those in the home site, even if another one has more.
+    pub replicated: u64,
+}
+
+impl Seen {
+    /// Reads the output of `INFO replication memory`.
+    fn read(address: Ipv4Addr, text: &str) -> Option<Self> {
+        let value = |name: &str| {
+            text.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(':'))
+        };
+        let online = text.lines().filter(|line| line.contains(",state=online,"));
+        let offset = |line: &str| line.split_once(",offset=")?.1.split(',').next()?.parse().ok();
+        // Each replica reports once a second.
+        let answers =
+            |line: &&str| line.split(',').any(|field| ["lag=0", "lag=1"].contains(&field.trim()));
+        let bytes = |name| value(name)?.parse::<u64>().ok();
+        let memory = bytes("used_memory").zip(bytes("maxmemory"));
+        Some(Self {
+            is_full: memory.is_some_and(|(used, limit)| used > limit / 10 * 9),
+            address,
+            is_primary: value("role")? == "master",
+            follows: value("master_link_status") == Some("up"),
+            source: value("master_host").and_then(|host| host.parse().ok()),
+            is_preferred: bytes("slave_priority").is_some_and(|priority| priority < 100),
+            replicas: online.clone().count(),
+            offset: value("master_repl_offset")?.parse().ok()?,
+            replicated: online.filter(answers).filter_map(offset).min().unwrap_or_default(),
+        })
+    }
+}
+
+/// Queries the node's own instances and Sentinel, and those of the other nodes.
+pub(super) struct Local<'a> {
+    pub host: &'a dyn Host,
+    pub nodes: Nodes,
+}
+
+impl<'a> Local<'a> {
+    /// Reads the list of nodes and caches.
+    pub(super) async fn new(host: &'a dyn Host) -> Result<Self, ComponentError> {
+        let nodes = host.read(NODES_PATH.into()).await?.unwrap_or_default();
+        let nodes = serde_json::from_slice(&nodes)
+            .map_err(|error| failure(format!("{NODES_PATH} is damaged: {error}")))?;
+        Ok(Self { host, nodes })
+    }
+
+    pub(super) async fn run(&self, command: Command) -> Result<String, ComponentError> {
+        Ok(self.host.run_ok(&command.deadline(ANSWER_DEADLINE)).await?.stdout_text())
+    }
+
+    /// Runs a command whose answer must be `OK`. `what` says what has failed otherwise.
+    pub(super) async fn require(&self, command: Command, what: &str) -> Result<(), ComponentError> {
+        match self.run(command).await?.trim() {
+            "OK" => Ok(()),
+            answer => Err(failure(format!("{what}: {answer}"))),
+        }
+    }
+
+    pub(super) async fn inspect(
+        &self,
+        cache: &Cache,
+        address: Ipv4Addr,
+    ) -> Result<Seen, ComponentError> {
+        let info = client(address, cache.port).args(["INFO", "replication", "memory"]);
+        let output = self.run(info).await?;
+
+        Seen::read(address, &output).ok_or_else(|| {
+            failure(format!("{} on {address} answered {}", cache.group(), output.trim()))
+        })
+    }
+
+    pub(super) async fn inspect_own(&self, cache: &Cache) -> Result<Seen, ComponentError> {
+        self.inspect(cache, self.nodes.own).await
+    }
+
+    /// Returns the states of the instances that answer, except one.
+    pub(super) async fn inspect_except(&self, cache: &Cache, except: Ipv4Addr) -> Vec<Seen> {
+        let others = self.nodes.all.iter().filter(|it| **it != except);
+        join_all(others.map(|it| self.inspect(cache, *it))).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the primary among these instances. An old primary that has just come back has the
+    /// same role, but no replicas.
+    pub(super) fn leader(&self, seen: &[Seen]) -> Option<Ipv4Addr> {
+        let leads = |it: &&Seen| it.is_primary && it.replicas >= self.nodes.replicas_least;
+        seen.iter().find(leads).map(|it| it.address)
+    }
+
+    /// Returns the text of a file; empty if there is none.
+    pub(super) async fn read(&self, path: &str) -> Result<String, ComponentError> {
+        let bytes = self.host.read(path.into()).await?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    pub(super) async fn write(&self, path: &str, content: String) -> Result<(), ComponentError> {
+        let (owner, group) = (NAME.to_owned(), NAME.to_owned());
+        let (path, content) = (Utf8Path::new(path).to_owned(), content.into_bytes());
+        Ok(self.host.write(&FileWrite { path, content, owner, group, mode: 0o600 }).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn role_and_replicas_are_read() {
+        let read = |text| Seen::read(Ipv4Addr::LOCALHOST, text);
+        let text = "role:master\r\nconnected_slaves:2\r\n\
+                    slave0:ip=10.0.0.2,port=6379,state=online,offset=90,lag=0,type=replica\r\n\
+                    slave1:ip=10.0.0.3,port=6379,state=wait_bgsave,offset=0,lag=0\r\n\
+                    slave2:ip=10.0.0.4,port=6379,state=online,offset=100,lag=1,type=replica\r\n\
+                    slave3:ip=10.0.0.5,port=6379,state=online,offset=7,lag=12,type=replica\r\n\
+                    master_repl_offset:100\r\n";
+        let seen = read(text).unwrap();
+        assert_eq!((seen.is_primary, seen.replicas), (true, 3));
+        assert_eq!((seen.offset, seen.replicated), (100, 90));
+        let text = "role:slave\r\nmaster_host:10.0.0.1\r\nmaster_link_status:up\r\nmaster_repl_offset:7\r\n";
+        assert!(read(text).is_some_and(|it| it.follows && !it.is_primary));
+        assert_eq!(read("LOADING the dataset"), None);
+    }
+}
