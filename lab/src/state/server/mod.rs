@@ -205,6 +205,10 @@ impl State {
             record.status = Status::Deleting;
         }
         let mut effects = self.detach_volumes_of(id);
+        if !effects.is_empty() {
+            // A volume with open files cannot be detached here.
+            effects.insert(0, Effect::PowerOff(id));
+        }
         effects.push(Effect::DeleteServer(id));
         let resources = [("server", id)];
         Ok(self.begin("delete_server", &resources, Lane::Server(id), effects, change, moment))
