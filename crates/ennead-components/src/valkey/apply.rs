@@ -46,6 +46,7 @@ pub(super) async fn apply(
         ("stop-unused", _) => local.stop_unused().await,
         ("load-users", _) => any(caches, async |cache| local.load_users(cache).await).await,
         ("keep-role", _) => upgrade::keep_role(local).await,
+        ("promote-shared", _) => upgrade::promote(local).await,
         ("upgrade", _) => upgrade::copy_keys(local, arguments.as_u64().unwrap_or_default()).await,
         ("return-home", _) => {
             let wanted = Return::read(NAME, arguments)?;
@@ -133,6 +134,16 @@ impl Local<'_> {
             files.lines().filter_map(|it| it.strip_prefix("valkey-")?.strip_suffix(".conf"));
         let caches = names.filter_map(|name| Some(Cache::new(&name.parse().ok()?)));
         let unused: Vec<Cache> = caches.filter(|it| !self.nodes.caches.contains(it)).collect();
+
+        // The new one would copy the keys from the old one's primary on another node.
+        let is_wanted = |port| self.nodes.caches.iter().any(|it| it.port == port);
+        if let Some(Cache { name, port }) = unused.iter().find(|it| is_wanted(it.port)) {
+            return Err(ComponentError::Advice {
+                component: NAME,
+                what: format!("a new cache has port {port}, which the cache {name} still uses"),
+                hint: "give the new cache another name: cache = \"NAME\"",
+            });
+        }
 
         for cache in &unused {
             let disable = ["disable", "--now", "--quiet", "--", &cache.unit()];

@@ -138,6 +138,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         secrets: secrets(context),
         files: files(context, node, &caches),
         priorities: vec![(SENTINEL_UNIT.to_owned(), Priority::Heartbeat)],
+        before_move: vec![verb("keep-role", &(), VERB_DEADLINE_S)],
         prepare: vec![verb("keep-role", &(), VERB_DEADLINE_S), verb("stop-unused", &(), 300)],
         units: vec![restarts_for(SENTINEL_UNIT, [SENTINEL_PATH, SENTINEL_UNIT_PATH])],
         finish: finish(context),
@@ -145,6 +146,11 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         leave: vec![verb("leave", &(), VERB_DEADLINE_S)],
         ports: vec![
             tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels"),
+            tcp(
+                super::upgrade::SHARED.port,
+                peers(&[NAME]),
+                "replicas, until an upgrade has ended",
+            ),
             tcp(METRICS_PORT, peers(&["prometheus"]), "metrics"),
         ],
         metrics: caches.iter().map(endpoint).collect(),

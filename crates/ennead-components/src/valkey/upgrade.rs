@@ -36,16 +36,29 @@ pub(super) fn shared_only() -> Vec<Cache> {
     vec![SHARED]
 }
 
-/// Saves the shared instance's role for a restart, because Sentinel is about to forget it.
+/// Prepares the shared instance for a restart. Saves its role, which Sentinel is about to forget.
 pub(super) async fn keep_role(local: &Local<'_>) -> Result<bool, ComponentError> {
-    if local.read(USERS_PATH).await?.is_empty() {
+    let users = local.read(USERS_PATH).await?;
+    if users.is_empty() {
         return Ok(false);
     }
+
+    // It replays transactions as this user, and would drop them. Nobody can log in as it.
+    let others = users.lines().filter(|line| !line.starts_with("user default "));
+    let users: Vec<&str> = others.chain(["user default off ~* &* +@all\n"]).collect();
+    local.write(USERS_PATH, users.join("\n")).await?;
 
     if let Ok(seen) = local.inspect_own(&SHARED).await {
         local.write(ROLE_PATH, role(&SHARED, seen.source)).await?;
     }
     Ok(false)
+}
+
+/// Makes this node's shared instance the one whose keys are copied, after the primary was lost.
+pub(super) async fn promote(local: &Local<'_>) -> Result<bool, ComponentError> {
+    let promote = client(local.nodes.own, SHARED.port).args(["REPLICAOF", "NO", "ONE"]);
+    local.require(promote, "the shared Valkey did not become the primary").await?;
+    keep_role(local).await
 }
 
 /// Copies each cache's keys to its own primary, if this node has the shared primary.
@@ -56,6 +69,16 @@ pub(super) async fn copy_keys(local: &Local<'_>, memory_mib: u64) -> Result<bool
     }
 
     let is_primary = match local.inspect_own(&SHARED).await {
+        // It may have the last copy of the keys.
+        Ok(seen) if !seen.is_primary && !seen.follows => {
+            return Err(ComponentError::Advice {
+                component: super::NAME,
+                what: "the shared Valkey has lost its primary, so nobody would copy its keys"
+                    .to_owned(),
+                hint: "bring the primary back, or run `ennead node act valkey promote-shared` on \
+                       this node; then run `ennead up` again",
+            });
+        }
         Ok(seen) => seen.is_primary,
         Err(_) if !local.read(ROLE_PATH).await?.is_empty() => false,
         Err(error) => {
