@@ -55,7 +55,7 @@ const CASES: [(&str, &[&str], &[&str]); 6] = [
             "MAILER_store__pass = \"${PGPASSWORD}\"",
             "MAILER_store__ssl_mode = \"verify-full\"",
             "secrets = [\"ADMIN_PASSWORD\"]",
-            "the cache needs a password",
+            "the cache has a password",
             "ports = [9001]",
             "they have no value: MAIL_PASSWORD",
         ],

@@ -188,14 +188,13 @@ impl Backing<'_> {
 
         let is_named = self.app.environment.iter().any(|(name, value)| self.is_target(name, value));
         let has_login = [Part::User, Part::Password, Part::Name].map(|part| self.has_part(part));
+        let has_cache_parts = self.has_part(Part::Password) && self.has_part(Part::Port);
         if !is_named && !self.has_part(Part::Host) && !self.has_part(Part::Url) {
             table.ask(format!("no variable leads to {server}, and that host does not exist here: make sure that the program reads {url}, or give it the address in its own variables, or as @{{env:NAME}} in `files`"));
         } else if self.has_part(Part::Host) && self.is_database() && has_login.contains(&false) {
             table.ask(format!("no variables name all of the login at {server}, and the program's defaults do not exist here: give it ${{PGUSER}}, ${{PGPASSWORD}} and ${{PGDATABASE}}; it cannot connect to the database `postgres`"));
-        } else if self.has_part(Part::Host) && !self.has_part(Part::Password) {
-            table.ask(
-                "the cache needs a password: give the program ${REDIS_PASSWORD} or ${REDIS_URL}",
-            );
+        } else if self.has_part(Part::Host) && !self.is_database() && !has_cache_parts {
+            table.ask("the cache has a password, and its port is not 6379: give the program ${REDIS_PASSWORD} and ${REDIS_PORT}, or ${REDIS_URL}");
         }
 
         if self.is_database() {

@@ -1,5 +1,6 @@
 //! Converts a Compose project: `load` reads its files as Compose does, and the other modules fill in a table for each
-//! application. One rule holds: what they drop or do not understand becomes a question in `undecided`.
+//! application. One rule holds: what they drop or do not understand becomes a question in
+//! `undecided`.
 
 mod addresses;
 mod backing;

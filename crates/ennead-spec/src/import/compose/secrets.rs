@@ -66,14 +66,21 @@ pub(super) fn has_password(text: &str) -> bool {
 }
 
 impl Compose<'_> {
-    /// Returns whether a text has the password of a database's server. One that is also a name in
-    /// the project, such as `postgres`, cannot be told from that name.
+    /// Returns whether a text has the password of a server. One that is also a name in the project,
+    /// such as `postgres`, cannot be told from that name.
     pub(super) fn has_servers_password(&self, text: &str) -> bool {
         self.services.iter().any(|server| {
-            let [password, user, database] = ["POSTGRES_PASSWORD", "POSTGRES_USER", "POSTGRES_DB"]
-                .map(|name| server.variable(name).unwrap_or_default());
-            let is_name = ["", "postgres", &user, &database].contains(&password.as_str());
-            !is_name && self.called(&password).is_none() && text.contains(&password)
+            let names = server.environment.keys().map(String::as_str);
+            let (secret, plain): (Vec<&str>, _) =
+                names.partition(|name| name.ends_with("PASSWORD"));
+            let is_name = |value: &str| {
+                ["", "postgres", "root", "admin"].contains(&value)
+                    || is_boolean(value)
+                    || self.called(value).is_some()
+                    || plain.iter().any(|name| server.variable(name).as_deref() == Some(value))
+            };
+            let mut passwords = secret.iter().filter_map(|name| server.variable(name));
+            passwords.any(|password| !is_name(&password) && text.contains(&password))
         })
     }
 }

@@ -59,7 +59,8 @@ impl Service {
         self.keys[key] == other.keys[key]
     }
 
-    /// Returns the words of `entrypoint` and `command`, with `${NAME}` for what is secret or missing.
+    /// Returns the words of `entrypoint` and `command`, with `${NAME}` for what is secret or
+    /// missing.
     pub(super) fn words(&self) -> Vec<String> {
         let words = |key| {
             let own: Vec<String> = self.texts(key).iter().map(Text::shown).collect();
