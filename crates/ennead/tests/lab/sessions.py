@@ -74,7 +74,7 @@ def setUpModule():
     tls = "-c ssl=on -c ssl_cert_file=/tmp/own.pem -c ssl_key_file=/tmp/own.key -c ssl_ca_file=/tmp/ca.pem"
     run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", f"-k /tmp -c fsync=off {tls}", "start")
 
-    application = dict(database="shop", login="shop_0000001", migrator="shop_migrate", password="p", old_password="Keep")
+    application = dict(database="shop", order="platform", login="shop_0000001", migrator="shop_migrate", password="p", old_password="Keep")
     run("ennead", "node", "database", "/tmp", stdin=json.dumps({"ensure-application": [application, dict(named={}, others=60)]}))
     sql("CREATE ROLE watcher LOGIN; CREATE ROLE other LOGIN; CREATE DATABASE other", "postgres")
 

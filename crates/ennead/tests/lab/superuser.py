@@ -34,7 +34,7 @@ def logs_in(role, password, database="shop"):
 
 
 def deploy(login, password, old_password):
-    application = dict(database="shop", login=login, migrator="shop_migrate", password=password, old_password=old_password)
+    application = dict(database="shop", order="platform", login=login, migrator="shop_migrate", password=password, old_password=old_password)
     ask({"ensure-application": [application, SHARES]})
 
 
