@@ -89,7 +89,8 @@ impl RefKind {
         matches!(self, Self::PublicIp | Self::ServerId | Self::Installation)
     }
 
-    /// Returns whether the value is known only after a server, floating IP or volume has been created.
+    /// Returns whether the value is known only after a server, floating IP or volume has been
+    /// created.
     pub fn is_of_the_cloud(self) -> bool {
         self.is_of_server()
             || matches!(self, Self::FloatingIp | Self::FloatingIpId | Self::VolumeId)

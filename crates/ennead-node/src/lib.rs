@@ -1,4 +1,5 @@
-//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, probe, guard, entry.
+//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, probe,
+//! guard, entry.
 //!
 //! To carry out an order, the operator's machine starts `ennead` on the node over SSH. The program reads the order as
 //! JSON and writes a report. It makes no choices, because an order is complete. Its state is in `/var/lib/ennead` (see

@@ -136,7 +136,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Drill(command) => commands::drill::run(&global, &command).await?,
         Command::Backup(args) => commands::backup::run(&global, &args).await?,
         Command::Restore(args) => commands::backup::restore::run(&global, &args).await?,
-        Command::Volume(command) => commands::volume::run(&global, &command).await?,
+        Command::Volume(command) => Box::pin(commands::volume::run(&global, &command)).await?,
         Command::Down(args) => commands::down::run(&global, &args).await?,
         Command::Audit(command) => commands::audit::run(&global, &command).await?,
         Command::Vpn(command) => commands::vpn::run(&global, &command).await?,

@@ -57,8 +57,9 @@ pub struct Status {
     pub is_empty: bool,
     /// Whether it has the key to its backups.
     pub has_backup_key: bool,
-    /// When it was last backed up, or found empty.
     pub backed_up: Option<Timestamp>,
+    /// When it last had no file without a backup: it was backed up, or found empty.
+    pub covered: Option<Timestamp>,
     /// Why the last backup on this worker failed, if it did.
     pub backup_error: Option<String>,
 }

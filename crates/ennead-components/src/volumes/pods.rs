@@ -63,6 +63,10 @@ pub(crate) fn one_at_a_time(deployment: &mut Value, app: &App) {
         return;
     }
 
+    // Otherwise, kubectl mentions the container that fills the volumes in every `ennead exec`.
+    let annotations = &mut deployment["spec"]["template"]["metadata"]["annotations"];
+    annotations["kubectl.kubernetes.io/default-container"] = app.name.as_str().into();
+
     deployment["spec"]["strategy"] = json!({ "type": "Recreate" });
     // That covers only new versions. An evicted replica gets its successor while it still stops.
     let replica = json!({

@@ -2,8 +2,8 @@
 //!
 //! Kubernetes waits for a silent worker, because it cannot know whether the worker's pods still run. If the cloud says
 //! that the server is off, they do not, and the taint `out-of-service` tells Kubernetes. The guard never switches a
-//! worker off for this. If a worker is silent but not off, Kubernetes' own timeouts apply, unless it has
-//! [volumes](super::volumes).
+//! worker off for this. If a worker is silent but not off, Kubernetes' own timeouts apply, unless
+//! it has [volumes](super::volumes).
 
 use std::sync::Arc;
 use std::time::Duration;

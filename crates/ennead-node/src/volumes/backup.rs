@@ -44,7 +44,7 @@ async fn back_up_everywhere(settings: &Settings, volume: &Volume<'_>) -> Result<
     }
     // After a loss, a backup of the new, empty volume must not become the newest.
     if volume.is_empty()? {
-        return volume.note_backup();
+        return volume.note_empty();
     }
 
     let restic = restic_for(volume)?;

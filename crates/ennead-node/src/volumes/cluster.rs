@@ -1,4 +1,5 @@
-//! The worker's own labels and pods in Kubernetes. It logs in as kubelet, which may change no others.
+//! The worker's own labels and pods in Kubernetes. It logs in as kubelet, which may change no
+//! others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -141,7 +141,7 @@ impl Daemon<'_> {
 
     async fn start_backup(&mut self, volume: &Volume<'_>) -> Result<()> {
         let is_due = volume
-            .backed_up()?
+            .covered()?
             .is_none_or(|at| clock::now().duration_since(at).abs() >= BACKUP_EVERY);
         let has_tried = self.backups.get(volume.name).is_some_and(|at| at.elapsed() < BACKUP_RETRY);
         if !is_due || has_tried || self.settings.repositories.is_empty() {

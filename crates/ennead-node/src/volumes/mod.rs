@@ -1,8 +1,8 @@
 //! `ennead node volumes`: the persistent volumes of applications. The README of the component
 //! `volumes` has the design.
 //!
-//! Only the daemon mounts, unmounts and tells Kubernetes. Commands leave a mark for it, and wait for
-//! the state that they asked for. So each can be killed at any point.
+//! Only the daemon mounts, unmounts and tells Kubernetes. Commands leave a mark for it, and wait
+//! for the state that they asked for. So each can be killed at any point.
 
 mod backup;
 mod cluster;
@@ -89,7 +89,7 @@ pub fn metrics() -> Result<String> {
         let status = statuses.iter().find(|it| it.name == *name && it.state == State::Mounted);
         let used = status.and_then(Status::used_percent);
         let backed_up = status.filter(|_| !settings.repositories.is_empty());
-        let backed_up = backed_up.map(|it| it.backed_up.map_or(0, jiff::Timestamp::as_second));
+        let backed_up = backed_up.map(|it| it.covered.map_or(0, jiff::Timestamp::as_second));
 
         for (metric, value) in [
             ("mounted", Some(u8::from(status.is_some()).to_string())),

@@ -4,6 +4,7 @@
 //! /mnt/ennead-volumes/NAME/encrypted/data         what applications see; missing on a new volume
 //!                                    backup-key
 //!                                    backed-up    when
+//!                                    found-empty  when
 //!                                    restoring    exists until a restore has ended
 //! /run/ennead-volumes/NAME.*                      what only this worker knows, until it reboots
 //! ```
@@ -138,7 +139,8 @@ impl<'a> Volume<'a> {
             space: space.map(|space| (space.used, space.free)),
             is_empty: is_open && self.is_empty()?,
             has_backup_key: is_open && files::exists(&self.stored("backup-key"))?,
-            backed_up: if is_open { self.backed_up()? } else { None },
+            backed_up: if is_open { self.time_in("backed-up")? } else { None },
+            covered: if is_open { self.covered()? } else { None },
             backup_error: files::read_text(&self.backup_error_path())?,
         })
     }
@@ -154,12 +156,21 @@ impl<'a> Volume<'a> {
         read_json(self.stored("backup-key").as_str())?.ok_or_else(|| VolumeError(lacks()))
     }
 
-    pub(super) fn backed_up(&self) -> Result<Option<jiff::Timestamp>> {
-        Ok(files::read_text(&self.stored("backed-up"))?.and_then(|text| text.parse().ok()))
+    fn time_in(&self, name: &str) -> Result<Option<jiff::Timestamp>> {
+        Ok(files::read_text(&self.stored(name))?.and_then(|text| text.parse().ok()))
+    }
+
+    /// Returns when it was last backed up, or found empty.
+    pub(super) fn covered(&self) -> Result<Option<jiff::Timestamp>> {
+        Ok(self.time_in("backed-up")?.max(self.time_in("found-empty")?))
     }
 
     pub(super) fn note_backup(&self) -> Result<()> {
         Ok(files::write(&self.stored("backed-up"), clock::now().to_string())?)
+    }
+
+    pub(super) fn note_empty(&self) -> Result<()> {
+        Ok(files::write(&self.stored("found-empty"), clock::now().to_string())?)
     }
 
     /// Creates the link that pods mount.
@@ -219,7 +230,7 @@ impl<'a> Volume<'a> {
             files::write(&self.restore_mark(), "")?;
         }
         if is_new {
-            self.note_backup()?;
+            self.note_empty()?;
             // Images have users of their own. On the worker, only root gets this far.
             let staged = self.stored("data.new");
             host.make_directory(&staged, "root", "root", 0o777).await?;

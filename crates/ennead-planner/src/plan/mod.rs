@@ -111,7 +111,8 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
 }
 
 /// Returns the next plan. If there is nothing else to do, it removes components from nodes where the spec no longer has
-/// them, and brings together volumes that an application now shares. After that, it changes server types, if `may_switch_off` is true and no node is blocked.
+/// them, and brings together volumes that an application now shares. After that, it changes server
+/// types, if `may_switch_off` is true and no node is blocked.
 pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
     let mut next = plan(input);
     if next.is_empty() {

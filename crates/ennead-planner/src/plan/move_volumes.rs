@@ -89,31 +89,40 @@ impl<'a> Steps<'a> {
     /// Moves the volumes of a worker that is taken out of use. Those that no other worker can take
     /// stay, and the reason of the next steps says so.
     pub(super) fn move_volumes_away(&mut self, node: &Node) {
-        for group in self.groups_on(node) {
-            match self.takers(&group).into_iter().find(|other| other.name != node.name) {
-                Some(target) => self.move_group(node, &group, target, false),
-                None => {
-                    let (why, names) = (&self.why, list(&group, ", "));
-                    self.why = format!(
-                        "{why}; no other worker can take the volume {names}, so its applications pause"
-                    );
-                }
+        for group in self.context.fleet.volume_groups() {
+            // An interrupted run may have detached a volume, and not attached it.
+            let is_detached = |it: &VolumeName| {
+                !self.volumes.servers.contains_key(it)
+                    && self.volumes.facts(it).is_some_and(|facts| facts.server.is_none())
+            };
+            if !self.is_on(node, &group) && !group.iter().any(is_detached) {
+                continue;
+            }
+
+            let target = self.takers(&group).into_iter().find(|other| other.name != node.name);
+            if let Some(target) = target {
+                self.move_group(node, &group, target, false);
+            } else {
+                let (why, names) = (&self.why, list(&group, ", "));
+                self.why =
+                    format!("{why}; no other worker can take {names}, so its applications pause");
             }
         }
     }
 
     /// Unmounts the volumes that are still on a worker whose server is about to go.
     pub(super) fn release_remaining_volumes(&mut self, node: &Node) {
-        for group in self.groups_on(node) {
-            self.on_worker(node, &node.name, RELEASE, "release", &group);
+        for group in self.context.fleet.volume_groups() {
+            if self.is_on(node, &group) {
+                self.on_worker(node, &node.name, RELEASE, "release", &group);
+            }
         }
     }
 
-    fn groups_on(&self, node: &Node) -> Vec<VolumeGroup> {
+    /// Returns whether a node answers, and has a volume of a group.
+    fn is_on(&self, node: &Node, group: &VolumeGroup) -> bool {
         let is_there = |volume: &VolumeName| self.volumes.servers.get(volume) == Some(&node.name);
-        let mut groups = self.context.fleet.volume_groups();
-        groups.retain(|group| self.answers(&node.name) && group.iter().any(is_there));
-        groups
+        self.answers(&node.name) && group.iter().any(is_there)
     }
 
     /// Returns the workers that can take a group now, the best first.

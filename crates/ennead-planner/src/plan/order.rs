@@ -186,7 +186,8 @@ impl Arrangement<'_> {
         }
     }
 
-    /// Returns the steps that create the servers, floating IPs and volumes that the order refers to.
+    /// Returns the steps that create the servers, floating IPs and volumes that the order refers
+    /// to.
     fn addresses(&self, need: &Need) -> Vec<StepId> {
         let references = need.order.references().unwrap_or_default();
         let of_server = |reference: &Ref| match reference.kind {

@@ -16,8 +16,8 @@ pub(crate) enum VolumeCommand {
     },
     /// Move a volume to another worker in its location
     ///
-    /// Its applications stop, and start there. Volumes that they also mount move with it. A worker that does not answer is
-    /// switched off first.
+    /// Its applications stop, and start there. Volumes that they also mount move with it. A worker
+    /// that does not answer is switched off first.
     Move(MoveArgs),
     /// Back up volumes now
     Backup {
@@ -62,7 +62,8 @@ pub(crate) struct MoveArgs {
 pub(crate) struct RestoreArgs {
     /// Name of the volume
     pub(crate) volume: VolumeName,
-    /// Use the last backup up to this time, for example "2026-12-17 14:05" (UTC); default: the newest
+    /// Use the last backup up to this time, for example "2026-12-17 14:05" (UTC); default: the
+    /// newest
     #[arg(long, value_name = "TIME")]
     pub(crate) to: Option<String>,
     /// Restore only this file or directory, as an application sees it or relative to the volume

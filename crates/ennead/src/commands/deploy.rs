@@ -64,11 +64,9 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         // Its owner can make this fail, which must not stop other applications.
         let uses_supabase = apps.iter().any(|app| supabase::uses_database(app));
         let supabase = if uses_supabase { supabase::ensure(&session).await? } else { None };
-        // The project's migrations need the services' schemas, and the other applications need the migrations.
         let built = apps.iter().copied().zip(images.iter().map(String::as_str));
-        let (services, others): (Vec<_>, Vec<_>) =
-            built.partition(|(app, _)| [AUTH, STORAGE].contains(&app.name.as_str()));
-        deploy::all(&session, &cluster, &services, &cancel).await?;
+        let (first, others): (Vec<_>, Vec<_>) = built.partition(|(app, _)| comes_first(app));
+        deploy::all(&session, &cluster, &first, &cancel).await?;
         migrations.apply(&session, &cancel).await?;
         deploy::all(&session, &cluster, &others, &cancel).await?;
         if routes_differ {
@@ -103,6 +101,13 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
     Ok(Exit::Done)
+}
+
+/// Returns whether migrations may need an application: those of a Supabase project need the schemas
+/// of its services, and others a server such as MariaDB.
+fn comes_first(app: &App) -> bool {
+    let is_server = !app.ports.is_empty() && app.route.is_none() && app.database.is_none();
+    is_server || [AUTH, STORAGE].contains(&app.name.as_str())
 }
 
 /// Does both at once. Ctrl-C or a failed preparation ends the push, but the steps that change nodes

@@ -129,22 +129,37 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         }
     }
     session.confirm_rolled_out(&seen.inventory)?;
-    // Before the database: once that has tables, `--restore` is refused and could not continue.
-    let (prepared, failure) = Box::pin(new_volumes::prepare_all(&session, args.restore)).await?;
-    summary.changed += prepared;
-    if args.restore {
-        restore::onto_empty(global, args.allow_older, &cancel).await?;
-    }
-    failure?;
-
-    let mut inventory = if prepared > 0 { session.observe().await? } else { seen.inventory };
-    if summary.steps + prepared > 0 {
-        inventory = wait_for_replicas(&session, inventory, &cancel).await;
-    }
+    let settling = settle(global, &session, args, seen.inventory, &mut summary, &cancel);
+    let inventory = Box::pin(settling).await?;
     drop(lock);
     tell_left(&session, &inventory);
     to_deploy.iter().for_each(ui::say);
     Ok(finish(summary, &session, &inventory, watch, args.json))
+}
+
+/// Prepares new volumes, restores backups if that is wanted, and waits for applications. Returns
+/// what was seen last.
+async fn settle(
+    global: &Global,
+    session: &Session,
+    args: &UpArgs,
+    seen: Inventory,
+    summary: &mut Summary,
+    cancel: &CancellationToken,
+) -> Result<Inventory, CommandError> {
+    // Before the database: once that has tables, `--restore` is refused and could not continue.
+    let (prepared, failure) = new_volumes::prepare_all(session, args.restore).await?;
+    summary.changed += prepared;
+    if args.restore {
+        restore::onto_empty(global, args.allow_older, cancel).await?;
+    }
+    failure?;
+
+    if summary.steps + prepared == 0 {
+        return Ok(seen);
+    }
+    let seen = if prepared > 0 { session.observe().await? } else { seen };
+    Ok(wait_for_replicas(session, seen, cancel).await)
 }
 
 /// Fails if an application's key opens the backups. Asks from here, because nodes may be missing.

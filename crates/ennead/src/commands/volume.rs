@@ -28,7 +28,7 @@ pub(crate) async fn run(global: &Global, command: &VolumeCommand) -> Result<Exit
         VolumeCommand::Move(args) => return Box::pin(move_volume(&session, args)).await,
         VolumeCommand::Backup { volumes } => {
             session.observe_cloud().await?;
-            session.audited("volume backup", 1, back_up(&session, volumes)).await?;
+            session.audited("volume backup", 1, Box::pin(back_up(&session, volumes))).await?;
         }
         VolumeCommand::Backups { volume, json } => list_backups(&session, volume, *json).await?,
         VolumeCommand::Restore(args) if args.skip => skip_restore(&session, &args.volume).await?,
@@ -63,8 +63,7 @@ fn row(fleet: &Fleet, found: &Found) -> Vec<Cell> {
         (None, None, None) => Cell("not created".to_owned(), Tone::Warn),
     };
 
-    let backed_up =
-        status.filter(|it| it.has_backup_key && !it.is_empty).and_then(|it| it.backed_up);
+    let backed_up = status.and_then(|it| it.backed_up);
     let age = |then| format!("{} ago", ago(clock::now().duration_since(then).as_secs()));
     let or_dash = |text: Option<String>| Cell::from(text.unwrap_or_else(|| "-".to_owned()));
     vec![
@@ -156,7 +155,9 @@ async fn list_backups(
 ) -> Result<(), CommandError> {
     let found = volumes::find(session, volume).await?;
     let (backups, errors) = volumes::backups(session, found.open_on()?, volume).await?;
-    errors.iter().for_each(|error| ui::say(format!("Not listed: {error}")));
+    for error in errors {
+        ui::say(format!("Not listed: {error}"));
+    }
 
     if json {
         ui::json(&backups);
@@ -177,7 +178,7 @@ async fn skip_restore(session: &Session, volume: &VolumeName) -> Result<(), Comm
     let found = volumes::find(session, volume).await?;
 
     let request = Restore { volume: volume.clone(), time: None, path: Vec::new() };
-    let skipped = volumes::restore(session, found.open_on()?, &request);
+    let skipped = Box::pin(volumes::restore(session, found.open_on()?, &request));
     session.audited(&format!("volume restore {volume} --skip"), 1, skipped).await?;
     ui::line(format!("The volume {volume} is mounted as it is."));
     Ok(())
@@ -193,7 +194,9 @@ async fn restore(session: &Session, args: &RestoreArgs) -> Result<(), CommandErr
     let found = volumes::find(session, volume).await?;
     let worker = found.open_on()?;
     let (backups, errors) = volumes::backups(session, worker, volume).await?;
-    errors.iter().for_each(|error| ui::say(format!("There may be other backups: {error}")));
+    for error in errors {
+        ui::say(format!("There may be other backups: {error}"));
+    }
     let see = format!("`ennead volume backups {volume}` lists the times for --to");
     let Some(Backup { time, kind, .. }) = volumes::choose(&backups, until) else {
         let when = until.map(|until| format!(" up to {until:.0}")).unwrap_or_default();
@@ -223,7 +226,7 @@ async fn restore(session: &Session, args: &RestoreArgs) -> Result<(), CommandErr
     }
 
     let request = Restore { volume: volume.clone(), time: Some(*time), path };
-    let restored = volumes::restore(session, worker, &request);
+    let restored = Box::pin(volumes::restore(session, worker, &request));
     session
         .audited(&format!("volume restore {volume}"), 1, restored)
         .await
@@ -244,13 +247,13 @@ fn within(fleet: &Fleet, volume: &VolumeName, path: &str) -> Result<Vec<String>,
     let path = Utf8Path::new(path);
     let relative = mounts().find_map(|mount| path.strip_prefix(&mount.path).ok()).unwrap_or(path);
 
-    let name = |part: Utf8Component<'_>| match part {
-        Utf8Component::Normal(name) => Ok(name.to_owned()),
-        _ => {
-            let mount = mounts().next().map_or("", |mount| &mount.path);
-            Err(CommandError::usage(format!("{path} is not in the volume {volume}"))
-                .hint(format!("give a path below {mount}, without `..`")))
+    let name = |part: Utf8Component<'_>| {
+        if let Utf8Component::Normal(name) = part {
+            return Ok(name.to_owned());
         }
+        let mount = mounts().next().map_or("", |mount| &mount.path);
+        Err(CommandError::usage(format!("{path} is not in the volume {volume}"))
+            .hint(format!("give a path below {mount}, without `..`")))
     };
     relative.components().filter(|part| *part != Utf8Component::CurDir).map(name).collect()
 }

@@ -67,7 +67,7 @@ async fn prepare(session: &Session, found: &Found, restores: bool) -> Result<boo
         }
         Ok(true)
     };
-    session.audited(&format!("prepare volume {name}"), 1, work).await
+    session.audited(&format!("prepare volume {name}"), 1, Box::pin(work)).await
 }
 
 /// Gives applications a volume that has no backups, or restores the newest if that is wanted.

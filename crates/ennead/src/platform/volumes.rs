@@ -135,7 +135,8 @@ pub(crate) async fn backups(
 /// Returns the last backup up to a time, in whole seconds.
 ///
 /// Without a time, it is never one of those that restores make, or repeating a restore would undo
-/// it. One that lacks its frozen pass counts only if its time is named, or no other is nearly as new.
+/// it. One that lacks its frozen pass counts only if its time is named, or no other is nearly as
+/// new.
 pub(crate) fn choose(backups: &[Backup], until: Option<Timestamp>) -> Option<&Backup> {
     let limit = until.unwrap_or_else(clock::now).as_second();
     let fits = |backup: &&Backup| {

@@ -10,7 +10,8 @@ login=$(printf 'login\n%s' "$key" | sha256sum | cut -d' ' -f1)
 ask() { curl -s -o /dev/null -w '%{http_code} ' --cacert /etc/ennead/ca.pem -u "notes:$login" -X "$1" "https://10.1.0.21:8433/$2"; }"#;
 
 /// Restores every complete backup of `notes` with restic itself, and has SQLite check each.
-const CHECK_ALL: &str = r#"export RESTIC_PASSWORD=$(tr -d '"' < /mnt/ennead-volumes/notes/encrypted/backup-key)
+const CHECK_ALL: &str = r#"set -e
+export RESTIC_PASSWORD=$(tr -d '"' < /mnt/ennead-volumes/notes/encrypted/backup-key)
 export RESTIC_REPOSITORY=/var/lib/pgbackrest/.volumes/notes
 for id in $(restic --no-lock --no-cache snapshots --tag frozen --json | grep -o '"short_id":"[^"]*' | cut -d'"' -f4); do
   restic --no-lock --no-cache --quiet restore "$id" --target "/var/lib/ennead-volumes/spare/$id"

@@ -216,7 +216,8 @@ pub(super) fn store(lab: &TestLab, name: &str, text: &str) {
     assert_eq!(request(lab, name, &["-XPUT", "--data-binary", text]), "stored");
 }
 
-/// Waits for the application. It must have the file, and a whole database with one writer at a time.
+/// Waits for the application. It must have the file, and a whole database with one writer at a
+/// time.
 #[track_caller]
 pub(super) fn expect_file(lab: &TestLab, name: &str, text: &str) {
     let mut verdict = String::new();

@@ -50,6 +50,7 @@ fn the_daemon_understands_the_file() {
     let text = resolve_text(&render(&config), &FakeReferences).unwrap();
     let read: ennead_guard::config::Config = toml::from_str(&text).unwrap();
     assert_eq!(read.timing, timing);
+    assert_eq!(read.volumes.unwrap().groups[0].len(), 2);
     assert_eq!(read.databases.len(), 2);
     assert_eq!(read.databases.values().next().unwrap().server.0, 42);
     assert_eq!((read.vantages.len(), read.leaders.len()), (2, 1));

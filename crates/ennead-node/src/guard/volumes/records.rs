@@ -9,13 +9,13 @@ use ennead_guard::votes::WITNESSES_MIN;
 use ennead_model::NodeName;
 
 use super::Watch;
-use crate::guard::etcd::{Compare, EtcdError, Keys, Part, Txn};
+use crate::guard::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 use crate::problem::chain;
 
 /// How long a vote lasts unless it is written again, in seconds.
 const VOTE_S: u64 = 8;
 /// How long one guard may move volumes before another takes over from it.
-pub(super) const LOCK_TIME: Duration = Duration::from_secs(60);
+pub(super) const LOCK_TIME: Duration = Duration::from_mins(1);
 
 impl Watch<'_> {
     /// Writes or withdraws this guard's vote that a worker is dead.
@@ -46,7 +46,7 @@ impl Watch<'_> {
     async fn names_below(&self, prefix: String) -> Result<BTreeSet<String>, String> {
         let question = Txn::reading(vec![Part::Names(Keys::Prefix(prefix.clone()))]);
         let answer = self.tasks.store.etcd.txn(&question).await.map_err(|error| chain(&error))?;
-        let keys = answer.range(0).unwrap_or_default().iter().filter_map(|entry| entry.key());
+        let keys = answer.range(0).unwrap_or_default().iter().filter_map(Kv::key);
         Ok(keys.filter_map(|key| Some(key.strip_prefix(&prefix)?.to_owned())).collect())
     }
 

@@ -230,7 +230,8 @@ async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<
     Err(obstacles.into_iter().fold(CommandError::blocked(message), CommandError::hint))
 }
 
-/// Recreates the database with the right sort order and the source's extensions, and starts the job.
+/// Recreates the database with the right sort order and the source's extensions, and starts the
+/// job.
 async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<(), CommandError> {
     let Job { session, node, name } = *job;
     let (order, facts) = inspect(job, args).await?;
