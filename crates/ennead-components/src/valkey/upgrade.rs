@@ -188,14 +188,10 @@ fn lasting_keys(keyspace: &str, database: &str) -> u64 {
 }
 
 fn not_copied(cache: &Cache, why: &str) -> ComponentError {
-    let next = if why.contains("OOM") {
-        "raise `memory_mib` of [components.valkey], and run `ennead up` again"
-    } else {
-        "run `ennead up` again"
-    };
     let name = &cache.name;
     failure(format!(
-        "the keys of {name} are kept, but were not copied to its own Valkey: {why}; {next}"
+        "the keys of {name} are kept, but were not copied to its own Valkey: {why}; run `ennead \
+         up` again, with a higher `memory_mib` in [components.valkey] if it ran out of memory"
     ))
 }
 
