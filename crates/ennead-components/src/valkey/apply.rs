@@ -126,7 +126,7 @@ impl Local<'_> {
         Ok(true)
     }
 
-    /// Stops the instances of caches that no application uses any more. Their data stays.
+    /// Stops the instances of caches that no application uses. Their data stays.
     async fn stop_unused(&self) -> Result<bool, ComponentError> {
         let find = ["/etc/valkey", "-maxdepth", "1", "-name", "valkey-*.conf", "-printf", "%f\\n"];
         let files = self.run(Command::new("find").args(find)).await?;
