@@ -62,17 +62,23 @@ pub(super) fn of_deployment(objects: &Objects) -> Rollout {
         return Rollout::Waits(Wait::of("Kubernetes has not processed it yet"));
     }
 
-    let hash = |object: &Metadata| object.labels.get(TEMPLATE_HASH).cloned();
-    let current = objects.replica_sets.iter().find(|set| objects.is_current(set));
-    let newest = current.and_then(|set| hash(&set.metadata));
-    let pods = || objects.pods.iter().filter(|pod| hash(&pod.metadata) == newest);
-    if let Some(failed) = pods().find_map(permanent_failure) {
-        return failed;
-    }
-
     let available = status.available_replicas;
     if [status.updated_replicas, available, status.replicas] == [wanted; 3] {
         return Rollout::Done;
+    }
+
+    let hash = |object: &Metadata| object.labels.get(TEMPLATE_HASH).cloned();
+    let current = objects.replica_sets.iter().find(|set| objects.is_current(set));
+    let newest = current.and_then(|set| hash(&set.metadata));
+    // A pod that was told to stop may end with any status. And the restarts of a pod that is ready
+    // are over: each reboot of its worker counts as one.
+    let is_starting = |pod: &&Pod| {
+        pod.metadata.deletion_timestamp.is_none() && pod.condition("Ready", "True").is_none()
+    };
+    let pods =
+        || objects.pods.iter().filter(|pod| hash(&pod.metadata) == newest).filter(is_starting);
+    if let Some(failed) = pods().find_map(permanent_failure) {
+        return failed;
     }
 
     let wait = pods().find_map(unready).unwrap_or_default();

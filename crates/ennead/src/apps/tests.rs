@@ -21,7 +21,7 @@ use super::plan::DeployPlan;
 use super::preview::Preview;
 use super::registries::push_to_all;
 use super::release::{IfUnchanged, roll_out};
-use super::rollout::{Rollout, of_job};
+use super::rollout::{Rollout, of_deployment, of_job};
 use super::settings::Settings;
 use crate::error::CommandError;
 
@@ -300,6 +300,32 @@ async fn a_dry_run_does_not_call_an_image_unchanged() {
         let text = preview(&spec, &plan, generation).await.text();
         assert!(text.ends_with(end), "{text}");
     }
+}
+
+#[test]
+fn a_drained_pod_and_earlier_restarts_do_not_fail_a_rollout() {
+    let ended = json!({ "terminated": { "exitCode": 2 } });
+    let mut evicted = pod("new", &json!({ "state": ended }));
+    evicted["status"]["phase"] = "Failed".into();
+    let mut drained = evicted.clone();
+    drained["metadata"]["deletionTimestamp"] = "2026-12-20T10:00:00Z".into();
+    let mut rebooted = pod("new", &json!({ "restartCount": 2, "lastState": ended }));
+    rebooted["status"]["conditions"][0]["status"] = "True".into();
+
+    let rollout = |pod: &Value, available: u8| {
+        let status = json!({ "replicas": 2, "updatedReplicas": 2, "availableReplicas": available });
+        let (metadata, spec) = (metadata("shop", "1", None), json!({ "replicas": 2 }));
+        let deployment = json!({ "metadata": metadata, "spec": spec, "status": status });
+        let lists = [deployment, replica_set("new", "1", None), pod.clone()];
+        let lists = lists.map(|item| json!({ "items": [item] }).to_string()).concat();
+        let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
+        of_deployment(&Objects::read(&kinds, &lists).unwrap())
+    };
+
+    assert!(matches!(rollout(&drained, 1), Rollout::Waits(_)));
+    assert!(matches!(rollout(&rebooted, 1), Rollout::Waits(_)));
+    assert!(matches!(rollout(&evicted, 1), Rollout::Failed { .. }));
+    assert_eq!(rollout(&evicted, 2), Rollout::Done);
 }
 
 #[test]

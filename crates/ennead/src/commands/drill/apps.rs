@@ -204,8 +204,10 @@ async fn change(
     image: &str,
 ) -> Result<(), CommandError> {
     let settled = async || {
-        let failed = |failure: Failure| CommandError::new(Exit::DrillFailed, failure.why);
-        cluster.rolled_out(&app.name).await.map_err(failed)
+        cluster.rolled_out(&app.name).await.map_err(|Failure { why, .. }| {
+            CommandError::new(Exit::DrillFailed, format!("{} does not run: {why}", app.name))
+                .hint(format!("see `ennead logs {}`", app.name))
+        })
     };
 
     deploy::one(session, cluster, app, image, IfUnchanged::Replace).await?;
