@@ -99,6 +99,8 @@ async fn the_api_changes_the_disks_of_real_servers() {
         lab.wait_for_ssh(two.id).await;
         assert_eq!(lab.ssh_ok(&two, "cat /root/file").await, "root\n");
 
+        // A power-off loses what is not synced.
+        lab.ssh_ok(&one, "sync").await;
         api.post(&format!("{actions}/poweroff"), json!({})).await;
         let to = json!({ "server_type": "ccx23", "upgrade_disk": true });
         api.post(&format!("{actions}/change_type"), to).await;
