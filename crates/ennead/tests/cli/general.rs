@@ -34,6 +34,20 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
 }
 
 #[test]
+fn drills_refuse_an_application_that_their_requests_would_not_reach() {
+    let place =
+        Place::new("cli", &[preset("compact"), "[apps.mailer]\nimage = \"mailer\"\n"].concat());
+    place.put("token", &"x".repeat(64));
+    place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
+    place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
+
+    for drill in ["app-node-loss", "update-under-load", "load"] {
+        let refused = place.ennead(&["drill", drill, "--app", "mailer"]).expect_code(2);
+        refused.expect_error("users cannot reach mailer").expect_hint("`host`");
+    }
+}
+
+#[test]
 fn init_writes_a_spec_without_errors_and_never_replaces_one_unasked() {
     let place = Place::new("cli", "");
     for name in ["default", "crm", "any-two", "any-site", "starter", "small", "seed"] {

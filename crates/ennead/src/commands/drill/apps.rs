@@ -65,14 +65,20 @@ pub(crate) async fn run(
     audited(&session, drill, rehearsal).await
 }
 
-/// Returns the named application, or else the first that users can reach.
+/// Returns the named application, or else the first that users can reach. Fails if they cannot
+/// reach the named one: the load balancers would answer in its place, whatever happens to it.
 pub(super) fn app_with_users<'s>(
     session: &'s Session,
     name: Option<&AppName>,
 ) -> Result<&'s App, CommandError> {
     if let Some(name) = name {
-        return find(session.spec(), name);
+        let app = find(session.spec(), name)?;
+        return app.is_public().then_some(app).ok_or_else(|| {
+            CommandError::usage(format!("users cannot reach {name}"))
+                .hint("name an application that has a `host` or a `path`, and is not `internal`")
+        });
     }
+
     let mut apps = session.spec().fleet.apps.values();
     apps.find(|app| app.is_public()).ok_or_else(|| {
         CommandError::usage("the spec has no application that users can reach")

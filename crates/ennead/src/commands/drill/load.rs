@@ -30,9 +30,6 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
 
     let spec = session.spec();
     let app = app_with_users(&session, args.app.as_ref())?;
-    let Some(route) = app.route.as_ref().filter(|_| app.is_public()) else {
-        return Err(CommandError::usage(format!("users cannot reach {}", app.name)));
-    };
     if let Some(path) = args.paths.iter().find(|path| !path.starts_with('/')) {
         return Err(CommandError::usage(format!("the path {path} must begin with /")));
     }
@@ -41,7 +38,7 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
     require_room(&session, args, addresses.len())?;
 
     let host = host(&spec.context(), app);
-    let app_path = [route.path.as_str().to_owned()];
+    let app_path = [app.route.as_ref().map_or("/", |route| route.path.as_str()).to_owned()];
     let paths = if args.paths.is_empty() { &app_path[..] } else { &args.paths };
     let urls = paths.iter().map(|path| format!("https://{host}{path}")).collect();
     let LoadArgs { rate, connections, seconds, .. } = *args;
