@@ -14,6 +14,10 @@ use super::client::{Client, Failure};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 
+/// How long an idle connection is kept. Load balancers close one after 60 s, or after 10 s if it
+/// was never used, and a request that is sent just then fails without any fault.
+const IDLE_MAX: Duration = Duration::from_secs(5);
+
 /// What users request, and how often.
 pub(crate) struct Users<'a> {
     /// The addresses to use in turn.
@@ -85,6 +89,7 @@ impl<'a> Users<'a> {
             // connection would stay open, and later requests would wait in it for TCP's
             // retransmissions.
             .http1_only()
+            .pool_idle_timeout(IDLE_MAX)
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
             .timeout(self.pace.timeout);
@@ -95,14 +100,35 @@ impl<'a> Users<'a> {
     }
 }
 
-/// Sends a request. Any status below 500 counts as served: whether the page exists is up to the
-/// application.
 async fn served(request: reqwest::RequestBuilder) -> Result<(), Failure> {
     match request.send().await {
         Err(error) => Err(Failure::Unanswered(crate::error::chain(&error))),
-        Ok(answer) if answer.status() >= StatusCode::INTERNAL_SERVER_ERROR => {
-            Err(Failure::Other(format!("status {}", answer.status())))
-        }
-        Ok(_) => Ok(()),
+        Ok(answer) => judge(answer.status()).map_err(Failure::Other),
+    }
+}
+
+/// Fails for a server error, and for the statuses with which a load balancer turns a request away
+/// before the application sees it. Whether the page exists is up to the application.
+fn judge(status: StatusCode) -> Result<(), String> {
+    if status == StatusCode::TOO_MANY_REQUESTS {
+        return Err(format!(
+            "status {status}; if that is the load balancers' rate limit, raise `requests_max` in \
+             [components.haproxy]"
+        ));
+    }
+
+    let has_failed = status.is_server_error() || status == StatusCode::REQUEST_TIMEOUT;
+    if has_failed { Err(format!("status {status}")) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_that_is_turned_away_has_failed() {
+        let is_served = |code| judge(StatusCode::from_u16(code).unwrap()).is_ok();
+        assert_eq!([200, 302, 401, 404].map(is_served), [true; 4]);
+        assert_eq!([408, 429, 500, 503].map(is_served), [false; 4]);
     }
 }
