@@ -208,6 +208,18 @@ pub(crate) async fn require_all_apps(
     }
 }
 
+/// Fails if the load balancers differ from the spec. They answer requests for a route that they
+/// lack themselves, whatever happens to its application.
+pub(crate) async fn require_routes(session: &Session) -> Result<(), CommandError> {
+    let inventory = session.observe().await?;
+    if !lacks_any(&inventory, &session.plan(&inventory, &[]), |component| component == BALANCER) {
+        return Ok(());
+    }
+
+    let message = "the load balancers differ from the spec, so requests may miss the application";
+    Err(CommandError::blocked(message).hint("run `ennead deploy` first"))
+}
+
 /// Returns those of these applications that have a route or a cache.
 async fn known_to_nodes(cluster: &Cluster, apps: &[String]) -> Result<Vec<String>, CommandError> {
     if apps.is_empty() {

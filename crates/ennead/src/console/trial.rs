@@ -18,7 +18,7 @@ use crate::cli::drill::{Asked, RunOptions};
 use crate::drills::addresses::Addresses;
 use crate::drills::client::Client;
 use crate::drills::database;
-use crate::drills::users::{OUTAGE, Users};
+use crate::drills::users::{OUTAGE, Users, can_browse};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::progress::say_with_time;
@@ -83,7 +83,7 @@ async fn cut(
 /// Sends requests to the platform's public address, like users. Never returns, even if there is no
 /// address.
 async fn browse<T>(session: &Session, client: &Client) -> T {
-    let mut apps = session.spec().fleet.apps.values().filter(|app| app.is_public());
+    let mut apps = session.spec().fleet.apps.values().filter(|app| can_browse(app));
     let route = apps.find_map(|app| app.route.as_ref());
     let (host, path) = route.map_or((None, "/"), |route| (route.main_host(), route.path.as_str()));
     if let Ok(address) = session.public_address().await {

@@ -43,6 +43,11 @@ pub(crate) const OUTAGE: Pace =
 pub(crate) const CHANGES: Pace =
     Pace { interval: Duration::from_millis(100), timeout: Duration::from_secs(10) };
 
+/// Returns whether [`Users`] can reach an application. They have neither the VPN nor a key.
+pub(crate) fn can_browse(app: &App) -> bool {
+    app.is_public() && app.route.as_ref().is_some_and(|route| !route.api_key)
+}
+
 impl<'a> Users<'a> {
     /// Returns users who request an application's route.
     pub(crate) fn of(app: &'a App, addresses: &'a Addresses, pace: Pace) -> Self {

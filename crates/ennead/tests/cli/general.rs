@@ -35,15 +35,16 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
 
 #[test]
 fn drills_refuse_an_application_that_their_requests_would_not_reach() {
-    let place =
-        Place::new("cli", &[preset("compact"), "[apps.mailer]\nimage = \"mailer\"\n"].concat());
+    let apps = "[apps.mailer]\nimage = \"mailer\"\n\
+                [apps.rest]\nimage = \"rest\"\nport = 80\npath = \"/rest\"\napi_key = true\n";
+    let place = Place::new("cli", &[preset("compact"), apps].concat());
     place.put("token", &"x".repeat(64));
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
 
-    for drill in ["app-node-loss", "update-under-load", "load"] {
-        let refused = place.ennead(&["drill", drill, "--app", "mailer"]).expect_code(2);
-        refused.expect_error("users cannot reach mailer").expect_hint("`host`");
+    for (drill, app) in [("app-node-loss", "mailer"), ("update-under-load", "rest")] {
+        let refused = place.ennead(&["drill", drill, "--app", app]).expect_code(2);
+        refused.expect_error(&format!("cannot reach {app}")).expect_hint("`host`");
     }
 }
 

@@ -14,6 +14,7 @@ pub(super) fn checks() -> Checks {
     let mut checks = begin();
     checks.require("an application is deployed", deploy);
 
+    checks.run("a drill refuses a route that is not deployed", refuse_a_new_route);
     checks.drill("a deploy and draining fail no request", "deploy-under-load --app visits");
     checks.drill("PostgreSQL is killed", "process-kill --process postgres --rto-limit 300");
     checks.around_drill("a frozen primary is fenced", "freeze --rto-limit 300", expect_a_fence);
@@ -47,6 +48,15 @@ fn evidence(lab: &TestLab, since: jiff::Timestamp) -> String {
     let journal = format!("journalctl --unit ennead-guard --since @{} -o cat", since.as_second());
     let running = lab.place.servers().into_iter().filter(|(.., state)| state == "running");
     running.map(|(_, node, _)| lab.on(&node, &journal).out).collect()
+}
+
+fn refuse_a_new_route(lab: &TestLab) {
+    let spec = lab.place.spec();
+    lab.place.edit_spec("path = \"/visits\"", "path = \"/elsewhere\"");
+    let refused = lab.place.ennead(&["drill", "app-node-loss", "--app", "visits"]);
+    lab.place.put("ennead.toml", &spec);
+
+    refused.expect_error("load balancers differ").expect_hint("`ennead deploy`");
 }
 
 fn survive_a_migration(lab: &TestLab) {

@@ -12,12 +12,13 @@ use ennead_model::{App, AppName, NodeName};
 use crate::apps::cluster::{Cluster, Failure};
 use crate::apps::objects::Kind;
 use crate::apps::release::IfUnchanged;
+use crate::apps::routes::require_routes;
 use crate::apps::{deploy, find, image};
 use crate::cli::Global;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, Impact, SERVED_MAX};
 use crate::drills::frame::{audited, healthy, require_permission};
-use crate::drills::users::{CHANGES, OUTAGE, Users};
+use crate::drills::users::{CHANGES, OUTAGE, Users, can_browse};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::output::print_impact;
@@ -56,6 +57,7 @@ pub(crate) async fn run(
 
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
+    require_routes(&session).await?;
     if scenario == Scenario::NodeLoss {
         wait_for_spread(&session, app).await?;
     }
@@ -65,23 +67,24 @@ pub(crate) async fn run(
     audited(&session, drill, rehearsal).await
 }
 
-/// Returns the named application, or else the first that users can reach. Fails if they cannot
-/// reach the named one: the load balancers would answer in its place, whatever happens to it.
+/// Returns the named application, or else the first that users can reach without a key. Fails for
+/// any other: the load balancers would answer in its place, whatever happens to it.
 pub(super) fn app_with_users<'s>(
     session: &'s Session,
     name: Option<&AppName>,
 ) -> Result<&'s App, CommandError> {
     if let Some(name) = name {
         let app = find(session.spec(), name)?;
-        return app.is_public().then_some(app).ok_or_else(|| {
-            CommandError::usage(format!("users cannot reach {name}"))
-                .hint("name an application that has a `host` or a `path`, and is not `internal`")
+        return can_browse(app).then_some(app).ok_or_else(|| {
+            CommandError::usage(format!("the drill's requests cannot reach {name}")).hint(
+                "name an application with `host` or `path`, and without `internal` and `api_key`",
+            )
         });
     }
 
     let mut apps = session.spec().fleet.apps.values();
-    apps.find(|app| app.is_public()).ok_or_else(|| {
-        CommandError::usage("the spec has no application that users can reach")
+    apps.find(|app| can_browse(app)).ok_or_else(|| {
+        CommandError::usage("the spec has no application that users can reach without a key")
             .hint("add `host` or `path` to one of [apps]")
     })
 }

@@ -8,6 +8,7 @@ use ennead_host::Command;
 use ennead_model::{App, AppName, Entry};
 
 use super::apps::app_with_users;
+use crate::apps::routes::require_routes;
 use crate::cli::Global;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::Client;
@@ -33,6 +34,7 @@ pub(crate) async fn run(global: &Global, app: Option<&AppName>) -> Result<Exit, 
 
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
+    require_routes(&session).await?;
 
     let address = session.public_address().await?;
     let entry = session.spec().fleet.entries.values().next();

@@ -17,6 +17,7 @@ use ennead_planner::survive::{Layout, Servers, lose};
 use tokio_util::sync::CancellationToken;
 
 use self::draw::{Kind, steps};
+use crate::apps::routes::require_routes;
 use crate::cli::Global;
 use crate::cli::drill::SoakArgs;
 use crate::drills::addresses::Addresses;
@@ -67,6 +68,7 @@ pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, Comman
     let seed = args.seed.unwrap_or_else(|| rand::random::<u16>().into());
     say_with_time(&format!("the seed is {seed}: `--seed {seed}` repeats these steps"));
     healthy(&session).await?;
+    require_routes(&session).await?;
     audited(&session, &SOAK, Box::pin(soak.measure(seed, args.duration))).await
 }
 
