@@ -67,7 +67,11 @@ fn survive_a_migration(lab: &TestLab) {
     lab.place
         .ennead(&["lab", "fault", "migrate", "--servers", &primary, "--for", "6s"])
         .expect_code(0);
-    wait_until("the guard gives up", || evidence(lab, since).contains("is migrating the server"));
+    // The second ending comes if the server is back just while the guard prepares another attempt.
+    wait_until("the guard gives up", || {
+        let log = evidence(lab, since);
+        log.contains("is migrating the server") || log.contains("it answers again")
+    });
 
     assert_eq!(started(), before, "{primary} has lost power");
     wait_until("the platform is healthy", || lab.status()["healthy"] == true);
