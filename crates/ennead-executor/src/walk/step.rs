@@ -112,7 +112,9 @@ impl Walk<'_> {
             self.cancel.cancelled().await;
             pause_for(self.limits.grace).await;
         };
+        // On a busy machine both may be ready. Then the step has ended, and its result counts.
         let ended = tokio::select! {
+            biased;
             ended = self.act(step, deadline) => ended.map_or(Ending::TimedOut, Ending::Finished),
             () = aborted => Ending::Aborted,
         };
