@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ennead_host::clock::wait_until;
 use ennead_lab::fault::{Fault, Pattern};
 use ennead_lab::state::Code;
 use ennead_model::Outcome;
@@ -119,9 +120,16 @@ async fn an_interrupted_step_is_finished_by_the_next_run() {
 
     let hold = Fault::HoldActions { command: Some("create_server".to_owned()), ms: 300 };
     let order = lab.lab.engine().faults().add(hold);
-    let cut = tokio::time::timeout(Duration::from_millis(100), lab.apply(&server("a"))).await;
-    assert!(cut.is_err());
-    assert_eq!(lab.apply(&server("a")).await.unwrap(), Outcome::Unchanged);
+    let create = server("a");
+    let ordered = wait_until(Duration::from_mins(1), Duration::from_millis(1), || async {
+        if lab.names()[3].is_empty() { Err("no server".to_owned()) } else { Ok(()) }
+    });
+    tokio::select! {
+        biased;
+        ordered = ordered => ordered.unwrap(),
+        ended = lab.apply(&create) => panic!("the step ended before the interruption: {ended:?}"),
+    }
+    assert_eq!(lab.apply(&create).await.unwrap(), Outcome::Unchanged);
 
     lab.lab.engine().faults().remove(order.id);
     lab.apply_all(&steps).await;
