@@ -106,14 +106,14 @@ components! {
     pgbouncer,
     haproxy,
     keepalived,
+    #[serde(rename = "cache-proxy")]
+    cache_proxy,
     valkey,
     registry,
     #[serde(rename = "kubernetes-etcd")]
     kubernetes_etcd,
     kubernetes,
     pooler,
-    #[serde(rename = "cache-proxy")]
-    cache_proxy,
     kubelet,
     home,
     backup,

@@ -1,9 +1,9 @@
 //! What the proxy needs on a worker.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
-use crate::action::{directory, file, tcp, unit, unit_off};
+use crate::action::{directory, file, secret_file, tcp, unit, unit_off};
 use crate::haproxy::CUT_SESSIONS;
 use crate::kubelet::PODS_ADDRESS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -36,6 +36,7 @@ struct Config<'a> {
     caches: &'a [Cache],
     servers: Vec<&'a Node>,
     replicas_least: usize,
+    password: Ref,
 }
 
 #[derive(Template)]
@@ -48,6 +49,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         caches: &caches,
         servers: context.fleet.running(valkey::NAME).collect(),
         replicas_least: valkey::replicas_least(context),
+        password: Ref::new(RefKind::Secret, valkey::PROBE_SECRET),
     };
 
     let watches = [CONFIG_PATH, CUT_PATH, CA_PATH].map(Into::into);
@@ -74,7 +76,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         directories: vec![directory(DIRECTORY, "root", "root", 0o755)],
         certificates: vec![leaf(context, node, &CERTIFICATE)],
         files: vec![
-            file(CONFIG_PATH, render(&config)),
+            secret_file(CONFIG_PATH, render(&config), "root", USER),
             file(CUT_PATH, CUT_SESSIONS),
             file(&format!("/etc/systemd/system/{UNIT}"), render(&Service)),
         ],

@@ -20,7 +20,7 @@ pub const NAME: &str = "kubelet";
 
 pub static COMPONENT: Component = Component {
     // Pods reach the database through the pooler.
-    after: &["wireguard", "disks", "kubernetes", "pooler", "cache-proxy"],
+    after: &["wireguard", "disks", "kubernetes", "pooler", "cache-proxy", "valkey"],
     check: check::check,
     // If the component left a node, the pods' containers and networks would stay behind.
     can_leave: |_| false,

@@ -10,6 +10,11 @@ use crate::{Context, SecretRequest};
 
 /// The administrator's password. Replicas and Sentinels log in with it too.
 pub const ADMIN_SECRET: &str = "valkey-admin";
+/// The password with which the workers' proxies ask an instance for its role.
+pub(crate) const PROBE_SECRET: &str = "valkey-probe";
+/// The passwords with which nodes log in to each other. Instances accept two values of each while
+/// the CA is replaced, and only then can they change.
+pub const SHARED_SECRETS: [&str; 2] = [ADMIN_SECRET, PROBE_SECRET];
 /// The password of the metrics exporter.
 pub(super) const METRICS_SECRET: &str = "valkey-metrics";
 /// The variable with the name of an application's cache, for when the spec no longer has it.
@@ -76,6 +81,10 @@ pub fn caches(fleet: &Fleet) -> Vec<Cache> {
 pub(super) fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {
     let mut secrets = vec![
         SecretRequest::generated(ADMIN_SECRET, "password of `admin`, with all rights to the cache"),
+        SecretRequest::generated(
+            PROBE_SECRET,
+            "password with which workers find a cache's primary",
+        ),
         SecretRequest::generated(
             METRICS_SECRET,
             "password with which the cache's metrics are read",

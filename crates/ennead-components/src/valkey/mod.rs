@@ -9,8 +9,8 @@ mod plan;
 mod spec;
 mod upgrade;
 
-pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches};
-pub(crate) use caches::{cache_secret, host, variables};
+pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, SHARED_SECRETS, caches};
+pub(crate) use caches::{PROBE_SECRET, cache_secret, host, variables};
 pub use instance::console;
 pub use observe::leads;
 pub use spec::Options;
@@ -20,6 +20,9 @@ use crate::{Component, Context};
 pub const NAME: &str = "valkey";
 /// Minimum number of nodes for failover: after the loss of one, a majority is left.
 const QUORUM_NODES: usize = 3;
+/// Why the [`SHARED_SECRETS`] cannot change by themselves.
+const WITH_THE_CA: &str =
+    "nodes must first accept the new one; it changes with the CA: `ennead certs rotate --ca`";
 
 /// Returns how many replicas the primary needs to accept writes. With three nodes or more, a
 /// primary that is cut off from the majority therefore soon stops accepting them.
@@ -35,13 +38,12 @@ fn memory_mib(context: &Context<'_>) -> u32 {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks"],
+    // The proxies must know an instance before it can become the primary, and have a password
+    // before the instances ask for it.
+    after: &["base", "wireguard", "disks", "cache-proxy"],
     check: check::check,
     has_leader: true,
-    kept_secrets: &[(
-        ADMIN_SECRET,
-        "nodes must first accept the new one; it changes with the CA: `ennead certs rotate --ca`",
-    )],
+    kept_secrets: &[(ADMIN_SECRET, WITH_THE_CA), (PROBE_SECRET, WITH_THE_CA)],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),

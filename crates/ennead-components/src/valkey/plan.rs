@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
 
-use super::caches::{METRICS_SECRET, secrets};
+use super::caches::{METRICS_SECRET, PROBE_SECRET, secrets};
 use super::instance::Nodes;
 use super::{ADMIN_SECRET, Cache, NAME, Options, cache_secret, caches, memory_mib, replicas_least};
 use crate::action::{
@@ -88,6 +88,8 @@ struct Users {
     admin: Ref,
     other_admin: Ref,
     metrics: Ref,
+    probe: Ref,
+    other_probe: Ref,
     password: Ref,
 }
 
@@ -250,6 +252,8 @@ fn instance_files(context: &Context<'_>, node: &Node, cache: &Cache) -> [NodeAct
         admin: secret(ADMIN_SECRET),
         other_admin: Ref::new(RefKind::OtherSecret, ADMIN_SECRET),
         metrics: secret(METRICS_SECRET),
+        probe: secret(PROBE_SECRET),
+        other_probe: Ref::new(RefKind::OtherSecret, PROBE_SECRET),
         password: secret(&cache_secret(&cache.name)),
     };
 

@@ -2,7 +2,8 @@
 //!
 //! Each node starts its new instances, and then stops its shared one. The node with the shared
 //! primary comes last, and first copies the keys. Pods reach the new instances only after that,
-//! because `cache-proxy` comes later. The shared data is never changed, so a copy can start again.
+//! because `kubelet`, which gives them the new host name, comes later. The shared data is never
+//! changed, so a copy can start again.
 
 use std::time::Duration;
 

@@ -10,10 +10,16 @@ DECLARE
   aside text := 'ennead_' || gen_random_uuid();
   fixed text;
   required name[];
+  missing name[] := '{}';
   homes jsonb;
   empty oid;
   it record;
 BEGIN
+  -- With an older snapshot, the checks below would not see what the statements act on.
+  IF current_setting('transaction_isolation') <> 'read committed' THEN
+    RAISE feature_not_supported USING MESSAGE = 'an extension needs the isolation level READ COMMITTED';
+  END IF;
+
   -- Statements shorten a long name, so comparisons must too.
   schema := schema::name;
   IF EXISTS (SELECT FROM pg_extension WHERE extname = wanted) THEN
@@ -29,11 +35,21 @@ BEGIN
   -- pg_repack has all its objects in a schema of its own.
   schema := coalesce(fixed, CASE wanted WHEN 'pg_repack' THEN 'pg_catalog' END, schema);
 
-  IF schema = 'pg_catalog' THEN
+  -- An owner can add objects to an extension of its own. The lock keeps it from replacing ours.
+  FOR it IN SELECT unnest(required) AS name LOOP
+    IF NOT EXISTS (SELECT FROM pg_extension WHERE extname = it.name) THEN
+      missing := missing || it.name;
+    ELSIF NOT EXISTS (SELECT FROM pg_extension WHERE extname = it.name AND extowner = 'postgres'::regrole FOR UPDATE) THEN
+      RAISE insufficient_privilege
+      USING MESSAGE = format('%s requires %s, which the application has created itself: drop that first', wanted, it.name);
+    END IF;
+  END LOOP;
+
+  IF schema = 'pg_catalog' AND required IS NULL THEN
     EXECUTE format('CREATE EXTENSION %I SCHEMA pg_catalog', wanted);
   ELSE
     SELECT jsonb_object_agg(extname, extnamespace::int8) INTO homes
-    FROM pg_extension WHERE extname = ANY (required);
+    FROM pg_extension WHERE extname = ANY (required) AND extname <> ALL (missing);
     EXECUTE format('ALTER SCHEMA %I RENAME TO %I', schema, aside);
     EXECUTE format('CREATE SCHEMA %I', schema);
     SELECT oid INTO STRICT empty FROM pg_namespace WHERE nspname = schema;
@@ -42,17 +58,10 @@ BEGIN
     FOR it IN SELECT jsonb_object_keys(homes) AS name LOOP
       EXECUTE format('ALTER EXTENSION %I SET SCHEMA %I', it.name, schema);
     END LOOP;
-    IF EXISTS (
-      SELECT FROM pg_depend d JOIN pg_shdepend s USING (classid, objid)
-      JOIN pg_roles r ON r.oid = s.refobjid JOIN pg_database b ON b.oid = dbid
-      WHERE d.refclassid = 'pg_namespace'::regclass AND d.refobjid = empty AND s.deptype = 'o'
-        AND classid <> 'pg_extension'::regclass AND datname = current_database() AND NOT rolsuper)
-    THEN
-      RAISE insufficient_privilege
-      USING MESSAGE = format('%s requires an extension to which objects were added', wanted);
-    END IF;
-
-    EXECUTE format('CREATE EXTENSION %I SCHEMA %I CASCADE', wanted, schema);
+    FOR it IN SELECT unnest(missing) AS name LOOP
+      EXECUTE format('CREATE EXTENSION %I SCHEMA %I', it.name, schema);
+    END LOOP;
+    EXECUTE format('CREATE EXTENSION %I SCHEMA %I', wanted, schema);
 
     -- Some refuse to move because they mention their schema's name, but that stays the same.
     FOR it IN SELECT oid, extname, extrelocatable FROM pg_extension WHERE extnamespace = empty LOOP

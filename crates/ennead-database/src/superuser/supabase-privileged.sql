@@ -47,6 +47,34 @@ CREATE OR REPLACE FUNCTION pg_ennead.vault_key() RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$ SELECT rolpassword FROM pg_authid WHERE rolname = 'supabase_vault' $$;
 
+-- Whoever decodes the WAL evaluates row filters, and a filter can reach any function of the owner.
+CREATE OR REPLACE FUNCTION pg_ennead.refuse_row_filters() RETURNS event_trigger
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  IF EXISTS (SELECT FROM pg_publication_rel WHERE prqual IS NOT NULL) THEN
+    RAISE feature_not_supported USING MESSAGE = 'a publication in Supabase''s database cannot have a row filter';
+  END IF;
+END $$;
+DO $$
+DECLARE it record;
+BEGIN
+  IF NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'ennead_refuse_row_filters') THEN
+    -- Removing only the filter would publish the rows that it hides.
+    FOR it IN SELECT pubname, prrelid::regclass AS name FROM pg_publication_rel
+      JOIN pg_publication p ON p.oid = prpubid WHERE prqual IS NOT NULL
+    LOOP
+      EXECUTE format('ALTER PUBLICATION %I DROP TABLE ONLY %s', it.pubname, it.name);
+      RAISE WARNING '% had a row filter, and has left the publication %', it.name, it.pubname;
+    END LOOP;
+    CREATE EVENT TRIGGER ennead_refuse_row_filters ON ddl_command_end
+      WHEN TAG IN ('CREATE PUBLICATION', 'ALTER PUBLICATION') EXECUTE FUNCTION pg_ennead.refuse_row_filters();
+    -- The owner may set `session_replication_role`, which turns ordinary triggers off.
+    ALTER EVENT TRIGGER ennead_refuse_row_filters ENABLE ALWAYS;
+    -- This keeps it out of dumps, which lack its function.
+    ALTER EXTENSION plpgsql ADD EVENT TRIGGER ennead_refuse_row_filters;
+  END IF;
+END $$;
+
 -- Gives the session its one slot. Each use of a slot would log two lines.
 CREATE OR REPLACE FUNCTION pg_ennead.realtime_start() RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_messages = fatal AS $$

@@ -94,9 +94,8 @@ pub(super) struct Overlap {
     pub(super) other: Authority,
 }
 
-/// The password with which the members of a cluster log in to each other. It goes through the same
-/// phases.
-pub(super) const SHARED_SECRET: &str = ennead_components::valkey::ADMIN_SECRET;
+/// The passwords with which nodes log in to each other. They go through the same phases.
+pub(super) const SHARED_SECRETS: [&str; 2] = ennead_components::valkey::SHARED_SECRETS;
 
 impl Password {
     fn advance(&mut self, phase: TrustPhase, now: Timestamp) {
@@ -170,8 +169,10 @@ impl Vault {
             (TrustPhase::Single | TrustPhase::Switched, _) => changed.authority = Some(issuer),
         }
 
-        if let Some(password) = changed.secrets.get_mut(SHARED_SECRET) {
-            password.advance(next, now);
+        for name in SHARED_SECRETS {
+            if let Some(password) = changed.secrets.get_mut(name) {
+                password.advance(next, now);
+            }
         }
         changed.reissue(wanted, now, |_, _| true)?;
         *self = changed;

@@ -55,6 +55,17 @@ fn damage_is_found_and_repaired() {
 }
 
 #[test]
+fn nobody_without_a_password_empties_a_cache() {
+    let files = [
+        "../ennead-components/src/valkey/templates/users.acl",
+        "../ennead-components/src/valkey/templates/valkey.conf",
+        "../ennead-components/src/valkey/templates/sentinel.conf",
+        "../ennead-components/src/cache_proxy/templates/haproxy.cfg",
+    ];
+    run_in_image("caches.py", &files);
+}
+
+#[test]
 fn logical_readers_and_their_slots_outlast_failures() {
     let files = [
         "../ennead-components/src/postgres/templates/samples",

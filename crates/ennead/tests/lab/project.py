@@ -122,10 +122,14 @@ class Privileges(unittest.TestCase):
     def test_nor_does_it_find_that_in_an_extension_that_it_requires(self):
         create = "CALL pg_ennead.extension('create', 'earthdistance', 'extensions', false, false)"
         sql("CREATE EXTENSION cube; CREATE FUNCTION planted() RETURNS int RETURN 1; ALTER EXTENSION cube ADD FUNCTION planted()")
-        self.assertIn("to which objects were added", self.refusal(create))
+        self.assertIn("has created itself", self.refusal(create))
 
-        sql(f"ALTER EXTENSION cube DROP FUNCTION planted(); {create}")
-        self.assertEqual(sql("SELECT earth_distance(ll_to_earth(0, 0), ll_to_earth(0, 1))::int, 'public.cube'::regtype"), "111320|cube")
+        sql(f"DROP EXTENSION cube; {create}")
+        self.assertEqual(sql("SELECT earth_distance(ll_to_earth(0, 0), ll_to_earth(0, 1))::int, 'extensions.cube'::regtype"), "111320|cube")
+
+    def test_no_publication_gets_a_row_filter(self):
+        publish = "SET session_replication_role = replica; CREATE PUBLICATION mine FOR TABLE orders WHERE (id > 0)"
+        self.assertIn("cannot have a row filter", self.refusal(publish))
 
     def test_the_owner_gets_no_other_extension_and_no_other_schema(self):
         for arguments in ["'create', 'dblink', 'public'", "'create', 'citext', 'pg_catalog'", "'move', 'moddatetime', 'pg_catalog'", "'drop', 'plpgsql', ''"]:

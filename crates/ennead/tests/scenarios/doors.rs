@@ -94,7 +94,7 @@ pub(super) fn use_a_workers_certificates(lab: &TestLab) {
     let login = "--cacert /etc/ennead/ca.pem --cert kube-dns.pem --key kube-dns.key";
     let command =
         format!("cd /etc/kubelet/tls; valkey-cli --tls {login} -p 26379 SENTINEL MASTERS");
-    assert!(lab.on("rest", &command).out.contains("NOPERM"));
+    assert!(lab.on("rest", &command).out.contains("NOAUTH"));
 }
 
 /// pgBackRest's server on a database node accepts any path and any query.

@@ -1,0 +1,89 @@
+"""Sends a real Valkey what a pod can send without a password. Users, limits and checks are the lines of the templates."""
+import contextlib
+import re
+import socket
+import subprocess
+import time
+import unittest
+
+# Announces an argument of 500 MB, which never comes.
+HUGE = b"*2\r\n$4\r\nINFO\r\n$500000000\r\n"
+
+
+def lines(template, start):
+    """Returns the lines of a template that begin like this. Each password is the name of its variable."""
+    text = open(f"/srv/{template}").read().replace("{{ options.memory_mib }}", "64")
+    text = re.sub(r"\{% if.*?endif %\}", "", re.sub(r"\{\{ (\w+) \}\}", r"\1", text))
+    return "".join(line + "\n" for line in text.splitlines() if line.strip().startswith(start))
+
+
+def wait_until(what, holds):
+    end = time.monotonic() + 120
+    while not holds():
+        assert time.monotonic() < end, what
+        time.sleep(0.1)
+
+
+def ask(port, login, *words):
+    argv = ["valkey-cli", "-p", str(port), "--no-auth-warning", *(["--user", login[0], "--pass", login[1]] if login else []), *words]
+    return subprocess.run(argv, capture_output=True, text=True).stdout.strip()
+
+
+def own(*words):
+    return ask(16001, ("default", "password"), *words)
+
+
+def start(path, settings, *argv):
+    open(path, "w").write(settings)
+    subprocess.Popen(argv, stdout=subprocess.DEVNULL, cwd="/tmp")
+
+
+def setUpModule():
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    open("/tmp/users.acl", "w").write(lines("users.acl", "user "))
+    start("/tmp/valkey.conf", "port 16001\naclfile /tmp/users.acl\n" + lines("valkey.conf", "maxmemory"), "valkey-server", "valkey.conf")
+    wait_until("Valkey answers", lambda: own("PING") == "PONG")
+
+
+class Tests(unittest.TestCase):
+    def expect_no_harm(self, request):
+        own("EVAL", "for i = 1, 1000 do redis.call('SET', 'session:' .. i, 'x', 'EX', 3600) end", "0")
+
+        with socket.create_connection(("127.0.0.1", 16001)) as pod:
+            pod.sendall(request)
+            # Valkey answers, or closes the connection, after it has read all of it.
+            with contextlib.suppress(ConnectionError):
+                pod.recv(4096)
+
+            self.assertEqual(own("SET", "job", "1"), "OK")
+            self.assertEqual(own("DBSIZE"), "1001")
+
+    def test_a_stranger_evicts_nothing(self):
+        self.expect_no_harm(b"AUTH probe x\r\n" + HUGE)
+
+    def test_nor_does_a_worker_with_the_password_of_its_proxy(self):
+        self.expect_no_harm(b"AUTH probe probe\r\n" + HUGE)
+
+    def test_every_user_has_a_password(self):
+        self.assertNotIn("nopass", ask(16001, ("admin", "admin"), "ACL", "LIST"))
+
+    def test_sentinel_answers_only_the_administrator(self):
+        start("/tmp/sentinel.conf", lines("sentinel.conf", "user "), "valkey-server", "sentinel.conf", "--sentinel")
+        wait_until("Sentinel answers", lambda: ask(26379, ("admin", "admin"), "PING") == "PONG")
+
+        self.assertIn("NOAUTH", ask(26379, None, "PING"))
+        self.assertIn("NOAUTH", ask(26379, ("default", "x"), "PING"))
+
+    def test_the_proxy_finds_the_primary(self):
+        checks = lines("haproxy.cfg", "tcp-check").replace("probe password", "probe probe")
+        settings = f"global\n stats socket /tmp/stats\nbackend checks\n option tcp-check\n{checks} server one 127.0.0.1:16001 check\n"
+        start("/tmp/haproxy.cfg", settings, "haproxy", "-q", "-f", "haproxy.cfg")
+
+        def has_passed():
+            with socket.socket(socket.AF_UNIX) as stats:
+                return stats.connect_ex("/tmp/stats") == 0 and stats.send(b"show stat\n") and "L7OK" in stats.makefile().read()
+
+        wait_until("the check passes", has_passed)
+
+
+unittest.main()
