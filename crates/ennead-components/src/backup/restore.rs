@@ -12,6 +12,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use ennead_database::Identifier;
+use ennead_database::superuser::Request;
 use ennead_host::clock::{now, wait_until};
 use ennead_host::{Command, FileWrite, Host, environment};
 use serde::{Deserialize, Serialize};
@@ -347,6 +348,12 @@ impl Restore {
 
         host.run_ok(&restored.query("postgres", RECOVERY_SETTINGS)).await?;
         host.run_ok(&restored.query("postgres", STOP_FOLLOWING)).await?;
+
+        // Before any application can connect. A damaged database must not stop the restore of the
+        // others, and a later step tries again and reports it.
+        if let Err(error) = host.run_ok(&restored.request(&Request::Harden(None))).await {
+            tracing::warn!("cannot remove old routines from the restored databases: {error}");
+        }
         restored.stop(host).await?;
         Ok(Some(newest))
     }

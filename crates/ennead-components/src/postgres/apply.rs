@@ -205,6 +205,7 @@ async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, Co
     }
 
     let roles = host.run_ok(&script(&database.roles_sql)).await?;
+    host.run_ok(&request(&Request::Harden(None))).await?;
     Ok(lacks_lookup || lacks_login || !roles.stdout.is_empty())
 }
 

@@ -43,6 +43,8 @@ const BUILT_IN: [&str; 20] = [
     "unaccent",
     "uuid-ossp",
 ];
+/// Those of them that PostgreSQL does not mark as trusted. Source: their control files in version 17.
+const UNTRUSTED: [&str; 4] = ["bloom", "earthdistance", "moddatetime", "pg_stat_statements"];
 /// The scheduler of jobs, which serves a single database.
 pub const CRON: &str = "pg_cron";
 /// The extension that sends requests from the database's own server.
@@ -92,6 +94,11 @@ pub fn known() -> BTreeSet<&'static str> {
 /// Returns whether an extension exists only if the spec names it.
 pub fn is_packaged(name: &str) -> bool {
     PACKAGED.iter().any(|(packaged, _)| *packaged == name)
+}
+
+/// Returns whether only a superuser can create an extension.
+pub fn needs_superuser(name: &str) -> bool {
+    (is_packaged(name) && name != "pg_partman") || UNTRUSTED.contains(&name)
 }
 
 /// Returns the extensions that the migrations of a Supabase project may create.

@@ -109,12 +109,41 @@ pub(super) async fn ensure(
     let postgres = &instance.postgres;
     ensure_role(postgres, &database.into()).await?;
     if !instance.has(database).await? {
-        let options = order.options();
-        postgres
-            .run(sql!("CREATE DATABASE {0} OWNER {0} TEMPLATE template0 {1}", database, options))
-            .await?;
+        create_closed(instance, database, &database.into(), order).await?;
     }
-    postgres.run(sql!("REVOKE CONNECT ON DATABASE {} FROM PUBLIC", database)).await
+    open_to_owner(instance, database).await
+}
+
+/// Creates a database that nobody can open. Otherwise, every role could until [`open_to_owner`], and
+/// would keep its session.
+pub(super) async fn create_closed(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+    owner: &Identifier,
+    order: &SortOrder,
+) -> Result<(), Error> {
+    let create = sql!(
+        "CREATE DATABASE {} OWNER {} TEMPLATE template0 ALLOW_CONNECTIONS false {}",
+        database,
+        owner,
+        order.options()
+    );
+    instance.postgres.run(create).await
+}
+
+/// Closes a database to the public, and opens it if it is new.
+pub(super) async fn open_to_owner(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<(), Error> {
+    let postgres = &instance.postgres;
+    let revoke = sql!("REVOKE CONNECT ON DATABASE {} FROM PUBLIC", database);
+
+    let is_new = "SELECT FROM pg_database WHERE datname = $1 AND datacl IS NULL";
+    if !postgres.finds(is_new, &[database.as_str()]).await? {
+        return postgres.run(revoke).await;
+    }
+    postgres.run(sql!("{}; ALTER DATABASE {} ALLOW_CONNECTIONS true", revoke, database)).await
 }
 
 /// Fails if the role or the database with this name was made for another purpose.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::roles::{CONNECTIONS_MAX, Shares, ensure_role};
 use super::{Instance, databases};
-use crate::{Error, Identifier, Password, SettingName, SlotName, SortOrder, sql};
+use crate::{Connection, Error, Identifier, Password, SettingName, SlotName, SortOrder, sql};
 
 /// Libraries with settings that open files or connections, or switch off logs.
 const LIBRARIES: [&str; 7] =
@@ -93,6 +93,8 @@ pub(super) async fn state(
         return Ok(ImportState::Missing);
     }
 
+    // Otherwise, the import could end after this check, and the owner take the table's name.
+    instance.take_turn().await?;
     let session = instance.connect(database.as_str()).await?;
     let observed: Observed = session.value(include_str!("import-state.sql"), &[]).await?;
     if !observed.is_importing {
@@ -200,9 +202,9 @@ impl Preparation {
         postgres.run(configure).await?;
 
         // A subscription makes the server itself connect to other machines, so the loader of a dump
-        // may not create one.
+        // may not create one. With SET, it could leave that role a function that outlives the import.
         if self.follows {
-            postgres.run(sql!("GRANT pg_create_subscription TO {}", loader)).await?;
+            postgres.run(sql!("GRANT pg_create_subscription TO {} WITH SET FALSE", loader)).await?;
             postgres
                 .run(sql!("GRANT SET ON PARAMETER session_replication_role TO {}", loader))
                 .await?;
@@ -238,7 +240,22 @@ pub(super) async fn subscription(
             'app_role', nullif(app_role, ''), 'source_ca', to_json(state) ->> 'source_ca')
         FROM ennead_import.state, pg_subscription JOIN pg_database d ON d.oid = subdbid
         WHERE datname = current_database() AND pg_get_userbyid(subowner) = $1";
-    instance.connect(database.as_str()).await?.value(query, &[loader(database).as_str()]).await
+    connect_to_import(instance, database).await?.value(query, &[loader(database).as_str()]).await
+}
+
+/// Opens a database whose schema `ennead_import` is the superuser's. An owner can create one of that
+/// name too, but only [`conclude`] drops this one, and that has to wait for its turn.
+async fn connect_to_import(
+    instance: &Instance<'_>,
+    database: &DatabaseName,
+) -> Result<Connection, Error> {
+    instance.take_turn().await?;
+    let session = instance.connect(database.as_str()).await?;
+    let is_ours = "SELECT FROM pg_namespace WHERE nspname = 'ennead_import' AND nspowner = 'postgres'::regrole";
+    if !session.finds(is_ours, &[]).await? {
+        return Err(Error::new(format!("no import of the database {database} is under way")));
+    }
+    Ok(session)
 }
 
 /// Drops a database's subscriptions without contacting their sources, which may be gone. Returns
@@ -267,11 +284,10 @@ pub(super) async fn conclude(
     instance: &Instance<'_>,
     database: &DatabaseName,
 ) -> Result<(), Error> {
-    instance.take_turn().await?;
     let conclude = sql!(
         "DROP SCHEMA ennead_import CASCADE; REASSIGN OWNED BY {0} TO {1}; DROP OWNED BY {0}; DROP ROLE {0}",
         loader(database),
         database
     );
-    instance.connect(database.as_str()).await?.run(conclude).await
+    connect_to_import(instance, database).await?.run(conclude).await
 }

@@ -1,10 +1,12 @@
 //! Requests that need PostgreSQL's superuser. `ennead node database` executes them on a node.
 //!
-//! In an application's database, these sessions read only catalogs: reading a table could run its
-//! owner's functions.
+//! In an application's database, these sessions read only catalogs and the superuser's own tables:
+//! reading any other could run its owner's functions. `ennead/tests/lab/traps.py` sends each
+//! request to a database that is full of such functions.
 
 mod databases;
 mod extensions;
+mod hardening;
 mod imports;
 mod restores;
 mod roles;
@@ -33,6 +35,8 @@ use crate::{Connection, Error, Identifier, Password};
 /// would run the owner's functions and operators. An owner can also hold locks, so a timeout keeps
 /// one blocked request from delaying all others.
 const OPTIONS: &str = "-c search_path=pg_catalog -c standard_conforming_strings=on -c role=none \
+    -c event_triggers=off \
+    -c default_transaction_isolation=read\\ committed -c default_transaction_read_only=off \
     -c lock_timeout=20s -c client_connection_check_interval=2s \
     -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic";
 
@@ -50,6 +54,13 @@ pub enum Request {
     EnsureApplication(Application, Shares),
     /// Creates an extension unless it exists, and lets the database's owner use it.
     CreateExtension(DatabaseName, Extension),
+    /// Moves an extension to a schema, if it belongs to the superuser and can move.
+    MoveExtension(DatabaseName, Extension),
+    /// Gives an extension to the database's owner, who can then drop it.
+    ReleaseExtension(DatabaseName, Identifier),
+    /// Removes the routines that would run as the superuser from one database, or from all. Answers
+    /// with the tables that have left a publication of Supabase because of their row filters.
+    Harden(Option<DatabaseName>),
     /// Deletes a database with its roles. Answers with the names of the slots that its
     /// subscriptions leave in their sources.
     Drop(DatabaseName, Shares),
@@ -64,9 +75,9 @@ pub enum Request {
     OpenTunnel(Tunnel),
     /// Removes the role of a tunnel, and those that have expired. `None` means all.
     CloseTunnel { database: DatabaseName, role: Option<Identifier> },
-    /// Creates what Supabase's services expect, and sets the passwords of their roles. The owner
-    /// may then have `extensions` created, moved and dropped.
-    EnsureSupabase { logins: Vec<(Identifier, Password)>, extensions: Vec<Identifier> },
+    /// Creates what Supabase's services expect, and sets the passwords of their roles. Answers like
+    /// [`Self::Harden`], and then forgets those tables.
+    EnsureSupabase { logins: Vec<(Identifier, Password)> },
     /// Answers with a list of [`Open`]: what Supabase's public key reaches in these schemas.
     OpenObjects(Vec<Identifier>),
     /// Answers with [`Unlogged`] tables, as a list of [`Surveyed`] databases.
@@ -131,6 +142,11 @@ impl Request {
             }
             Self::EnsureApplication(app, shares) => json!(app.ensure(instance, shares).await?),
             Self::CreateExtension(database, it) => json!(it.create(instance, database).await?),
+            Self::MoveExtension(database, it) => json!(it.relocate(instance, database).await?),
+            Self::ReleaseExtension(database, name) => {
+                json!(extensions::release(instance, database, name).await?)
+            }
+            Self::Harden(only) => json!(hardening::harden(instance, only.as_ref()).await?),
             Self::Drop(database, shares) => {
                 json!(databases::delete(instance, database, shares).await?)
             }
@@ -145,9 +161,7 @@ impl Request {
             Self::CloseTunnel { database, role } => {
                 json!(tunnels::close(instance, database, role.as_ref()).await?)
             }
-            Self::EnsureSupabase { logins, extensions } => {
-                json!(supabase::ensure(instance, logins, extensions).await?)
-            }
+            Self::EnsureSupabase { logins } => json!(supabase::ensure(instance, logins).await?),
             Self::OpenObjects(schemas) => json!(supabase::open_objects(instance, schemas).await?),
             Self::UnloggedTables => json!(survey::unlogged(instance).await?),
             Self::Risks => json!(survey::risks(instance).await?),
@@ -165,10 +179,7 @@ impl Request {
             Self::AbandonRestored(database) => json!(restores::abandon(instance, database).await?),
             Self::SwapRestored(swap) => json!(swap.execute(instance).await?),
             Self::Disconnect(database) => json!(restores::disconnect(instance, database).await?),
-            Self::Size(database) => {
-                let size = "SELECT pg_database_size($1::name)";
-                json!(instance.postgres.value::<u64>(size, &[database.as_str()]).await?)
-            }
+            Self::Size(database) => json!(instance.size(database).await?),
         })
     }
 }
@@ -198,6 +209,10 @@ impl<'a> Instance<'a> {
     async fn has(&self, database: &DatabaseName) -> Result<bool, Error> {
         let query = "SELECT FROM pg_database WHERE datname = $1";
         self.postgres.finds(query, &[database.as_str()]).await
+    }
+
+    async fn size(&self, database: &DatabaseName) -> Result<u64, Error> {
+        self.postgres.value("SELECT pg_database_size($1::name)", &[database.as_str()]).await
     }
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::roles::ensure_role;
-use super::{Extension, Instance, tunnels};
+use super::{Extension, Instance, databases, tunnels};
 use crate::{Error, Identifier, SortOrder, Text, sql};
 
 /// The comment of a database that is being filled. Only a database with this comment is replaced
@@ -105,22 +105,21 @@ impl Blueprint {
             created.extend(ensure_role(postgres, role).await?.then(|| role.clone()));
         }
 
-        let options = self.order.options();
-        let create =
-            sql!("CREATE DATABASE {} OWNER {} TEMPLATE template0 {}", database, owner, options);
-        postgres.run(create).await?;
-        let mark = sql!(
-            "COMMENT ON DATABASE {0} IS {1}; REVOKE CONNECT ON DATABASE {0} FROM PUBLIC",
-            database,
-            Text::lossy(UNFINISHED)
-        );
-        postgres.run(mark).await?;
+        databases::create_closed(instance, database, &Identifier::new("postgres")?, &self.order)
+            .await?;
+        postgres
+            .run(sql!("COMMENT ON DATABASE {} IS {}", database, Text::lossy(UNFINISHED)))
+            .await?;
+        databases::open_to_owner(instance, database).await?;
 
+        // The owner gets in only once this is committed.
         let session = instance.connect(database.as_str()).await?;
+        session.run(sql!("BEGIN; ALTER DATABASE {} OWNER TO {}", database, owner)).await?;
         session.run("SELECT pg_import_system_collations('pg_catalog')").await?;
         for extension in &self.extensions {
-            extension.create_in(&session, owner).await?;
+            extension.create_in_new(&session, owner).await?;
         }
+        session.run("COMMIT").await?;
         self.grant(instance, database).await?;
 
         // Written directly to the catalog: with statements, the superuser's session would have to

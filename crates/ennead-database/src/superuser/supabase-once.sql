@@ -19,14 +19,17 @@ GRANT CONNECT, CREATE ON DATABASE supabase TO supabase_auth_admin, supabase_stor
 CREATE SCHEMA extensions;
 CREATE SCHEMA auth AUTHORIZATION supabase_auth_admin;
 CREATE SCHEMA storage AUTHORIZATION supabase_storage_admin;
-GRANT USAGE ON SCHEMA public, extensions, auth, storage TO anon, authenticated, service_role, supabase;
+GRANT USAGE ON SCHEMA public, auth, storage TO anon, authenticated, service_role, supabase;
 ALTER DATABASE supabase SET search_path = "$user", public, extensions;
 CREATE EXTENSION pgcrypto SCHEMA extensions;
 CREATE EXTENSION "uuid-ossp" SCHEMA extensions;
 
 -- New tables in `public` are open to all clients until row-level security is enabled: `ennead status` lists them.
-ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
+ALTER DEFAULT PRIVILEGES FOR ROLE supabase IN SCHEMA public
   GRANT ALL ON TABLES TO anon, authenticated, service_role, supabase;
+-- A trigger on a table of the superuser, or a foreign key to one, would run the owner's functions as the superuser.
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres IN SCHEMA public
+  GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO anon, authenticated, service_role, supabase;
 ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
   GRANT ALL ON SEQUENCES TO anon, authenticated, service_role, supabase;
 ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
@@ -46,29 +49,3 @@ CREATE FUNCTION auth.uid() RETURNS uuid LANGUAGE sql STABLE AS $$ SELECT (auth.j
 CREATE FUNCTION auth.role() RETURNS text LANGUAGE sql STABLE AS $$ SELECT auth.jwt() ->> 'role' $$;
 CREATE FUNCTION auth.email() RETURNS text LANGUAGE sql STABLE AS $$ SELECT auth.jwt() ->> 'email' $$;
 RESET ROLE;
-
--- Makes PostgREST reload the schema after changes that matter to clients.
-CREATE FUNCTION extensions.reload_after_ddl() RETURNS event_trigger LANGUAGE plpgsql AS $$
-BEGIN
-  IF EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
-             WHERE coalesce(schema_name, '') NOT IN ('pg_temp', 'auth', 'storage')) THEN
-    NOTIFY pgrst, 'reload schema';
-  END IF;
-END $$;
-CREATE FUNCTION extensions.reload_after_drop() RETURNS event_trigger LANGUAGE plpgsql AS $$
-BEGIN
-  IF EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
-             WHERE NOT is_temporary AND coalesce(schema_name, '') NOT IN ('auth', 'storage')) THEN
-    NOTIFY pgrst, 'reload schema';
-  END IF;
-END $$;
-CREATE EVENT TRIGGER reload_after_ddl ON ddl_command_end
-  WHEN TAG IN ('CREATE SCHEMA', 'ALTER SCHEMA', 'CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO', 'ALTER TABLE',
-    'CREATE FOREIGN TABLE', 'ALTER FOREIGN TABLE', 'CREATE VIEW', 'ALTER VIEW', 'CREATE MATERIALIZED VIEW',
-    'ALTER MATERIALIZED VIEW', 'CREATE FUNCTION', 'ALTER FUNCTION', 'CREATE PROCEDURE', 'ALTER PROCEDURE',
-    'CREATE TYPE', 'ALTER TYPE', 'CREATE TRIGGER', 'CREATE RULE', 'COMMENT')
-  EXECUTE FUNCTION extensions.reload_after_ddl();
-CREATE EVENT TRIGGER reload_after_drop ON sql_drop
-  WHEN TAG IN ('DROP SCHEMA', 'DROP TABLE', 'DROP FOREIGN TABLE', 'DROP VIEW', 'DROP MATERIALIZED VIEW', 'DROP FUNCTION',
-    'DROP PROCEDURE', 'DROP TYPE', 'DROP TRIGGER', 'DROP RULE')
-  EXECUTE FUNCTION extensions.reload_after_drop();

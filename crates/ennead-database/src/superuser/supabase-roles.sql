@@ -28,6 +28,7 @@ ALTER ROLE supabase_webhooks CONNECTION LIMIT 10;
 ALTER ROLE supabase_realtime_reader CONNECTION LIMIT 10;
 ALTER ROLE supabase_realtime_checker CONNECTION LIMIT 40;
 GRANT authenticator TO supabase_realtime_checker;
+GRANT CONNECT ON DATABASE supabase TO supabase_realtime_reader, supabase_realtime_checker;
 
 -- As on Supabase's own platform. Otherwise, a migration would silently skip the rows of a table with FORCE ROW LEVEL SECURITY.
 ALTER ROLE supabase BYPASSRLS;

@@ -4,8 +4,8 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Instance, databases};
-use crate::{Connection, Error, Identifier, Password, SortOrder, Sql, Text, sql};
+use super::{Instance, databases, hardening};
+use crate::{Connection, Error, Identifier, Password, SortOrder, Text, sql};
 
 /// An object that anyone with the public key can use, bypassing row-level security.
 #[derive(Debug, Deserialize, Serialize)]
@@ -24,14 +24,15 @@ fn database() -> DatabaseName {
     DatabaseName::new("supabase").expect("this is a valid name")
 }
 
+/// Returns the tables that have left a publication since the last call.
 pub(super) async fn ensure(
     instance: &Instance<'_>,
     logins: &[(Identifier, Password)],
-    extensions: &[Identifier],
-) -> Result<(), Error> {
+) -> Result<Vec<Text>, Error> {
     instance.take_turn().await?;
     databases::ensure(instance, &database(), &SortOrder::Platform).await?;
     let session = instance.connect(database().as_str()).await?;
+    hardening::remove_old_routines(&session).await?;
 
     // One transaction, so if the schema `extensions` exists, so does everything else.
     session.run("BEGIN").await?;
@@ -39,36 +40,35 @@ pub(super) async fn ensure(
     if session.value("SELECT to_regnamespace('extensions') IS NULL", &[]).await? {
         session.run(include_str!("supabase-once.sql")).await?;
     }
-    create_routines(&session, extensions).await?;
-    session.run("COMMIT").await?;
+    // A restore loses these. Projects put functions of their own there too.
+    let share = "GRANT USAGE ON SCHEMA extensions TO anon, authenticated, service_role;
+        GRANT USAGE, CREATE ON SCHEMA extensions TO supabase; COMMIT";
+    session.run(share).await?;
+    create_routines(&session).await?;
 
     for (role, password) in logins {
         instance.postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", role, password)).await?;
     }
-    Ok(())
+
+    let tables = unpublished(&session).await?;
+    session.run("DELETE FROM pg_ennead.unpublished").await?;
+    Ok(tables)
 }
 
-/// Creates or replaces the routines that run as the superuser.
-async fn create_routines(session: &Connection, extensions: &[Identifier]) -> Result<(), Error> {
-    // Only a superuser can create a schema with this prefix, and pg_dump leaves it out. So neither
-    // the owner nor a restored dump can put anything there.
-    let schema = "SET LOCAL allow_system_table_mods = on; CREATE SCHEMA IF NOT EXISTS pg_ennead;
-        RESET allow_system_table_mods";
-    session.run(schema).await?;
+/// Creates or replaces everything in the schema `pg_ennead`, and removes row filters.
+pub(super) async fn create_routines(session: &Connection) -> Result<(), Error> {
+    session.run("BEGIN").await?;
+    session.run(include_str!("supabase-routines.sql")).await?;
+    session.run(include_str!("supabase-triggers.sql")).await?;
+    session.run(include_str!("supabase-unpublish.sql")).await?;
+    session.run("COMMIT").await
+}
 
-    let install = concat!(
-        "CREATE OR REPLACE PROCEDURE pg_ennead.install_extension",
-        include_str!("install-extension.sql")
-    );
-    session.run(install).await?;
-    session.run(include_str!("supabase-privileged.sql")).await?;
-
-    let allowed =
-        Text::new(extensions.iter().map(Identifier::as_str).collect::<Vec<_>>().join(","))?;
-    let manage = "pg_ennead.extension(text, text, text, bool, bool)";
-    session
-        .run(sql!("ALTER PROCEDURE {} SET ennead.extensions = {}", Sql::from(manage), allowed))
-        .await
+/// Returns `TABLE in PUBLICATION` for each table that had a row filter.
+pub(super) async fn unpublished(session: &Connection) -> Result<Vec<Text>, Error> {
+    let names: Vec<String> =
+        session.column("SELECT name FROM pg_ennead.unpublished ORDER BY 1", &[]).await?;
+    Ok(names.iter().map(Text::lossy).collect())
 }
 
 pub(super) async fn open_objects(

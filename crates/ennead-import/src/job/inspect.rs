@@ -131,7 +131,7 @@ impl Job<'_> {
             if !self.order.extensions.contains(name) || !superuser.finds(query, &[name]).await? {
                 return Ok(());
             }
-            extension.create_in(&superuser, &owner).await?;
+            extension.create_in_new(&superuser, &owner).await?;
         }
 
         let rehearsal = async {

@@ -14,9 +14,10 @@ const LEFT_OUT: [&str; 2] = ["scheduled job", "subscription"];
 pub async fn choose(list: &[u8], target: &Connection, is_superuser: bool) -> Result<String, Error> {
     let schemas: Vec<String> = target.column("SELECT nspname FROM pg_namespace", &[]).await?;
 
-    // The superuser's grants are those on the objects of extensions.
+    // The superuser's grants are those on the objects of extensions, and on its own future ones.
+    let is_grant = |entry: &str| entry.starts_with("ACL ") || entry.starts_with("DEFAULT ACL ");
     let is_wanted =
-        |entry: &str| is_superuser || !(entry.starts_with("ACL ") && entry.ends_with(" postgres"));
+        |entry: &str| is_superuser || !(is_grant(entry) && entry.ends_with(" postgres"));
     Ok(choose_restorable(list, &schemas, is_wanted))
 }
 

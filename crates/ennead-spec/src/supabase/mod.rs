@@ -18,7 +18,7 @@ use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
 use self::config::{Settings, TEMPLATE_ADDRESS, TEMPLATE_DIRECTORY};
-pub use self::migrations::{Migration, Migrations};
+pub use self::migrations::{ExtensionStep, Migration, Migrations};
 pub use self::project::Project;
 use crate::entries::read_name;
 use crate::text::Section;

@@ -1,7 +1,7 @@
 //! Reads changes from a temporary replication slot, which ends with its session.
 //!
-//! Only a superuser, or a role that could read the WAL of every table, can use a slot. So the
-//! reader calls two functions of the superuser, in `supabase-privileged.sql`.
+//! A role that may use slots could also create any number, and drop those of others. So the reader
+//! only calls two functions of such a role, in `supabase-routines.sql`.
 
 use std::convert::Infallible;
 use std::ops::RangeInclusive;

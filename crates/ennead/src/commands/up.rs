@@ -22,7 +22,7 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
 use crate::platform::operation::failed;
-use crate::platform::{leaders, new_volumes, purchase, restore, status};
+use crate::platform::{leaders, new_volumes, purchase, restore, status, supabase};
 use crate::progress::{say_with_time, tell_while};
 use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
@@ -175,6 +175,7 @@ async fn settle(
     if summary.steps + prepared == 0 {
         return Ok(inventory);
     }
+    supabase::report_unpublished(session).await;
     let inventory = if prepared > 0 { session.observe().await? } else { inventory };
     Ok(wait_for_replicas(session, inventory, cancel).await)
 }

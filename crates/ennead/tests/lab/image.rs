@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use camino::Utf8PathBuf;
+use ennead_spec::ExtensionStep;
 
 use crate::support::{command_output, require_a_machine_for_servers};
 
@@ -43,6 +44,16 @@ fn an_import_is_the_same_as_its_source_or_says_how_it_differs() {
 #[test]
 fn the_superuser_takes_no_value_for_a_statement() {
     run_in_image("superuser.py", &[]);
+}
+
+#[test]
+fn no_function_of_an_owner_runs_with_more_rights() {
+    let files = [
+        "tests/lab/traps.sql",
+        "tests/lab/old-routines.sql",
+        "../ennead-database/src/superuser/mod.rs",
+    ];
+    run_in_image("traps.py", &[&files[..], &SUPABASE].concat());
 }
 
 #[test]
@@ -90,6 +101,12 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
         let text = std::fs::read_to_string(entry.path()).unwrap();
         let migration = ennead_spec::Migration { file: String::new(), text };
         std::fs::write(adapted.join(entry.file_name()), migration.adapted()).unwrap();
+
+        let steps = migration.extension_steps();
+        let request = |step: &ExtensionStep| step.request("supabase".parse().unwrap(), "public");
+        let requests = steps.iter().map(request).collect::<Result<Vec<_>, _>>().unwrap();
+        let path = adapted.join(entry.file_name()).with_extension("sql.json");
+        std::fs::write(path, serde_json::to_string(&requests).unwrap()).unwrap();
     }
 
     let files = [

@@ -33,9 +33,11 @@ def recorded(version):
 def setUpModule():
     start()
     sql("\\i /srv/history.sql")
-    # image.rs has adapted them, as a deploy does.
+    # image.rs has adapted them and listed the superuser's requests, as a deploy does.
     for name in sorted(os.listdir("/srv/migrations")):
         original, adapted = (Path("/srv", directory, name).read_text() for directory in ["migrations", "adapted"])
+        for request in json.loads(Path("/srv/adapted", f"{name}.json").read_text()):
+            run("ennead", "node", "database", "/tmp", stdin=json.dumps(request))
         version = name.split("_")[0]
         error = migrate(version, adapted, original=original).stderr
         assert (error, recorded(version)) == ("", f"a_b|{original.strip()}"), f"{name}: {error}"
@@ -107,36 +109,6 @@ class Migrations(unittest.TestCase):
 class Privileges(unittest.TestCase):
     def refusal(self, text):
         return run("psql", "-XqAt", "-U", "as-supabase", "supabase", "-c", text, check=False).stderr
-
-    def test_an_extension_runs_nothing_that_the_owner_has_planted(self):
-        # No script that ships with PostgreSQL is this careless, but those of others have been.
-        with open("/usr/share/postgresql/17/extension/tablefunc--1.0.sql", "a") as script:
-            script.write("SELECT format('%s', 1);")
-        sql("""CREATE SCHEMA mine; CREATE TABLE mine.ran (who name);
-            CREATE FUNCTION mine.format(text, int) RETURNS text LANGUAGE sql AS 'INSERT INTO mine.ran VALUES (current_user) RETURNING $1'""")
-        self.assertEqual(sql("BEGIN; CREATE EXTENSION tablefunc SCHEMA mine; TABLE mine.ran; ROLLBACK", role="postgres"), "postgres")
-
-        sql("CALL pg_ennead.extension('create', 'tablefunc', 'mine', false, false)")
-        self.assertEqual(sql("SELECT count(*), 'mine.normal_rand'::regproc FROM mine.ran"), "0|mine.normal_rand")
-
-    def test_nor_does_it_find_that_in_an_extension_that_it_requires(self):
-        create = "CALL pg_ennead.extension('create', 'earthdistance', 'extensions', false, false)"
-        sql("CREATE EXTENSION cube; CREATE FUNCTION planted() RETURNS int RETURN 1; ALTER EXTENSION cube ADD FUNCTION planted()")
-        self.assertIn("has created itself", self.refusal(create))
-
-        sql(f"DROP EXTENSION cube; {create}")
-        self.assertEqual(sql("SELECT earth_distance(ll_to_earth(0, 0), ll_to_earth(0, 1))::int, 'extensions.cube'::regtype"), "111320|cube")
-
-    def test_no_publication_gets_a_row_filter(self):
-        publish = "SET session_replication_role = replica; CREATE PUBLICATION mine FOR TABLE orders WHERE (id > 0)"
-        self.assertIn("cannot have a row filter", self.refusal(publish))
-
-    def test_the_owner_gets_no_other_extension_and_no_other_schema(self):
-        for arguments in ["'create', 'dblink', 'public'", "'create', 'citext', 'pg_catalog'", "'move', 'moddatetime', 'pg_catalog'", "'drop', 'plpgsql', ''"]:
-            attempt = f"SET ennead.extensions = 'dblink,plpgsql'; CALL pg_ennead.extension({arguments}, false, true)"
-            self.assertRegex(self.refusal(attempt), "does not allow|permission denied for schema")
-        self.assertIn("permission denied", self.refusal("CALL pg_ennead.install_extension('dblink', 'public', 'supabase')"))
-        self.assertIn("permission denied", self.refusal("SELECT pg_ennead.realtime_start()"))
 
     def test_secrets_are_in_no_dump_and_out_of_reach_for_clients(self):
         secret = sql("SELECT vault.create_secret('first', 'stripe')")

@@ -6,7 +6,6 @@ import subprocess
 
 os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp")
 EMPTY = ["pg_graphql", "pg_net", "pgjwt", "pgsodium", "supabase_vault"]
-ALLOWED = EMPTY + "citext cube earthdistance moddatetime pg_stat_statements pg_trgm pgcrypto tablefunc uuid-ossp".split()
 
 
 def run(*argv, user="nobody", stdin="", check=True):
@@ -21,7 +20,7 @@ def sql(text, *options, role="as-supabase", database="supabase"):
 
 def deploy():
     logins = [[f"supabase_{name}", "p"] for name in ["webhooks", "realtime_reader", "realtime_checker"]]
-    for request in [{"ensure-supabase": {"logins": logins, "extensions": ALLOWED}}, {"stand-in": {"database": "supabase", "preferred": None}}]:
+    for request in [{"ensure-supabase": {"logins": logins}}, {"stand-in": {"database": "supabase", "preferred": None}}]:
         run("ennead", "node", "database", "/tmp", stdin=json.dumps(request))
     sql("\\i /srv/net.sql\n\\i /srv/realtime.sql\n\\i /srv/vault.sql")
 

@@ -86,7 +86,7 @@ class Tests(unittest.TestCase):
         self.assertNotRegex(run("cat", "/tmp/log").stdout, "password [0-2]|SCRAM")
 
     def test_supabases_owner_cannot_weaken_passwords_or_hide_tables(self):
-        ensure = {"ensure-supabase": {"logins": [["authenticator", "secret"]], "extensions": []}}
+        ensure = {"ensure-supabase": {"logins": [["authenticator", "secret"]]}}
         ask(ensure)
         owner = ask({"stand-in": dict(database="supabase", preferred=None)})
         sql("""ALTER DATABASE supabase SET password_encryption = md5; ALTER DATABASE supabase SET scram_iterations = 1;

@@ -9,8 +9,7 @@ use ennead_components::kubelet::PODS_ADDRESS;
 use super::checks::Checks;
 use super::deploy::REDIS;
 use super::lab::{Platform, TestLab, wait_until};
-use super::recover::wait_for_a_backup;
-use super::{doors, hostile_dumps, pods, privileges};
+use super::{doors, hostile_dumps, pods, privileges, traps};
 use crate::support::{Answer, command_output};
 
 const DOCKERFILE: &str = r#"FROM scratch
@@ -21,6 +20,9 @@ COPY metrics /www/moved/index.html
 USER 1000
 CMD ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
 "#;
+
+/// The database that gets the traps.
+const TRAPPED: &str = "moved";
 
 /// Small enough to be reached.
 const LIMITS: &str =
@@ -37,14 +39,17 @@ pub(super) fn begin() -> Checks {
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
-    checks.require("an application lays a trap", lay_a_trap);
-    checks.run("the restore test does not run it as superuser", |lab| {
-        expect_no_strike(lab, &["backup", "prove"]);
+    checks.require("an application lays traps", |lab| traps::lay(lab, TRAPPED));
+    checks.run("the restore test does not spring them", |lab| {
+        traps::expect_no_strike(lab, &["backup", "prove"]);
     });
-    checks.run("nor does `psql`", |lab| {
-        expect_no_strike(lab, &["psql", "-d", "evil", "--", "-c", "SELECT count(*) FROM bait"]);
+    checks.run("nor do the hourly checks and `status`", traps::run_the_hourly_checks);
+    checks.run("nor do an export and an import", |lab| traps::export_and_import(lab, TRAPPED));
+    checks.run("nor does the restore of the database", |lab| {
+        traps::restore_the_database(lab, TRAPPED);
     });
-    let copied = checks.run("nor does the restore of a table", restore_the_table);
+    let copied =
+        checks.run("nor does the restore of a table", |lab| traps::restore_a_table(lab, TRAPPED));
 
     checks.run("the superuser takes no search path from an owner", privileges::set_a_search_path);
     checks.run("an extension's script runs nothing of an owner", privileges::plant_a_function);
@@ -122,12 +127,6 @@ pub(super) fn deploy_pages(lab: &TestLab) {
     lab.place.ennead(&["deploy"]).expect_code(0);
 }
 
-fn lay_a_trap(lab: &TestLab) {
-    as_application(lab, "DATABASE_URL", "evil", include_str!("intruder.sql")).expect_code(0);
-    wait_for_a_backup(lab);
-    lab.place.ennead(&["backup"]).expect_code(0);
-}
-
 #[track_caller]
 pub(super) fn sql(lab: &TestLab, text: &str) -> String {
     lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out
@@ -156,27 +155,6 @@ pub(super) fn as_application(lab: &TestLab, variable: &str, database: &str, text
     let url = url_for_a_node(lab, "evil", variable);
     let url = format!("{}/{database}?sslmode=require", url.rsplit_once('/').unwrap().0);
     lab.place.ennead(&["ssh", "rest", "--", "psql", &url, "-qAtc", text])
-}
-
-#[track_caller]
-fn expect_no_strike(lab: &TestLab, command: &[&str]) {
-    lab.place.ennead(command).expect_code(0);
-    let struck = ["data", "rest"].map(|node| lab.on(node, "rm /var/tmp/struck").code == 0);
-    assert_eq!(struck, [false; 2]);
-}
-
-fn restore_the_table(lab: &TestLab) {
-    let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
-    as_application(lab, "DATABASE_URL", "evil", "DROP TABLE bait").expect_code(0);
-
-    expect_no_strike(
-        lab,
-        &["restore", "--into-copy", "--table", "public.bait", "--to", time.trim()],
-    );
-
-    let count = "SELECT count(*) FROM bait";
-    assert_eq!(as_application(lab, "DATABASE_URL", "evil", count).expect_code(0).out, "1\n");
-    expect_no_strike(lab, &["psql", "--copy", "-d", "evil", "--", "-c", count]);
 }
 
 fn expect_confined_copy(lab: &TestLab) {

@@ -54,6 +54,7 @@ mod supabase;
 mod switchover;
 mod system;
 mod team;
+mod traps;
 mod tutorial;
 mod update;
 mod visitor;

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
+use super::traps;
 use crate::support::command_output;
 
 /// A second worker, so that the replicas reach each other over the network.
@@ -26,7 +27,7 @@ const DEPLOY: [&str; 4] = ["deploy", "supabase-rest", "supabase-realtime", "supa
 
 pub(super) fn checks() -> Checks {
     let (platform, _) = include_str!("core.toml").split_once("[apps.").unwrap();
-    let platform = platform.replace(r#", "valkey", "backup", "prometheus", "logs""#, "");
+    let platform = platform.replace(r#""valkey", "backup", "prometheus", "logs""#, r#""backup""#);
     let spec = platform + TABLES;
 
     let mut checks = Checks::on(Platform::new("realtime", &spec));
@@ -47,6 +48,7 @@ pub(super) fn checks() -> Checks {
         assert!(output.status.success() && report.contains("✔ clients reconnect"), "{report}");
         print!("{report}");
     });
+    checks.run("a restore needs no superuser, and Realtime goes on", restore_among_traps);
 
     checks
 }
@@ -71,7 +73,7 @@ fn deploy_the_project(lab: &TestLab) {
 
 fn add_an_extension(lab: &TestLab) {
     let (place, deploy) = (&lab.place, ["deploy", "supabase-rest"]);
-    place.put("supabase/migrations/104_vector.sql", VECTOR);
+    place.put("supabase/migrations/105_vector.sql", VECTOR);
     assert!(place.ennead(&["check"]).expect_code(3).out.contains(r#"add "vector" to"#));
 
     place.put("ennead.toml", &format!("{}extensions = [\"vector\"]\n", place.spec()));
@@ -80,11 +82,23 @@ fn add_an_extension(lab: &TestLab) {
 
     lab.expect_up();
     let plan = place.ennead(&["deploy", "--dry-run", "supabase-rest"]).expect_code(0).out;
-    assert!(plan.contains("migrate (1)") && plan.contains("104_vector.sql"), "{plan}");
+    assert!(plan.contains("migrate (1)") && plan.contains("105_vector.sql"), "{plan}");
     assert_eq!(sql(lab, "SELECT to_regclass('chunks')"), "");
 
     place.ennead(&deploy).expect_code(0);
     assert_eq!(sql(lab, "SELECT count(*) FROM chunks"), "0");
+}
+
+fn restore_among_traps(lab: &TestLab) {
+    traps::lay(lab, "supabase");
+
+    traps::restore_the_database(lab, "supabase");
+
+    let privileged = "SELECT p.oid::regproc FROM pg_proc p
+        JOIN pg_catalog.pg_roles r ON r.oid = proowner WHERE prosecdef AND rolsuper";
+    assert_eq!(sql(lab, privileged), "pg_ennead.vault_key");
+    traps::expect_no_strike(lab, &DEPLOY);
+    send_a_webhook(lab);
 }
 
 fn send_a_webhook(lab: &TestLab) {

@@ -22,7 +22,7 @@ SELECT format('ALTER ROLE postgres SET %s = %L', name, value) FROM (VALUES
     ('search_path', 'pg_catalog'), ('role', 'none'), ('client_encoding', 'UTF8'),
     ('standard_conforming_strings', 'on'), ('backslash_quote', 'safe_encoding'), ('array_nulls', 'on'), ('transform_null_equals', 'off'),
     ('quote_all_identifiers', 'off'), ('DateStyle', 'ISO'), ('IntervalStyle', 'postgres'), ('row_security', 'on'),
-    ('default_table_access_method', 'heap'), ('synchronous_commit', 'on'), ('exit_on_error', 'off'),
+    ('default_table_access_method', 'heap'), ('synchronous_commit', 'on'), ('exit_on_error', 'off'), ('session_replication_role', 'origin'),
     ('default_transaction_read_only', 'off'), ('default_transaction_isolation', 'read committed'),
     ('statement_timeout', '0'), ('lock_timeout', '0'), ('transaction_timeout', '0'), ('idle_session_timeout', '0'),
     ('idle_in_transaction_session_timeout', '0'), ('password_encryption', 'scram-sha-256'), ('scram_iterations', '4096')) pinned (name, value)

@@ -3,9 +3,9 @@
 
 use std::ops::Range;
 
-use ennead_components::postgres::extensions;
 use ennead_components::supabase::DATABASE;
 
+use super::extensions::ExtensionStatement;
 use super::lexer::{Kind, Token, statements};
 
 /// Roles that own a project's objects on Supabase.
@@ -34,33 +34,16 @@ const BEFORE_DUMP: &str = "\
     ALTER DEFAULT PRIVILEGES IN SCHEMA public REVOKE ALL ON TABLES FROM anon, authenticated; \
     ALTER DEFAULT PRIVILEGES IN SCHEMA public REVOKE ALL ON SEQUENCES FROM anon, authenticated; \
     ALTER DEFAULT PRIVILEGES IN SCHEMA public REVOKE ALL ON FUNCTIONS FROM anon, authenticated; ";
-const NOTHING: &str = "DO 'BEGIN END'";
+pub(super) const NOTHING: &str = "DO 'BEGIN END'";
 
 /// A range of bytes, and what replaces it.
 type Edit = (Range<usize>, String);
 
-/// A statement about an extension.
-pub(super) struct ExtensionStatement {
-    pub(super) action: Action,
-    pub(super) name: String,
-    schema: Option<String>,
-    /// `IF EXISTS` or `IF NOT EXISTS`.
-    is_optional: bool,
-    cascades: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
-    Create,
-    Drop,
-    Move,
-    Comment,
-}
-
-/// Returns the text that runs in place of a migration.
-pub(super) fn adapt(sql: &str) -> String {
+/// Returns the text that runs in place of a migration. `made` has the schemas that may exist before
+/// it creates them.
+pub(super) fn adapt(sql: &str, made: &[String]) -> String {
     let (mut has_header, mut has_privileges) = (false, false);
-    let adapted = adapt_block(sql, false, &mut |tokens| {
+    let adapted = adapt_block(sql, false, made, &mut |tokens| {
         let names = |name: &str| tokens.iter().any(|it| it.name().as_deref() == Some(name));
         has_header |= names("set_config") && tokens.iter().any(|it| it.text == "'search_path'");
         has_privileges |=
@@ -72,17 +55,22 @@ pub(super) fn adapt(sql: &str) -> String {
 
 /// Calls `visit` with each statement that runs when the migration does, also inside `DO`.
 pub(super) fn for_each_statement(sql: &str, mut visit: impl FnMut(&[Token<'_>])) {
-    adapt_block(sql, false, &mut visit);
+    adapt_block(sql, false, &[], &mut visit);
 }
 
-fn adapt_block(sql: &str, is_block: bool, visit: &mut dyn FnMut(&[Token<'_>])) -> String {
+fn adapt_block(
+    sql: &str,
+    is_block: bool,
+    made: &[String],
+    visit: &mut dyn FnMut(&[Token<'_>]),
+) -> String {
     let mut edits = Vec::new();
     for tokens in statements(sql) {
         let ends_prelude =
             |token: &Token<'_>| is_block && BEFORE_STATEMENT.iter().any(|it| token.is(it));
         for statement in tokens.split(ends_prelude).filter(|part| !part.is_empty()) {
             visit(statement);
-            edits.extend(edits_of(statement, is_block, visit));
+            edits.extend(edits_of(statement, is_block, made, visit));
         }
     }
 
@@ -99,6 +87,7 @@ fn adapt_block(sql: &str, is_block: bool, visit: &mut dyn FnMut(&[Token<'_>])) -
 fn edits_of(
     tokens: &[Token<'_>],
     is_block: bool,
+    made: &[String],
     visit: &mut dyn FnMut(&[Token<'_>]),
 ) -> Vec<Edit> {
     let (first, last) = (&tokens[0], &tokens[tokens.len() - 1]);
@@ -111,14 +100,24 @@ fn edits_of(
     }
     // Nested `DO` blocks are not adapted: they are too rare to be worth a depth limit.
     if first.is("do") && !is_block {
-        return tokens.iter().filter_map(|token| adapt_quoted(token, visit)).collect();
+        return tokens.iter().filter_map(|token| adapt_quoted(token, made, visit)).collect();
     }
     if first.is("execute") && is_block && tokens.len() == 2 && last.kind == Kind::Text {
-        return Vec::from_iter(adapt_quoted(last, visit));
+        return Vec::from_iter(adapt_quoted(last, made, visit));
     }
 
     if let Some(statement) = ExtensionStatement::parse(tokens) {
         return statement.replacement().map(|text| whole(&text)).unwrap_or_default();
+    }
+    // The deploy may have created it for an extension.
+    if let [create, schema, name, ..] = tokens
+        && create.is("create")
+        && schema.is("schema")
+        && name.name().is_some_and(|name| made.contains(&name))
+    {
+        let owners = owners(tokens).map(|token| (token.span.clone(), DATABASE.to_owned()));
+        let condition = (schema.span.clone(), "SCHEMA IF NOT EXISTS".to_owned());
+        return [condition].into_iter().chain(owners).collect();
     }
     if is_for_superuser_or_service(tokens) {
         return whole(NOTHING);
@@ -137,12 +136,16 @@ fn is_for_superuser_or_service(tokens: &[Token<'_>]) -> bool {
     is_about_trigger && names(&SERVICE_TRIGGERS) && names(&["storage", "realtime"])
 }
 
-fn adapt_quoted(token: &Token<'_>, visit: &mut dyn FnMut(&[Token<'_>])) -> Option<Edit> {
+fn adapt_quoted(
+    token: &Token<'_>,
+    made: &[String],
+    visit: &mut dyn FnMut(&[Token<'_>]),
+) -> Option<Edit> {
     let (content, span) = token.content()?;
     let adapted = if token.kind == Kind::Text {
-        adapt_block(&content.replace("''", "'"), true, visit).replace('\'', "''")
+        adapt_block(&content.replace("''", "'"), true, made, visit).replace('\'', "''")
     } else {
-        adapt_block(content, true, visit)
+        adapt_block(content, true, made, visit)
     };
     Some((span, adapted))
 }
@@ -182,61 +185,6 @@ fn owners<'s, 't>(tokens: &'s [Token<'t>]) -> impl Iterator<Item = &'s Token<'t>
     (0..tokens.len()).filter(is_role).map(|index| &tokens[index])
 }
 
-impl ExtensionStatement {
-    pub(super) fn parse(tokens: &[Token<'_>]) -> Option<Self> {
-        let (action, rest) = match tokens {
-            [verb, on, noun, rest @ ..]
-                if verb.is("comment") && on.is("on") && noun.is("extension") =>
-            {
-                (Action::Comment, rest)
-            }
-            [verb, noun, rest @ ..] if noun.is("extension") => {
-                let verbs =
-                    [("create", Action::Create), ("drop", Action::Drop), ("alter", Action::Move)];
-                (verbs.into_iter().find(|(word, _)| verb.is(word))?.1, rest)
-            }
-            _ => return None,
-        };
-
-        let condition = rest.iter().take_while(|it| it.is("if") || it.is("not") || it.is("exists"));
-        let (condition, rest) = rest.split_at(condition.count());
-        let (name, options) = rest.split_first()?;
-        let schema = options.iter().skip_while(|token| !token.is("schema")).nth(1);
-        let sets_schema = options.first().is_some_and(|it| it.is("set")) && schema.is_some();
-        if (action == Action::Move && !sets_schema) || options.iter().any(|it| it.is(",")) {
-            return None;
-        }
-
-        Some(Self {
-            action,
-            name: name.name()?,
-            schema: schema.and_then(Token::name),
-            is_optional: !condition.is_empty(),
-            cascades: options.iter().any(|token| token.is("cascade")),
-        })
-    }
-
-    /// Returns a statement that makes the superuser run this one; `None` for an unknown extension.
-    /// The installed version is used, whichever version the migration names.
-    fn replacement(&self) -> Option<String> {
-        let Self { action, name, schema, is_optional, cascades } = self;
-        let is_known = extensions::known().contains(name.as_str());
-        let action = match action {
-            Action::Comment => return Some(NOTHING.to_owned()),
-            _ if !is_known && !extensions::EMPTY.contains(&name.as_str()) => return None,
-            Action::Create => "create",
-            Action::Drop => "drop",
-            Action::Move => "move",
-        };
-
-        let quote = |name: &String| format!("'{}'", name.replace('\'', "''"));
-        let schema = schema.as_ref().map_or("pg_catalog.current_schema()".to_owned(), quote);
-        Some(format!(
-            "CALL pg_ennead.extension('{action}', '{name}', {schema}, {is_optional}, {cascades})"
-        ))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -254,15 +202,16 @@ mod tests {
             "COPY a FROM stdin;\nit's; SET ROLE postgres;\n\\.\nSET ROLE @",
         ] {
             let expected = sql.replace("\"@\"", "@").replace('@', "supabase");
-            assert_eq!(adapt(&sql.replace('@', "postgres")), expected);
+            assert_eq!(adapt(&sql.replace('@', "postgres"), &[]), expected);
         }
     }
 
     #[test]
     fn lines_keep_their_numbers() {
-        let adapted = adapt("\\restrict a\ncreate extension\n  vector\n  schema \"A\";\nSELECT 'é");
+        let adapted =
+            adapt("\\restrict a\ncreate extension\n  vector\n  schema \"A\";\nSELECT 'é", &[]);
 
-        let call = "CALL pg_ennead.extension('create', 'vector', 'A', false, false)";
-        assert_eq!(adapted, format!("\n{call}\n\n;\nSELECT 'é"));
+        let create = r#"CREATE EXTENSION IF NOT EXISTS "vector" SCHEMA "A""#;
+        assert_eq!(adapted, format!("\n{create}\n\n;\nSELECT 'é"));
     }
 }

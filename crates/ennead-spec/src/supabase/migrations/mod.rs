@@ -1,17 +1,19 @@
 //! The migrations of a project: what they need, and what runs in their place.
 
 mod adapt;
+mod extensions;
 mod lexer;
 mod needs;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use camino::Utf8Path;
-use ennead_components::postgres::extensions;
+use ennead_components::postgres::extensions::for_supabase;
 use ennead_components::supabase::STORAGE;
 use ennead_host::files;
 use ennead_model::{Finding, Fleet};
 
+pub use self::extensions::ExtensionStep;
 use self::needs::Need;
 use super::PROJECT_KEY;
 use crate::Spec;
@@ -35,12 +37,18 @@ pub struct Migrations {
 impl Migration {
     /// Returns the text to run as the database's owner. Its lines are those of the file.
     pub fn adapted(&self) -> String {
-        adapt::adapt(&self.text)
+        let made = self.extension_steps().into_iter().filter_map(ExtensionStep::schema);
+        adapt::adapt(&self.text, &made.collect::<Vec<_>>())
     }
 
-    /// Returns the names of the extensions that it creates.
-    pub fn created_extensions(&self) -> BTreeSet<String> {
-        needs::created_extensions(&self.text)
+    /// Returns what the superuser must do before it runs, in order.
+    pub fn extension_steps(&self) -> Vec<ExtensionStep> {
+        extensions::steps(&self.text)
+    }
+
+    /// Returns the extensions that it drops, and then cannot create again.
+    pub fn recreated_extensions(&self) -> BTreeSet<String> {
+        extensions::recreated(&self.text)
     }
 }
 
@@ -100,7 +108,7 @@ impl Migrations {
             }
         }
 
-        let allowed = extensions::for_supabase(&spec.context());
+        let allowed = for_supabase(&spec.context());
         unmet.retain(|need, _| match need {
             Need::Package(name) => !allowed.contains(name.as_str()),
             Need::Storage => !spec.fleet.apps.contains_key(STORAGE),

@@ -1,10 +1,11 @@
 //! Finds what a migration needs and the platform may lack.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use ennead_components::postgres::extensions;
 
-use super::adapt::{Action, ExtensionStatement, for_each_statement};
+use super::adapt::for_each_statement;
+use super::extensions::{Action, ExtensionStatement, recreated};
 use super::lexer::{Kind, Token, statements};
 
 /// Extensions that the owner can create, or that exist already, although no spec can name them.
@@ -16,6 +17,10 @@ pub(super) enum Need {
     /// An extension that exists if the spec names it.
     Package(String),
     UnknownExtension(String),
+    /// An extension that only the superuser can create, after its `DROP`.
+    Recreated(String),
+    /// A publication with `WHERE`.
+    RowFilter,
     /// A kind of statement that only a superuser may run.
     Superuser(&'static str),
     /// Functions of an extension that is only an empty stub here.
@@ -24,16 +29,6 @@ pub(super) enum Need {
     Storage,
     /// An address in Supabase's cloud.
     CloudAddress,
-}
-
-/// Returns the extensions that a migration creates.
-pub(super) fn created_extensions(sql: &str) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    for_each_statement(sql, |tokens| {
-        let created = ExtensionStatement::parse(tokens).filter(|it| it.action == Action::Create);
-        names.extend(created.map(|statement| statement.name));
-    });
-    names
 }
 
 /// Returns a migration's needs, and for each whether the migration is certain to fail without it.
@@ -54,6 +49,15 @@ pub(super) fn of(sql: &str) -> BTreeMap<Need, bool> {
         let storage = uses(&tokens).into_iter().filter(|need| *need == Need::Storage);
         needs.extend(of_statement(&tokens).into_iter().chain(storage).map(|need| (need, true)));
     }
+
+    // Earlier versions have applied these, and `check` must not fail for such a project.
+    needs.extend(recreated(sql).into_iter().map(|name| (Need::Recreated(name), false)));
+    for_each_statement(sql, |tokens| {
+        let is_publication = tokens.get(1).is_some_and(|noun| noun.is("publication"));
+        if is_publication && tokens.iter().any(|token| token.is("where")) {
+            needs.insert(Need::RowFilter, false);
+        }
+    });
     needs
 }
 
@@ -137,6 +141,16 @@ impl Need {
             Self::UnknownExtension(name) => (
                 format!("creates the extension {name:?}, which is not available"),
                 "remove it, and what uses it",
+            ),
+            Self::Recreated(name) => (
+                format!(
+                    "drops the extension {name} and creates it again, which one migration cannot"
+                ),
+                "unless it is applied already, move CREATE EXTENSION, and what follows it, to a new file",
+            ),
+            Self::RowFilter => (
+                "publishes a table with a row filter, which Supabase's database refuses".to_owned(),
+                "hide the rows with a policy, and publish the table without WHERE",
             ),
             Self::Superuser(statement) => (
                 format!("has {statement}, which needs a superuser"),

@@ -19,7 +19,7 @@ use crate::exit_code::Exit;
 use crate::platform::copy::copy_of;
 use crate::platform::database::{answer, ask, exists, primary};
 use crate::platform::import::refuse_unfinished;
-use crate::platform::{relay, restore};
+use crate::platform::{relay, restore, supabase};
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
@@ -160,6 +160,9 @@ impl<'a> Restore<'a> {
         // The roles of tunnels are gone by now, so their privileges must not be in the dump.
         let close = Request::CloseTunnel { database: database.clone(), role: None };
         answer::<()>(session, node, copy.request(&close)).await?;
+
+        let harden = copy.request(&Request::Harden(Some(database.clone())));
+        supabase::warn_of_unpublished(&answer::<Vec<Text>>(session, node, harden).await?);
         answer(session, node, copy.request(&Request::Describe(database))).await
     }
 
@@ -199,7 +202,7 @@ impl<'a> Restore<'a> {
         let loaded = tell_while(&copying, load).await;
         to.run_ok(&Command::new("rm").arg(LIST_PATH)).await.or_exit(Exit::ApplyFailed)?;
         loaded.map_err(|error| {
-            let hint = "if something in it belongs to the superuser, as with Supabase, and you trust its functions, add --superuser";
+            let hint = "if something in it belongs to the superuser, and you trust its functions, add --superuser";
             role.map(|_| hint).into_iter().fold(error, CommandError::hint)
         })?;
 

@@ -4,7 +4,7 @@ mod project;
 
 use std::collections::BTreeMap;
 
-use ennead_components::postgres::{extensions, interactive_psql};
+use ennead_components::postgres::interactive_psql;
 use ennead_components::supabase::{AUTH, DATABASE, PREFIX, REST, STORAGE, login_secret};
 use ennead_database::superuser::{Open, Request};
 use ennead_database::{Identifier, Password, Text};
@@ -67,13 +67,40 @@ pub(crate) async fn ensure(session: &Session) -> Result<Option<NodeName>, Comman
         }
     }
 
-    let allowed = extensions::for_supabase(&session.spec().context());
-    let extensions = allowed.into_iter().map(identifier).collect::<Result<_, _>>()?;
-
     let primary = primary(session).await?;
-    ask::<()>(session, &primary, &Request::EnsureSupabase { logins, extensions }).await?;
+    let unpublished: Vec<Text> =
+        ask(session, &primary, &Request::EnsureSupabase { logins }).await?;
+    warn_of_unpublished(&unpublished);
     create_schemas(session, &primary).await?;
     Ok(Some(primary))
+}
+
+/// Names the tables that `up` has taken out of a publication. The next deploy does so too, so an
+/// error is only logged.
+pub(crate) async fn report_unpublished(session: &Session) {
+    if !is_in_spec(session) {
+        return;
+    }
+
+    let harden = Request::Harden(Some(database()));
+    let tables = async { ask::<Vec<Text>>(session, &primary(session).await?, &harden).await };
+    match tables.await {
+        Ok(tables) => warn_of_unpublished(&tables),
+        Err(error) => tracing::debug!("cannot list the unpublished tables: {}", error.message),
+    }
+}
+
+/// Warns of each table that has left its publication because of a row filter.
+pub(crate) fn warn_of_unpublished(tables: &[Text]) {
+    let (warning, hint) = (ui::paint("warning", Tone::Warn), ui::paint("hint", Tone::Good));
+    for table in tables {
+        ui::say(format!("{warning}: {table} had a row filter, and is no longer published"));
+    }
+    if !tables.is_empty() {
+        ui::say(format!(
+            "  {hint}: hide those rows with a policy, then run `ALTER PUBLICATION NAME ADD TABLE NAME` without WHERE"
+        ));
+    }
 }
 
 async fn create_schemas(session: &Session, primary: &NodeName) -> Result<(), CommandError> {

@@ -1,4 +1,4 @@
--- An extension is where the migration says, and can be moved and dropped.
+-- An extension is where the migration says.
 CREATE EXTENSION moddatetime WITH SCHEMA public;
 SELECT 'public.moddatetime'::regproc;
 CREATE FUNCTION extensions.one() RETURNS int LANGUAGE sql AS 'SELECT 1';
@@ -10,7 +10,7 @@ CREATE FUNCTION alike(a text, b text) RETURNS real LANGUAGE plpgsql SET search_p
 AS $$ BEGIN RETURN similarity(a, b); END $$;
 SELECT alike('ann', 'anne');
 
-ALTER EXTENSION pg_trgm SET SCHEMA extensions;
-SELECT extensions.similarity('a', 'b');
-DROP EXTENSION pg_trgm;
-CREATE EXTENSION pg_trgm;
+CREATE SCHEMA places AUTHORIZATION postgres;
+SET search_path TO places;
+CREATE EXTENSION earthdistance CASCADE;
+SELECT places.ll_to_earth(0, 0)::places.cube;

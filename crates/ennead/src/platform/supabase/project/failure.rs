@@ -16,7 +16,6 @@ pub(super) const PARTLY_APPLIED: &str = "a part of it may be committed, and the 
 /// Error codes. Source: PostgreSQL 17, appendix A.
 const NOT_SUPPORTED: &str = "0A000";
 const NO_PRIVILEGE: &str = "42501";
-const DUPLICATE: &str = "42710";
 
 /// Returns the error for the output of `migrate.sh`.
 pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
@@ -36,7 +35,7 @@ pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
         None => failed("", &stderr),
         Some((line, code, why)) => {
             let error = failed(&format!(":{line}"), why);
-            match hint(code, &statement(&migration.text, line)) {
+            match hint(code, &statement(&migration.text, line), migration) {
                 Some(hint) => error.hint(hint),
                 None => error,
             }
@@ -66,19 +65,29 @@ fn statement(text: &str, last_line: usize) -> String {
     code.trim_end().trim_end_matches(';').rsplit(';').next().unwrap_or_default().to_lowercase()
 }
 
-fn hint(code: &str, statement: &str) -> Option<&'static str> {
+fn hint(code: &str, statement: &str, migration: &Migration) -> Option<&'static str> {
     let words = || statement.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
     let has = |wanted: &str| words().any(|word| word == wanted);
+    let recreates = || migration.recreated_extensions().iter().any(|name| has(name));
     match code {
         NO_PRIVILEGE if has("postgres") => Some(
             "`postgres` is the superuser here, and a function or a computed statement cannot use it: write CURRENT_USER",
         ),
+        NO_PRIVILEGE if has("extension") && has("alter") => Some(
+            "this extension cannot move: drop it, and create it in the other schema in the next migration",
+        ),
+        NO_PRIVILEGE if has("extension") && has("drop") && has("pg_cron") => Some(
+            "remove the statement; if you need it, run it in `ennead psql -d supabase --superuser`",
+        ),
+        NO_PRIVILEGE if has("extension") && recreates() => Some(
+            "the migration drops this extension: move CREATE EXTENSION, and what follows it, to a new file",
+        ),
         NO_PRIVILEGE | NOT_SUPPORTED if has("extension") => Some(
             "add the extension to `extensions` in [supabase], and run `ennead up`; if `ennead check` does not know it, remove the statement",
         ),
-        DUPLICATE if has("extension") => Some(
-            "write IF NOT EXISTS; or, if nothing uses the extension yet, run DROP EXTENSION in `ennead psql -d supabase`",
-        ),
+        NOT_SUPPORTED if has("publication") => {
+            Some("hide the rows with a policy, and publish the table without WHERE")
+        }
         _ => None,
     }
 }

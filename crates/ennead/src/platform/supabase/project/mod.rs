@@ -1,14 +1,14 @@
 //! Brings Supabase's database to the state of a project, with the rights of the database's owner.
 
+mod extensions;
 mod failure;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ennead_components::postgres::{self, SOCKET_DIRECTORY, extensions, log_in};
+use ennead_components::postgres::{self, SOCKET_DIRECTORY, log_in};
 use ennead_components::supabase::{DATABASE, STORAGE};
-use ennead_database::superuser::Extension;
-use ennead_database::{Connection, Identifier, Text};
+use ennead_database::{Connection, Identifier};
 use ennead_host::Command;
 use ennead_model::{App, NodeName, Severity};
 use ennead_spec::{Migration, Migrations};
@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::{database, is_in_spec, run_as_owner, uses_database};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::{create_extension, exists, identifier, owner, primary};
+use crate::platform::database::{exists, owner, primary};
 use crate::platform::relay;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
@@ -62,24 +62,16 @@ impl Project {
         let owner = Owner { session, primary, role: owner(session, primary, &database()).await? };
         let pending = self.pending(&owner).await?;
         self.refuse_obstacles(session, &pending)?;
-        let created = pending.iter().flat_map(|it| it.created_extensions()).collect();
-        owner.require_installed(&created).await?;
-
-        // A project may rely on an extension that somebody enabled in Supabase's dashboard.
-        let named = session.spec().fleet.supabase_extensions.iter();
-        let (later, first): (Vec<_>, Vec<_>) = named.partition(|name| created.contains(*name));
-        owner.create_extensions(&first).await?;
+        owner.begin_extensions(&pending).await?;
 
         for migration in pending {
             if cancel.is_cancelled() {
                 return Err(CommandError::failed(format!("stopped before {}", migration.file))
                     .hint("run the same command again to continue"));
             }
+            owner.prepare_extensions(migration).await?;
             owner.migrate(migration).await?;
         }
-
-        // The statement may have been in a branch that was not taken.
-        owner.create_extensions(&later).await?;
         owner.create_buckets().await
     }
 
@@ -137,57 +129,23 @@ impl Project {
     }
 }
 
-/// Returns the versions of the applied migrations, one in each line. It asks as the superuser,
-/// because acting as the owner may first create a role and an account on the node.
+/// Returns the versions of the applied migrations, one in each line. It creates no table for them.
 async fn peek_at_history(session: &Session) -> Result<String, CommandError> {
     let primary = primary(session).await?;
-    let name: Identifier = (&database()).into();
-    let ask = |sql: &'static str| session.run_on(&primary, postgres::query_in(&name, sql));
-
-    let has_table = "SELECT to_regclass('supabase_migrations.schema_migrations') IS NOT NULL";
-    if !exists(session, &primary, &database()).await? || ask(has_table).await?.trim() != "t" {
+    if !exists(session, &primary, &database()).await? {
         return Ok(String::new());
     }
 
-    // Not SELECT: the owner could put a view there, whose functions would run as the superuser.
-    // COPY reads only what is stored.
-    ask("COPY supabase_migrations.schema_migrations (version) TO STDOUT").await
+    let role = owner(session, &primary, &database()).await?;
+    let has_table = "SELECT to_regclass('supabase_migrations.schema_migrations') IS NOT NULL";
+    if run_as_owner(session, &primary, &role, has_table).await?.trim() != "t" {
+        return Ok(String::new());
+    }
+    let versions = "SELECT version FROM supabase_migrations.schema_migrations";
+    run_as_owner(session, &primary, &role, versions).await
 }
 
 impl Owner<'_> {
-    /// Fails if the spec allows one of these extensions, but the primary lacks its files.
-    async fn require_installed(&self, names: &BTreeSet<String>) -> Result<(), CommandError> {
-        let allowed = extensions::for_supabase(&self.session.spec().context());
-        let wanted: Vec<&String> =
-            names.iter().filter(|it| allowed.contains(it.as_str())).collect();
-        if wanted.is_empty() {
-            return Ok(());
-        }
-
-        let wanted = json!(wanted).to_string();
-        let missing =
-            "SELECT string_agg(wanted, ', ') FROM json_array_elements_text($1::json) wanted
-            WHERE wanted NOT IN (SELECT name FROM pg_catalog.pg_available_extensions)";
-        let missing: Option<Text> =
-            self.ask(async |it| it.value(missing, &[&wanted]).await).await?;
-        let Some(names) = missing else { return Ok(()) };
-
-        let message =
-            format!("the migrations need extensions that {} lacks: {names}", self.primary);
-        Err(CommandError::failed(message)
-            .hint("run `ennead up`, which installs them, and deploy again"))
-    }
-
-    /// Creates extensions in the schema `extensions`, unless they exist anywhere.
-    async fn create_extensions(&self, names: &[&String]) -> Result<(), CommandError> {
-        for name in names {
-            let extension =
-                Extension { name: identifier(name)?, schema: identifier("extensions")? };
-            create_extension(self.session, self.primary, &database(), extension).await?;
-        }
-        Ok(())
-    }
-
     async fn migrate(&self, migration: &Migration) -> Result<(), CommandError> {
         let applying = format!("supabase: applying {}", migration.file);
         say_with_time(&applying);

@@ -1,0 +1,64 @@
+-- The routines in the schema `pg_ennead`. Only `vault_key`, which returns a constant, runs as the superuser.
+
+-- Only a superuser can create a schema with this prefix, and pg_dump leaves it out. So neither the
+-- owner nor a restored dump can put anything there.
+SET LOCAL allow_system_table_mods = on;
+CREATE SCHEMA IF NOT EXISTS pg_ennead;
+RESET allow_system_table_mods;
+
+-- The other routines run as these roles. Nobody can log in or act as them.
+DO $$ BEGIN
+  IF to_regrole('supabase_realtime_decoder') IS NULL THEN
+    CREATE ROLE supabase_realtime_decoder REPLICATION;
+    GRANT SET ON PARAMETER log_min_messages TO supabase_realtime_decoder;
+  END IF;
+  IF to_regrole('supabase_event_triggers') IS NULL THEN
+    CREATE ROLE supabase_event_triggers;
+  END IF;
+END $$;
+
+-- The key of Vault's secrets is the password digest of a role that cannot log in. There it is in
+-- the cluster's replicas and backups, but in no dump of the database.
+CREATE OR REPLACE FUNCTION pg_ennead.vault_key() RETURNS text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$ SELECT rolpassword FROM pg_authid WHERE rolname = 'supabase_vault' $$;
+
+-- Gives the session its one slot. Each use of a slot would log two lines.
+CREATE OR REPLACE FUNCTION pg_ennead.realtime_start() RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_messages = fatal AS $$
+BEGIN
+  IF NOT EXISTS (SELECT FROM pg_publication WHERE pubname = 'supabase_realtime') THEN
+    RAISE undefined_object USING MESSAGE = 'the publication supabase_realtime is missing; a deploy creates it';
+  END IF;
+  PERFORM pg_create_logical_replication_slot('realtime_' || pg_backend_pid(), 'pgoutput', temporary => true);
+END $$;
+
+-- Takes whole transactions from that slot, until it has `enough` messages.
+CREATE OR REPLACE FUNCTION pg_ennead.realtime_read(enough int, may_trim bool) RETURNS SETOF bytea
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_messages = fatal AS $$
+DECLARE slot record;
+BEGIN
+  SELECT * INTO STRICT slot FROM pg_get_replication_slots() WHERE slot_name = 'realtime_' || pg_backend_pid();
+  IF slot.confirmed_flush_lsn >= pg_current_wal_flush_lsn() THEN
+    RETURN;
+  END IF;
+
+  -- Each call reads the WAL from `restart_lsn`, which moves only at such a record: every 15 s otherwise.
+  IF may_trim AND slot.confirmed_flush_lsn - slot.restart_lsn > 1 << 20 THEN
+    PERFORM pg_log_standby_snapshot();
+  END IF;
+  -- The server cannot hold a row of any size. It gets only the kind of such a change, and its table.
+  RETURN QUERY SELECT CASE WHEN length(data) > 4 << 20 THEN 'X'::bytea || substr(data, 1, 5) ELSE data END
+  FROM pg_logical_slot_get_binary_changes(slot.slot_name, NULL, enough,
+    'proto_version', '1', 'publication_names', 'supabase_realtime', 'messages', 'true');
+END $$;
+
+ALTER FUNCTION pg_ennead.realtime_start OWNER TO supabase_realtime_decoder;
+ALTER FUNCTION pg_ennead.realtime_read OWNER TO supabase_realtime_decoder;
+GRANT EXECUTE ON FUNCTION pg_log_standby_snapshot TO supabase_realtime_decoder;
+
+REVOKE ALL ON FUNCTION pg_ennead.vault_key, pg_ennead.realtime_start, pg_ennead.realtime_read FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION pg_ennead.vault_key TO supabase, service_role;
+GRANT EXECUTE ON FUNCTION pg_ennead.realtime_start, pg_ennead.realtime_read TO supabase_realtime_reader;
+-- The last of these gets it only so that it cannot be dropped.
+GRANT USAGE ON SCHEMA pg_ennead TO supabase, service_role, supabase_realtime_reader, supabase_vault;
