@@ -10,6 +10,8 @@
 //! component. Only [`orders`] is above the components.
 
 pub mod access;
+#[cfg(test)]
+mod access_tests;
 mod action;
 pub mod artifact;
 pub mod backup;

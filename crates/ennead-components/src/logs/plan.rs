@@ -29,6 +29,8 @@ const USER: &str = "victoria-logs";
 const STORE_PORT: u16 = 9428;
 /// The default port of Elasticsearch, so that its clients need no other setting.
 const SHIPPERS_PORT: u16 = 9200;
+/// How many connections that port takes. One pod may have half of them.
+const SHIPPERS_MAX: u32 = 100;
 const KEPT_DAYS: u32 = 90;
 const HEALTH_DEADLINE_S: u32 = 30;
 /// The memory of the store and HAProxy together, in MiB.
@@ -126,7 +128,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ports: vec![
             tcp(PORT, Peers::Fleet, "logs of all nodes").accepts(CLIENTS),
             tcp(SHIPPERS_PORT, peers(&[kubelet::NAME]), "logs that containers ship")
-                .for_containers(),
+                .for_containers_up_to(SHIPPERS_MAX / 2),
         ],
         metrics: vec![metrics("ennead-logs", PORT)],
         health: Some(healthy(node)),

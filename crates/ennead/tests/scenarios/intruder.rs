@@ -103,6 +103,7 @@ pub(super) fn checks() -> Checks {
         assert!(in_pod(lab, REDIS, "PUBLISH news 1").contains(":0"));
         assert!(in_pod(lab, REDIS, "PUBLISH __sentinel__:hello 1").contains("NOPERM"));
     });
+    checks.run("a pod without its password cannot empty a cache", expect_a_closed_cache);
     checks.run("a pod cannot mislead Prometheus", expect_honest_metrics);
     checks.run("users cannot read metrics", |lab| {
         let url = format!("https://{}/evil/%zz/../metrics", lab.address());
@@ -226,6 +227,21 @@ fn flood(lab: &TestLab) {
     let run = ["ssh", "rest", "--", "python3", "-", &urls[0], &urls[1], &urls[2]];
     let flooded = lab.place.ennead_with_input(&run, include_str!("flood.py")).expect_code(0);
     assert!(flooded.out.contains("too many connections for role"), "{flooded:?}");
+}
+
+fn expect_a_closed_cache(lab: &TestLab) {
+    // `moved` has no cache. It keeps the connection open, and sends a byte now and then.
+    let attack = r#"{ printf 'AUTH probe x\r\n*2\r\n$4\r\nINFO\r\n$500000000\r\n'
+        for _ in 1 2 3; do /ennead/busybox sleep 1; printf a; done
+    } | /ennead/busybox nc -w 5 cache.siege.internal "$0" || true"#;
+    let port = in_pod(lab, "echo $REDIS_PORT", "sh");
+    assert!(in_pod(lab, REDIS, "SET session kept EX 3600").matches("+OK").count() >= 2);
+
+    let run = ["exec", "moved", "--", "/ennead/busybox", "sh", "-c", attack, port.trim()];
+    let answer = lab.place.ennead(&run).expect_code(0).out;
+
+    assert!(answer.contains("-WRONGPASS"), "{answer}");
+    assert!(in_pod(lab, REDIS, "GET session").contains("kept"));
 }
 
 fn expect_honest_metrics(lab: &TestLab) {
