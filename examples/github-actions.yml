@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     environment: production
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
       - name: Install ennead
         env:
           PACKAGE: ${{ vars.ENNEAD_PACKAGE }}

@@ -275,3 +275,17 @@ fn shared_parts_know_no_component() {
         }
     }
 }
+
+/// Whoever can move an action's tag could change a release.
+#[test]
+fn actions_are_named_by_commit() {
+    for path in [files(".github", "yml"), vec![root().join("examples/github-actions.yml")]].concat()
+    {
+        let text = std::fs::read_to_string(&path).unwrap();
+        for (_, action) in text.lines().filter_map(|line| line.split_once("uses: ")) {
+            let commit = action.split(['@', ' ']).nth(1).unwrap_or_default();
+            let is_commit = commit.len() == 40 && commit.chars().all(|it| it.is_ascii_hexdigit());
+            assert!(is_commit, "{}: name {action} by its commit", path.display());
+        }
+    }
+}
