@@ -33,7 +33,7 @@ pub(crate) fn failed(
 }
 
 /// Converts "not found" and "not a directory" to `None`.
-fn optional<T>(answer: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn optional<T>(answer: io::Result<T>) -> io::Result<Option<T>> {
     match answer {
         Ok(value) => Ok(Some(value)),
         Err(error)

@@ -16,6 +16,7 @@ pub mod host;
 pub mod lines;
 mod load;
 pub mod local;
+mod pinned;
 mod private;
 pub mod redaction;
 pub mod ssh;

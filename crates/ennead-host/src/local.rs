@@ -15,6 +15,7 @@ use tokio::process::{Child, Command as Process};
 use crate::command::{Command, Output};
 use crate::disk::{self, failed};
 use crate::host::{FileFacts, FileWrite, Host, HostError};
+use crate::pinned::pin;
 use crate::streams::Streams;
 
 /// How long to keep reading output after a program has ended, if a process that it started, such as
@@ -208,13 +209,18 @@ impl Host for LocalHost {
     }
 
     async fn read(&self, path: &Utf8Path) -> Result<Option<Vec<u8>>, HostError> {
-        self.blocking("read", path, |path| disk::read(&path)).await
+        self.blocking("read", path, |path| {
+            disk::optional(pin(&path, false).and_then(|it| it.read()))
+        })
+        .await
     }
 
     async fn write(&self, file: &FileWrite) -> Result<(), HostError> {
         let owner = disk::owner(&self.name, &file.owner, &file.group)?;
         let (content, mode) = (file.content.clone(), file.mode);
-        let work = move |path: Utf8PathBuf| disk::write(&path, &content, mode, Some(owner));
+        let work = move |path: Utf8PathBuf| {
+            disk::write(&pin(&path, false)?.path, &content, mode, Some(owner))
+        };
         self.blocking("write", &file.path, work).await
     }
 
@@ -226,7 +232,9 @@ impl Host for LocalHost {
         mode: u32,
     ) -> Result<(), HostError> {
         let owner = disk::owner(&self.name, owner, group)?;
-        let work = move |path: Utf8PathBuf| disk::make_directory(&path, mode, Some(owner));
+        let work = move |path: Utf8PathBuf| {
+            disk::make_directory(&pin(&path, true)?.path, mode, Some(owner))
+        };
         self.blocking("create the directory", path, work).await
     }
 
@@ -235,6 +243,10 @@ impl Host for LocalHost {
     }
 
     async fn remove(&self, path: &Utf8Path) -> Result<bool, HostError> {
-        self.blocking("remove", path, |path| disk::remove(&path)).await
+        let work = |path: Utf8PathBuf| match disk::optional(pin(&path, false))? {
+            Some(pinned) => disk::remove(&pinned.path),
+            None => Ok(false),
+        };
+        self.blocking("remove", path, work).await
     }
 }

@@ -23,7 +23,7 @@ use super::repository::{Source, TRIES, Target, known_databases, newest_wal};
 use super::scratch::{LONG, Restored, Scratch};
 use super::{NAME, failure};
 use crate::component::ComponentError;
-use crate::postgres::{PATRONI, data_directory, query, query_in};
+use crate::postgres::{PATRONI, USER, data_directory, query, query_in};
 use crate::{Context, etcd};
 
 /// The unit that creates the restored database.
@@ -377,7 +377,7 @@ impl Restore {
         // Empty once the restored database is in place.
         if !restored.is_empty() && self.identifier(host, &self.data).await? != restored {
             let remove = ["--recursive", "--force", "--", &self.data];
-            host.run_ok(&Command::new("rm").args(remove).deadline(LONG)).await?;
+            host.run_ok(&Command::new("rm").args(remove).user(USER).deadline(LONG)).await?;
         }
 
         // An earlier restore may have been abandoned here.
@@ -394,7 +394,8 @@ impl Restore {
             // An interrupted run may already have done the first `mv`.
             let script = r#"if [ -e "$1" ]; then mv -T -- "$1" "$3"; fi && mv -T -- "$2" "$1""#;
             let names = [self.data.as_str(), &self.restored.dir, &old];
-            host.run_ok(&Command::new("sh").args(["-c", script, "sh"]).args(names)).await?;
+            host.run_ok(&Command::new("sh").args(["-c", script, "sh"]).args(names).user(USER))
+                .await?;
             let newest = report(host).await?.and_then(|report| report.newest);
             self.write_report(host, newest, Some(old)).await?;
         }

@@ -343,8 +343,10 @@ impl Scratch {
         let end = "while pkill --full -- \"$1\"; do sleep 0.1; done";
         host.run_ok(&Command::new("sh").args(["-c", end, "sh", &writes])).await?;
 
-        let remove = ["--recursive", "--force", "--", &self.dir];
-        host.run_ok(&Command::new("rm").args(remove).deadline(LONG)).await?;
+        let remove = Command::new("rm").args(["--recursive", "--force", "--", &self.dir]);
+        // Beside the running database, the path leads through directories of `postgres`.
+        let remove = if self.is_confined { remove } else { remove.user(USER) };
+        host.run_ok(&remove.deadline(LONG)).await?;
         Ok(())
     }
 }
