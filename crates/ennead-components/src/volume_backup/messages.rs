@@ -31,7 +31,9 @@ impl Kind {
 /// A backup, with the nodes that have a copy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Backup {
-    /// When it began. Its copies have the same time.
+    /// Its copies have the same ID, and a backup with other files cannot have it.
+    pub id: String,
+    /// When it began, as its sender claims.
     pub time: Timestamp,
     pub kind: Kind,
     /// The size of its files.
@@ -41,11 +43,12 @@ pub struct Backup {
 
 /// The input of `ennead node volumes restore`.
 #[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Restore {
     pub volume: VolumeName,
-    /// The exact time of the backup. `None` leaves the files as they are, and only ends the wait
-    /// of a new volume for its restore.
-    pub time: Option<Timestamp>,
+    /// The ID of the backup. `None` leaves the files as they are, and only ends the wait of a
+    /// new volume for its restore.
+    pub backup: Option<String>,
     /// The names that lead from the volume's root to what is restored; none for everything.
     pub path: Vec<String>,
 }

@@ -124,7 +124,9 @@ pub async fn backups(name: &VolumeName) -> Result<(Vec<Backup>, Vec<String>)> {
     let mut backups = BTreeMap::new();
     for (repository, snapshots) in &listing.answers {
         for snapshot in snapshots {
-            let backup = backups.entry(snapshot.time).or_insert_with(|| Backup {
+            let id = snapshot.backup_id();
+            let backup = backups.entry((snapshot.time, id.clone())).or_insert_with(|| Backup {
+                id,
                 time: snapshot.time,
                 kind: snapshot.kind(),
                 bytes: snapshot.summary.total_bytes_processed,
@@ -134,11 +136,7 @@ pub async fn backups(name: &VolumeName) -> Result<(Vec<Backup>, Vec<String>)> {
         }
     }
 
-    // A first pass matters only if its second one is missing.
-    let mut backups: Vec<Backup> = backups.into_values().collect();
-    let next_kinds: Vec<Kind> = backups.iter().skip(1).map(|next| next.kind).collect();
-    let mut next_kinds = next_kinds.into_iter();
-    backups.retain(|backup| (next_kinds.next(), backup.kind) != (Some(Kind::Frozen), Kind::Live));
+    let backups = backups.into_values().collect();
     Ok((backups, listing.errors.iter().map(ToString::to_string).collect()))
 }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use camino::Utf8Path;
 use ennead_components::COPY_DEADLINE_S;
 use ennead_components::volume_backup::{BackupKey, Kind};
-use ennead_host::{Command, Host as _, Output};
+use ennead_host::{Command, Host as _, Output, files};
+use ennead_model::sha256_hex;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
@@ -22,12 +23,19 @@ const WITHOUT_LINKS: &str =
 /// Exit codes of restic. Source: its manual, "Scripting".
 pub(super) const SOME_FILES_UNREADABLE: i32 = 3;
 const NO_REPOSITORY: i32 = 10;
+/// The status after `SIGKILL`.
+const KILLED: i32 = 128 + 9;
+
+/// Length of a backup's ID: 64 bits, too many to find another backup with the same.
+const ID_DIGITS: usize = 16;
 
 /// A backup in one repository, as restic lists it.
 #[derive(Debug, Deserialize)]
 pub(super) struct Snapshot {
     pub(super) id: String,
     pub(super) time: Timestamp,
+    /// The digest of all its files.
+    tree: String,
     #[serde(default)]
     tags: Vec<String>,
     #[serde(default)]
@@ -40,6 +48,14 @@ pub(super) struct Summary {
 }
 
 impl Snapshot {
+    /// Returns the ID that operators see. restic's own differs between repositories, and the time
+    /// alone is whatever the sender chose.
+    pub(super) fn backup_id(&self) -> String {
+        let mut id = sha256_hex(format!("{} {} {}", self.time, self.kind().tag(), self.tree));
+        id.truncate(ID_DIGITS);
+        id
+    }
+
     pub(super) fn kind(&self) -> Kind {
         let is_tagged = |kind: &Kind| self.tags.iter().any(|tag| tag == kind.tag());
         [Kind::Frozen, Kind::BeforeRestore].into_iter().find(is_tagged).unwrap_or(Kind::Live)
@@ -157,11 +173,11 @@ impl<'r> Listing<'r> {
         let retention = SignedDuration::from_hours(24 * i64::from(retention_days));
 
         for (target, existing) in &self.answers {
-            let mut present: BTreeSet<Timestamp> =
-                existing.iter().map(|snapshot| snapshot.time).collect();
+            let mut present: BTreeSet<String> = existing.iter().map(Snapshot::backup_id).collect();
             for (source, snapshots) in &self.answers {
                 let is_needed = |backup: &&Snapshot| {
-                    newest.duration_since(backup.time) < retention && present.insert(backup.time)
+                    newest.duration_since(backup.time) < retention
+                        && present.insert(backup.backup_id())
                 };
                 let ids: Vec<&str> = snapshots.iter().filter(is_needed).map(|it| &*it.id).collect();
                 if !ids.is_empty() {
@@ -172,5 +188,22 @@ impl<'r> Listing<'r> {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_share_an_id_and_a_forgery_of_the_same_time_has_another() {
+        let id = |id: &str, tree: &str| {
+            let listed =
+                serde_json::json!({ "id": id, "time": "2026-12-01T10:00:00Z", "tree": tree });
+            serde_json::from_value::<Snapshot>(listed).unwrap().backup_id()
+        };
+
+        assert_eq!(id("here", "real"), id("there", "real"));
+        assert_ne!(id("here", "real"), id("here", "forged"));
     }
 }

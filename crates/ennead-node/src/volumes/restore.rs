@@ -6,7 +6,6 @@
 use ennead_components::volume_backup::{Kind, Restore};
 use ennead_components::volumes::{Settings, State};
 use ennead_host::files;
-use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::backup::{pass, repositories, restic_for};
@@ -30,8 +29,8 @@ pub async fn restore(request: &Restore) -> Result<()> {
         return Err(VolumeError(format!("the volume {} is {state}: run `ennead up`", volume.name)));
     }
 
-    if let Some(time) = request.time {
-        replace_files(&settings, &volume, time, &request.path).await?;
+    if let Some(backup) = &request.backup {
+        replace_files(&settings, &volume, backup, &request.path).await?;
     } else if files::read_text(&volume.restore_mark())?.is_some_and(|it| it.starts_with(BEGUN)) {
         return Err(VolumeError(format!(
             "the volume {} is half restored: finish that",
@@ -47,7 +46,7 @@ pub async fn restore(request: &Restore) -> Result<()> {
 async fn replace_files(
     settings: &Settings,
     volume: &Volume<'_>,
-    time: Timestamp,
+    backup: &str,
     path: &[String],
 ) -> Result<()> {
     let restic = restic_for(volume)?;
@@ -55,17 +54,17 @@ async fn replace_files(
     let listing = Listing::of(&repositories).await?;
 
     let copies = listing.answers.iter().filter_map(|(repository, snapshots)| {
-        Some((*repository, snapshots.iter().find(|it| it.time == time)?.id.as_str()))
+        Some((*repository, snapshots.iter().find(|it| it.backup_id() == backup)?.id.as_str()))
     });
     let copies: Vec<(&Repository<'_>, &str)> = copies.collect();
     let Some((first, id)) = copies.first() else {
-        return Err(VolumeError(format!("no repository that answers has the backup of {time:.0}")));
+        return Err(VolumeError(format!("no repository that answers has the backup {backup}")));
     };
 
     let path = format!("/{}", path.join("/"));
     if path != "/" && !contains(first, id, &path).await? {
         return Err(VolumeError(format!(
-            "the backup of {time:.0} does not have {path}; nothing was changed"
+            "the backup {backup} does not have {path}; nothing was changed"
         )));
     }
 

@@ -26,6 +26,9 @@ pub(crate) enum VolumeCommand {
     Backups {
         /// Name of the volume
         volume: VolumeName,
+        /// Also list the first pass of each backup
+        #[arg(long)]
+        all: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -64,11 +67,14 @@ pub(crate) struct RestoreArgs {
     /// newest
     #[arg(long, value_name = "TIME")]
     pub(crate) to: Option<String>,
+    /// Use the backup with this ID, as `volume backups` lists it
+    #[arg(long, conflicts_with = "to")]
+    pub(crate) id: Option<String>,
     /// Restore only this file or directory, as an application sees it or relative to the volume
     #[arg(long)]
     pub(crate) path: Option<String>,
     /// Restore nothing, and let applications start on a new volume that waits for its restore
-    #[arg(long, conflicts_with_all = ["to", "path", "yes"])]
+    #[arg(long, conflicts_with_all = ["to", "id", "path", "yes"])]
     pub(crate) skip: bool,
     /// Confirm with the name of the volume instead of being asked
     #[arg(long, value_name = "NAME")]

@@ -31,7 +31,9 @@ pub(crate) async fn run(global: &Global, command: &VolumeCommand) -> Result<Exit
             session.observe_cloud().await?;
             session.audited("volume backup", 1, Box::pin(back_up(&session, volumes))).await?;
         }
-        VolumeCommand::Backups { volume, json } => list_backups(&session, volume, *json).await?,
+        VolumeCommand::Backups { volume, all, json } => {
+            list_backups(&session, volume, *all, *json).await?;
+        }
         VolumeCommand::Restore(args) if args.skip => skip_restore(&session, &args.volume).await?,
         VolumeCommand::Restore(args) => Box::pin(restore(&session, args)).await?,
     }
@@ -154,6 +156,7 @@ async fn back_up(session: &Session, names: &[VolumeName]) -> Result<(), CommandE
 async fn list_backups(
     session: &Session,
     volume: &VolumeName,
+    all: bool,
     json: bool,
 ) -> Result<(), CommandError> {
     let found = volumes::find(session, volume).await?;
@@ -161,18 +164,24 @@ async fn list_backups(
     for error in errors {
         ui::say(format!("Not listed: {error}"));
     }
+    let backups = if all { backups } else { volumes::without_first_passes(&backups) };
 
     if json {
         ui::json(&backups);
         return Ok(());
     }
 
-    let row = |Backup { time, kind, bytes, repositories }: &Backup| {
-        let cells =
-            [format!("{time:.0}"), kind.tag().to_owned(), size(*bytes), repositories.join(", ")];
-        cells.map(Cell::from).into()
+    let row = |backup: &Backup| {
+        let Backup { id, time, kind, bytes, repositories } = backup;
+        let time = if volumes::namesakes(&backups, backup).len() > 1 {
+            Cell(format!("{time:.0} (duplicate)"), Tone::Warn)
+        } else {
+            Cell::from(format!("{time:.0}"))
+        };
+        let rest = [kind.tag().to_owned(), size(*bytes), repositories.join(", ")].map(Cell::from);
+        [Cell::from(id.clone()), time].into_iter().chain(rest).collect()
     };
-    ui::table(&["TIME", "KIND", "SIZE", "REPOSITORIES"], backups.iter().map(row).collect());
+    ui::table(&["ID", "TIME", "KIND", "SIZE", "REPOSITORIES"], backups.iter().map(row).collect());
     Ok(())
 }
 
@@ -180,7 +189,7 @@ async fn skip_restore(session: &Session, volume: &VolumeName) -> Result<(), Comm
     let _lock = session.lock("volume restore", false).await?;
     let found = volumes::find(session, volume).await?;
 
-    let request = Restore { volume: volume.clone(), time: None, path: Vec::new() };
+    let request = Restore { volume: volume.clone(), backup: None, path: Vec::new() };
     let skipped = Box::pin(volumes::restore(session, found.open_on()?, &request));
     session.audited(&format!("volume restore {volume} --skip"), 1, skipped).await?;
     ui::line(format!("The volume {volume} is mounted as it is."));
@@ -202,9 +211,14 @@ async fn restore(session: &Session, args: &RestoreArgs) -> Result<(), CommandErr
         ui::say(format!("There may be other backups: {error}"));
     }
 
-    let list_hint = format!("`ennead volume backups {volume}` lists the times for --to");
-    let Some(Backup { time, kind, .. }) = volumes::choose(&backups, until) else {
-        let when = until.map(|until| format!(" up to {until:.0}")).unwrap_or_default();
+    let list_hint = format!("`ennead volume backups {volume}` lists the times and IDs");
+    let chosen = match &args.id {
+        Some(id) => backups.into_iter().find(|backup| backup.id == *id),
+        None => volumes::choose_one(volume, &backups, until)?,
+    };
+    let Some(Backup { id, time, kind, .. }) = chosen else {
+        let when = until.map(|until| format!(" up to {until:.0}"));
+        let when = when.or(args.id.as_ref().map(|id| format!(" {id}"))).unwrap_or_default();
         return Err(
             CommandError::usage(format!("the volume {volume} has no backup{when}")).hint(list_hint)
         );
@@ -216,11 +230,11 @@ async fn restore(session: &Session, args: &RestoreArgs) -> Result<(), CommandErr
         format!("{} in the volume {volume}", path.join("/"))
     };
     ui::say(format!(
-        "This replaces {what} with the backup of {time:.0}. Meanwhile, {} will not run.",
+        "This replaces {what} with the backup {id} of {time:.0}. Meanwhile, {} will not run.",
         users(fleet, volume)
     ));
 
-    if *kind == Kind::Live {
+    if kind == Kind::Live {
         ui::say(
             "That backup was made while applications wrote, so a database in it may be damaged.",
         );
@@ -232,7 +246,7 @@ async fn restore(session: &Session, args: &RestoreArgs) -> Result<(), CommandErr
             .hint(format!("type the volume's name, or pass --yes {volume}")));
     }
 
-    let request = Restore { volume: volume.clone(), time: Some(*time), path };
+    let request = Restore { volume: volume.clone(), backup: Some(id), path };
     let restored = Box::pin(volumes::restore(session, worker, &request));
     session
         .audited(&format!("volume restore {volume}"), 1, restored)

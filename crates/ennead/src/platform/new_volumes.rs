@@ -88,8 +88,8 @@ async fn fill_and_release(
         return Err(CommandError::failed(message).hint("run the same command again").hint(hint));
     }
 
-    let newest = volumes::choose(&backups, None);
-    if let Some(backup) = newest.filter(|_| !restores) {
+    let newest = volumes::choose_one(volume, &backups, None)?;
+    if let Some(backup) = newest.as_ref().filter(|_| !restores) {
         let time = backup.time;
         let message = format!(
             "the volume {volume} is empty, but has a backup of {time:.0}, so its applications wait"
@@ -97,8 +97,8 @@ async fn fill_and_release(
         return Err(CommandError::blocked(message).hint(hint));
     }
 
-    let request =
-        Restore { volume: volume.clone(), time: newest.map(|it| it.time), path: Vec::new() };
+    let backup = newest.as_ref().map(|it| it.id.clone());
+    let request = Restore { volume: volume.clone(), backup, path: Vec::new() };
     volumes::restore(session, worker, &request).await?;
 
     say_with_time(&match newest {

@@ -132,12 +132,55 @@ pub(crate) async fn backups(
     Ok((backups, errors))
 }
 
+/// Leaves out each first pass that is followed by its second one.
+pub(crate) fn without_first_passes(all: &[Backup]) -> Vec<Backup> {
+    let mut kept = Vec::new();
+    for (index, backup) in all.iter().enumerate() {
+        let next = all.get(index + 1).map(|next| next.kind);
+        if (backup.kind, next) != (Kind::Live, Some(Kind::Frozen)) {
+            kept.push(backup.clone());
+        }
+    }
+    kept
+}
+
+/// Returns the IDs of the backups of the same second and kind as this one, including its own. A
+/// worker never makes two, but whoever has the volume's key can add one with any time.
+pub(crate) fn namesakes<'a>(backups: &'a [Backup], backup: &Backup) -> Vec<&'a str> {
+    let name = |it: &Backup| (it.time.as_second(), it.kind);
+    backups.iter().filter(|it| name(it) == name(backup)).map(|it| it.id.as_str()).collect()
+}
+
+/// Like [`choose`], from all that [`backups`] returns. Fails if the time fits several backups.
+pub(crate) fn choose_one(
+    volume: &VolumeName,
+    all: &[Backup],
+    until: Option<Timestamp>,
+) -> Result<Option<Backup>, CommandError> {
+    let Some(chosen) = choose(&without_first_passes(all), until).cloned() else { return Ok(None) };
+    let ids = namesakes(all, &chosen);
+    if ids.len() == 1 {
+        return Ok(Some(chosen));
+    }
+
+    let message = format!(
+        "{} backups of the volume {volume} have the time {:.0}, so some may be forged",
+        ids.len(),
+        chosen.time
+    );
+    Err(CommandError::blocked(message)
+        .hint(format!("`ennead volume backups {volume} --all` lists their IDs"))
+        .hint(format!(
+            "restore one with `ennead volume restore {volume} --id ID`, and check its files"
+        )))
+}
+
 /// Returns the last backup up to a time, in whole seconds.
 ///
 /// Without a time, it is never a backup that a restore made, or else repeating a restore would undo
 /// it. A backup that lacks its frozen pass is chosen only if its exact time is given, or no other
 /// is nearly as new.
-pub(crate) fn choose(backups: &[Backup], until: Option<Timestamp>) -> Option<&Backup> {
+fn choose(backups: &[Backup], until: Option<Timestamp>) -> Option<&Backup> {
     let limit = until.unwrap_or_else(clock::now).as_second();
     let fits = |backup: &&Backup| {
         backup.time.as_second() <= limit && (backup.kind != Kind::BeforeRestore || until.is_some())
@@ -207,11 +250,27 @@ pub(crate) async fn run(
 mod tests {
     use super::*;
 
+    fn at(hour: i64) -> Timestamp {
+        Timestamp::UNIX_EPOCH + SignedDuration::from_hours(hour)
+    }
+
+    fn backup((hour, kind): (i64, Kind)) -> Backup {
+        Backup { id: hour.to_string(), time: at(hour), kind, bytes: 0, repositories: Vec::new() }
+    }
+
+    #[test]
+    fn a_time_that_fits_two_backups_chooses_neither() {
+        let mut all =
+            [(1, Kind::Live), (1, Kind::Frozen), (2, Kind::Frozen), (2, Kind::Frozen)].map(backup);
+        all[3].time += SignedDuration::from_nanos(1);
+        let chosen = |hour| choose_one(&"notes".parse().unwrap(), &all, Some(at(hour)));
+
+        assert_eq!(chosen(1).unwrap().unwrap().kind, Kind::Frozen);
+        assert!(chosen(2).unwrap_err().message.contains("2 backups"));
+    }
+
     #[test]
     fn a_whole_backup_is_preferred_unless_it_is_much_older() {
-        let at = |hour| Timestamp::UNIX_EPOCH + SignedDuration::from_hours(hour);
-        let backup =
-            |(hour, kind)| Backup { time: at(hour), kind, bytes: 0, repositories: Vec::new() };
         let backups =
             [(1, Kind::Frozen), (2, Kind::Live), (9, Kind::Live), (11, Kind::BeforeRestore)]
                 .map(backup);

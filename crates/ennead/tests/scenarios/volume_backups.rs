@@ -81,6 +81,10 @@ fn restore(lab: &TestLab) {
     let replaced = backups.as_array().unwrap().last().unwrap();
     restore(&["--to", replaced["time"].as_str().unwrap(), "--yes", "notes"]).expect_code(0);
     expect_file(lab, "later", "newer than the backup");
+
+    restore(&["--id", "0", "--yes", "notes"]).expect_error("has no backup 0");
+    restore(&["--id", replaced["id"].as_str().unwrap(), "--yes", "notes"]).expect_code(0);
+    expect_file(lab, "later", "newer than the backup");
 }
 
 fn restore_through_a_link(lab: &TestLab) {
