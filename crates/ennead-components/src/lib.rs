@@ -32,6 +32,7 @@ pub mod kubelet;
 pub mod kubernetes;
 pub mod kubernetes_etcd;
 pub mod leaf;
+mod limits;
 pub mod logs;
 pub mod metrics;
 pub mod orders;

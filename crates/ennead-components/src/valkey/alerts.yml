@@ -27,3 +27,10 @@ groups:
         annotations:
           summary: "the cache of {{ $labels.cache }} is {{ $value | humanizePercentage }} full"
           runbook: "its keys are evicted, or its writes fail; raise `memory_mib` of `[components.valkey]` in the spec, then `ennead up`"
+      - alert: CacheKilled
+        # Only restarts after a crash count.
+        expr: label_replace(increase(node_systemd_service_restart_total{name=~"valkey-server@.*"}[15m]) > 0, "cache", "$1", "name", ".*@(.*)[.]service")
+        labels: { severity: warning }
+        annotations:
+          summary: "the cache of {{ $labels.cache }} on {{ $labels.instance }} crashed, or was killed at its memory limit"
+          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u {{ $labels.name }} -n 50` says which; look for a script that needs much memory"

@@ -52,3 +52,15 @@ tests:
         eval_time: 40m
         exp_samples:
           - { labels: 'ALERTS{alertname="CacheAwayFromHome", alertstate="firing", cache="shop", instance="far", severity="warning"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'node_systemd_service_restart_total{name="valkey-server@shop.service", instance="c1"}', values: "0x9 1x30" }
+      - { series: 'node_systemd_service_restart_total{name="other.service", instance="c1"}', values: "0x9 1x30" }
+    alert_rule_test:
+      - { alertname: CacheKilled, eval_time: 9m, exp_alerts: [] }
+      - { alertname: CacheKilled, eval_time: 30m, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname="CacheKilled", alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="CacheKilled", alertstate="firing", cache="shop", instance="c1", name="valkey-server@shop.service", severity="warning"}', value: 1 }

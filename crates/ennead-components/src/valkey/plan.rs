@@ -120,6 +120,7 @@ struct SentinelUnit<'a> {
 struct DropIn {
     data_directory: &'static str,
     restart_s: u32,
+    memory_max_mib: u64,
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
@@ -220,7 +221,8 @@ fn files(context: &Context<'_>, node: &Node, caches: &[Cache]) -> Vec<NodeAction
     let replicas_least = replicas_least(context);
     let nodes = Nodes { own: node.address, all, replicas_least, caches: caches.to_vec() };
     let nodes = serde_json::to_string_pretty(&nodes).expect("plain data becomes JSON");
-    let drop_in = DropIn { data_directory: DATA_DIRECTORY, restart_s: RESTART_S };
+    let memory_max_mib = memory_max_mib(&context.options.valkey);
+    let drop_in = DropIn { data_directory: DATA_DIRECTORY, restart_s: RESTART_S, memory_max_mib };
 
     let mut files = vec![
         owned_file(NODES_PATH, nodes + "\n", "root", NAME, 0o640),
@@ -231,6 +233,13 @@ fn files(context: &Context<'_>, node: &Node, caches: &[Cache]) -> Vec<NodeAction
     ];
     files.extend(caches.iter().flat_map(|cache| instance_files(context, node, cache)));
     files
+}
+
+/// Returns the memory at which the kernel kills an instance. A full cache needs its data twice
+/// while it rewrites its log or fills a replica, and fragmentation may add half to both. The rest
+/// is for the 256 MiB that Valkey keeps for a slow replica, and for its other buffers.
+fn memory_max_mib(options: &Options) -> u64 {
+    3 * u64::from(options.memory_mib) + 512
 }
 
 /// Returns the files of one instance. They do not depend on other caches, so the instance keeps

@@ -14,11 +14,14 @@ pub use node::{
 
 pub use crate::NoOptions as Options;
 use crate::component::{ComponentError, Facts, Observed, place_on};
+use crate::limits::limited;
 use crate::{Component, guard, kubelet, kubernetes};
 
 pub const NAME: &str = "volumes";
 /// Usage of a volume in percent from which `status` warns.
 const USED_WARNING: u64 = 85;
+/// restic's share of the node's memory, as in its units. It holds a whole directory at once.
+const RESTIC_PERCENT: u8 = 50;
 
 pub static COMPONENT: Component = Component {
     after: &["disks", "kubelet", "volume-backup"],
@@ -64,6 +67,11 @@ pub(crate) fn id_among_others(node: &Node, volume: &Volume) -> Option<String> {
 /// Returns the command `ennead node volumes VERB`.
 pub fn command(verb: &str) -> Command {
     Command::new("/usr/local/bin/ennead").args(["node", NAME, verb])
+}
+
+/// Like [`command`], with limits, for a verb that runs restic.
+pub fn limited_command(verb: &str) -> Command {
+    limited(&format!("Backups of a volume: {verb}"), RESTIC_PERCENT, command(verb))
 }
 
 /// Returns the volumes that are attached to a worker.

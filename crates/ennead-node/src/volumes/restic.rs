@@ -76,7 +76,17 @@ pub(super) struct Repository<'a> {
 pub(super) fn program(key: &BackupKey) -> Command {
     let passwords = ["RESTIC_PASSWORD", "RESTIC_FROM_PASSWORD"];
     let restic = Command::new("restic").deadline(Duration::from_secs(COPY_DEADLINE_S.into()));
+    // Otherwise, Go lets the heap grow to twice what is in use, also beyond the unit's limit.
+    let restic = match memory_kib() {
+        Some(kib) => restic.env("GOMEMLIMIT", format!("{}KiB", kib / 3)),
+        None => restic,
+    };
     passwords.into_iter().fold(restic, |restic, name| restic.env(name, key.password()))
+}
+
+fn memory_kib() -> Option<u64> {
+    let text = files::read_text("/proc/meminfo".into()).ok()??;
+    text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok()
 }
 
 /// Makes a command run in a directory, and follow no symbolic link there.
@@ -119,6 +129,12 @@ impl Repository<'_> {
 
         if output.success() || accepted.contains(&output.status) {
             return Ok(output);
+        }
+        if output.status == KILLED {
+            return Err(VolumeError(format!(
+                "{name}: restic was killed, probably because it needs more than half of the \
+                 node's memory; split the volume's largest directory, or use a larger server"
+            )));
         }
         Err(VolumeError(format!("{name}: {}", ennead_host::one_line(&output.stderr_tail()))))
     }

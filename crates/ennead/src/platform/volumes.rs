@@ -123,7 +123,7 @@ pub(crate) async fn backups(
     volume: &VolumeName,
 ) -> Result<(Vec<Backup>, Vec<String>), CommandError> {
     let copied = copy_with_bucket(session).await;
-    let list = volumes::command("backups").arg(volume.as_str());
+    let list = volumes::limited_command("backups").arg(volume.as_str());
     let listed = run(session, worker, list, &format!("listing the backups of {volume}")).await?;
 
     let (backups, mut errors): (_, Vec<String>) =
@@ -198,7 +198,7 @@ pub(crate) async fn restore(
     worker: &NodeName,
     request: &Restore,
 ) -> Result<(), CommandError> {
-    let restore = volumes::command("restore").stdin(serde_json::json!(request).to_string());
+    let restore = volumes::limited_command("restore").stdin(serde_json::json!(request).to_string());
     let what = format!("restoring the volume {}", request.volume);
     run(session, worker, restore, &what).await.map(drop)
 }
