@@ -8,7 +8,7 @@ use ennead_host::{Command, FileWrite, Host};
 
 use super::prove::DATABASES;
 use super::repository::{Source, Target};
-use super::scratch::{ACCOUNT, READER, Restored, Scratch};
+use super::scratch::{ACCOUNT, Restored, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::{self, SOCKET_DIRECTORY};
 
@@ -51,7 +51,13 @@ impl Copy {
     /// Describes the copy of the platform's database.
     pub fn of(platform: &str, options: &postgres::Options) -> Self {
         let (stanza, version) = (platform.to_owned(), options.version);
-        Self(Scratch { stanza, version, dir: DIR.to_owned(), is_confined: true })
+        Self(Scratch {
+            stanza,
+            version,
+            dir: DIR.to_owned(),
+            is_confined: true,
+            needs_limits: true,
+        })
     }
 
     /// Restores the copy from the node's repository, to a point in time or to the end of the WAL.
@@ -124,39 +130,49 @@ impl Copy {
         self.0.query("postgres", DATABASES)
     }
 
-    /// Like [`postgres::relay`], for a role that can read all of the copy.
-    pub fn relay(&self) -> (Command, &'static str) {
-        (postgres::relay_to(DIR, ACCOUNT), READER)
+    /// Like [`postgres::relay`], for the copy.
+    ///
+    /// Here and below, `role` is the copy's answer to [`Request::StandIn`], or else the superuser.
+    /// Reading a table runs its owner's functions, so no role may read more than that owner.
+    pub fn relay<'a>(&self, role: Option<&'a Identifier>) -> (Command, &'a str) {
+        (postgres::relay_to(DIR, ACCOUNT), role.map_or(postgres::USER, Identifier::as_str))
     }
 
-    fn pg_dump(&self, database: &Identifier) -> Command {
-        let dump = self.0.program("pg_dump").args(["--host", DIR, "--username", READER]);
-        dump.env("PGDATABASE", database.as_str()).args(["--encoding=UTF8", "--no-subscriptions"])
+    fn pg_dump(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
+        let role = role.map_or(postgres::USER, Identifier::as_str);
+        // In `--dbname`, a name with `=` would be taken for options.
+        let dump = Command::new("env").arg(format!("PGDATABASE={database}"));
+        // With `--role`, it sees the rows that policies hide from the owner.
+        let dump = dump.arg(self.0.program("pg_dump").program);
+        let dump = dump.args(["--host", DIR, "--username", role, "--role", role]);
+        dump.args(["--encoding=UTF8", "--no-subscriptions", "--exclude-extension=pg_cron"])
     }
 
     /// Returns the command that prints the statements which create a table with its partitions.
-    pub fn definition(&self, database: &Identifier, table: &Table, with_owner: bool) -> Command {
+    /// Only the superuser's statements also set its owner.
+    pub fn definition(
+        &self,
+        database: &Identifier,
+        table: &Table,
+        role: Option<&Identifier>,
+    ) -> Command {
         let table = sql!("{}.{}", table.schema, table.name);
-        let dump =
-            self.pg_dump(database).args(["--schema-only", "--table-and-children", table.as_str()]);
-        dump.args((!with_owner).then_some("--no-owner"))
+        let dump = self.pg_dump(database, role);
+        let dump = dump.args(["--schema-only", "--table-and-children", table.as_str()]);
+        postgres::confined(dump.args(role.map(|_| "--no-owner")), ACCOUNT)
     }
 
     /// Returns the command that dumps a database. Its entries have the same numbers each time.
-    pub fn dump(&self, database: &Identifier) -> Command {
-        self.pg_dump(database).arg("--format=custom")
+    pub fn dump(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
+        postgres::confined(self.pg_dump(database, role).arg("--format=custom"), ACCOUNT)
     }
 
     /// Returns the command that lists the entries in the output of [`Copy::dump`].
-    pub fn list(&self, database: &Identifier) -> Command {
+    pub fn list(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
         // The list is at the beginning of the dump, so `pg_dump` ends early.
-        let (dump, list) = (self.dump(database), self.0.program("pg_restore").program);
-        let pipe = ["-c".to_owned(), r#""$@" | "$0" --list"#.to_owned(), list];
-        Command {
-            program: "sh".to_owned(),
-            args: [&pipe[..], &dump.clone().into_argv()].concat(),
-            ..dump
-        }
+        let pipe = Command::new("sh").args(["-c", r#""$@" --format=custom | "$0" --list"#]);
+        let pipe = pipe.arg(self.0.program("pg_restore").program);
+        postgres::confined(pipe.args(self.pg_dump(database, role).into_argv()), ACCOUNT)
     }
 
     /// Returns the command that loads the output of [`Copy::dump`] on the primary's node. The file

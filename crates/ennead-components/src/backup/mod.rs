@@ -6,6 +6,7 @@ mod check;
 mod copies;
 pub mod copy;
 mod dropped;
+mod inspect;
 pub mod keep;
 mod observe;
 mod place;

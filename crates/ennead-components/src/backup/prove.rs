@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use ennead_database::Text;
 use ennead_host::clock::{Stopwatch, now};
 use ennead_host::{Command, FileWrite, Host};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::failure;
+use super::inspect::inspect;
 use super::repository::{Backup, Source, all_backups};
-use super::scratch::{LONG, READER, Scratch};
+use super::scratch::{LONG, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 
@@ -28,9 +28,6 @@ const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 
 /// Lists the databases that may contain users' tables.
 pub(super) const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1' ORDER BY datname";
-/// Counts users' tables and their rows. PostgreSQL has no single statement for the rows of all
-/// tables.
-const COUNT: &str = include_str!("scripts/count.sql");
 
 /// Arguments of `prove`.
 #[derive(Debug, Serialize, Deserialize)]
@@ -98,39 +95,15 @@ pub(super) async fn prove(host: &dyn Host, order: Prove) -> Result<(), Component
 
 async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, ComponentError> {
     let Prove { stanza, version } = order;
-    let copy = Scratch { stanza, version, dir: DIR.to_owned(), is_confined: true };
+    let copy =
+        Scratch { stanza, version, dir: DIR.to_owned(), is_confined: true, needs_limits: false };
     let newest = Source { repository: None, skipped: 0 };
     let restored = copy.restore(host, newest, None).await?;
     let restored =
         restored.ok_or_else(|| failure("the backup was deleted meanwhile".to_owned()))?;
 
     let watch = Stopwatch::start();
-    // `pg_amcheck` needs the superuser, but PostgreSQL checks each table with the rights of its
-    // owner.
-    let check = copy.program("pg_amcheck").args(["--host", DIR, "--all", "--install-missing"]);
-    // Without these, it checks only the order within each index, and not whether rows are missing.
-    let check = check.args(["--heapallindexed", "--checkunique"]);
-    let checked = host.run(&check.deadline(LONG)).await?;
-    if !checked.success() {
-        // `pg_amcheck` reports damage on standard output.
-        let report = format!("{} {}", checked.stdout_text().trim(), checked.stderr_tail());
-        return Err(failure(format!("pg_amcheck found damage: {}", Text::lossy(report))));
-    }
-
-    let (mut tables, mut rows) = (0, 0);
-    for database in host.run_ok(&copy.query("postgres", DATABASES)).await?.stdout_text().lines() {
-        // Not as the superuser: planning a query runs functions in the predicates of indexes.
-        let count = copy.query(database, COUNT).args(["--username", READER]);
-        let count = host.run_ok(&count.deadline(LONG)).await?.stdout_text();
-
-        let counted = count.trim().split_once('|');
-        let counted = counted.and_then(|(a, b)| Some((a.parse::<u64>().ok()?, b.parse().ok()?)));
-        let (its_tables, its_rows): (u64, u64) = counted.ok_or_else(|| {
-            failure(format!("counting the rows of {database} returned {count:?}"))
-        })?;
-        tables += its_tables;
-        rows += its_rows;
-    }
+    let (tables, rows) = inspect(host, &copy).await?;
 
     Ok(Outcome::Whole {
         tables,

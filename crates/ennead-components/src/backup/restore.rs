@@ -171,7 +171,13 @@ impl Restore {
         let data = data_directory(version);
         let dir = format!("{data}.restored");
         Self {
-            restored: Scratch { stanza: stanza.clone(), version, dir, is_confined: false },
+            restored: Scratch {
+                stanza: stanza.clone(),
+                version,
+                dir,
+                is_confined: false,
+                needs_limits: false,
+            },
             stanza,
             repositories: super::repositories(context.fleet, &context.options.backup).len(),
             data,

@@ -16,12 +16,15 @@ use super::archive::segment_number;
 use super::repository::{Source, Target, find};
 use super::{dropped, failure};
 use crate::component::ComponentError;
+use crate::limits::limited;
 use crate::postgres::{OWN_FUNCTIONS_ONLY, USER};
 
 /// Timeout for copying a backup, and for replaying the WAL after it.
 pub(super) const LONG: Duration = Duration::from_secs(crate::COPY_DEADLINE_S as u64);
 /// Initial pause between checks.
 const PAUSE: Duration = Duration::from_millis(250);
+/// A copy's share of the node's memory. The unit of the restore test has the same.
+const MEMORY_PERCENT: u8 = 25;
 /// Free space that is needed for WAL, besides the database itself.
 const WAL_BYTES: u64 = 1 << 30;
 
@@ -32,9 +35,6 @@ const START: &str = include_str!("scripts/start-scratch.sh");
 pub(super) const ACCOUNT: &str = "ennead-scratch";
 /// The parent directory of those databases. It belongs to root.
 pub(super) const HOME: &str = "/var/lib/ennead-scratch";
-/// The role that reads those databases. It may read everything, and do nothing else. `reader.sql`
-/// creates it.
-pub(super) const READER: &str = "ennead-reader";
 
 /// PostgreSQL's message if no transaction was committed after the requested time.
 const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target was reached";
@@ -52,6 +52,9 @@ pub(super) struct Scratch {
     /// Whether it runs as [`ACCOUNT`] once it is restored.
     #[serde(skip)]
     pub(super) is_confined: bool,
+    /// Whether it then gets limits of its own, because no unit with limits starts it.
+    #[serde(skip)]
+    pub(super) needs_limits: bool,
 }
 
 /// How a restore went.
@@ -185,18 +188,34 @@ impl Scratch {
         Ok(output.stdout_text().trim().to_owned())
     }
 
-    /// Starts the restored database again, as [`ACCOUNT`] and without a network, and creates
-    /// [`READER`].
+    /// Starts the restored database again, as [`ACCOUNT`] and without a network.
     async fn confine(&self, host: &dyn Host) -> Result<(), ComponentError> {
         self.unconfined().stop(host).await?;
+        self.start_confined(host).await?;
+        host.run_ok(&self.query("postgres", include_str!("scripts/unlimit.sql"))).await?;
+        Ok(())
+    }
 
+    /// Ends all sessions of a confined database, whatever they do, and starts it again.
+    pub(super) async fn restart(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        // Fails if it has died, which is fine.
+        host.run(&self.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"]).deadline(LONG)).await?;
+        self.start_confined(host).await?;
+
+        // Without `hot_standby`, `pg_ctl` returns as soon as the replay of WAL begins.
+        self.wait_until_recovered(host).await
+    }
+
+    async fn start_confined(&self, host: &dyn Host) -> Result<(), ComponentError> {
         let confine = Command::new("sh").args(["-c", include_str!("scripts/confine.sh"), "sh"]);
-        let confine = confine.args([ACCOUNT, &self.dir, START, &self.bin_dir()]);
+        let mut confine = confine.args([ACCOUNT, &self.dir, START, &self.bin_dir()]);
+        if self.needs_limits {
+            confine = limited("A copy of the database", MEMORY_PERCENT, confine);
+        }
+
         if !host.run(&confine.deadline(LONG)).await?.success() {
             return Err(self.failure_from_log(host).await?);
         }
-
-        host.run_ok(&self.query("postgres", include_str!("scripts/reader.sql"))).await?;
         Ok(())
     }
 

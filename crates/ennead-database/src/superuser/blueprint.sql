@@ -1,4 +1,4 @@
--- What a dump lacks about this database, as a `Blueprint`. The role `ennead-reader` exists only in copies.
+-- What a dump lacks about this database, as a `Blueprint`.
 SELECT json_build_object(
     'owner', pg_get_userbyid(datdba),
     'order', CASE datlocprovider
@@ -7,10 +7,10 @@ SELECT json_build_object(
         ELSE json_build_object('libc', json_build_object('collate', datcollate, 'ctype', datctype)) END,
     'extensions', ARRAY(SELECT json_build_object('name', extname, 'schema', nspname)
         FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace WHERE extname NOT IN ('plpgsql', 'pg_cron') ORDER BY e.oid),
-    'roles', ARRAY(SELECT rolname FROM pg_roles WHERE rolname <> 'ennead-reader' AND oid IN (
+    'roles', ARRAY(SELECT rolname FROM pg_roles WHERE oid IN (
         SELECT refobjid FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND (dbid = d.oid OR (classid, objid) = (d.tableoid, d.oid)))),
     'settings', ARRAY(SELECT json_build_array(rolname, setconfig)
         FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole WHERE setdatabase = d.oid),
     'grants', ARRAY(SELECT json_build_array(pg_get_userbyid(grantee), privilege_type) FROM aclexplode(datacl)
-        WHERE grantee NOT IN (0, datdba) AND pg_get_userbyid(grantee) <> 'ennead-reader'))
+        WHERE grantee NOT IN (0, datdba)))
 FROM pg_database d WHERE datname = current_database()

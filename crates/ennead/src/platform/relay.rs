@@ -7,6 +7,7 @@ use ennead_import::restore;
 use ennead_model::NodeName;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
+use super::copy::copy_of;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::session::Session;
@@ -33,6 +34,21 @@ pub(crate) async fn open(
     let opened = restore::open(tokio::io::join(output, input), database, role).await;
     let connection = opened.map_err(|error| CommandError::failed(format!("{node}: {error}")))?;
     Ok(Relayed { connection, _relay: relay })
+}
+
+/// Opens a session that reads the copy on a node. `role` is as in `Copy::relay`.
+pub(crate) async fn open_copy(
+    session: &Session,
+    node: &NodeName,
+    role: Option<&Identifier>,
+    database: &Identifier,
+) -> Result<Relayed, CommandError> {
+    let relayed = open(session, node, copy_of(session).relay(role), database).await?;
+
+    // The role that has logged in sees the rows that policies hide from the owner.
+    let set = relayed.connection.run("SET ROLE NONE; SET default_transaction_read_only = on").await;
+    set.map_err(|error| CommandError::failed(format!("{node}: {error}")))?;
+    Ok(relayed)
 }
 
 /// Runs two commands on two nodes, and pipes the output of the first into the second. An error

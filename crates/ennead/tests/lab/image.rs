@@ -60,9 +60,14 @@ fn no_function_of_an_owner_runs_with_more_rights() {
 fn damage_is_found_and_repaired() {
     let files = [
         "../ennead-components/src/postgres/templates/samples",
-        "../ennead-components/src/backup/prove.rs",
+        "../ennead-components/src/backup/inspect.rs",
     ];
     run_in_image("damage.py", &files);
+}
+
+#[test]
+fn no_database_spoils_the_restore_test_of_another() {
+    run_in_image("proof.py", &[]);
 }
 
 #[test]

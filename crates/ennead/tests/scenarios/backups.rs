@@ -74,8 +74,12 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     let time = sql(primary, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
     sql(primary, "DROP TABLE orders; CREATE TABLE mistakes (number int)");
 
-    let from_copy = ["restore", "--into-copy", "--table", "public.orders"];
-    lab.place.ennead(&[&from_copy[..], &["--to", time.trim()]].concat()).expect_code(0);
+    // The table belongs to the superuser, and the database's owner may not read it.
+    let as_owner = ["restore", "--into-copy", "--table", "public.orders", "--to", time.trim()];
+    lab.place.ennead(&as_owner).expect_hint("--superuser");
+
+    let from_copy = ["restore", "--into-copy", "--table", "public.orders", "--superuser"];
+    lab.place.ennead(&from_copy).expect_code(0);
     assert_eq!(sql(primary, "SELECT count(*) FROM orders"), "50\n");
     assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");
 

@@ -55,6 +55,7 @@ pub(super) fn checks() -> Checks {
     checks.run("an extension's script runs nothing of an owner", privileges::plant_a_function);
     checks.run("a dump runs programs without privileges", privileges::pipe_a_dump);
     checks.run("a dump has limits for memory and tasks", privileges::expect_a_limited_sandbox);
+    checks.run("so have the cache and the restore test", expect_limited_units);
     checks.run("no name in an imported dump becomes a command", hostile_dumps::name_a_schema);
     checks.run("an imported dump stays in its sandbox", hostile_dumps::leave_the_sandbox);
 
@@ -169,6 +170,9 @@ fn expect_confined_copy(lab: &TestLab) {
     let workers = ["psql", "--copy", "--", "-Atc", "SHOW max_worker_processes"];
     assert_eq!(lab.place.ennead(&workers).expect_code(0).out, "0\n");
 
+    let scopes = lab.on_ok("rest", "cat /run/systemd/transient/run-*.scope");
+    assert!(scopes.contains("A copy of the database") && scopes.contains("MemoryMax="), "{scopes}");
+
     lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
     assert_ne!(lab.on("rest", "pgrep -x postgres").code, 0);
 }
@@ -227,6 +231,17 @@ fn flood(lab: &TestLab) {
     let run = ["ssh", "rest", "--", "python3", "-", &urls[0], &urls[1], &urls[2]];
     let flooded = lab.place.ennead_with_input(&run, include_str!("flood.py")).expect_code(0);
     assert!(flooded.out.contains("too many connections for role"), "{flooded:?}");
+}
+
+fn expect_limited_units(lab: &TestLab) {
+    // Reaching the limits would need controllers that the lab does not have on every machine.
+    for unit in ["valkey-server@evil", "ennead-backup-prove"] {
+        let limits = lab.on_ok("rest", &format!("systemctl show -p MemoryMax -p TasksMax {unit}"));
+        assert!(
+            limits.contains("TasksMax=512") && !limits.contains("infinity"),
+            "{unit}: {limits}"
+        );
+    }
 }
 
 fn expect_a_closed_cache(lab: &TestLab) {

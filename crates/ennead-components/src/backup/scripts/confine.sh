@@ -5,4 +5,5 @@ as_account() { unshare --net setpriv --reuid "$account" --regid "$account" --cle
 cd /
 # Only the account can reach the socket.
 echo 'local all all trust' | as_account tee "$folder/pg_hba.conf" > /dev/null
-as_account sh -c "$start" sh "$programs" "$folder" ''
+# Event triggers would run in the superuser's sessions.
+as_account sh -c "$start" sh "$programs" "$folder" '-c event_triggers=off'

@@ -178,7 +178,15 @@ impl<'a> Restore<'a> {
         let (original, restored) = (&self.original.into(), &restored.into());
         let stand_in = Request::StandIn { database: Identifier::clone(restored), preferred: None };
         let role = loader(ask(session, primary, &stand_in).await?, self.is_superuser)?;
-        let role = role.as_ref();
+        let stand_in = Request::StandIn { database: Identifier::clone(original), preferred: None };
+        let reader = answer(session, node, copy.request(&stand_in)).await?;
+        let reader = loader(reader, self.is_superuser)?;
+        let (role, reader) = (role.as_ref(), reader.as_ref());
+        let advise = |error: CommandError| {
+            let hint = "if something in it belongs to the superuser, and you trust its functions, add --superuser";
+            role.map(|_| hint).into_iter().fold(error, CommandError::hint)
+        };
+
         let host = async |node| session.pool().host(node).await.or_exit(Exit::ApplyFailed);
         let (from, to) = (host(node).await?, host(primary).await?);
 
@@ -186,9 +194,9 @@ impl<'a> Restore<'a> {
         say_with_time(&copying);
         let live = relay::open(session, primary, postgres::relay(role), restored).await?;
 
-        let list = copy.list(original).deadline(LIST_MAX);
-        let list =
-            tell_while(&copying, from.run_ok(&list)).await.or_exit(Exit::ApplyFailed)?.stdout;
+        let list = copy.list(original, reader).deadline(LIST_MAX);
+        let list = tell_while(&copying, from.run_ok(&list)).await.or_exit(Exit::ApplyFailed);
+        let list = list.map_err(advise)?.stdout;
         let chosen = choose(&list, &live.connection, role.is_none()).await;
         let content = chosen.or_exit(Exit::ApplyFailed)?.into();
 
@@ -197,17 +205,13 @@ impl<'a> Restore<'a> {
             .await
             .or_exit(Exit::ApplyFailed)?;
 
-        let load =
-            relay::pipe((&from, copy.dump(original)), (&to, copy.load(restored, LIST_PATH, role)));
-        let loaded = tell_while(&copying, load).await;
+        let (dump, load) = (copy.dump(original, reader), copy.load(restored, LIST_PATH, role));
+        let loaded = tell_while(&copying, relay::pipe((&from, dump), (&to, load))).await;
         to.run_ok(&Command::new("rm").arg(LIST_PATH)).await.or_exit(Exit::ApplyFailed)?;
-        loaded.map_err(|error| {
-            let hint = "if something in it belongs to the superuser, and you trust its functions, add --superuser";
-            role.map(|_| hint).into_iter().fold(error, CommandError::hint)
-        })?;
+        loaded.map_err(advise)?;
 
         say_with_time("comparing it with the copy");
-        let source = relay::open(session, node, copy.relay(), original).await?;
+        let source = relay::open_copy(session, node, reader, original).await?;
         let verdict =
             tell_while("comparing", check(&source.connection, &live.connection, owner)).await;
         let verdict = verdict.or_exit(Exit::ApplyFailed)?;

@@ -19,6 +19,9 @@ use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 use crate::ui;
 
+const PRIVILEGE: &str =
+    "the owner lacks a privilege; if you trust the table's functions, add --superuser";
+
 /// The argument of `--table`: `SCHEMA.TABLE`, or `DATABASE.SCHEMA.TABLE`.
 pub(super) struct Wanted {
     database: Option<Identifier>,
@@ -91,7 +94,8 @@ pub(super) async fn restore(
     let primary = primary(session).await?;
     let stand_in = Request::StandIn { database: database.clone(), preferred: Some(owner) };
     let role = loader(ask(session, &primary, &stand_in).await?, args.superuser)?;
-    let source = relay::open(session, node, copy.relay(), &database).await?;
+    let reader = loader(answer(session, node, copy.request(&stand_in)).await?, args.superuser)?;
+    let source = relay::open_copy(session, node, reader.as_ref(), &database).await?;
     let target = relay::open(session, &primary, postgres::relay(role.as_ref()), &database)
         .await
         .map_err(|error| {
@@ -112,7 +116,10 @@ pub(super) async fn restore(
         ));
         confirm(&name.to_string(), args)?;
     } else {
-        definition = session.run_on(node, copy.definition(&database, name, role.is_none())).await?;
+        let dumped = session.run_on(node, copy.definition(&database, name, reader.as_ref())).await;
+        definition = dumped.map_err(|error| {
+            if error.message.contains("permission denied") { error.hint(PRIVILEGE) } else { error }
+        })?;
     }
 
     let copying = format!("copying {name} into {database} on {primary}");
@@ -122,8 +129,7 @@ pub(super) async fn restore(
     let restored = tell_while(&copying, table.restore(&definition, &keep_as)).await;
     let Restored { rows, kept, gaps } = restored.map_err(|error| {
         let lacks_privilege = error.lacks_privilege();
-        let hint = "the table's owner lacks a privilege; if you trust the table's functions, add --superuser";
-        lacks_privilege.then_some(hint).into_iter().fold(unchanged(error), CommandError::hint)
+        lacks_privilege.then_some(PRIVILEGE).into_iter().fold(unchanged(error), CommandError::hint)
     })?;
 
     say_with_time(&format!("{name} is back in {database}: {rows} rows, the same as in the copy"));
