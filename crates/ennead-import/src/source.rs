@@ -228,7 +228,7 @@ impl Source {
 
     /// Returns the parameters with the password, one on each line. `ca_path` is the file with
     /// [`Source::ca`].
-    pub(crate) fn for_subscription(&self, ca_path: &str) -> String {
+    pub fn for_subscription(&self, ca_path: &str) -> String {
         self.lines(ca_path).collect::<Vec<_>>().join("\n")
     }
 

@@ -4,8 +4,9 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 
 use super::Instance;
-use super::imports::{loader, unsubscribe};
+use super::imports::loader;
 use super::roles::{LOGIN_DIGITS, Shares, ensure_role};
+use super::subscriptions::unsubscribe;
 use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
 
 /// What becomes of an application's previous password.

@@ -9,8 +9,9 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 
 use super::roles::{CONNECTIONS_MAX, Shares, ensure_role};
+use super::subscriptions::{Followed, unpin, unsubscribe};
 use super::{Instance, databases};
-use crate::{Connection, Error, Identifier, Password, SettingName, SlotName, SortOrder, sql};
+use crate::{Connection, Error, Identifier, Password, SettingName, SortOrder, sql};
 
 /// Libraries with settings that open files or connections, or switch off logs.
 const LIBRARIES: [&str; 7] =
@@ -54,7 +55,7 @@ pub struct Preparation {
     pub database: DatabaseName,
     /// The state that the operator has seen. If the state has changed since, the database is kept.
     pub seen: ImportState,
-    pub follows: bool,
+    pub follows: Option<Followed>,
     pub order: SortOrder,
     /// The settings that the source's database and roles have.
     pub settings: BTreeSet<SettingName>,
@@ -66,7 +67,7 @@ pub struct Preparation {
 /// What `--finish` needs to know about the source.
 #[derive(Serialize, Deserialize)]
 pub struct Subscription {
-    /// In libpq's format, with the password. The loader can change it.
+    /// In libpq's format, with the password.
     pub connection: String,
     pub app_role: Option<Identifier>,
     pub source_ca: Option<String>,
@@ -146,6 +147,9 @@ impl Preparation {
         let role = self.app_role.as_ref().map_or("", Identifier::as_str);
         let begin = "INSERT INTO ennead_import.state VALUES ($1, nullif($2, ''), false, NULL)";
         session.execute(begin, &[role, self.source_ca.as_deref().unwrap_or_default()]).await?;
+        if let Some(source) = &self.follows {
+            source.subscribe(&session, &loader).await?;
+        }
         session.run("COMMIT").await?;
 
         shares.apply(instance).await
@@ -192,7 +196,7 @@ impl Preparation {
         // statements are not logged, because a failed one may contain the source's password.
         // `DROP OWNED` revokes what an earlier attempt was granted.
         let configure = sql!(
-            "DROP OWNED BY {1}; REVOKE pg_create_subscription FROM {1}; GRANT {0} TO {1};
+            "DROP OWNED BY {1}; GRANT {0} TO {1};
              ALTER ROLE {1} BYPASSRLS CONNECTION LIMIT {2}; ALTER ROLE {1} RESET ALL;
              ALTER ROLE {1} SET log_min_error_statement = panic; ALTER ROLE {1} SET log_statement = none",
             self.database,
@@ -201,10 +205,7 @@ impl Preparation {
         );
         postgres.run(configure).await?;
 
-        // A subscription makes the server itself connect to other machines, so the loader of a dump
-        // may not create one. With SET, it could leave that role a function that outlives the import.
-        if self.follows {
-            postgres.run(sql!("GRANT pg_create_subscription TO {} WITH SET FALSE", loader)).await?;
+        if self.follows.is_some() {
             postgres
                 .run(sql!("GRANT SET ON PARAMETER session_replication_role TO {}", loader))
                 .await?;
@@ -258,28 +259,6 @@ async fn connect_to_import(
     Ok(session)
 }
 
-/// Drops a database's subscriptions without contacting their sources, which may be gone. Returns
-/// the slots that remain there.
-pub(super) async fn unsubscribe(
-    instance: &Instance<'_>,
-    database: &DatabaseName,
-) -> Result<Vec<SlotName>, Error> {
-    let query = "SELECT subslotname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = $1";
-    let slots: Vec<Option<String>> = instance.postgres.column(query, &[database.as_str()]).await?;
-
-    if !slots.is_empty() {
-        let remove = "SELECT format(statement, subname)
-            FROM pg_subscription JOIN pg_database d ON d.oid = subdbid, unnest(ARRAY[
-                'ALTER SUBSCRIPTION %I DISABLE', 'ALTER SUBSCRIPTION %I SET (slot_name = NONE)', 'DROP SUBSCRIPTION %I'
-            ]) WITH ORDINALITY steps (statement, step)
-            WHERE datname = current_database() ORDER BY step";
-        instance.connect(database.as_str()).await?.run_each(remove, &[]).await?;
-    }
-
-    // A subscription may name any slot, but no source can have one with an invalid name.
-    Ok(slots.into_iter().flatten().filter_map(|slot| SlotName::new(slot).ok()).collect())
-}
-
 pub(super) async fn conclude(
     instance: &Instance<'_>,
     database: &DatabaseName,
@@ -289,5 +268,10 @@ pub(super) async fn conclude(
         loader(database),
         database
     );
-    connect_to_import(instance, database).await?.run(conclude).await
+    let session = connect_to_import(instance, database).await?;
+
+    // The owner must not inherit one.
+    unsubscribe(instance, database).await?;
+    unpin(&session).await?;
+    session.run(conclude).await
 }

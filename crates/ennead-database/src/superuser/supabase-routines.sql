@@ -1,19 +1,10 @@
 -- The routines in the schema `pg_ennead`. Only `vault_key`, which returns a constant, runs as the superuser.
 
--- Only a superuser can create a schema with this prefix, and pg_dump leaves it out. So neither the
--- owner nor a restored dump can put anything there.
-SET LOCAL allow_system_table_mods = on;
-CREATE SCHEMA IF NOT EXISTS pg_ennead;
-RESET allow_system_table_mods;
-
--- The other routines run as these roles. Nobody can log in or act as them.
+-- Realtime's functions run as this role. Nobody can log in or act as it.
 DO $$ BEGIN
   IF to_regrole('supabase_realtime_decoder') IS NULL THEN
     CREATE ROLE supabase_realtime_decoder REPLICATION;
     GRANT SET ON PARAMETER log_min_messages TO supabase_realtime_decoder;
-  END IF;
-  IF to_regrole('supabase_event_triggers') IS NULL THEN
-    CREATE ROLE supabase_event_triggers;
   END IF;
 END $$;
 

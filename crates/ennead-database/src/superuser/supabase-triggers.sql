@@ -1,6 +1,18 @@
 -- The event triggers of Supabase's database. They also fire in the script of a trusted extension,
 -- which runs as the superuser. So their functions run as a role without rights.
 
+DO $$ BEGIN
+  IF to_regrole('supabase_event_triggers') IS NULL THEN
+    CREATE ROLE supabase_event_triggers;
+  END IF;
+END $$;
+
+-- Only a superuser can create a schema with this prefix, and pg_dump leaves it out. So neither the
+-- owner nor a restored dump can put anything there.
+SET LOCAL allow_system_table_mods = on;
+CREATE SCHEMA IF NOT EXISTS pg_ennead;
+RESET allow_system_table_mods;
+
 -- These two make PostgREST reload the schema after changes that matter to clients.
 CREATE OR REPLACE FUNCTION pg_ennead.reload_after_ddl() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -46,7 +58,8 @@ DO $$ BEGIN
       WHEN TAG IN ('DROP SCHEMA', 'DROP TABLE', 'DROP FOREIGN TABLE', 'DROP VIEW', 'DROP MATERIALIZED VIEW',
         'DROP FUNCTION', 'DROP PROCEDURE', 'DROP TYPE', 'DROP TRIGGER', 'DROP RULE')
       EXECUTE FUNCTION pg_ennead.reload_after_drop();
-    -- Dumps lack the functions, and leave out whatever belongs to an extension.
+    -- Dumps lack the functions, and leave out whatever belongs to an extension. So never drop these
+    -- functions with CASCADE: that would drop the extension.
     ALTER EXTENSION plpgsql ADD EVENT TRIGGER ennead_reload_after_ddl;
     ALTER EXTENSION plpgsql ADD EVENT TRIGGER ennead_reload_after_drop;
   END IF;

@@ -57,9 +57,18 @@ pub(super) async fn ensure(
 
 /// Creates or replaces everything in the schema `pg_ennead`, and removes row filters.
 pub(super) async fn create_routines(session: &Connection) -> Result<(), Error> {
+    session.run(include_str!("supabase-triggers.sql")).await?;
+
+    // In a restored database, a session may have added a row filter before the trigger existed, and
+    // could commit it later.
+    if session.value("SELECT to_regproc('pg_ennead.realtime_read') IS NULL", &[]).await? {
+        let end = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity
+            WHERE datname = current_database() AND usename <> 'postgres'";
+        session.run(end).await?;
+    }
+
     session.run("BEGIN").await?;
     session.run(include_str!("supabase-routines.sql")).await?;
-    session.run(include_str!("supabase-triggers.sql")).await?;
     session.run(include_str!("supabase-unpublish.sql")).await?;
     session.run("COMMIT").await
 }

@@ -60,13 +60,19 @@ impl Job<'_> {
             tables.reduce(|all, next| sql!("{}, {}", all, next)).unwrap_or_else(|| Sql::from(""));
         source.run(sql!("CREATE PUBLICATION {} FOR TABLE {}", name, tables)).await?;
 
-        // With asynchronous commits, the source would forget changes that a failover here loses.
-        // The subscription runs as its own owner, because policies may apply to the owner of the
-        // tables.
-        let subscribe = "SELECT format('CREATE SUBSCRIPTION %1$I CONNECTION %2$L PUBLICATION %1$I
-            WITH (synchronous_commit = on, run_as_owner = true)', $1, $2)";
-        let connection = self.source()?.for_subscription(&self.order.ca_path);
-        self.open_target().await?.run_each(subscribe, &[name.as_str(), &connection]).await
+        let create_slot = "SELECT FROM pg_create_logical_replication_slot($1::name, 'pgoutput')";
+        source.execute(create_slot, &[name.as_str()]).await?;
+
+        // The superuser has created the subscription. It can get its tables only while it is enabled.
+        let target = self.open_target().await?;
+        target.run(sql!("ALTER SUBSCRIPTION {} ENABLE", name)).await?;
+        let refreshed = target.run(sql!("ALTER SUBSCRIPTION {} REFRESH PUBLICATION", name)).await;
+        if refreshed.is_err() {
+            // The slot would keep the source's WAL.
+            target.run(sql!("ALTER SUBSCRIPTION {} DISABLE", name)).await?;
+            self.release_source().await?;
+        }
+        refreshed
     }
 
     /// Waits until all tables are copied.

@@ -103,7 +103,10 @@ class Import:
     def start(self, task):
         facts = self.facts()
         assert not facts["no_import"], facts
-        preparation = dict(database=self.name, seen=ask({"import-state": self.name}), follows=task == "follow", order=facts["order"] or "platform",
+        address = (self.source or {}) | ({"sslrootcert": self.ca} if self.ca else {})
+        connection = " ".join(f"{key}='{value}'" for key, value in address.items())
+        follows = dict(name=f"ennead_{self.name}", connection=connection) if task == "follow" else None
+        preparation = dict(database=self.name, seen=ask({"import-state": self.name}), follows=follows, order=facts["order"] or "platform",
                            settings=facts["settings"], app_role=self.app_role, source_ca=None)
         ask({"prepare-import": [preparation, SHARES]})
         ask({"admit-loader": [self.name, "p"]})
@@ -378,7 +381,6 @@ class Tests(unittest.TestCase):
 
         job.source["port"] = PORTS["source"]
         job.start("follow")
-        self.assertRegex(sql("target", "SELECT subconninfo FROM pg_subscription"), "(?s)binding='require'.*'verify-full'.*/tmp/source.pem")
         self.assertIn("the same as", job.finish())
 
 

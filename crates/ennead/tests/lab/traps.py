@@ -159,7 +159,7 @@ class Requests(Trapped):
         ask({"drop": ["shop", SHARES]})
 
         ask("import-room")
-        preparation = dict(database="shop", seen="Missing", follows=False, order="platform", settings=[], app_role=None, source_ca=None)
+        preparation = dict(database="shop", seen="Missing", follows=None, order="platform", settings=[], app_role=None, source_ca=None)
         ask({"prepare-import": [preparation, SHARES]})
         ask({"admit-loader": ["shop", "p"]})
         # The superuser drops its table, and with it whatever depends on that.
@@ -169,6 +169,24 @@ class Requests(Trapped):
         sql(f"{dump}; {tied}", role="import-shop", database="shop")
         self.assertEqual(ask({"import-state": "shop"}), "Unfinished")
         ask({"conclude-import": "shop"})
+
+    def test_a_source_cannot_choose_what_the_server_connects_to(self):
+        ask({"drop": ["shop", SHARES]})
+        source = dict(name="ours", connection="host=source password=p")
+        preparation = dict(database="shop", seen="Missing", follows=source, order="platform", settings=[], app_role=None, source_ca=None)
+        ask({"prepare-import": [preparation, SHARES]})
+        ask({"admit-loader": ["shop", "p"]})
+        sql(TRAPS, role="import-shop", database="shop")
+
+        # With `sslkey`, libpq loads a library.
+        address = "CONNECTION 'host=127.0.0.1 password=p sslkey=/tmp/library:key'"
+        self.assertIn("permission denied", refusal(f"CREATE SUBSCRIPTION mine {address} PUBLICATION p WITH (connect = false)", "import-shop", "shop"))
+        self.assertIn("cannot change", refusal(f"SET session_replication_role = replica; ALTER SUBSCRIPTION ours {address}", "import-shop", "shop"))
+        self.assertEqual(ask({"subscription": "shop"})["connection"], source["connection"])
+
+        ask({"conclude-import": "shop"})
+        left = "SELECT (SELECT count(*) FROM pg_subscription), (SELECT count(*) FROM pg_event_trigger), 'public.spring'::regproc"
+        self.assertEqual(as_superuser(left, "shop"), "0|0|public.spring")
 
     def test_an_import_cannot_end_between_a_check_and_a_read(self):
         # The end of an import waits for this lock too.
@@ -252,6 +270,16 @@ class Supabase(Trapped):
     def test_no_publication_gets_a_row_filter(self):
         for statement in ["ALTER PUBLICATION supabase_realtime ADD", "CREATE PUBLICATION mine FOR"]:
             self.assertIn("cannot have a row filter", refusal(f"SET session_replication_role = replica; {statement} TABLE bell WHERE (id > 0)"))
+
+    def test_nor_does_one_in_a_restored_database(self):
+        as_superuser("""ALTER EXTENSION plpgsql DROP EVENT TRIGGER ennead_refuse_row_filters; DROP EVENT TRIGGER ennead_refuse_row_filters;
+            DROP FUNCTION pg_ennead.realtime_read""", "supabase")
+        with subprocess.Popen(["psql", "-Xq", "-U", "as-supabase", "supabase"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as owner:
+            print("BEGIN; CREATE PUBLICATION late FOR TABLE bell WHERE (id > 0); LOCK keyed;", file=owner.stdin, flush=True)
+            wait_for(lambda: as_superuser("SELECT 1 FROM pg_locks WHERE relation = 'public.keyed'::regclass", "supabase"))
+            ask({"ensure-supabase": {"logins": []}})
+            print("COMMIT;", file=owner.stdin, flush=True)
+        self.assertEqual(sql("SELECT count(prqual) FROM pg_publication_rel"), "0")
 
     def test_what_an_earlier_version_has_left_is_removed(self):
         as_superuser(Path("/srv/old-routines.sql").read_text(), "supabase")

@@ -1,8 +1,9 @@
 //! `ennead database import`. The state of the database decides each step: see [`next`].
 
 use ennead_components::postgres::collation;
+use ennead_database::Password;
 use ennead_database::superuser::{
-    Comparison, ImportState, Preparation, Request, Room, Subscription,
+    Comparison, Followed, ImportState, Preparation, Request, Room, Subscription,
 };
 use ennead_host::terminal;
 use ennead_import::job::{Order, Task};
@@ -244,10 +245,14 @@ async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<()
     let Job { session, node, name } = *job;
     let (order, facts) = inspect(job, args).await?;
 
+    let follows = order.source.as_ref().filter(|_| args.follow).map(|source| Followed {
+        name: order.publication.clone(),
+        connection: Password::new(source.for_subscription(&order.ca_path)),
+    });
     let preparation = Preparation {
         database: name.clone(),
         seen,
-        follows: args.follow,
+        follows,
         order: collation::required(&session.spec().fleet, name).or(facts.order).unwrap_or_default(),
         settings: facts.settings,
         app_role: args.app_role.clone(),
