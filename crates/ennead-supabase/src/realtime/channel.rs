@@ -7,16 +7,16 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::Server;
-use super::budget::Charge;
+use super::budget::{Charge, bytes_of};
 use super::checker::Rights;
 use super::hub::{Id, Member, News, Presence};
 use super::outbox::Outbox;
 use super::protocol::{Broadcast, NAME_BYTES_MAX, PREFIX, Request, Topic};
-use super::subscription::{Subscriber, Subscription, Wish};
+use super::subscription::{Failure, Subscriber, Subscription, Wish};
 use super::token::Identity;
 
 const PRESENCE_BYTES_MAX: usize = 8 << 10;
-/// A channel's memory, apart from its token and subscriptions.
+/// A channel's memory, apart from its names, token and subscriptions.
 const CHANNEL_BYTES: usize = 1 << 10;
 /// A presence is also kept for other replicas' clients, and copied for each client that joins.
 const PRESENCE_COPIES: usize = 8;
@@ -34,7 +34,9 @@ pub(super) struct Channel {
     presence_key: String,
     wants_presence: bool,
     subscriptions: Arc<[Subscription]>,
-    _charge: Charge,
+    /// For the channel and its token.
+    charge: Charge,
+    _subscriptions_charge: Charge,
     presence_charge: Charge,
 }
 
@@ -98,6 +100,8 @@ impl Channel {
         let (broadcast, presence) =
             (config.broadcast.unwrap_or_default(), config.presence.unwrap_or_default());
         let wishes = config.postgres_changes.unwrap_or_default();
+        let id = rand::random();
+        let (wants_presence, presence_key) = (presence.enabled != Some(false), presence.key_or(id));
 
         if broadcast.replay.is_some() {
             return Err("this server keeps no broadcasts, so it cannot replay them".to_owned());
@@ -111,15 +115,21 @@ impl Channel {
             None => Arc::clone(socket_identity),
         };
 
-        let mut charge = Charge::default();
-        let wish_bytes: usize = wishes.iter().map(Wish::estimate_bytes).sum();
-        charge.set(CHANNEL_BYTES + identity.claims.len() + wish_bytes, identity.is_anonymous())?;
+        let account = outbox.account();
+        let [mut charge, mut wishes_charge, mut subscriptions_charge, presence_charge] =
+            [account; 4].map(Charge::new);
+        charge_for(&mut charge, outbox, &identity, &topic, &presence_key)?;
+        wishes_charge.set(wishes.iter().map(Wish::count_bytes).sum())?;
 
+        let _turn = account.take_turn().await?;
         let rights = require_rights(server, &identity, &topic).await?;
-        let resolved = Subscription::resolve_all(server, &identity, &wishes).await;
-        let (subscriptions, problems) = resolved.map_err(|error| unavailable(&error))?;
+        let resolved =
+            Subscription::resolve_all(server, &identity, &wishes, &mut subscriptions_charge);
+        let (subscriptions, problems) = resolved.await.map_err(|failure| match failure {
+            Failure::Wrong(why) => why,
+            Failure::Database(error) => unavailable(&error),
+        })?;
 
-        let id = rand::random();
         let channel = Self {
             join_ref: request.join_ref.clone(),
             identity,
@@ -129,11 +139,12 @@ impl Channel {
             outbox: outbox.clone(),
             rights,
             broadcast,
-            presence_key: presence.key_or(id),
-            wants_presence: presence.enabled != Some(false),
+            presence_key,
+            wants_presence,
             subscriptions: subscriptions.into(),
-            _charge: charge,
-            presence_charge: Charge::default(),
+            charge,
+            _subscriptions_charge: subscriptions_charge,
+            presence_charge,
         };
         channel.welcome(request, &wishes, &problems);
         Ok(channel)
@@ -165,7 +176,9 @@ impl Channel {
             gets_broadcasts: self.rights.broadcast.read,
             gets_presence: self.rights.presence.read && self.wants_presence,
         };
-        let subscriber = (!self.subscriptions.is_empty()).then(|| Subscriber {
+        let party = self.outbox.account().party().filter(|_| !self.subscriptions.is_empty());
+        let subscriber = party.map(|party| Subscriber {
+            party,
             outbox: self.outbox.clone(),
             topic: self.topic.clone(),
             identity: Arc::clone(&self.identity),
@@ -198,8 +211,8 @@ impl Channel {
                     // Unlike after `phx_close`, the client joins again, as soon as it may.
                     self.notify("system", "error", &reason);
                     let (references, version) = ([&self.join_ref; 2], self.outbox.version);
-                    let payload = [json!({ "reason": reason }).to_string().into()];
-                    let error = version.encode(references, &request.topic, "phx_error", payload);
+                    let payload = json!({ "reason": reason }).to_string();
+                    let error = version.encode(references, &request.topic, "phx_error", &payload);
                     self.outbox.push(error);
                     return ControlFlow::Break(());
                 }
@@ -248,7 +261,7 @@ impl Channel {
             }
         };
         let bytes = presence.as_ref().map_or(0, |it| it.key.len() + it.meta.get().len());
-        self.presence_charge.set(PRESENCE_COPIES * bytes, self.identity.is_anonymous())?;
+        self.presence_charge.set(PRESENCE_COPIES * bytes)?;
 
         self.wants_presence = true;
         self.register();
@@ -260,7 +273,9 @@ impl Channel {
     async fn renew(&mut self, request: &Request) -> Result<(), String> {
         let Some(token) = parse::<Join>(request)?.access_token else { return Ok(()) };
         let identity = self.server.keys.verify(&token)?;
+        charge_for(&mut self.charge, &self.outbox, &identity, &self.topic, &self.presence_key)?;
 
+        let _turn = self.outbox.account().take_turn().await?;
         self.rights = require_rights(&self.server, &identity, &self.topic).await?;
         self.identity = identity;
         self.register();
@@ -276,7 +291,7 @@ impl Channel {
             "extension": extension, "status": status, "message": message,
             "channel": self.topic.name,
         });
-        let event = self.outbox.version.event(&self.topic, "system", [payload.to_string().into()]);
+        let event = self.outbox.version.event(&self.topic, "system", &payload.to_string());
         self.outbox.push(event);
     }
 }
@@ -288,13 +303,29 @@ impl Drop for Channel {
 }
 
 impl PresenceConfig {
-    fn key_or(&self, id: Id) -> String {
-        match &self.key {
+    fn key_or(self, id: Id) -> String {
+        match self.key {
             Value::String(key) if !key.is_empty() => key.chars().take(NAME_BYTES_MAX).collect(),
             Value::Number(key) => key.to_string(),
             _ => format!("{id:x}"),
         }
     }
+}
+
+/// Charges for a channel with this token. From now on, its socket counts for the token's user.
+fn charge_for(
+    charge: &mut Charge,
+    outbox: &Outbox,
+    identity: &Identity,
+    topic: &Topic,
+    presence_key: &String,
+) -> Result<(), &'static str> {
+    if let Some(user) = &identity.user {
+        outbox.account().move_to(user)?;
+    }
+    // The socket, the channel, the room and the subscriber each have the topic.
+    let names = 4 * topic.name.len() + bytes_of(presence_key);
+    charge.set(CHANNEL_BYTES + names + bytes_of(&identity.claims))
 }
 
 async fn require_rights(

@@ -14,6 +14,7 @@ use tokio_postgres::error::{DbError, Severity};
 use tokio_postgres::types::{Format, IsNull, Kind, ToSql, Type, to_sql_checked};
 use tokio_postgres::{Row, Statement};
 
+use super::filter::JSON_BYTES_MAX;
 use super::protocol::Topic;
 use super::table::{Column, Table, json_array};
 use super::token::Identity;
@@ -189,7 +190,8 @@ impl Checkers {
         .await
     }
 
-    /// Converts texts to a column's type, and then to JSON. `None` if one does not fit.
+    /// Converts texts to a column's type, and then to JSON. `None` if one does not fit. JSON that
+    /// is longer than [`JSON_BYTES_MAX`] is cut, and still too long.
     pub(super) async fn to_json(
         &self,
         identity: &Identity,
@@ -199,12 +201,16 @@ impl Checkers {
         let values: Vec<Untyped<'_>> = texts.iter().map(|text| Untyped(Some(text))).collect();
         let typed = values.iter().map(|value| (value as _, type_of(column.type_oid)));
         let typed: Vec<(&(dyn ToSql + Sync), Type)> = typed.collect();
-        let question = json_array((1..=texts.len()).map(|number| format!("${number}")));
+        let json = json_array((1..=texts.len()).map(|number| format!("${number}")));
+        let question = format!(
+            "SELECT ARRAY(SELECT pg_catalog.left(it, {JSON_BYTES_MAX} + 1)
+                FROM pg_catalog.unnest({json}) it)"
+        );
 
         self.ask(identity, async |checker| {
             // A type can run the project's functions.
             checker.act_as(identity).await?;
-            let rows = checker.session.query_typed(&format!("SELECT {question}"), &typed).await;
+            let rows = checker.session.query_typed(&question, &typed).await;
             let rows = unless_refused(rows)?.unwrap_or_default();
             Ok(rows.first().map(|row| row.try_get(0)).transpose()?)
         })

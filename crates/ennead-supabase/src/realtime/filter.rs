@@ -5,15 +5,16 @@
 
 use std::cmp::Ordering;
 
-use regex::{Regex, RegexBuilder};
-
+use super::budget::bytes_of;
+use super::pattern::Pattern;
 use super::table::Column;
 
 /// The maximum size of a subscription, which has room for 100 UUIDs.
 pub(super) const BYTES_MAX: usize = 5000;
 const CONDITIONS_MAX: usize = 10;
 const VALUES_MAX: usize = 100;
-const REGEX_BYTES_MAX: usize = 64 << 10;
+/// The values of one condition, after their conversion: `1e131071` becomes all its digits.
+pub(super) const JSON_BYTES_MAX: usize = 2 * BYTES_MAX;
 const PATTERNS: [&str; 4] = ["like", "ilike", "match", "imatch"];
 const NULL: &str = "null";
 
@@ -49,7 +50,7 @@ enum Kind {
 enum Test {
     OneOf(Vec<String>),
     Compares(String, fn(Ordering) -> bool),
-    Matches(Regex),
+    Matches(Pattern),
     /// Unlike the others, it can hold for NULL.
     Is(String),
 }
@@ -63,12 +64,6 @@ pub(super) fn parse(filter: &str) -> Result<Vec<Written>, String> {
 
     let wrong = |part| format!("the filter {part} is not like COLUMN=eq.VALUE");
     parts.into_iter().map(|part| parse_condition(part).ok_or_else(|| wrong(part))).collect()
-}
-
-/// Returns the most memory that the patterns in a filter can take.
-pub(super) fn pattern_bytes(filter: &str) -> usize {
-    let conditions = parse(filter).unwrap_or_default();
-    2 * REGEX_BYTES_MAX * conditions.iter().filter(|it| PATTERNS.contains(&&*it.operator)).count()
 }
 
 fn parse_condition(text: &str) -> Option<Written> {
@@ -137,6 +132,12 @@ impl Written {
         if self.values.len() > VALUES_MAX {
             return Err(format!("`in` may have {VALUES_MAX} values"));
         }
+        if json.iter().map(String::len).sum::<usize>() > JSON_BYTES_MAX {
+            let name = &column.name;
+            return Err(format!(
+                "written out, the values for {name} may have {JSON_BYTES_MAX} bytes"
+            ));
+        }
 
         let first = json.first().map_or(NULL, String::as_str).to_owned();
         let written = self.values.first().map_or("", String::as_str);
@@ -152,8 +153,8 @@ impl Written {
             ("lte", _) if is_ordered => Test::Compares(first, Ordering::is_le),
             ("gt", _) if is_ordered => Test::Compares(first, Ordering::is_gt),
             ("gte", _) if is_ordered => Test::Compares(first, Ordering::is_ge),
-            ("like" | "ilike", _) => Test::Matches(regex(&like_as_regex(written), ignores_case)?),
-            ("match" | "imatch", _) => Test::Matches(regex(written, ignores_case)?),
+            ("like" | "ilike", _) => Test::Matches(Pattern::like(written, ignores_case)?),
+            ("match" | "imatch", _) => Test::Matches(Pattern::regex(written, ignores_case)?),
             _ => return Err(format!("`{operator}.{written}` cannot filter {}", column.name)),
         };
 
@@ -163,6 +164,30 @@ impl Written {
 }
 
 impl Condition {
+    /// Returns its memory in bytes.
+    pub(super) fn count_bytes(&self) -> usize {
+        let test = match &self.test {
+            Test::OneOf(values) => values.iter().map(bytes_of).sum(),
+            Test::Compares(value, _) | Test::Is(value) => bytes_of(value),
+            Test::Matches(pattern) => pattern.count_bytes(),
+        };
+        size_of::<Self>() + bytes_of(&self.column) + test
+    }
+
+    /// Returns whether it is `COLUMN=eq.VALUE`.
+    pub(super) fn is_equality(&self) -> bool {
+        !self.is_negated && matches!(&self.test, Test::OneOf(values) if values.len() == 1)
+    }
+
+    /// Returns how many steps it may take for each byte of a value.
+    pub(super) fn steps_per_byte(&self) -> usize {
+        match &self.test {
+            Test::OneOf(values) => values.len(),
+            Test::Compares(..) | Test::Is(_) => 1,
+            Test::Matches(pattern) => pattern.steps_per_byte(),
+        }
+    }
+
     /// Returns whether it holds for the column's value, which is JSON.
     pub(super) fn holds_for(&self, value: &str) -> bool {
         let compare = |other: &str| self.kind.compare(value, other);
@@ -174,7 +199,7 @@ impl Condition {
             Test::OneOf(others) if self.kind == Kind::Text => others.iter().any(|it| it == value),
             Test::OneOf(others) => others.iter().any(|other| compare(other).is_eq()),
             Test::Compares(other, accepts) => accepts(compare(other)),
-            Test::Matches(regex) => regex.is_match(&text(value)),
+            Test::Matches(pattern) => pattern.is_match(&text(value)),
         };
         holds != self.is_negated
     }
@@ -201,26 +226,6 @@ fn text(json: &str) -> String {
 /// Parses a JSON number. `"NaN"` and `"Infinity"` come in quotes.
 fn number(json: &str) -> f64 {
     json.trim_matches('"').parse().unwrap_or(f64::NAN)
-}
-
-fn like_as_regex(pattern: &str) -> String {
-    let (mut regex, mut letters) = (String::new(), pattern.chars());
-    while let Some(letter) = letters.next() {
-        match letter {
-            '%' => regex.push_str(".*"),
-            '_' => regex.push('.'),
-            '\\' => regex.push_str(&regex::escape(&letters.next().unwrap_or('\\').to_string())),
-            _ => regex.push_str(&regex::escape(&letter.to_string())),
-        }
-    }
-    format!("^{regex}$")
-}
-
-fn regex(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
-    let mut builder = RegexBuilder::new(pattern);
-    builder.case_insensitive(ignores_case).dot_matches_new_line(true);
-    let built = builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_BYTES_MAX).build();
-    built.map_err(|error| format!("the filter's pattern cannot be used: {error}"))
 }
 
 #[cfg(test)]

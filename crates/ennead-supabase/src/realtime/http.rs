@@ -1,14 +1,16 @@
 //! The HTTP side: upgrades to WebSockets, broadcasts from servers, health and metrics.
 
 use std::collections::HashSet;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Path, Query, Request, State};
+use axum::extract::{ConnectInfo, DefaultBodyLimit, Path, Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use axum::{Extension, Router};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use serde_json::json;
@@ -16,8 +18,10 @@ use serde_json::value::RawValue;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
-use super::budget::Metered;
+use super::budget::{Account, Charge, Party};
 use super::hub::News;
+use super::metered::Metered;
+use super::outbox::FRAME_BYTES_MAX;
 use super::peers::{self, Greeting};
 use super::protocol::{Broadcast, Topic, Version};
 use super::socket::{self, MESSAGE_BYTES_MAX, WebSocket};
@@ -28,10 +32,19 @@ use super::{Server, metrics};
 const SOCKETS_MAX: usize = 15_000;
 const BATCH_MESSAGES_MAX: usize = 100;
 const READ_BUFFER_BYTES: usize = 2 << 10;
+/// A request's body is in the connection's buffer, in one piece, and parsed.
+const BODY_COPIES: usize = 3;
 
 type Shared = State<Arc<Server>>;
 
 struct Refusal(StatusCode, String);
+
+/// Who posts broadcasts.
+#[derive(Clone)]
+struct Poster {
+    identity: Arc<Identity>,
+    account: Arc<Account>,
+}
 
 #[derive(Deserialize)]
 struct Connect {
@@ -61,14 +74,43 @@ struct Privacy {
 
 pub(super) fn router(server: Arc<Server>) -> Router {
     Router::new()
-        .route("/websocket", get(connect))
-        .route("/peer", get(connect_peer))
         .route("/api/broadcast", post(post_batch))
         .route("/api/broadcast/{topic}/events/{event}", post(post_one))
+        .route_layer(middleware::from_fn_with_state(Arc::clone(&server), charge_body))
+        .route("/websocket", get(connect))
+        .route("/peer", get(connect_peer))
         .route("/health", get(health))
         .route("/metrics", get(async |State(server): Shared| metrics::render(&server)))
         .layer(DefaultBodyLimit::max(MESSAGE_BYTES_MAX))
         .with_state(server)
+}
+
+/// Returns the party of a request's address. The load balancer sets the header, whatever the client
+/// has sent.
+fn origin(request: &Request) -> Party {
+    let forwarded =
+        header_text(request.headers(), "x-forwarded-for").and_then(|it| it.parse().ok());
+    let direct = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|it| it.ip());
+    Party::address(forwarded.or(direct).unwrap_or([0; 4].into()))
+}
+
+/// Lets in a request of a known client, and charges it for its body before that is read.
+async fn charge_body(
+    State(server): Shared,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, Refusal> {
+    let identity = identify(&server, request.headers())?;
+    let account = server.budget.open(identity.user.clone().unwrap_or_else(|| origin(&request)));
+
+    let length = header_text(request.headers(), "content-length").and_then(|it| it.parse().ok());
+    let bytes = length.unwrap_or(MESSAGE_BYTES_MAX).min(MESSAGE_BYTES_MAX);
+    let mut charge = Charge::new(&account);
+    charge.set(BODY_COPIES * bytes).map_err(Refusal::too_many)?;
+
+    request.extensions_mut().insert(Poster { identity, account: Arc::clone(&account) });
+    let response = account.evicted.run_until_cancelled(next.run(request)).await;
+    response.ok_or_else(|| Refusal::too_many("memory is short; send fewer requests at a time"))
 }
 
 async fn health(State(server): Shared) -> Result<&'static str, Refusal> {
@@ -90,7 +132,8 @@ async fn connect(
     }
 
     let counted = server.sockets.token();
-    upgrade(request, move |socket| async move {
+    let account = server.budget.open(identity.user.clone().unwrap_or_else(|| origin(&request)));
+    upgrade(request, account, move |socket| async move {
         socket::serve(server, socket, query.vsn, identity, stream).await;
         drop(counted);
     })
@@ -104,12 +147,14 @@ async fn connect_peer(
     if !server.peers.accepts(&greeting) {
         return Err(Refusal(StatusCode::FORBIDDEN, "this path is for replicas".to_owned()));
     }
-    upgrade(request, |socket| peers::serve(server, greeting, socket))
+    let account = server.budget.open(origin(&request));
+    upgrade(request, account, |socket| peers::serve(server, greeting, socket))
 }
 
 /// Upgrades a connection. It avoids axum's own WebSockets, which cannot split messages into frames.
 fn upgrade<F: Future<Output = ()> + Send>(
     mut request: Request,
+    account: Arc<Account>,
     serve: impl FnOnce(WebSocket) -> F + Send + 'static,
 ) -> Result<Response, Refusal> {
     let response = create_response_with_body(&request, axum::body::Body::empty);
@@ -118,13 +163,15 @@ fn upgrade<F: Future<Output = ()> + Send>(
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
+        // Otherwise, the answers to pings would pile up for a client that reads nothing.
+        .max_write_buffer_size(2 * FRAME_BYTES_MAX)
         .max_message_size(Some(MESSAGE_BYTES_MAX))
         .max_frame_size(Some(MESSAGE_BYTES_MAX));
 
     let upgrading = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         if let Ok(connection) = upgrading.await {
-            let connection = Metered::new(TokioIo::new(connection));
+            let connection = Metered::new(TokioIo::new(connection), account);
             serve(WebSocket::from_raw_socket(connection, Role::Server, Some(config)).await).await;
         }
     });
@@ -133,10 +180,9 @@ fn upgrade<F: Future<Output = ()> + Send>(
 
 async fn post_batch(
     State(server): Shared,
-    headers: HeaderMap,
+    Extension(poster): Extension<Poster>,
     body: Bytes,
 ) -> Result<StatusCode, Refusal> {
-    let identity = identify(&server, &headers)?;
     let batch: Batch = serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
     if batch.messages.len() > BATCH_MESSAGES_MAX {
         return Err(Refusal::bad_request(format!("more than {BATCH_MESSAGES_MAX} messages")));
@@ -147,18 +193,17 @@ async fn post_batch(
         let broadcast = Broadcast::json(&posted.event, payload, None)?;
         Some((Topic { name: posted.topic, is_private: posted.private == Some(true) }, broadcast))
     };
-    publish(&server, &identity, batch.messages.into_iter().filter_map(convert).collect()).await
+    publish(&server, &poster, batch.messages.into_iter().filter_map(convert).collect()).await
 }
 
 async fn post_one(
     State(server): Shared,
     Path((name, event)): Path<(String, String)>,
     Query(Privacy { private }): Query<Privacy>,
+    Extension(poster): Extension<Poster>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<StatusCode, Refusal> {
-    let identity = identify(&server, &headers)?;
-
     let is_binary =
         header_text(&headers, header::CONTENT_TYPE.as_str()) == Some("application/octet-stream");
     let broadcast = if is_binary {
@@ -168,17 +213,18 @@ async fn post_one(
     };
 
     let topic = Topic { name, is_private: private };
-    publish(&server, &identity, Vec::from_iter(broadcast.map(|it| (topic, it)))).await
+    publish(&server, &poster, Vec::from_iter(broadcast.map(|it| (topic, it)))).await
 }
 
 /// Sends all broadcasts, or none if one is not allowed.
 async fn publish(
     server: &Server,
-    identity: &Identity,
+    Poster { identity, account }: &Poster,
     broadcasts: Vec<(Topic, Broadcast)>,
 ) -> Result<StatusCode, Refusal> {
     let topics: HashSet<&Topic> = broadcasts.iter().map(|(topic, _)| topic).collect();
-    for topic in topics {
+    for topic in topics.into_iter().filter(|topic| topic.is_private) {
+        let _turn = account.take_turn().await.map_err(Refusal::too_many)?;
         let rights = server.checkers.rights(identity, topic).await;
         if !rights.map_err(|_| Refusal::no_database())?.broadcast.write {
             let message = format!("no policy lets you send to the private channel {}", topic.name);
@@ -212,6 +258,10 @@ fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
 impl Refusal {
     fn bad_request(why: impl std::fmt::Display) -> Self {
         Self(StatusCode::BAD_REQUEST, why.to_string())
+    }
+
+    fn too_many(why: &str) -> Self {
+        Self(StatusCode::TOO_MANY_REQUESTS, why.to_owned())
     }
 
     fn no_database() -> Self {

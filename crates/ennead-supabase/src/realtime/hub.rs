@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
 
+use super::message::Message;
 use super::outbox::Outbox;
-use super::protocol::{Broadcast, Message, Topic, Version};
+use super::protocol::{Broadcast, Topic, Version};
 use super::subscription::Subscriber;
 
 /// Identifies a client's channel, or a link between replicas. It is random, and so unique among
@@ -73,7 +73,7 @@ impl Hub {
         let had_presence = room.members.get(&id).is_some_and(|before| before.gets_presence);
         if member.gets_presence && !had_presence {
             let all = by_key(room.present.values().map(|(presence, _)| presence));
-            member.outbox.push(member.outbox.version.event(topic, "presence_state", [all.into()]));
+            member.outbox.push(member.outbox.version.event(topic, "presence_state", &all));
         }
         room.members.insert(id, member);
     }
@@ -162,8 +162,7 @@ impl State {
                 let leaves = before.map(|(it, _)| diff(by_key([]), by_key([&it])));
                 let joins = now.as_ref().map(|it| diff(by_key([it]), by_key([])));
                 for diff in leaves.into_iter().chain(joins) {
-                    let diff = [Bytes::from(diff)];
-                    let encode = |it: Version| Some(it.event(topic, "presence_diff", diff.clone()));
+                    let encode = |it: Version| Some(it.event(topic, "presence_diff", &diff));
                     room.send(|_, member| member.gets_presence, encode);
                 }
                 self.forget_if_empty(topic);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ennead_host::clock;
 use jiff::Timestamp;
 
-use super::Server;
+use super::{Server, budget, message, outbox};
 
 #[derive(Default)]
 pub(super) struct Metrics {
@@ -54,13 +54,17 @@ pub(super) fn render(server: &Server) -> String {
 
     let all = [
         ("sockets", "Open sockets of clients", server.sockets.len() as u64),
+        ("kept_bytes", "Memory for channels and requests", server.budget.used_bytes() as u64),
+        ("kept_limit_bytes", "The limit of that memory", budget::ALL_BYTES_MAX as u64),
+        ("queued_bytes", "Memory for messages that wait", message::all_bytes() as u64),
+        ("queued_limit_bytes", "The limit of that memory", outbox::ALL_BYTES_MAX as u64),
         ("lag_seconds", "How far the delivery of changes is behind", lag_s),
         ("unreachable_replicas", "Replicas whose broadcasts do not arrive", unreachable),
         ("changes_total", "Changed rows that were read", metrics.changes.get()),
         ("deliveries_total", "Changed rows that were sent", metrics.deliveries.get()),
         ("broadcasts_total", "Broadcasts that were accepted", metrics.broadcasts.get()),
         ("failed_checks_total", "Checks of rows with an SQL error", metrics.failed_checks.get()),
-        ("cut_off_total", "Clients that were too slow to serve", metrics.cut_off.get()),
+        ("cut_off_total", "Clients that were too slow or too large", metrics.cut_off.get()),
         ("interruptions_total", "Times that all sockets were closed", metrics.interruptions.get()),
     ];
 

@@ -20,8 +20,11 @@ mod checker;
 mod filter;
 mod http;
 mod hub;
+mod message;
+mod metered;
 mod metrics;
 mod outbox;
+mod pattern;
 mod peers;
 mod protocol;
 mod reader;
@@ -43,6 +46,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::budget::Budget;
 use self::checker::Checkers;
 use self::hub::Hub;
 use self::metrics::Metrics;
@@ -58,6 +62,7 @@ struct Server {
     keys: Keys,
     /// The schemas that the API exposes. Changes in others are not delivered.
     schemas: Vec<String>,
+    budget: Budget,
     hub: Hub,
     peers: Peers,
     checkers: Checkers,
@@ -84,6 +89,7 @@ pub async fn run(stop: &CancellationToken) -> anyhow::Result<()> {
         peers: Peers::new(address, keys.secret()),
         keys,
         schemas: crate::list_variable("SCHEMAS"),
+        budget: Budget::default(),
         hub: Hub::default(),
         checkers: Checkers::new(Login::from_variable("CHECKER_URL")?),
         metrics: Metrics::default(),
@@ -95,7 +101,8 @@ pub async fn run(stop: &CancellationToken) -> anyhow::Result<()> {
         // It fails only for a connection that has already ended.
         let _ = connection.set_nodelay(true);
     });
-    let serving = axum::serve(listener, http::router(Arc::clone(&server)));
+    let router = http::router(Arc::clone(&server));
+    let serving = axum::serve(listener, router.into_make_service_with_connect_info::<SocketAddr>());
     tokio::select! {
         served = tokio::spawn(serving.into_future()) => served??,
         never = reader::run(&server, &reader) => match never {},

@@ -20,8 +20,9 @@ use tokio_tungstenite::tungstenite::Message as WebSocketMessage;
 
 use super::Server;
 use super::hub::Id;
+use super::message::Message;
 use super::outbox::Outbox;
-use super::protocol::{Message, Version};
+use super::protocol::Version;
 use super::socket::WebSocket;
 use crate::database::Login;
 
@@ -147,7 +148,8 @@ async fn listen(server: &Server, name: &str, link: Id) -> anyhow::Result<std::co
 /// Tells another replica what this one's clients do, until the link breaks.
 pub(super) async fn serve(server: Arc<Server>, greeting: Greeting, mut socket: WebSocket) {
     let Greeting { name, link: id, .. } = greeting;
-    let (outbox, writer) = Outbox::new(Version::default(), QUEUE_BYTES_MAX);
+    let account = Arc::clone(&socket.get_ref().account);
+    let (outbox, writer) = Outbox::new(Version::default(), QUEUE_BYTES_MAX, account);
     let proof = server.peers.prove(&statement("answers", &server.peers.name, &name, id));
     outbox.push(Message::text(proof));
     server.hub.add_peer(id, outbox.clone());

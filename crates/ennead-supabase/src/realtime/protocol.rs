@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+
+use super::message::{Message, Payload};
 
 /// The prefix of all topics on a socket. Policies and HTTP requests name topics without it.
 pub(super) const PREFIX: &str = "realtime:";
@@ -59,13 +60,6 @@ pub(super) enum Broadcast {
     },
 }
 
-/// A message for a client. It has pieces, so that many clients can share a large one.
-#[derive(Debug, Clone)]
-pub(super) struct Message {
-    pub(super) is_binary: bool,
-    pub(super) pieces: Arc<[Bytes]>,
-}
-
 impl Request {
     /// Reads a binary broadcast. `None` if it is malformed.
     pub(super) fn parse_binary(bytes: &[u8]) -> Option<(Self, Broadcast)> {
@@ -116,7 +110,7 @@ impl Request {
             Err(reason) => json!({ "status": "error", "response": { "reason": reason } }),
         };
         let references = [&self.join_ref, &self.reference];
-        version.encode(references, &self.topic, "phx_reply", [payload.to_string().into()])
+        version.encode(references, &self.topic, "phx_reply", &payload.to_string())
     }
 }
 
@@ -133,7 +127,7 @@ impl Broadcast {
     pub(super) fn encode(&self, version: Version, topic: &Topic) -> Option<Message> {
         let (event, payload) = match self {
             Self::Json(json) => {
-                return Some(version.event(topic, "broadcast", [json.get().to_owned().into()]));
+                return Some(version.event(topic, "broadcast", json.get()));
             }
             Self::Binary { .. } if version == Version::Objects => return None,
             Self::Binary { event, payload } => (event, payload),
@@ -143,51 +137,46 @@ impl Broadcast {
         let length = |text: &str| u8::try_from(text.len()).ok();
         let head = [BROADCAST_TO_CLIENT, length(&topic)?, length(event)?, 0, BINARY_PAYLOAD];
         let bytes = [&head, topic.as_bytes(), event.as_bytes(), payload].concat();
-        Some(Message { is_binary: true, pieces: [bytes.into()].into() })
+        Some(Message::binary(bytes))
     }
 }
 
 impl Version {
-    /// Returns an event of a channel. The pieces of its payload make one JSON value.
-    pub(super) fn event<const N: usize>(
-        self,
-        topic: &Topic,
-        event: &str,
-        payload: [Bytes; N],
-    ) -> Message {
+    /// Returns an event of a channel. Its payload is JSON.
+    pub(super) fn event(self, topic: &Topic, event: &str, payload: &str) -> Message {
         self.encode([&Value::Null; 2], &format!("{PREFIX}{}", topic.name), event, payload)
     }
 
     /// Like [`Version::event`], with the `join_ref` and `ref` of a request.
-    pub(super) fn encode<const N: usize>(
+    pub(super) fn encode(
         self,
-        [join_ref, reference]: [&Value; 2],
+        references: [&Value; 2],
         topic: &str,
         event: &str,
-        payload: [Bytes; N],
+        payload: &str,
     ) -> Message {
+        let tail = if self == Self::Arrays { "]" } else { "}" };
+        Message::text([&self.head(references, topic, event), payload, tail].concat())
+    }
+
+    /// Returns the event for a changed row, and for the subscriptions with these IDs.
+    pub(super) fn change(self, topic: &Topic, ids: &[u64], data: Arc<Payload>) -> Message {
+        let topic = format!("{PREFIX}{}", topic.name);
+        let head = self.head([&Value::Null; 2], &topic, "postgres_changes");
+        let tail = if self == Self::Arrays { "}]" } else { "}}" };
+        Message::around(format!(r#"{head}{{"ids":{ids:?},"data":"#), data, tail)
+    }
+
+    /// Returns what comes before a message's payload.
+    fn head(self, [join_ref, reference]: [&Value; 2], topic: &str, event: &str) -> String {
         let topic = json!(topic);
-        let (head, tail) = match self {
-            Self::Arrays => (format!(r#"[{join_ref},{reference},{topic},"{event}","#), "]"),
+        match self {
+            Self::Arrays => format!(r#"[{join_ref},{reference},{topic},"{event}","#),
             Self::Objects => {
                 let references = format!(r#""join_ref":{join_ref},"ref":{reference}"#);
-                (format!(r#"{{{references},"topic":{topic},"event":"{event}","payload":"#), "}")
+                format!(r#"{{{references},"topic":{topic},"event":"{event}","payload":"#)
             }
-        };
-
-        let pieces = [head.into()].into_iter().chain(payload).chain([tail.into()]).collect();
-        Message { is_binary: false, pieces }
-    }
-}
-
-impl Message {
-    pub(super) fn text(text: String) -> Self {
-        Self { is_binary: false, pieces: [text.into()].into() }
-    }
-
-    /// Returns its size in bytes.
-    pub(super) fn size(&self) -> usize {
-        self.pieces.iter().map(Bytes::len).sum()
+        }
     }
 }
 

@@ -18,8 +18,8 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_util::sync::CancellationToken;
 
 use super::Server;
-use super::budget::Metered;
 use super::channel::Channel;
+use super::metered::Metered;
 use super::outbox::{CLIENT_BYTES_MAX, Outbox};
 use super::protocol::{Broadcast, Request, Version};
 use super::token::{EXPIRED, Identity};
@@ -59,10 +59,16 @@ pub(super) async fn serve(
     stream: CancellationToken,
 ) {
     let unparsed = Arc::clone(&socket.get_ref().unparsed);
+    let account = Arc::clone(&socket.get_ref().account);
     let (mut sink, messages) = socket.split();
-    let mut messages = messages.inspect(|_| unparsed.store(0, Relaxed));
+    let mut messages = messages.inspect(|message| {
+        // A ping may come between the frames of a message.
+        if matches!(message, Ok(Message::Text(_) | Message::Binary(_))) {
+            unparsed.store(0, Relaxed);
+        }
+    });
 
-    let (outbox, writer) = Outbox::new(version, CLIENT_BYTES_MAX);
+    let (outbox, writer) = Outbox::new(version, CLIENT_BYTES_MAX, Arc::clone(&account));
     let (expiry, expires) = watch::channel(identity.expires_s);
     let mut client = Client { server, outbox, identity, channels: HashMap::new(), expiry };
 
@@ -71,6 +77,10 @@ pub(super) async fn serve(
         biased;
         () = stream.cancelled() => (CloseCode::Restart, "changes may be missing; connect again"),
         () = expired(expires) => (CloseCode::Policy, EXPIRED),
+        () = account.evicted.cancelled() => {
+            metrics.cut_off.add(1);
+            (CloseCode::Again, "memory is short, and this socket had the most; use fewer channels")
+        }
         written = writer.run(&mut sink) => {
             metrics.cut_off.add(usize::from(written.is_ok()));
             (CloseCode::Again, "messages could not be delivered in time; connect again")

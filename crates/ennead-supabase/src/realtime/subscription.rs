@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Server;
+use super::budget::{Charge, Party, bytes_of};
 use super::filter::{self, Condition};
 use super::outbox::Outbox;
 use super::protocol::Topic;
@@ -43,6 +44,7 @@ pub(super) struct Subscription {
 
 /// A channel with subscriptions.
 pub(super) struct Subscriber {
+    pub(super) party: Party,
     pub(super) outbox: Outbox,
     pub(super) topic: Topic,
     pub(super) identity: Arc<Identity>,
@@ -50,18 +52,18 @@ pub(super) struct Subscriber {
 }
 
 /// Why a subscription cannot work.
-enum Failure {
+pub(super) enum Failure {
     /// The client's mistake, in words for its developer.
     Wrong(String),
     Database(anyhow::Error),
 }
 
 impl Wish {
-    /// Estimates the memory of its subscription.
-    pub(super) fn estimate_bytes(&self) -> usize {
-        let names = self.select.iter().flatten().count() * size_of::<String>();
-        let patterns = filter::pattern_bytes(self.filter.as_deref().unwrap_or_default());
-        size_of::<Subscription>() + 2 * json!(self).to_string().len() + names + patterns
+    /// Returns its memory in bytes.
+    pub(super) fn count_bytes(&self) -> usize {
+        let names = [&self.schema, &self.table, &self.filter].into_iter().flatten();
+        let texts = names.chain([&self.event]).chain(self.select.iter().flatten());
+        size_of::<Self>() + texts.map(bytes_of).sum::<usize>()
     }
 }
 
@@ -73,21 +75,26 @@ fn new_id() -> u64 {
 
 impl Subscription {
     /// Returns the valid subscriptions, and all problems. As on Supabase, a faulty subscription
-    /// does not keep a client from joining its channel.
+    /// does not keep a client from joining its channel. Fails if `charge` cannot grow to their
+    /// memory, or the database does not answer.
     pub(super) async fn resolve_all(
         server: &Server,
         identity: &Identity,
         wishes: &[Wish],
-    ) -> anyhow::Result<(Vec<Self>, Vec<String>)> {
+        charge: &mut Charge,
+    ) -> Result<(Vec<Self>, Vec<String>), Failure> {
         let (mut subscriptions, mut problems) = (Vec::new(), Vec::new());
         for wish in wishes {
             match Self::resolve(server, identity, wish).await {
                 Ok((subscription, warning)) => {
+                    charge
+                        .set(charge.bytes() + subscription.count_bytes())
+                        .map_err(str::to_owned)?;
                     subscriptions.push(subscription);
                     problems.extend(warning);
                 }
                 Err(Failure::Wrong(why)) => problems.push(why),
-                Err(Failure::Database(error)) => return Err(error),
+                Err(failure) => return Err(failure),
             }
         }
         Ok((subscriptions, problems))
@@ -143,7 +150,15 @@ impl Subscription {
             let wrong = || format!("the filter's value does not fit the column {}", column.name);
             subscription.conditions.push(condition.compile(column, values.ok_or_else(wrong)?)?);
         }
+        subscription.conditions.shrink_to_fit();
         Ok((subscription, warning))
+    }
+
+    /// Returns its memory in bytes.
+    fn count_bytes(&self) -> usize {
+        let names = self.schema.iter().chain(&self.table).chain(self.columns.iter().flatten());
+        let conditions: usize = self.conditions.iter().map(Condition::count_bytes).sum();
+        size_of::<Self>() + names.map(bytes_of).sum::<usize>() + conditions
     }
 
     pub(super) fn is_for(&self, schema: &str, table: &str) -> bool {

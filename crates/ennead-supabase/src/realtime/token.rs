@@ -10,6 +10,8 @@ use jsonwebtoken::jwk::{AlgorithmParameters, JwkSet};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use serde_json::{Map, Value};
 
+use super::budget::Party;
+
 const TOKEN_BYTES_MAX: usize = 16 << 10;
 const INVALID: &str = "the token is not valid";
 pub(super) const EXPIRED: &str = "the token has expired";
@@ -24,6 +26,8 @@ pub(super) struct Keys {
 #[derive(Debug)]
 pub(super) struct Identity {
     pub(super) role: String,
+    /// From `sub`. The API keys have none.
+    pub(super) user: Option<Party>,
     /// The token's claims, as JSON.
     pub(super) claims: String,
     /// When the token expires, in seconds since 1970.
@@ -97,6 +101,13 @@ impl Identity {
         }
 
         let role = claims.get("role").map_or(Some("anon"), Value::as_str).ok_or(INVALID)?;
-        Ok(Self { role: role.to_owned(), claims: Value::Object(claims).to_string(), expires_s })
+        let user = claims.get("sub").filter(|it| !it.is_null());
+        let user = user.map(|subject| Party::user(&subject.to_string()));
+        Ok(Self {
+            role: role.to_owned(),
+            user,
+            claims: Value::Object(claims).to_string(),
+            expires_s,
+        })
     }
 }

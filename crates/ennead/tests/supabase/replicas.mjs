@@ -99,15 +99,58 @@ describe('a hostile project and hostile clients', () => {
     assert.deepEqual(ofMarks.states, ['SUBSCRIBED'])
   })
 
-  test('the public key cannot take all memory from users', async (t) => {
-    const filter = Array(10).fill('title=like.a').join()
-    const config = { postgres_changes: Array(40).fill({ event: '*', schema: 'public', table: 'posts', filter }) }
-    const first = await bareSocket(ports[0], 'greedy', { config })
-    t.after(() => first.terminate())
+  test('a socket has a quota, which is charged with real sizes', async (t) => {
+    sql('CREATE TABLE invoices (id int PRIMARY KEY, total numeric, title text)')
+    const wishes = (count, filter) => ({ config: { postgres_changes: Array(count).fill({ event: '*', schema: 'public', table: 'invoices', filter }) } })
+    const enter = async (payload) => {
+      const socket = await bareSocket(ports[0], 'greedy', payload)
+      t.after(() => socket.terminate())
+    }
 
-    await assert.rejects(bareSocket(ports[0], 'greedy', { config }), /no memory left/)
-    const ofUser = await bareSocket(ports[0], 'greedy', { config, access_token: token({ role: 'authenticated' }) })
-    ofUser.terminate()
+    const numbers = await join(t, pinned(), 'numbers', [['postgres_changes', wishes(1, 'total=eq.1e131071').config.postgres_changes[0]]])
+    await until('it has an answer', () => numbers.problems.length)
+    assert.match(numbers.problems[0], /written out/)
+
+    await assert.rejects(enter(wishes(70, Array(10).fill('title=like.a').join())), /a socket may use 4 MiB/)
+    // These are wrong, so nothing of them is kept.
+    for (let socket = 0; socket < 3; socket++) await enter(wishes(70, 'nothing=like.,'.repeat(10)))
+    await enter(wishes(200, 'id=eq.1'))
+    assert.ok((await metric(ports[0], 'kept_bytes')) < 2 << 20)
+  })
+
+  test('a user who asks for one row in many forms is cut off alone', async (t) => {
+    sql(`CREATE TABLE notes (id int PRIMARY KEY, name text, body text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL;
+      CREATE POLICY own ON notes USING (name = (SELECT ${NAME})); ALTER PUBLICATION supabase_realtime ADD TABLE notes`)
+    const forms = Array.from({ length: 200 }, (_, form) => ({ event: '*', schema: 'public', table: 'notes', select: ['body', `${form}`] }))
+    const access_token = token({ role: 'authenticated', name: 'eve', sub: 'eve' })
+    const greedy = await bareSocket(ports[0], 'notes', { access_token, config: { postgres_changes: forms } })
+    greedy.pause()
+    t.after(() => greedy.terminate())
+    const [ann, earlier] = [await join(t, user('ann'), 'all', changesOf('*')), await metric(ports[0], 'cut_off_total')]
+
+    sql(`INSERT INTO notes VALUES (1, 'eve', repeat('a', 200000))`)
+    await until('it is cut off', async () => (await metric(ports[0], 'cut_off_total')) > earlier)
+    sql(`INSERT INTO notes VALUES (2, 'ann', 'first'); UPDATE notes SET body = 'second' WHERE id = 2`)
+    await until('it has both, or has lost its socket', () => ann.events.length === 2 || ann.states.length > 1)
+    assert.deepEqual([ann.states, ann.events.map((event) => [event.old.body, event.new.body])], [['SUBSCRIBED'], [[undefined, 'first'], ['first', 'second']]])
+  })
+
+  test('before the policy, a filter tests only one equality', async (t) => {
+    // The policy always fails, so a metric counts how often it is asked.
+    sql(`CREATE TABLE accounts (id int PRIMARY KEY, pin int); ALTER TABLE accounts ENABLE ROW LEVEL SECURITY;
+      CREATE POLICY fails ON accounts USING (1 / (pin - pin) = 1); ALTER PUBLICATION supabase_realtime ADD TABLE accounts`)
+    const asked = []
+    for (const [id, filter] of ['id=eq.0,pin=lt.9999', 'id=eq.1,pin=lt.1', 'id=eq.2,pin=eq.1', 'pin=in.(1,2)', 'id=eq.9'].entries()) {
+      const guess = ['postgres_changes', { event: '*', schema: 'public', table: 'accounts', filter }]
+      const eve = await join(t, user('eve'), 'guess', [guess, ...changesOf('marks')])
+      await flush(eve)
+      const earlier = await metric(ports[0], 'failed_checks_total')
+      sql(`INSERT INTO accounts VALUES (${id}, 3697)`)
+      await flush(eve)
+      asked.push((await metric(ports[0], 'failed_checks_total')) - earlier)
+      await eve.channel.unsubscribe()
+    }
+    assert.deepEqual(asked, [1, 1, 1, 1, 0])
   })
 
   test('nobody hears of a commit that no replica has yet', async (t) => {

@@ -3,40 +3,42 @@
 //! Policies apply only to rows in a table, not to those in the WAL. So each changed row is read
 //! again by its key, with each subscriber's claims: one query for each subscriber and batch.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::{Arc, Weak};
 
-use bytes::Bytes;
+use ennead_host::clock::Stopwatch;
 use futures::{StreamExt as _, stream};
 use tokio_postgres::Statement;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::ToSql;
 
+use super::effort::{Effort, TooSlow};
 use super::version::{Values, Version};
 use super::{Delivery, cut_off};
 use crate::realtime::checker::{Checker, PIPELINE, Untyped, refusal, type_of, unless_refused};
+use crate::realtime::message::Payload;
 use crate::realtime::subscription::{Subscriber, Subscription};
 use crate::realtime::table::{READ_CHARACTERS_MAX, Table};
 use crate::realtime::wal::Change;
 
-/// The memory for one batch's deliveries.
-const BYTES_MAX: usize = 64 << 20;
-
 pub(super) struct Audience<'a, 'b> {
     table: &'a Table,
+    effort: &'a mut Effort,
     /// Groups of subscribers who see the same rows. Each group is emptied as it is served.
     waiting: Vec<Vec<&'b Subscriber>>,
     deliveries: Vec<Delivery<'b>>,
-    /// A cache of the last payload for each change and choice of columns.
-    payloads: HashMap<(usize, Selection<'b>), CachedPayload>,
-    bytes: usize,
+    /// By the position of their change.
+    payloads: HashMap<usize, Payloads<'b>>,
     /// Statements that ended with an error of the project's SQL. The API would fail too.
     refusals: usize,
 }
 
-/// The `data` of an event, and the current row that it was made from.
-struct CachedPayload {
+/// A cache of the `data` of one change's events, and the current row that they were made from.
+#[derive(Default)]
+struct Payloads<'b> {
     row: Option<Values>,
-    data: Bytes,
+    /// Only outboxes keep them, so that cutting off a client frees its memory.
+    made: HashMap<Selection<'b>, Weak<Payload>>,
 }
 
 /// The columns that a subscription names; `None` for all.
@@ -51,7 +53,11 @@ struct Visible {
 }
 
 impl<'a, 'b> Audience<'a, 'b> {
-    pub(super) fn new(table: &'a Table, subscribers: &[&'b Subscriber]) -> Self {
+    pub(super) fn new(
+        table: &'a Table,
+        subscribers: &[&'b Subscriber],
+        effort: &'a mut Effort,
+    ) -> Self {
         let mut groups = HashMap::<&str, Vec<&Subscriber>>::new();
         for subscriber in subscribers {
             let claims = if table.is_protected { subscriber.identity.claims.as_str() } else { "" };
@@ -61,10 +67,10 @@ impl<'a, 'b> Audience<'a, 'b> {
         let waiting = groups.into_values().collect();
         Self {
             table,
+            effort,
             waiting,
             deliveries: Vec::new(),
             payloads: HashMap::new(),
-            bytes: 0,
             refusals: 0,
         }
     }
@@ -87,16 +93,25 @@ impl<'a, 'b> Audience<'a, 'b> {
             (index, read_again(checker, lookup.as_ref(), table, &groups[index], &versions).await)
         };
         let mut answers = stream::iter(0..groups.len()).map(&read).buffered(PIPELINE);
+        let (mut asked_for, mut waited) = (HashSet::new(), Stopwatch::start());
         while let Some((index, visible)) = answers.next().await {
             let visible = visible?;
             self.refusals += usize::from(visible.was_refused);
 
+            // Everybody needs one query, and how long it takes is up to the project.
+            let first = groups[index][0];
+            if !asked_for.insert(&first.party) && self.effort.spend(first, &mut waited).is_err() {
+                first.outbox.cut_off();
+            }
+
             while let Some(subscriber) = self.waiting[index].pop() {
-                self.serve(subscriber, &versions, &visible);
-                anyhow::ensure!(self.bytes <= BYTES_MAX, "the deliveries need too much memory");
+                if self.serve(subscriber, &versions, &visible).is_err() {
+                    subscriber.outbox.cut_off();
+                }
                 // Otherwise, a large group would outlast the timeout.
                 tokio::task::coop::consume_budget().await;
             }
+            waited = Stopwatch::start();
         }
         Ok(())
     }
@@ -120,25 +135,38 @@ impl<'a, 'b> Audience<'a, 'b> {
         Ok(lookup)
     }
 
-    fn serve(&mut self, subscriber: &'b Subscriber, versions: &[Version<'_>], visible: &Visible) {
+    fn serve(
+        &mut self,
+        subscriber: &'b Subscriber,
+        versions: &[Version<'_>],
+        visible: &Visible,
+    ) -> Result<(), TooSlow> {
+        let Subscriber { outbox, topic, .. } = subscriber;
+        let mut busy = Stopwatch::start();
         for (index, version) in versions.iter().enumerate() {
-            let (current, first) = (visible.rows.get(&index), self.deliveries.len());
-            let wanted = candidates(subscriber, self.table, version);
-
-            for subscription in wanted.filter(|it| version.is_for(it, current)) {
-                let data = self.payload(version, subscription.columns.as_deref(), current);
-                let same = self.deliveries[first..]
-                    .iter_mut()
-                    .find(|it| it.data.as_ptr() == data.as_ptr());
-                if let Some(delivery) = same {
-                    delivery.subscriptions.push(subscription.id);
-                } else {
-                    let (position, subscriptions) = (version.position, vec![subscription.id]);
-                    self.deliveries.push(Delivery { position, subscriber, subscriptions, data });
+            let current = visible.rows.get(&index);
+            let mut events = BTreeMap::<Selection<'_>, Vec<u64>>::new();
+            for wanted in candidates(subscriber, self.table, version) {
+                if version.is_for(wanted, current)? {
+                    events.entry(wanted.columns.as_deref()).or_default().push(wanted.id);
                 }
-                self.bytes += size_of::<Delivery<'_>>();
+                self.effort.spend(subscriber, &mut busy)?;
+            }
+
+            for (columns, ids) in events {
+                let is_first = !self.payloads.contains_key(&version.position);
+                let data = self.payload(version, columns, current);
+                outbox.hold(version.position, outbox.version.change(topic, &ids, data));
+                self.deliveries.push(Delivery { position: version.position, subscriber });
+
+                // Each change needs one payload, whoever comes first.
+                if is_first {
+                    busy = Stopwatch::start();
+                }
+                self.effort.spend(subscriber, &mut busy)?;
             }
         }
+        self.effort.spend(subscriber, &mut busy)
     }
 
     /// Returns the `data` of an event. Most subscribers read the same row, so they share the
@@ -148,16 +176,17 @@ impl<'a, 'b> Audience<'a, 'b> {
         version: &Version<'_>,
         columns: Selection<'b>,
         current: Option<&Values>,
-    ) -> Bytes {
-        let key = (version.position, columns);
-        if let Some(cached) = self.payloads.get(&key).filter(|it| it.row.as_ref() == current) {
-            return cached.data.clone();
+    ) -> Arc<Payload> {
+        let cache = self.payloads.entry(version.position).or_default();
+        if cache.row.as_ref() != current {
+            *cache = Payloads { row: current.cloned(), made: HashMap::new() };
+        }
+        if let Some(data) = cache.made.get(&columns).and_then(Weak::upgrade) {
+            return data;
         }
 
-        let data = Bytes::from(version.show(columns, current));
-        // Counted twice, as an estimate for the copy of the row that is cached with it.
-        self.bytes += 2 * data.len();
-        self.payloads.insert(key, CachedPayload { row: current.cloned(), data: data.clone() });
+        let data = Payload::new(version.show(columns, current));
+        cache.made.insert(columns, Arc::downgrade(&data));
         data
     }
 
@@ -177,7 +206,8 @@ fn candidates<'s>(
 ) -> impl Iterator<Item = &'s Subscription> {
     let is_concerned =
         |it: &&Subscription| it.is_for(&table.schema, &table.name) && version.may_concern(it);
-    subscriber.subscriptions.iter().filter(is_concerned)
+    let all = if subscriber.outbox.is_cut_off() { &[] } else { &*subscriber.subscriptions };
+    all.iter().filter(is_concerned)
 }
 
 /// Reads the changed rows that a group may want, as that group.

@@ -1,6 +1,7 @@
 //! Delivers what transactions have committed, in their order.
 
 mod audience;
+mod effort;
 mod version;
 
 use std::collections::{BTreeMap, HashMap};
@@ -8,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use bytes::Bytes;
 use ennead_host::clock::{self, Stopwatch};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use self::audience::Audience;
+use self::effort::Effort;
 use super::Server;
 use super::checker::Checker;
 use super::hub::News;
@@ -34,19 +35,16 @@ const VISIBILITY_PAUSE: Duration = Duration::from_millis(5);
 pub(super) struct Dispatcher<'s> {
     server: &'s Server,
     checker: Checker,
+    effort: Effort,
     /// By table and role.
     quarantined: HashMap<(u32, String), Stopwatch>,
 }
 
-/// A change for one channel.
+/// A change that the outbox of a channel holds.
 struct Delivery<'b> {
     /// The change's position in its batch.
     position: usize,
     subscriber: &'b Subscriber,
-    /// The IDs of its subscriptions.
-    subscriptions: Vec<u64>,
-    /// JSON, shared by all subscribers that see the same values.
-    data: Bytes,
 }
 
 /// A row of `realtime.messages`.
@@ -63,7 +61,7 @@ struct Sent<'e> {
 impl<'s> Dispatcher<'s> {
     pub(super) async fn open(server: &'s Server) -> anyhow::Result<Self> {
         let checker = Checker::open(&server.checkers.login, OPTIONS).await?;
-        Ok(Self { server, checker, quarantined: HashMap::new() })
+        Ok(Self { server, checker, effort: Effort::new(), quarantined: HashMap::new() })
     }
 
     async fn reconnect(&mut self) -> anyhow::Result<()> {
@@ -76,6 +74,7 @@ impl<'s> Dispatcher<'s> {
         let Some(last) = batch.last() else { return Ok(()) };
         self.wait_until_visible(batch).await?;
 
+        self.effort.renew();
         let subscribers = self.server.hub.subscribers();
         let mut tables = BTreeMap::<u32, Vec<(usize, &Change)>>::new();
         for (position, event) in batch.iter().enumerate() {
@@ -104,7 +103,7 @@ impl<'s> Dispatcher<'s> {
                 self.broadcast(row);
             }
             while let Some(delivery) = deliveries.next_if(|it| it.position == position) {
-                delivery.send();
+                delivery.subscriber.outbox.release();
             }
         }
 
@@ -178,7 +177,7 @@ impl<'s> Dispatcher<'s> {
             return Ok(Vec::new());
         }
 
-        let mut audience = Audience::new(&table, &subscribers);
+        let mut audience = Audience::new(&table, &subscribers, &mut self.effort);
         let checked =
             clock::timeout(TABLE_MAX, audience.serve_waiting(&self.checker, changes)).await;
         let (deliveries, refusals) = audience.conclude();
@@ -212,15 +211,6 @@ impl<'s> Dispatcher<'s> {
     }
 }
 
-impl Delivery<'_> {
-    fn send(self) {
-        let Subscriber { outbox, topic, .. } = self.subscriber;
-        let head = format!(r#"{{"ids":{:?},"data":"#, self.subscriptions);
-        let payload = [head.into(), self.data, "}".into()];
-        outbox.push(outbox.version.event(topic, "postgres_changes", payload));
-    }
-}
-
 fn cut_off(subscribers: &[&Subscriber]) {
     for subscriber in subscribers {
         subscriber.outbox.cut_off();
@@ -229,7 +219,7 @@ fn cut_off(subscribers: &[&Subscriber]) {
 
 fn by_role(subscribers: &[Arc<Subscriber>]) -> Vec<Vec<&Subscriber>> {
     let mut roles = BTreeMap::<&str, Vec<&Subscriber>>::new();
-    for subscriber in subscribers {
+    for subscriber in subscribers.iter().filter(|it| !it.outbox.is_cut_off()) {
         roles.entry(&subscriber.identity.role).or_default().push(subscriber);
     }
     roles.into_values().collect()

@@ -8,10 +8,15 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::json;
 use tokio_postgres::{Error, Row};
 
+use super::effort::TooSlow;
 use crate::realtime::checker::{Checker, PIPELINE, Untyped, unless_refused};
+use crate::realtime::filter::Condition;
 use crate::realtime::subscription::Subscription;
 use crate::realtime::table::{Column, Table};
 use crate::realtime::wal::{Action, Cell, Change, Tuple};
+
+/// What one filter may cost for one row. Its evaluation cannot be interrupted.
+const STEPS_MAX: usize = 1 << 28;
 
 /// The JSON of each readable column of a table; `None` if the value is unknown.
 pub(super) type Values = Vec<Option<String>>;
@@ -98,17 +103,40 @@ impl<'c> Version<'c> {
     }
 
     /// Returns false if a subscription certainly does not want this change.
+    ///
+    /// No policy has been asked yet, and a client can measure how long this takes. So it tests only
+    /// the filter's first equality, which spares most subscribers their query.
     pub(super) fn may_concern(&self, subscription: &Subscription) -> bool {
-        let values = if self.action == Action::Delete { &self.old } else { &self.new };
+        let may_hold = |equality: &Condition| {
+            let value = self.index_of(equality).and_then(|index| self.filtered()[index].as_deref());
+            value.is_none_or(|value| equality.holds_for(value))
+        };
         subscription.wants(self.action)
-            && self.passes(subscription, |index| values[index].as_deref())
+            && subscription.conditions.iter().find(|it| it.is_equality()).is_none_or(may_hold)
+    }
+
+    /// Returns the values to which filters apply.
+    fn filtered(&self) -> &Values {
+        if self.action == Action::Delete { &self.old } else { &self.new }
+    }
+
+    /// Returns the place of a condition's column among the readable ones.
+    fn index_of(&self, condition: &Condition) -> Option<usize> {
+        self.columns.iter().position(|column| column.name == condition.column)
     }
 
     /// Returns whether a subscription that passed [`Self::may_concern`] gets this change. `current`
     /// is the row that the subscriber has just read from the table.
-    pub(super) fn is_for(&self, subscription: &Subscription, current: Option<&Values>) -> bool {
+    pub(super) fn is_for(
+        &self,
+        subscription: &Subscription,
+        current: Option<&Values>,
+    ) -> Result<bool, TooSlow> {
         let Some(current) = current else {
-            return self.action == Action::Delete || !self.table.is_protected;
+            if self.table.is_protected && self.action != Action::Delete {
+                return Ok(false);
+            }
+            return self.passes(subscription, |index| self.filtered()[index].as_deref());
         };
 
         // A filter must not reveal the values of a version that the subscriber may not see.
@@ -121,7 +149,7 @@ impl<'c> Version<'c> {
         };
 
         if !self.may_show(&self.new, Some(current)) && (0..self.columns.len()).any(would_leak) {
-            return false;
+            return Ok(false);
         }
         self.passes(subscription, |index| self.new[index].as_deref().or(current[index].as_deref()))
     }
@@ -183,10 +211,24 @@ impl<'c> Version<'c> {
 
     /// Evaluates a filter. An unknown value passes, and a column that the role cannot read does
     /// not.
-    fn passes<'v>(&self, wanted: &Subscription, value: impl Fn(usize) -> Option<&'v str>) -> bool {
-        wanted.conditions.iter().all(|condition| {
-            let index = self.columns.iter().position(|column| column.name == condition.column);
-            index.is_some_and(|index| value(index).is_none_or(|value| condition.holds_for(value)))
-        })
+    fn passes<'v>(
+        &self,
+        wanted: &Subscription,
+        value: impl Fn(usize) -> Option<&'v str>,
+    ) -> Result<bool, TooSlow> {
+        let mut steps = 0;
+        for condition in &wanted.conditions {
+            let Some(index) = self.index_of(condition) else { return Ok(false) };
+            let Some(value) = value(index) else { continue };
+
+            steps += value.len() * condition.steps_per_byte();
+            if steps > STEPS_MAX {
+                return Err(TooSlow);
+            }
+            if !condition.holds_for(value) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }
