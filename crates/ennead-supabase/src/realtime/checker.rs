@@ -101,6 +101,12 @@ impl Checker {
         self.session.execute(&self.become_client, &values).await.map(drop)
     }
 
+    /// A plan keeps the results of functions that claim to be immutable, even if they depend on the
+    /// user. `force_custom_plan` would miss the plans without parameters inside PL/pgSQL.
+    pub(super) async fn forget_plans(&self) -> Result<(), tokio_postgres::Error> {
+        self.session.batch_execute("DISCARD PLANS").await
+    }
+
     /// Describes a table by its OID or its name. `None` if it, or the role, does not exist.
     pub(super) async fn describe(
         &self,
@@ -142,7 +148,7 @@ impl Checkers {
         }
 
         self.ask(identity, async |checker| {
-            checker.act_as(identity).await?;
+            futures::try_join!(checker.forget_plans(), checker.act_as(identity))?;
             let question = "SELECT realtime._rights($1)::text";
             let answer =
                 checker.session.query_typed(question, &[(&topic.name, Type::TEXT)]).await?;

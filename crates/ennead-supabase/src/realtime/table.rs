@@ -1,11 +1,16 @@
 //! A table, as one role sees it.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use postgres_protocol::escape::escape_identifier;
+use ring::digest::SHA256;
 use serde::Deserialize;
 
 /// A longer value is sent only if the WAL has it: a small change of many large rows must fit into
 /// memory.
-pub(super) const READ_CHARACTERS_MAX: usize = 64 << 10;
+const READ_CHARACTERS_MAX: usize = 64 << 10;
+/// No JSON begins with it.
+pub(super) const DIGEST_MARK: char = '#';
 
 /// The result of `table.sql`.
 #[derive(Debug, PartialEq, Deserialize)]
@@ -17,9 +22,9 @@ pub(super) struct Table {
     pub(super) is_protected: bool,
     /// Whether any policy could let the role select a row.
     pub(super) has_policy: bool,
-    /// Whether a policy might depend on more of a row than the columns that it names.
+    /// Whether a policy might depend on more than the claims and the columns that it names.
     pub(super) has_opaque_policy: bool,
-    /// Whether a policy calls a function that claims to be immutable. A shared plan would cache its
+    /// Whether a policy might reach a function that claims to be immutable. A plan would keep its
     /// result, even if the claim is wrong and the result depends on the user.
     pub(super) has_immutable_policy: bool,
     pub(super) columns: Vec<Column>,
@@ -66,7 +71,7 @@ impl Table {
 
     /// Returns a query with an array parameter for each column of the key. For each key with a
     /// visible row, the query returns the key's position, from 1, and the row's readable values as
-    /// JSON. Values are cut after one character more than [`READ_CHARACTERS_MAX`].
+    /// JSON. In place of a value of more than [`READ_CHARACTERS_MAX`], it has the [`digest`].
     pub(super) fn lookup(&self) -> String {
         let name = |column: &Column| format!("it.{}", escape_identifier(&column.name));
         let (mut arrays, mut aliases, mut conditions) = (Vec::new(), Vec::new(), Vec::new());
@@ -76,18 +81,21 @@ impl Table {
             conditions.push(format!("{} = keys.part{number}", name(column)));
         }
 
-        let shortened = |it: &Column| {
-            format!("pg_catalog.left({}, {READ_CHARACTERS_MAX} + 1)", json(&name(it)))
-        };
+        let values = format!(
+            "ARRAY(SELECT CASE WHEN pg_catalog.length(value) <= {READ_CHARACTERS_MAX} THEN value
+                ELSE '{DIGEST_MARK}' || pg_catalog.encode(
+                    pg_catalog.sha256(pg_catalog.convert_to(value, 'UTF8')), 'base64') END
+            FROM pg_catalog.unnest({}) value)",
+            json_array(self.readable().map(name)),
+        );
 
         // With LIMIT, each key is looked up alone. A join might run the policies on all rows.
         format!(
             "SELECT keys.position, found.row
             FROM unnest({}) WITH ORDINALITY keys ({}, position),
-                LATERAL (SELECT {} AS row FROM {}.{} it WHERE {} LIMIT 1) found",
+                LATERAL (SELECT {values} AS row FROM {}.{} it WHERE {} LIMIT 1) found",
             arrays.join(", "),
             aliases.join(", "),
-            text_array(self.readable().map(shortened)),
             escape_identifier(&self.schema),
             escape_identifier(&self.name),
             conditions.join(" AND "),
@@ -95,15 +103,13 @@ impl Table {
     }
 }
 
+/// Returns what [`Table::lookup`] has in place of a long value.
+pub(super) fn digest(json: &str) -> String {
+    format!("{DIGEST_MARK}{}", STANDARD.encode(ring::digest::digest(&SHA256, json.as_bytes())))
+}
+
 /// Returns an expression for an array with the JSON of other expressions.
 pub(super) fn json_array(expressions: impl Iterator<Item = String>) -> String {
-    text_array(expressions.map(|expression| json(&expression)))
-}
-
-fn json(expression: &str) -> String {
-    format!("coalesce(pg_catalog.to_json({expression})::text, 'null')")
-}
-
-fn text_array(expressions: impl Iterator<Item = String>) -> String {
-    format!("ARRAY[{}]::text[]", expressions.collect::<Vec<_>>().join(", "))
+    let json = |expression| format!("coalesce(pg_catalog.to_json({expression})::text, 'null')");
+    format!("ARRAY[{}]::text[]", expressions.map(json).collect::<Vec<_>>().join(", "))
 }

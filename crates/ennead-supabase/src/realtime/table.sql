@@ -10,7 +10,15 @@ policies AS (
         AND EXISTS (SELECT FROM unnest(polroles) role WHERE role = 0 OR pg_has_role(role, 'USAGE'))),
 used AS (
     SELECT refclassid, refobjid, refobjsubid FROM pg_depend
-    WHERE classid = 'pg_policy'::regclass AND objid IN (SELECT oid FROM policies) AND deptype = 'n')
+    WHERE classid = 'pg_policy'::regclass AND objid IN (SELECT oid FROM policies) AND deptype = 'n'),
+-- What the policies use that could run the project's SQL, or read other rows.
+outside AS (
+    SELECT FROM used
+    LEFT JOIN pg_operator o ON (o.tableoid, o.oid) = (refclassid, refobjid)
+    LEFT JOIN pg_proc f ON f.oid = coalesce(oprcode, CASE WHEN refclassid = 'pg_proc'::regclass THEN refobjid END)
+    LEFT JOIN pg_namespace n ON n.oid = pronamespace
+    WHERE refclassid = 'pg_class'::regclass AND refobjid NOT IN (SELECT polrelid FROM policies)
+        OR probin IS NULL AND NOT (nspname = 'auth' AND proname IN ('uid', 'jwt', 'role', 'email')) AND f.oid IS NOT NULL)
 SELECT json_build_object(
     'schema', nspname,
     'name', relname,
@@ -22,20 +30,14 @@ SELECT json_build_object(
                 WHERE prpubid = p.oid AND coalesce(pg_partition_root(prrelid), prrelid) = c.oid))),
     'is_protected', row_security_active(c.oid),
     'has_policy', EXISTS (SELECT FROM policies WHERE polpermissive),
-    -- It gets the whole row, or a function or view could look the row up by a unique column.
-    'has_opaque_policy', EXISTS (SELECT FROM policies WHERE polqual::text ~ ':varattno (0|-)')
-        OR EXISTS (
-            SELECT FROM used JOIN pg_index ON indrelid = refobjid AND refobjsubid = ANY (indkey)
-            WHERE refobjid = c.oid AND indisunique AND (indisprimary OR indnkeyatts = 1))
-        AND EXISTS (
-            SELECT FROM used
-            LEFT JOIN pg_proc f ON (f.tableoid, f.oid) = (refclassid, refobjid)
-            LEFT JOIN pg_namespace fn ON fn.oid = pronamespace
-            LEFT JOIN pg_class v ON (v.tableoid, v.oid) = (refclassid, refobjid)
-            WHERE fn.nspname <> 'auth' OR v.relkind = 'v'),
-    'has_immutable_policy', EXISTS (
-        SELECT FROM used JOIN pg_proc f ON (f.tableoid, f.oid) = (refclassid, refobjid)
-        WHERE provolatile = 'i' AND probin IS NULL),
+    -- It gets the whole row, or depends on other rows, which may have changed after this one.
+    'has_opaque_policy', EXISTS (SELECT FROM policies WHERE polqual::text ~ ':varattno (0|-)|:rtekind 0')
+        OR EXISTS (TABLE outside),
+    -- The catalog does not say what a function calls, so any of the project's counts. Lower OIDs are PostgreSQL's.
+    'has_immutable_policy', EXISTS (TABLE outside) AND EXISTS (
+        SELECT FROM pg_proc f
+        WHERE f.oid >= 16384 AND provolatile = 'i' AND probin IS NULL AND pg_get_userbyid(proowner) <> 'supabase_storage_admin'
+            AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (f.tableoid, f.oid, 'e'))),
     'columns', ARRAY(
         SELECT json_build_object(
             'name', attname,

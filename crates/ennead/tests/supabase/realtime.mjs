@@ -53,10 +53,11 @@ export const testRealtime = ({ client, sql, skip, fault }) => describe('Realtime
       UPDATE judge_deals SET title = 'won' WHERE id = 1; INSERT INTO judge_deals VALUES (3, 'all', 'end')`)
     await untilTitle('end', ofAnn, ofBen, ofService)
 
-    assert.deepEqual(titles(ofAnn), ['INSERT first', 'UPDATE won', 'INSERT end'])
+    // The policy reads another table, so only the service gets the earlier version.
+    assert.deepEqual(titles(ofAnn), ['INSERT won', 'UPDATE won', 'INSERT end'])
     assert.deepEqual(titles(ofBen), ['INSERT second', 'INSERT end'])
     const row = { id: 1, organisation: 'a', title: 'first', amount: 1.5, tags: ['x,y'], due: '2030-01-02T02:04:00+00:00' }
-    assert.deepEqual([ofAnn.events[0].new, ofAnn.events[1].old], [row, row])
+    assert.deepEqual([ofAnn.events[1].new, ofAnn.events[1].old], [{ ...row, title: 'won' }, { id: 1 }])
     assert.deepEqual(ofService.events[0].new, { ...row, margin: 7 })
 
     sql('DELETE FROM judge_deals WHERE id = 2')

@@ -90,6 +90,34 @@ describe('a hostile project and hostile clients', () => {
     assert.deepEqual(both.map(ids), [[1], [2]])
   })
 
+  test('nor does an immutable function behind another, in a table or a private channel', async (t) => {
+    sql(`CREATE FUNCTION wrapped() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN me(); END $$;
+      CREATE TABLE nested (id int PRIMARY KEY, name text); ALTER TABLE nested ENABLE ROW LEVEL SECURITY;
+      CREATE POLICY own ON nested USING (name = wrapped()); CREATE POLICY own ON realtime.messages USING (realtime.topic() = wrapped());
+      ALTER PUBLICATION supabase_realtime ADD TABLE nested`)
+    const both = [await join(t, user('ann'), 'all', changesOf('*')), await join(t, user('ben'), 'all', changesOf('*'))]
+    sql(`INSERT INTO nested VALUES (1, 'ann'), (2, 'ben')`)
+    await flush(...both)
+    assert.deepEqual(both.map(ids), [[1], [2]])
+
+    const enter = (name) => bareSocket(ports[0], 'ann', { access_token: token({ role: 'authenticated', name }), config: { private: true } })
+    // Joins take turns in two sessions.
+    for (const name of ['ann', 'ann']) (await enter(name)).terminate()
+    await assert.rejects(enter('ben').then((socket) => socket.terminate()), /Unauthorized/)
+  })
+
+  test('a row that is cleaned and then shared shows nothing of its past', async (t) => {
+    sql(`CREATE TABLE offers (id int PRIMARY KEY, folder int, body text); CREATE TABLE readers (folder int, name text);
+      ALTER TABLE offers ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL; ALTER PUBLICATION supabase_realtime ADD TABLE offers;
+      CREATE POLICY shared ON offers USING (folder IN (SELECT folder FROM readers WHERE name = ${NAME}))`)
+    const ann = await join(t, user('ann'), 'all', changesOf('*'))
+
+    const large = 'é'.repeat(70_000)
+    sql(`INSERT INTO offers VALUES (1, 7, repeat('secret', 20000)); UPDATE offers SET body = repeat('é', 70000); INSERT INTO readers VALUES (7, 'ann')`)
+    await flush(ann)
+    assert.deepEqual(ann.events.map((event) => [event.old, event.new.body && event.new.body === large]), [[{}, undefined], [{ id: 1 }, true]])
+  })
+
   test('a row that is too large closes the sockets of its subscribers alone', async (t) => {
     const [ofPosts, ofMarks] = [await join(t, pinned(), 'posts', changesOf('posts')), await join(t, pinned(), 'marks', changesOf('marks'))]
     sql(`INSERT INTO posts VALUES (2, 'large', true, repeat('x', 5000000))`)

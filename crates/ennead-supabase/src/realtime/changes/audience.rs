@@ -18,7 +18,7 @@ use super::{Delivery, cut_off};
 use crate::realtime::checker::{Checker, PIPELINE, Untyped, refusal, type_of, unless_refused};
 use crate::realtime::message::Payload;
 use crate::realtime::subscription::{Subscriber, Subscription};
-use crate::realtime::table::{READ_CHARACTERS_MAX, Table};
+use crate::realtime::table::Table;
 use crate::realtime::wal::Change;
 
 pub(super) struct Audience<'a, 'b> {
@@ -120,13 +120,6 @@ impl<'a, 'b> Audience<'a, 'b> {
         if !self.table.has_readable_key() {
             return Ok(None);
         }
-
-        let planning = if self.table.has_immutable_policy {
-            "SET plan_cache_mode = force_custom_plan"
-        } else {
-            "SET plan_cache_mode = force_generic_plan"
-        };
-        checker.session.batch_execute(planning).await?;
 
         let types: Vec<_> = self.table.key().map(|column| type_of(column.array_oid)).collect();
         let lookup =
@@ -237,13 +230,19 @@ async fn read_again(
         let arrays: Vec<Untyped<'_>> = arrays.iter().map(|array| Untyped(Some(array))).collect();
         let parameters: Vec<&(dyn ToSql + Sync)> = arrays.iter().map(|array| array as _).collect();
 
-        for row in checker.query_as(&first.identity, lookup, &parameters).await? {
+        let forgetting = async {
+            if table.has_immutable_policy { checker.forget_plans().await } else { Ok(()) }
+        };
+        // As in `query_as`, the statements are sent in this order, with no others between them.
+        let (forgot, rows) =
+            futures::join!(forgetting, checker.query_as(&first.identity, lookup, &parameters));
+
+        for row in forgot.and(rows)? {
             // The key's place in the arrays. SQL counts from 1.
             let ordinal = row.try_get::<_, i64>(0)?;
-            let values = row.try_get::<_, Vec<String>>(1)?.into_iter();
-            let whole = |it: String| (it.chars().count() <= READ_CHARACTERS_MAX).then_some(it);
+            let values = row.try_get(1)?;
             let index = usize::try_from(ordinal - 1).ok().and_then(|offset| wanted.get(offset));
-            visible.rows.extend(index.map(|index| (*index, values.map(whole).collect())));
+            visible.rows.extend(index.map(|index| (*index, versions[*index].complete(values))));
         }
         Ok(())
     };

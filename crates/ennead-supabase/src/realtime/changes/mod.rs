@@ -23,8 +23,9 @@ use super::subscription::Subscriber;
 use super::table::Table;
 use super::wal::{Change, Content, Event};
 
-/// Policies can write nothing, as in a GET request to the API.
-const OPTIONS: &str = "-c default_transaction_read_only=on -c statement_timeout=8s";
+/// Policies can write nothing, as in a GET request to the API. Subscribers share a plan.
+const OPTIONS: &str = "-c default_transaction_read_only=on -c statement_timeout=8s \
+    -c plan_cache_mode=force_generic_plan";
 /// How long one batch of one table may take. Subscribers that are not served by then are cut off.
 const TABLE_MAX: Duration = Duration::from_secs(15);
 /// For this long afterwards, changes of that table cut off its subscribers at once, so that the

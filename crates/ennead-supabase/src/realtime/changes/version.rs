@@ -12,7 +12,7 @@ use super::effort::TooSlow;
 use crate::realtime::checker::{Checker, PIPELINE, Untyped, unless_refused};
 use crate::realtime::filter::Condition;
 use crate::realtime::subscription::Subscription;
-use crate::realtime::table::{Column, Table};
+use crate::realtime::table::{Column, DIGEST_MARK, Table, digest};
 use crate::realtime::wal::{Action, Cell, Change, Tuple};
 
 /// What one filter may cost for one row. Its evaluation cannot be interrupted.
@@ -100,6 +100,18 @@ impl<'c> Version<'c> {
     pub(super) fn key_part(&self, column: &str) -> Option<&'c str> {
         let change = self.change;
         change.cell(&change.new, column).text().or_else(|| change.cell(&change.old, column).text())
+    }
+
+    /// Returns the current row, from what the lookup has read. Of a long value, it has only the
+    /// digest, which tells whether the one in the WAL is still current.
+    pub(super) fn complete(&self, read: Vec<String>) -> Values {
+        let whole = |(read, new): (String, &Option<String>)| {
+            if read.starts_with(DIGEST_MARK) {
+                return new.as_ref().filter(|new| digest(new) == read).cloned();
+            }
+            Some(read)
+        };
+        read.into_iter().zip(&self.new).map(whole).collect()
     }
 
     /// Returns false if a subscription certainly does not want this change.
