@@ -2,19 +2,25 @@
 
 mod request;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_host::clock::{self, Stopwatch};
 use serde_json::json;
 use tokio::task::JoinSet;
+use tokio_postgres::types::ToSql;
 use tokio_util::sync::CancellationToken;
 
 use self::request::{Request, Response, Sender};
 use crate::database::{Login, Session};
 
 const PARALLEL_MAX: usize = 20;
+const ATTEMPTS_MAX: i32 = 3;
+/// Source: `net._excess` in `net.sql`.
+const BODY_BYTES_MAX: i32 = 10 << 20;
+/// The bodies of all running requests. With their copies, that fits into the pod's `memory_mib`.
+const BODIES_BYTES_MAX: usize = 24 << 20;
 /// How often to look for requests whose sender has died. New ones announce themselves.
 const POLL: Duration = Duration::from_secs(2);
 const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(1);
@@ -32,8 +38,8 @@ const EXPIRE: &str = "DELETE FROM net._http_response WHERE created < now() - int
 /// request is not sent again.
 #[derive(Default)]
 struct Work {
-    /// The IDs of the requests in both other fields.
-    taken: BTreeSet<i64>,
+    /// The IDs of the requests in both other fields, each with the bytes of its body.
+    taken: BTreeMap<i64, usize>,
     running: JoinSet<(i64, Response)>,
     unstored: Vec<(i64, Response)>,
 }
@@ -94,14 +100,21 @@ impl Work {
 
     async fn take(&mut self, session: &Session, sender: &Arc<Sender>) -> anyhow::Result<()> {
         let room = i64::try_from(PARALLEL_MAX - self.taken.len())?;
-        let taken: Vec<i64> = self.taken.iter().copied().collect();
-        let limits = (request::ATTEMPTS_MAX, request::TIMEOUT_MAX_MS);
-        let take = include_str!("take.sql");
+        let bytes = i32::try_from(BODIES_BYTES_MAX.saturating_sub(self.taken.values().sum()))?;
+        let taken: Vec<i64> = self.taken.keys().copied().collect();
+        let parameters: [&(dyn ToSql + Sync); 6] =
+            [&taken, &room, &ATTEMPTS_MAX, &request::TIMEOUT_MAX_MS, &bytes, &BODY_BYTES_MAX];
 
-        for row in session.query(take, &[&taken, &room, &limits.0, &limits.1]).await? {
-            let (id, request) = (row.try_get("id")?, Request::read(&row)?);
-            let sender = Arc::clone(sender);
-            self.taken.insert(id);
+        for row in session.query(include_str!("take.sql"), &parameters).await? {
+            let id = row.try_get("id")?;
+            if let Some(why) = row.try_get("refusal")? {
+                self.taken.insert(id, 0);
+                self.running.spawn(async move { (id, Response::refusal(why)) });
+                continue;
+            }
+
+            let (request, sender) = (Request::read(&row)?, Arc::clone(sender));
+            self.taken.insert(id, request.body_bytes());
             self.running.spawn(async move { (id, sender.send(request).await) });
         }
         Ok(())

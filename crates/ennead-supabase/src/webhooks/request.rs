@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use ennead_host::{clock, environment, files};
 use ipnet::Ipv4Net;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -17,7 +17,6 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio_postgres::Row;
 
-pub(super) const ATTEMPTS_MAX: i32 = 3;
 pub(super) const TIMEOUT_MAX_MS: i32 = 300_000;
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const PLATFORM_CA: &str = "/etc/ennead/ca.pem";
@@ -51,7 +50,6 @@ pub(super) struct Request {
     headers: String,
     body: Option<Vec<u8>>,
     timeout: Duration,
-    attempts: i32,
 }
 
 /// A row of `net._http_response`.
@@ -85,8 +83,11 @@ impl Request {
             headers: row.try_get("headers")?,
             body: row.try_get("body")?,
             timeout: Duration::from_millis(timeout_ms.unsigned_abs().into()),
-            attempts: row.try_get("attempts")?,
         })
+    }
+
+    pub(super) fn body_bytes(&self) -> usize {
+        self.body.as_ref().map_or(0, Vec::len)
     }
 
     fn url(&self) -> anyhow::Result<Url> {
@@ -117,6 +118,12 @@ impl Request {
             }
         }
         Ok(headers)
+    }
+}
+
+impl Response {
+    pub(super) fn refusal(why: String) -> Self {
+        Self { error_msg: Some(why), ..Self::default() }
     }
 }
 
@@ -155,9 +162,6 @@ impl Sender {
     }
 
     async fn exchange(&self, request: Request) -> anyhow::Result<Response> {
-        let is_exhausted = request.attempts > ATTEMPTS_MAX;
-        ensure!(!is_exhausted, "the sender ended {ATTEMPTS_MAX} times during this request");
-
         let url = request.url()?;
         let mut sending = self.client_for(&url)?.request(request.method.parse()?, url);
         sending = sending.headers(request.headers()?);

@@ -176,6 +176,21 @@ class Webhooks(unittest.TestCase):
         self.assertEqual(self.response(sql("SELECT net.http_get('http://shop:8000/moved', timeout_milliseconds := 60000)"))["status_code"], 302)
         self.assertEqual(Receiver.requests.qsize(), 1)
 
+    def test_a_request_that_is_too_large_fails_alone(self):
+        refused = sql("BEGIN; SELECT net.http_get(repeat('a', 70000)) AS id \\gset\nSELECT error_msg FROM net._http_response WHERE id = :id; COMMIT")
+        self.assertIn("64 KiB", refused)
+
+        # The owner can bypass the functions. As text, these numbers would have more than 1 GB.
+        numbers = "jsonb_build_object('a', ('[' || repeat('1e131071, ', 9000) || '0]')::jsonb)"
+        insert = "INSERT INTO net.http_request_queue (method, url, params, headers, body, attempts, timeout_milliseconds) SELECT {}, 60000 RETURNING id;"
+        fine = dict(method="'POST'", url="'http://shop:8000/'", params="'{}'", headers="'{}'", body="repeat('a', 10 << 20)::bytea", attempts="0")
+        wrong = dict(method="repeat('A', 70000)", url="repeat('a', 70000)", params=numbers, headers=numbers, body="repeat('a', 11 << 20)::bytea", attempts="2147483647")
+        rows = [fine | {"body": "NULL", name: value} for name, value in wrong.items()] + [fine] * 3
+        responses = [self.response(number) for number in sql("".join(insert.format(", ".join(row.values())) for row in rows)).split()]
+        for response in responses[:6]:
+            self.assertRegex(response["error_msg"], "may have|ended 3 times")
+        self.assertEqual([response["status_code"] for response in responses[6:]], [200] * 3)
+
     def test_a_request_ends_at_its_timeout(self):
         with socket.create_server(("", 8001)):
             self.assertTrue(self.response(sql("SELECT net.http_get('http://shop:8001/', timeout_milliseconds := 500)"))["timed_out"])

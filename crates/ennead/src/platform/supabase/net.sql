@@ -28,14 +28,40 @@ CREATE TABLE IF NOT EXISTS net._http_response (
   created timestamptz NOT NULL DEFAULT now()
 );
 
+-- Why a request is too large for the sender's pod; NULL if it is not.
+CREATE OR REPLACE FUNCTION net._excess(method text, url text, params jsonb, headers jsonb, body bytea)
+RETURNS text LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+  SELECT CASE
+    WHEN octet_length(body) > 10 << 20 THEN 'the body may have 10 MiB; send a link to the data instead'
+    -- First the size without compression, because making the text of a huge value would fail.
+    WHEN CASE WHEN pg_column_size(params || '{}')::int8 + pg_column_size(headers || '{}') > 64 << 10 THEN true
+      ELSE octet_length(method)::int8 + octet_length(url) + octet_length(params::text) + octet_length(headers::text) > 64 << 10 END
+    THEN 'the URL, parameters and headers may have 64 KiB together; send the data in the body instead'
+  END
+$$;
+
 -- Triggers call it with the role of a client, which must not read the queue: headers contain other users' tokens.
 CREATE OR REPLACE FUNCTION net._queue(method text, url text, params jsonb, headers jsonb, body jsonb, timeout_milliseconds int)
-RETURNS bigint LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-  SELECT pg_notify('webhooks', '');
+RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  bytes bytea := convert_to(body::text, 'UTF8');
+  excess text := net._excess(method, url, coalesce(params, '{}'), coalesce(headers, '{}'), bytes);
+  request bigint;
+BEGIN
+  -- Like any other request that fails, it does not stop the transaction that has caused it.
+  IF excess IS NOT NULL THEN
+    RAISE WARNING 'the request is not sent: %', excess;
+    INSERT INTO net._http_response (id, timed_out, error_msg)
+    VALUES (nextval(pg_get_serial_sequence('net.http_request_queue', 'id')), false, excess) RETURNING id INTO request;
+    RETURN request;
+  END IF;
+
+  PERFORM pg_notify('webhooks', '');
   INSERT INTO net.http_request_queue (method, url, params, headers, body, timeout_milliseconds)
-  VALUES (method, url, coalesce(params, '{}'), coalesce(headers, '{}'), convert_to(body::text, 'UTF8'), timeout_milliseconds)
-  RETURNING id
-$$;
+  VALUES (method, url, coalesce(params, '{}'), coalesce(headers, '{}'), bytes, timeout_milliseconds)
+  RETURNING id INTO request;
+  RETURN request;
+END $$;
 
 CREATE OR REPLACE FUNCTION net.http_get(
   url text, params jsonb DEFAULT '{}', headers jsonb DEFAULT '{}', timeout_milliseconds int DEFAULT 5000
@@ -74,6 +100,7 @@ GRANT USAGE ON SCHEMA supabase_functions TO anon, authenticated, service_role;
 GRANT USAGE ON SCHEMA net TO anon, authenticated, service_role, supabase_auth_admin, supabase_storage_admin, supabase_webhooks;
 GRANT SELECT ON net._http_response TO service_role;
 GRANT CONNECT ON DATABASE supabase TO supabase_webhooks;
+GRANT EXECUTE ON FUNCTION net._excess TO supabase_webhooks;
 GRANT SELECT, UPDATE, DELETE ON net.http_request_queue TO supabase_webhooks;
 GRANT SELECT (created), INSERT, DELETE ON net._http_response TO supabase_webhooks;
 COMMIT;
