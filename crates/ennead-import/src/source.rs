@@ -259,6 +259,7 @@ mod tests {
         let stored = Source::from_url(url).unwrap().for_subscription("/ca");
         let source = Source::from_subscription(&stored, None).unwrap();
 
+        assert!(stored.ends_with("sslmode='verify-full'\nuser='u'\nsslrootcert='system'"));
         assert_eq!(source.get("password"), Some("a+b@'\\&c"));
         let dump = source.pass_to(Command::new("pg_dump"), "/ca").to_string();
         let tls = "sslmode='verify-full' user='u' sslrootcert='system'";
