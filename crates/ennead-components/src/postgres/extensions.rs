@@ -43,7 +43,7 @@ const BUILT_IN: [&str; 20] = [
     "unaccent",
     "uuid-ossp",
 ];
-/// Those of them that PostgreSQL does not mark as trusted. Source: their control files in version 17.
+/// Those of them that PostgreSQL does not mark as trusted. Source: their control files.
 const UNTRUSTED: [&str; 4] = ["bloom", "earthdistance", "moddatetime", "pg_stat_statements"];
 /// The scheduler of jobs, which serves a single database.
 pub const CRON: &str = "pg_cron";

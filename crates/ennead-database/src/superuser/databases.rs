@@ -115,8 +115,8 @@ pub(super) async fn ensure(
     open_to_owner(instance, database).await
 }
 
-/// Creates a database that nobody can open. Otherwise, every role could until [`open_to_owner`], and
-/// would keep its session.
+/// Creates a database that nobody can open. Otherwise, every role could until [`open_to_owner`],
+/// and would keep its session.
 pub(super) async fn create_closed(
     instance: &Instance<'_>,
     database: &DatabaseName,

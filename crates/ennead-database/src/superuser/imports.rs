@@ -244,8 +244,8 @@ pub(super) async fn subscription(
     connect_to_import(instance, database).await?.value(query, &[loader(database).as_str()]).await
 }
 
-/// Opens a database whose schema `ennead_import` is the superuser's. An owner can create one of that
-/// name too, but only [`conclude`] drops this one, and that has to wait for its turn.
+/// Opens a database whose schema `ennead_import` is the superuser's. An owner can create one of
+/// that name too, but only [`conclude`] drops this one, and that has to wait for its turn.
 async fn connect_to_import(
     instance: &Instance<'_>,
     database: &DatabaseName,

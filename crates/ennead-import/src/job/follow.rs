@@ -63,7 +63,7 @@ impl Job<'_> {
         let create_slot = "SELECT FROM pg_create_logical_replication_slot($1::name, 'pgoutput')";
         source.execute(create_slot, &[name.as_str()]).await?;
 
-        // The superuser has created the subscription. It can get its tables only while it is enabled.
+        // The superuser has created the subscription. It gets its tables only once it is enabled.
         let target = self.open_target().await?;
         target.run(sql!("ALTER SUBSCRIPTION {} ENABLE", name)).await?;
         let refreshed = target.run(sql!("ALTER SUBSCRIPTION {} REFRESH PUBLICATION", name)).await;

@@ -20,7 +20,7 @@ use crate::session::Session;
 use crate::ui;
 
 const PRIVILEGE: &str =
-    "the owner lacks a privilege; if you trust the table's functions, add --superuser";
+    "if the owner lacks a privilege, and you trust the table's functions, add --superuser";
 
 /// The argument of `--table`: `SCHEMA.TABLE`, or `DATABASE.SCHEMA.TABLE`.
 pub(super) struct Wanted {
@@ -117,9 +117,7 @@ pub(super) async fn restore(
         confirm(&name.to_string(), args)?;
     } else {
         let dumped = session.run_on(node, copy.definition(&database, name, reader.as_ref())).await;
-        definition = dumped.map_err(|error| {
-            if error.message.contains("permission denied") { error.hint(PRIVILEGE) } else { error }
-        })?;
+        definition = dumped.map_err(|error| error.hint(PRIVILEGE))?;
     }
 
     let copying = format!("copying {name} into {database} on {primary}");
