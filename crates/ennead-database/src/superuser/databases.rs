@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Instance;
 use super::imports::loader;
-use super::roles::{LOGIN_DIGITS, Shares, ensure_role};
+use super::roles::{LOGIN_DIGITS, Shares, ensure_role, lock_out};
 use super::subscriptions::unsubscribe;
 use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
 
@@ -165,6 +165,13 @@ pub(super) async fn delete(
     database: &DatabaseName,
     shares: &Shares,
 ) -> Result<Vec<SlotName>, Error> {
+    #[derive(Deserialize)]
+    struct Left {
+        role: Identifier,
+        is_stand_in: bool,
+        is_needed: bool,
+    }
+
     let (postgres, loader) = (&instance.postgres, loader(database));
     instance.take_turn().await?;
     let slots = unsubscribe(instance, database).await?;
@@ -180,8 +187,14 @@ pub(super) async fn delete(
 
     let pattern = format!("^{database}(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
     let parameters = [database.as_str(), loader.as_str(), &pattern];
-    for role in postgres.column::<Identifier>(include_str!("left-roles.sql"), &parameters).await? {
-        postgres.run(sql!("DROP ROLE {}", role)).await?;
+    let left = postgres.rows(include_str!("left-roles.sql"), &parameters).await?;
+    for Left { role, is_stand_in, is_needed } in left {
+        if !is_needed {
+            postgres.run(sql!("DROP ROLE {}", role)).await?;
+        } else if !is_stand_in {
+            // Its password would open the next database of this name.
+            lock_out(postgres, &role).await?;
+        }
     }
 
     shares.apply(instance).await?;

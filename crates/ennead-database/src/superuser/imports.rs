@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 
-use super::roles::{CONNECTIONS_MAX, Shares, ensure_role};
+use super::roles::{CONNECTIONS_MAX, Shares, ensure_role, lock_out};
 use super::subscriptions::{Followed, unpin, unsubscribe};
 use super::{Instance, databases};
 use crate::{Connection, Error, Identifier, Password, SettingName, SortOrder, sql};
@@ -129,8 +129,12 @@ impl Preparation {
         let (database, loader) = (&self.database, loader(&self.database));
         instance.take_turn().await?;
         self.drop_old(instance, &loader).await?;
+
+        // The source of an earlier attempt may have chosen the loader's password.
+        ensure_role(&instance.postgres, &loader).await?;
+        lock_out(&instance.postgres, &loader).await?;
         databases::ensure(instance, database, &self.order).await?;
-        self.create_loader(instance, &loader).await?;
+        self.configure_loader(instance, &loader).await?;
 
         let session = instance.connect(database.as_str()).await?;
         session.run("SELECT pg_import_system_collations('pg_catalog')").await?;
@@ -184,13 +188,12 @@ impl Preparation {
         instance.postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await
     }
 
-    async fn create_loader(
+    async fn configure_loader(
         &self,
         instance: &Instance<'_>,
         loader: &Identifier,
     ) -> Result<(), Error> {
         let postgres = &instance.postgres;
-        ensure_role(postgres, loader).await?;
 
         // The loader must see all rows, even where policies apply to the tables' owner. Its
         // statements are not logged, because a failed one may contain the source's password.

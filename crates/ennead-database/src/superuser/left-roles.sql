@@ -1,5 +1,6 @@
--- The roles of the deleted database $1 that own nothing elsewhere. $2 has loaded it; $3 matches its logins.
-SELECT rolname FROM pg_roles
-WHERE (rolname IN ($2::name, ('as-' || $1)::name, ('as--' || left(md5($1), 20))::name) OR rolname ~ $3
-        OR rolname ~ '-tunnel-' AND shobj_description(oid, 'pg_authid') = $1)
-    AND NOT EXISTS (SELECT FROM pg_shdepend WHERE refobjid = pg_roles.oid AND classid <> 'pg_auth_members'::regclass)
+-- The roles of the deleted database $1, and whether another database needs them. $2 has loaded it; $3 matches its logins.
+SELECT rolname AS role, starts_with(rolname, 'as-') AS is_stand_in,
+    EXISTS (SELECT FROM pg_shdepend WHERE refobjid = pg_roles.oid AND classid <> 'pg_auth_members'::regclass) AS is_needed
+FROM pg_roles
+WHERE rolname IN ($2::name, ('as-' || $1)::name, ('as--' || left(md5($1), 20))::name) OR rolname ~ $3
+    OR rolname ~ '-tunnel-' AND shobj_description(oid, 'pg_authid') = $1

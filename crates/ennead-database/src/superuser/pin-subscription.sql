@@ -5,12 +5,15 @@ CREATE SCHEMA pg_ennead_import;
 RESET allow_system_table_mods;
 
 CREATE TABLE pg_ennead_import.pinned AS
-SELECT s.oid AS id, subconninfo AS address FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database();
+SELECT subconninfo AS address FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database();
 
 CREATE FUNCTION pg_ennead_import.refuse_other_address() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-  IF EXISTS (SELECT FROM pg_subscription s JOIN pg_ennead_import.pinned ON id = s.oid WHERE subconninfo <> address) THEN
+  -- This way round, it also fails for a snapshot that is older than the table.
+  IF EXISTS (SELECT FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
+    WHERE datname = current_database() AND subconninfo NOT IN (TABLE pg_ennead_import.pinned))
+  THEN
     RAISE insufficient_privilege USING MESSAGE = 'the address of an import''s source cannot change',
       HINT = 'Drop the database, and import it again.';
   END IF;

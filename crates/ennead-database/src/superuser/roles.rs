@@ -54,6 +54,13 @@ pub(super) async fn ensure_role(session: &Connection, role: &Identifier) -> Resu
     session.run(sql!("CREATE ROLE {}", role)).await.map(|()| true)
 }
 
+/// Takes a role's login and password, and ends its sessions.
+pub(super) async fn lock_out(session: &Connection, role: &Identifier) -> Result<(), Error> {
+    session.run(sql!("ALTER ROLE {} NOLOGIN PASSWORD NULL", role)).await?;
+    let end = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = $1";
+    session.execute(end, &[role.as_str()]).await
+}
+
 /// Reading or writing an application's objects may run its functions, and `SET ROLE` could be
 /// undone. So ennead logs in with a role that has no other rights.
 pub(super) async fn stand_in(

@@ -176,6 +176,10 @@ class Requests(Trapped):
         preparation = dict(database="shop", seen="Missing", follows=source, order="platform", settings=[], app_role=None, source_ca=None)
         ask({"prepare-import": [preparation, SHARES]})
         ask({"admit-loader": ["shop", "p"]})
+        # In a second attempt, the first one's login is gone until everything is in place.
+        ask({"prepare-import": [preparation | {"seen": "Unfinished"}, SHARES]})
+        self.assertIn("not permitted to log in", refusal("SELECT", "import-shop", "shop"))
+        ask({"admit-loader": ["shop", "p"]})
         sql(TRAPS, role="import-shop", database="shop")
 
         # With `sslkey`, libpq loads a library.
@@ -210,6 +214,12 @@ class Requests(Trapped):
         sql(TRAPS, role=self.login, database="shop_new")
         ask({"swap-restored": dict(restored="shop_new", name="shop", keep_as="shop_old", owner="shop")})
         ask({"disconnect": "shop_old"})
+
+        # The replaced database keeps the old login alive.
+        sql(f"GRANT CONNECT ON DATABASE shop_old TO {self.login}", role=self.login, database="shop_old")
+        ask({"drop": ["shop", SHARES]})
+        ask({"create": dict(database="shop", password="another", shares=SHARES)})
+        self.assertIn("not permitted to log in", refusal("SELECT", self.login, "shop"))
 
 
 class Extensions(Trapped):

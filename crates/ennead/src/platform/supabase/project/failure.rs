@@ -85,9 +85,6 @@ fn hint(code: &str, statement: &str, migration: &Migration) -> Option<&'static s
         NO_PRIVILEGE | NOT_SUPPORTED if has("extension") => Some(
             "add the extension to `extensions` in [supabase], and run `ennead up`; if `ennead check` does not know it, remove the statement",
         ),
-        NOT_SUPPORTED if has("publication") => {
-            Some("hide the rows with a policy, and publish the table without WHERE")
-        }
         _ => None,
     }
 }
