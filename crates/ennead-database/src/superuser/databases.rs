@@ -189,11 +189,13 @@ pub(super) async fn delete(
     let parameters = [database.as_str(), loader.as_str(), &pattern];
     let left = postgres.rows(include_str!("left-roles.sql"), &parameters).await?;
     for Left { role, is_stand_in, is_needed } in left {
+        // A password would open the next database of this name. So could a session in a database
+        // that a restore has kept, which acts as their common owner.
+        if !(is_stand_in && is_needed) {
+            lock_out(postgres, &role).await?;
+        }
         if !is_needed {
             postgres.run(sql!("DROP ROLE {}", role)).await?;
-        } else if !is_stand_in {
-            // Its password would open the next database of this name.
-            lock_out(postgres, &role).await?;
         }
     }
 
