@@ -16,9 +16,9 @@ BEGIN
     RAISE 'a schema was renamed while its tables got another owner: try again';
   END IF;
 
-  -- This one needs the superuser's rights. A trigger that the superuser creates fires without the privilege.
+  -- These check no privileges, and one has the superuser's. Only their schema would keep others out.
   IF EXISTS (SELECT FROM pg_extension WHERE extname = 'pg_repack') THEN
-    REVOKE ALL ON FUNCTION repack.repack_trigger FROM PUBLIC;
+    REVOKE ALL ON ALL ROUTINES IN SCHEMA repack FROM PUBLIC;
   END IF;
 
   -- Such as pgaudit's.

@@ -10,15 +10,6 @@ use crate::{Error, Identifier, Password, Text, sql};
 /// How long the role of a tunnel can log in, as a PostgreSQL interval.
 pub const TUNNEL_LIFE: &str = "8 hours";
 
-/// The role does not get `pg_read_all_data`, which includes the digests of all passwords.
-const GRANT_READING: &str = "
-    SELECT format('GRANT USAGE ON SCHEMA %1$I TO %2$I; GRANT SELECT ON ALL TABLES IN SCHEMA %1$I TO %2$I;
-        GRANT SELECT ON ALL SEQUENCES IN SCHEMA %1$I TO %2$I', nspname, $1)
-    FROM pg_namespace WHERE nspname !~ '^pg_|^information_schema$'
-    UNION ALL
-    SELECT format('GRANT SELECT ON LARGE OBJECT %s TO %I', string_agg(oid::text, ', '), $1)
-    FROM pg_largeobject_metadata GROUP BY oid::bigint / 1000";
-
 /// The role of one tunnel.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Tunnel {
@@ -59,7 +50,7 @@ impl Tunnel {
                 role
             );
             session.run(read).await?;
-            session.run_each(GRANT_READING, &[role.as_str()]).await?;
+            session.run_each(include_str!("grant-reading.sql"), &[role.as_str()]).await?;
         }
         session.run("COMMIT").await
     }

@@ -122,9 +122,12 @@ class Requests(Trapped):
             self.assertEqual({list(database["found"])[0] for database in ask(survey)}, {"Ok"})
 
     def test_tunnels(self):
+        as_superuser("CREATE SCHEMA private; CREATE TABLE public.private ()", "shop")
         for role, writes in [("a-tunnel-1", False), ("a-tunnel-2", True)]:
             ask({"open-tunnel": dict(database="shop", role=role, password="p", writes=writes)})
             sql("SELECT * FROM public.bait, public.parts", role=role, database="shop")
+        for text in ["TABLE public.private", "SELECT 'private.anything'::regproc"]:
+            self.assertIn("permission denied", refusal(text, "a-tunnel-1", "shop"))
         # Closing hands over what the tunnel's own role has.
         self.as_owner('GRANT CREATE ON SCHEMA public TO "a-tunnel-2"; CREATE POLICY own ON bait TO "a-tunnel-2" USING (zero(\'policy\') = 0)')
         sql("SET ROLE NONE; ALTER TABLE parts OWNER TO CURRENT_USER; ALTER TABLE bait OWNER TO CURRENT_USER", role="a-tunnel-2", database="shop")
@@ -217,7 +220,13 @@ class Requests(Trapped):
 
         # The replaced database keeps the old login alive.
         sql(f"GRANT CONNECT ON DATABASE shop_old TO {self.login}", role=self.login, database="shop_old")
-        ask({"drop": ["shop", SHARES]})
+        with subprocess.Popen(["psql", "-U", "shop_migrate", "shop_old", "-c", "SELECT pg_sleep(600)"], stderr=subprocess.DEVNULL) as session:
+            sessions = "SELECT 1 FROM pg_stat_activity WHERE datname = 'shop_old' AND backend_type = 'client backend'"
+            wait_for(lambda: as_superuser(sessions))
+            ask({"drop": ["shop", SHARES]})
+            is_left = as_superuser(sessions)
+            session.kill()
+        self.assertFalse(is_left)
         ask({"create": dict(database="shop", password="another", shares=SHARES)})
         self.assertIn("not permitted to log in", refusal("SELECT", self.login, "shop"))
 
@@ -231,6 +240,15 @@ class Extensions(Trapped):
         ask({"create-extension": ["shop", dict(name="careless", schema="public")]})
         use = "INSERT INTO settings VALUES (1); INSERT INTO details VALUES (1, 'on'); UPDATE settings SET id = 2; SELECT ask('on')"
         self.assertEqual(self.as_owner(use), "t")
+
+    def test_nobody_else_can_call_the_functions_of_pg_repack(self):
+        directory = Path("/usr/share/postgresql/17/extension")
+        (directory / "pg_repack.control").write_text("default_version = '1'")
+        (directory / "pg_repack--1.sql").write_text("CREATE SCHEMA repack; CREATE FUNCTION repack.repack_swap() RETURNS int RETURN 1")
+
+        ask({"create-extension": ["shop", dict(name="pg_repack", schema="public")]})
+
+        self.assertEqual(as_superuser("SELECT has_function_privilege('public', 'repack.repack_swap()', 'EXECUTE')", "shop"), "f")
 
     def test_one_of_the_owner_is_neither_extended_nor_moved(self):
         self.as_owner("CREATE EXTENSION cube; ALTER EXTENSION cube ADD FUNCTION format(text, text)")
