@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::Instance;
 use super::imports::loader;
 use super::roles::{LOGIN_DIGITS, Shares, ensure_role, lock_out};
+use super::sessions::Sessions;
 use super::subscriptions::unsubscribe;
 use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
 
@@ -179,21 +180,31 @@ pub(super) async fn delete(
     // Forces a commit, so that a restore to an earlier time stops here, before the drop has done
     // anything.
     postgres.run("SELECT pg_current_xact_id()").await?;
+
+    let pattern = format!("^{database}(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
+    let parameters = [database.as_str(), loader.as_str(), &pattern];
+    let roles = async || postgres.rows::<Left>(include_str!("left-roles.sql"), &parameters).await;
+
+    // A password would open the next database of this name. So could a session in a database that a
+    // restore has kept, which acts as their common owner.
+    let has_own_roles =
+        "SELECT FROM pg_database WHERE datname = $1 AND pg_get_userbyid(datdba) = $1";
+    if postgres.finds(has_own_roles, &[database.as_str()]).await? {
+        for Left { role, is_stand_in, .. } in roles().await? {
+            if is_stand_in {
+                Sessions::OfRole(role.as_str()).end(postgres).await?;
+            } else {
+                lock_out(postgres, &role).await?;
+            }
+        }
+    }
+
     postgres.run(sql!("DROP DATABASE {} WITH (FORCE)", database)).await?;
 
     if postgres.finds("SELECT FROM pg_roles WHERE rolname = $1", &[loader.as_str()]).await? {
         postgres.run(sql!("DROP OWNED BY {}", loader)).await?;
     }
-
-    let pattern = format!("^{database}(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
-    let parameters = [database.as_str(), loader.as_str(), &pattern];
-    let left = postgres.rows(include_str!("left-roles.sql"), &parameters).await?;
-    for Left { role, is_stand_in, is_needed } in left {
-        // A password would open the next database of this name. So could a session in a database
-        // that a restore has kept, which acts as their common owner.
-        if !(is_stand_in && is_needed) {
-            lock_out(postgres, &role).await?;
-        }
+    for Left { role, is_needed, .. } in roles().await? {
         if !is_needed {
             postgres.run(sql!("DROP ROLE {}", role)).await?;
         }

@@ -10,6 +10,7 @@ mod hardening;
 mod imports;
 mod restores;
 mod roles;
+mod sessions;
 mod slots;
 mod subscriptions;
 mod supabase;

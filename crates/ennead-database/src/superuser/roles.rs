@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Instance;
+use super::sessions::Sessions;
 use crate::{Connection, Error, Identifier, sql};
 
 /// How many digits of a password's digest are in the name of its role.
@@ -56,9 +57,11 @@ pub(super) async fn ensure_role(session: &Connection, role: &Identifier) -> Resu
 
 /// Takes a role's login and password, and ends its sessions.
 pub(super) async fn lock_out(session: &Connection, role: &Identifier) -> Result<(), Error> {
+    // Also before, because a session can hold a lock on its own role.
+    let sessions = Sessions::OfRole(role.as_str());
+    sessions.end(session).await?;
     session.run(sql!("ALTER ROLE {} NOLOGIN PASSWORD NULL", role)).await?;
-    let end = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = $1";
-    session.execute(end, &[role.as_str()]).await
+    sessions.end(session).await
 }
 
 /// Reading or writing an application's objects may run its functions, and `SET ROLE` could be

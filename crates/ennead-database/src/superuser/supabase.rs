@@ -4,6 +4,7 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::sessions::Sessions;
 use super::{Instance, databases, hardening};
 use crate::{Connection, Error, Identifier, Password, SortOrder, Text, sql};
 
@@ -62,9 +63,15 @@ pub(super) async fn create_routines(session: &Connection) -> Result<(), Error> {
     // In a restored database, a session may have added a row filter before the trigger existed, and
     // could commit it later.
     if session.value("SELECT to_regproc('pg_ennead.realtime_read') IS NULL", &[]).await? {
-        let end = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity
-            WHERE datname = current_database() AND usename <> 'postgres'";
-        session.run(end).await?;
+        let name: String = session.value("SELECT current_database()", &[]).await?;
+        Sessions::OfOthersIn(&name).end(session).await?;
+
+        let prepared = "SELECT FROM pg_prepared_xacts WHERE database = current_database()";
+        if session.finds(prepared, &[]).await? {
+            return Err(Error::new(format!(
+                "{name} has a prepared transaction: find it in pg_prepared_xacts, end it, and try again"
+            )));
+        }
     }
 
     session.run("BEGIN").await?;

@@ -4,7 +4,7 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 
 use super::Instance;
-use super::roles::CONNECTIONS_MAX;
+use super::roles::{CONNECTIONS_MAX, lock_out};
 use crate::{Error, Identifier, Password, Text, sql};
 
 /// How long the role of a tunnel can log in, as a PostgreSQL interval.
@@ -68,9 +68,7 @@ pub(super) async fn close(
         AND shobj_description(oid, 'pg_authid') = $1 AND ($2 IN (rolname, '') OR rolvaliduntil < now())";
     let parameters = [database.as_str(), role.map_or("", Identifier::as_str)];
     for role in session.column::<Identifier>(ended, &parameters).await? {
-        let disconnect =
-            "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = $1";
-        session.execute(disconnect, &[role.as_str()]).await?;
+        lock_out(&session, &role).await?;
         let remove =
             sql!("REASSIGN OWNED BY {0} TO {1}; DROP OWNED BY {0}; DROP ROLE {0}", role, database);
         session.run(remove).await?;

@@ -5,6 +5,7 @@ import hmac
 import json
 import os
 import re
+import signal
 import socket
 import subprocess
 import threading
@@ -308,6 +309,19 @@ class Supabase(Trapped):
             ask({"ensure-supabase": {"logins": []}})
             print("COMMIT;", file=owner.stdin, flush=True)
         self.assertEqual(sql("SELECT count(prqual) FROM pg_publication_rel"), "0")
+
+    def test_a_session_that_does_not_end_keeps_realtime_out(self):
+        as_superuser("DROP FUNCTION pg_ennead.realtime_read", "supabase")
+        with subprocess.Popen(["psql", "-Xq", "-U", "as-supabase", "supabase"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL):
+            find = "SELECT pid FROM pg_stat_activity WHERE usename = 'as-supabase'"
+            wait_for(lambda: as_superuser(find))
+            pid = int(as_superuser(find))
+            os.kill(pid, signal.SIGSTOP)
+            refused = send({"ensure-supabase": {"logins": []}}).stderr
+            os.kill(pid, signal.SIGCONT)
+        self.assertEqual(as_superuser("SELECT to_regproc('pg_ennead.realtime_read')", "supabase"), "")
+        self.assertIn("does not end", refused)
+        ask({"ensure-supabase": {"logins": []}})
 
     def test_what_an_earlier_version_has_left_is_removed(self):
         as_superuser(Path("/srv/old-routines.sql").read_text(), "supabase")
