@@ -1,4 +1,4 @@
--- The routines in the schema `pg_ennead`. Only `vault_key`, which returns a constant, runs as the superuser.
+-- The routines in the schema `pg_ennead`. None runs as the superuser.
 
 -- Realtime's functions run as this role. Nobody can log in or act as it.
 DO $$ BEGIN
@@ -10,9 +10,11 @@ END $$;
 
 -- The key of Vault's secrets is the password digest of a role that cannot log in. There it is in
 -- the cluster's replicas and backups, but in no dump of the database.
+-- Callers read a copy: with hypopg, even planning a query on pg_authid could run their functions.
+CREATE TABLE IF NOT EXISTS pg_ennead.vault AS SELECT rolpassword AS key FROM pg_authid WHERE rolname = 'supabase_vault';
+GRANT SELECT ON pg_ennead.vault TO supabase, service_role;
 CREATE OR REPLACE FUNCTION pg_ennead.vault_key() RETURNS text
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT rolpassword FROM pg_authid WHERE rolname = 'supabase_vault' $$;
+LANGUAGE sql STABLE SECURITY INVOKER SET search_path = pg_catalog, pg_temp AS 'TABLE pg_ennead.vault';
 
 -- Gives the session its one slot. Each use of a slot would log two lines.
 CREATE OR REPLACE FUNCTION pg_ennead.realtime_start() RETURNS void

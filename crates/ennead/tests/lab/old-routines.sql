@@ -6,10 +6,11 @@ BEGIN
     EXECUTE format('ALTER EXTENSION plpgsql DROP EVENT TRIGGER %1$I; DROP EVENT TRIGGER %1$I', name);
   END LOOP;
 END $$;
-DROP TABLE pg_ennead.unpublished;
+DROP TABLE pg_ennead.unpublished, pg_ennead.vault;
 ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO anon, authenticated, service_role, supabase;
 CREATE TABLE public.of_the_superuser (id int PRIMARY KEY);
 
+ALTER FUNCTION pg_ennead.vault_key SECURITY DEFINER;
 ALTER FUNCTION pg_ennead.realtime_start OWNER TO postgres;
 ALTER FUNCTION pg_ennead.realtime_read OWNER TO postgres;
 CREATE PROCEDURE pg_ennead.extension(text, text, text, bool, bool) SECURITY DEFINER LANGUAGE sql AS '';

@@ -289,10 +289,10 @@ class Supabase(Trapped):
         return as_superuser("""SELECT p.oid::regproc FROM pg_proc p JOIN pg_roles r ON r.oid = proowner
             WHERE CASE WHEN prosecdef THEN rolsuper ELSE p.oid IN (SELECT evtfoid FROM pg_event_trigger) END""", database).split()
 
-    def test_only_a_constant_is_returned_as_the_superuser(self):
+    def test_no_routine_runs_as_the_superuser(self):
         for name in EXTENSIONS:
             ask({"create-extension": ["supabase", dict(name=name, schema="extensions")]})
-        self.assertEqual(self.routines_of_the_superuser("supabase"), ["pg_ennead.vault_key"])
+        self.assertEqual(self.routines_of_the_superuser("supabase"), [])
         for text in ["SELECT pg_ennead.realtime_start()", "SET ROLE supabase_realtime_decoder", "SET ROLE supabase_event_triggers"]:
             self.assertIn("permission denied", refusal(text))
 
@@ -324,6 +324,7 @@ class Supabase(Trapped):
         ask({"ensure-supabase": {"logins": []}})
 
     def test_what_an_earlier_version_has_left_is_removed(self):
+        sql("SELECT vault.create_secret('hunter2')")
         as_superuser(Path("/srv/old-routines.sql").read_text(), "supabase")
         sql("ALTER PUBLICATION supabase_realtime ADD TABLE bell WHERE (id > 0), part; CREATE PUBLICATION mine FOR TABLE bait WHERE (id > 0)")
         # A restore keeps the replaced database, which its owner can still open.
@@ -334,10 +335,11 @@ class Supabase(Trapped):
 
         as_superuser("ALTER DATABASE kept ALLOW_CONNECTIONS true")
         for database in ["supabase", "kept"]:
-            self.assertEqual(self.routines_of_the_superuser(database), ["pg_ennead.vault_key"])
+            self.assertEqual(self.routines_of_the_superuser(database), [])
             self.assertEqual(as_superuser("SELECT prrelid::regclass FROM pg_publication_rel", database), "public.part")
         self.assertEqual(as_superuser("SELECT count(prqual) FROM pg_publication_rel", "shop"), "1")
         self.assertIn("permission denied", refusal("CREATE TABLE refers (id int REFERENCES of_the_superuser)"))
+        self.assertEqual(sql("SELECT decrypted_secret FROM vault.decrypted_secrets"), "hunter2")
         named = ["public.bait in mine", "public.bell in supabase_realtime"]
         self.assertEqual([ask({"ensure-supabase": {"logins": []}}) for _ in range(2)], [named, []])
         as_superuser("DROP DATABASE kept")

@@ -96,7 +96,7 @@ fn restore_among_traps(lab: &TestLab) {
 
     let privileged = "SELECT p.oid::regproc FROM pg_proc p
         JOIN pg_catalog.pg_roles r ON r.oid = proowner WHERE prosecdef AND rolsuper";
-    assert_eq!(sql(lab, privileged), "pg_ennead.vault_key");
+    assert_eq!(sql(lab, privileged), "");
     traps::expect_no_strike(lab, &DEPLOY);
     send_a_webhook(lab);
 }
