@@ -6,7 +6,13 @@ SELECT json_build_object(
         WHEN 'b' THEN json_build_object('builtin', datlocale)
         ELSE json_build_object('libc', json_build_object('collate', datcollate, 'ctype', datctype)) END,
     'extensions', ARRAY(SELECT json_build_object('name', extname, 'schema', nspname)
-        FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace WHERE extname NOT IN ('plpgsql', 'pg_cron') ORDER BY e.oid),
+        FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace
+        -- The owner creates its own again, unless it cannot, or one of the superuser's needs it first.
+        WHERE extname NOT IN ('plpgsql', 'pg_cron') AND (extowner = 'postgres'::regrole
+            OR EXISTS (SELECT FROM pg_available_extension_versions WHERE name = extname AND installed AND superuser AND NOT trusted)
+            OR EXISTS (SELECT FROM pg_depend JOIN pg_extension other ON (classid, objid) = (other.tableoid, other.oid)
+                WHERE (refclassid, refobjid) = (e.tableoid, e.oid) AND other.extowner = 'postgres'::regrole))
+        ORDER BY e.oid),
     'roles', ARRAY(SELECT rolname FROM pg_roles WHERE oid IN (
         SELECT refobjid FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND (dbid = d.oid OR (classid, objid) = (d.tableoid, d.oid)))),
     'settings', ARRAY(SELECT json_build_array(rolname, setconfig)

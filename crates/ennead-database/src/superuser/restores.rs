@@ -28,7 +28,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 pub struct Blueprint {
     pub owner: Identifier,
     pub order: SortOrder,
-    /// Without `pg_cron`, which exists only in a database with the right name.
+    /// Those that the superuser must create. Without `pg_cron`, which exists only in a database
+    /// with the right name.
     pub extensions: Vec<Extension>,
     /// The roles that own something in it, or have privileges or settings there.
     pub roles: Vec<Identifier>,

@@ -10,7 +10,7 @@ use super::FILE;
 use super::statements::{Statements, Token};
 
 /// The entries for what is created before a restore, or filled after it.
-const LEFT_OUT: [&str; 3] = ["EXTENSION ", "COMMENT - EXTENSION ", "MATERIALIZED VIEW DATA "];
+const LEFT_OUT: [&str; 2] = ["COMMENT - EXTENSION ", "MATERIALIZED VIEW DATA "];
 
 /// The entries of `pg_cron`. If the dump lacks that extension, objects with these names belong to
 /// the user.
@@ -25,7 +25,8 @@ const OF_CRON: [&str; 8] = [
     "ACL - SCHEMA cron ",
 ];
 
-/// Like [`choose`], for a database that has its extensions and these schemas already.
+/// Like [`choose`], for a database that has these schemas already. An extension's entry does
+/// nothing if it exists.
 pub(crate) fn choose_restorable(
     list: &[u8],
     schemas: &[String],

@@ -29,9 +29,10 @@ impl Restore<'_> {
 
         let session = self.into.connect().await?;
         let schemas: Vec<String> = session.column("SELECT nspname FROM pg_namespace", &[]).await?;
-        // Only a superuser could create these.
+        // Only a superuser could create event triggers, and it has created the extensions.
         let chosen = choose_restorable(&list, &schemas, |entry| {
-            !entry.trim_start_matches("COMMENT - ").starts_with("EVENT TRIGGER ")
+            let entry = entry.trim_start_matches("COMMENT - ");
+            !entry.starts_with("EVENT TRIGGER ") && !entry.starts_with("EXTENSION ")
         });
         files::write("list".into(), chosen)?;
 

@@ -10,7 +10,8 @@ use crate::rows::{fill_views, relations};
 /// database.
 const LEFT_OUT: [&str; 2] = ["scheduled job", "subscription"];
 
-/// Returns the lines of `pg_restore --list` to restore into a database that has its extensions.
+/// Returns the lines of `pg_restore --list` to restore into a database that has the superuser's
+/// extensions.
 pub async fn choose(list: &[u8], target: &Connection, is_superuser: bool) -> Result<String, Error> {
     let schemas: Vec<String> = target.column("SELECT nspname FROM pg_namespace", &[]).await?;
 

@@ -211,7 +211,9 @@ class Requests(Trapped):
 
     def test_a_restore(self):
         ask({"create-extension": ["shop", dict(name="earthdistance", schema="public")]})
+        self.as_owner("CREATE EXTENSION seg")
         blueprint = ask({"describe": "shop"})
+        self.assertEqual([extension["name"] for extension in blueprint["extensions"]], ["cube", "earthdistance"])
         ask({"create-restored": ["shop_new", blueprint]})
         ask({"abandon-restored": "shop_new"})
         ask({"create-restored": ["shop_new", blueprint]})
