@@ -12,8 +12,8 @@ HUGE = b"*2\r\n$4\r\nINFO\r\n$500000000\r\n"
 
 def lines(template, start):
     """Returns the lines of a template that begin like this. Each password is the name of its variable."""
-    text = open(f"/srv/{template}").read().replace("{{ options.memory_mib }}", "64")
-    text = re.sub(r"\{% if.*?endif %\}", "", re.sub(r"\{\{ (\w+) \}\}", r"\1", text))
+    text = open(f"/srv/{template}").read().replace("{{ options.memory_mib }}", "64").replace("{{ replicas_least }}", "1")
+    text = re.sub(r"\{%.*?%\}", "", re.sub(r"\{\{ (\w+) \}\}", r"\1", text))
     return "".join(line + "\n" for line in text.splitlines() if line.strip().startswith(start))
 
 
@@ -79,11 +79,16 @@ class Tests(unittest.TestCase):
         settings = f"global\n stats socket /tmp/stats\nbackend checks\n option tcp-check\n{checks} server one 127.0.0.1:16001 check\n"
         start("/tmp/haproxy.cfg", settings, "haproxy", "-q", "-f", "haproxy.cfg")
 
-        def has_passed():
+        def reports(state):
             with socket.socket(socket.AF_UNIX) as stats:
-                return stats.connect_ex("/tmp/stats") == 0 and stats.send(b"show stat\n") and "L7OK" in stats.makefile().read()
+                return stats.connect_ex("/tmp/stats") == 0 and stats.send(b"show stat\n") and state in stats.makefile().read()
 
-        wait_until("the check passes", has_passed)
+        wait_until("a primary that requires no replica passes", lambda: reports("L7OK"))
+
+        require = lambda count: ask(16001, ("admin", "admin"), "CONFIG", "SET", "min-replicas-to-write", count)
+        self.addCleanup(require, "0")
+        require("1")
+        wait_until("one that lacks its replica fails", lambda: reports("L7RSP") or reports("L7TOUT"))
 
 
 unittest.main()
