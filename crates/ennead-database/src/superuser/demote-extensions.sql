@@ -16,10 +16,12 @@ BEGIN
     RAISE 'a schema was renamed while its tables got another owner: try again';
   END IF;
 
-  -- These check no privileges, and one has the superuser's. Only their schema would keep others out.
-  IF EXISTS (SELECT FROM pg_extension WHERE extname = 'pg_repack') THEN
-    REVOKE ALL ON ALL ROUTINES IN SCHEMA repack FROM PUBLIC;
-  END IF;
+  -- These check no privileges. pg_repack can swap any two tables. hypopg can put an index on a catalog,
+  -- whose predicate then runs as the superuser when the database's owner vacuums it.
+  UPDATE pg_proc p SET proacl = ARRAY[makeaclitem(proowner, proowner, 'EXECUTE', false)]
+  FROM pg_depend JOIN pg_extension e ON (refclassid, refobjid) = (e.tableoid, e.oid)
+  WHERE (classid, objid, deptype) = (p.tableoid, p.oid, 'e') AND proowner = 'postgres'::regrole
+    AND extname IN ('hypopg', 'pg_repack') AND has_function_privilege('public', p.oid, 'EXECUTE');
 
   -- Such as pgaudit's.
   UPDATE pg_proc p SET prosecdef = false

@@ -10,7 +10,7 @@ END $$;
 
 -- The key of Vault's secrets is the password digest of a role that cannot log in. There it is in
 -- the cluster's replicas and backups, but in no dump of the database.
--- Callers read a copy: with hypopg, even planning a query on pg_authid could run their functions.
+-- Callers read a copy, because only the superuser can read pg_authid.
 CREATE TABLE IF NOT EXISTS pg_ennead.vault AS SELECT rolpassword AS key FROM pg_authid WHERE rolname = 'supabase_vault';
 GRANT SELECT ON pg_ennead.vault TO supabase, service_role;
 CREATE OR REPLACE FUNCTION pg_ennead.vault_key() RETURNS text

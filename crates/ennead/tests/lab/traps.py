@@ -244,14 +244,15 @@ class Extensions(Trapped):
         use = "INSERT INTO settings VALUES (1); INSERT INTO details VALUES (1, 'on'); UPDATE settings SET id = 2; SELECT ask('on')"
         self.assertEqual(self.as_owner(use), "t")
 
-    def test_nobody_else_can_call_the_functions_of_pg_repack(self):
+    def test_those_that_check_no_privileges_are_only_for_the_superuser(self):
         directory = Path("/usr/share/postgresql/17/extension")
-        (directory / "pg_repack.control").write_text("default_version = '1'")
-        (directory / "pg_repack--1.sql").write_text("CREATE SCHEMA repack; CREATE FUNCTION repack.repack_swap() RETURNS int RETURN 1")
+        for name in ["hypopg", "pg_repack"]:
+            (directory / f"{name}.control").write_text("default_version = '1'")
+            (directory / f"{name}--1.sql").write_text(f"CREATE FUNCTION {name}() RETURNS int RETURN 1")
 
-        ask({"create-extension": ["shop", dict(name="pg_repack", schema="public")]})
+            ask({"create-extension": ["shop", dict(name=name, schema="public")]})
 
-        self.assertEqual(as_superuser("SELECT has_function_privilege('public', 'repack.repack_swap()', 'EXECUTE')", "shop"), "f")
+            self.assertIn("permission denied", refusal(f"SELECT {name}()", self.login, "shop"))
 
     def test_one_of_the_owner_is_neither_extended_nor_moved(self):
         self.as_owner("CREATE EXTENSION cube; ALTER EXTENSION cube ADD FUNCTION format(text, text)")
