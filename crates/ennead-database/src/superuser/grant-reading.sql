@@ -6,10 +6,11 @@ schemas AS (
     WHERE nspname !~ '^pg_|^information_schema$' AND (pg_has_role(id, nspowner, 'USAGE') OR has_schema_privilege(id, oid, 'USAGE')))
 SELECT format('GRANT USAGE ON SCHEMA %I TO %I', nspname, $1) FROM schemas
 UNION ALL
-SELECT format('GRANT SELECT ON %s TO %I', string_agg(oid::regclass::text, ', '), $1) FROM pg_class, owner
-WHERE relnamespace IN (SELECT oid FROM schemas) AND relkind IN ('r', 'p', 'v', 'm', 'f', 'S')
-    AND (pg_has_role(id, relowner, 'USAGE') OR has_table_privilege(id, oid, 'SELECT'))
-GROUP BY oid::bigint / 1000
+SELECT format('GRANT SELECT ON %s TO %I', string_agg(format('%I.%I', nspname, relname), ', '), $1)
+FROM pg_class c JOIN schemas ON schemas.oid = relnamespace, owner
+WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S')
+    AND (pg_has_role(id, relowner, 'USAGE') OR has_table_privilege(id, c.oid, 'SELECT'))
+GROUP BY c.oid::bigint / 1000
 UNION ALL
 SELECT format('GRANT SELECT ON LARGE OBJECT %s TO %I', string_agg(oid::text, ', '), $1) FROM pg_largeobject_metadata, owner
 WHERE pg_has_role(id, lomowner, 'USAGE') GROUP BY oid::bigint / 1000

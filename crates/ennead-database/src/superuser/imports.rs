@@ -17,6 +17,9 @@ use crate::{Connection, Error, Identifier, Password, SettingName, SortOrder, sql
 const LIBRARIES: [&str; 7] =
     ["auto_explain", "cron", "http", "pg_partman_bgw", "pg_stat_statements", "pgaudit", "postgis"];
 
+/// With the loader's prefix, such a name is shorter than any that PostgreSQL has cut off.
+const NAME_BYTES_MAX: usize = 55;
+
 /// How far the import of a database has come.
 ///
 /// ```text
@@ -127,6 +130,13 @@ impl Preparation {
         shares: &Shares,
     ) -> Result<(), Error> {
         let (database, loader) = (&self.database, loader(&self.database));
+        // Two longer names could get the same loader, which would then open both databases.
+        if database.as_str().len() > NAME_BYTES_MAX {
+            return Err(Error::new(format!(
+                "an imported database's name may have {NAME_BYTES_MAX} bytes: choose a shorter one"
+            )));
+        }
+
         instance.take_turn().await?;
         self.drop_old(instance, &loader).await?;
 

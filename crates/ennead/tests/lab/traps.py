@@ -164,6 +164,7 @@ class Requests(Trapped):
 
         ask("import-room")
         preparation = dict(database="shop", seen="Missing", follows=None, order="platform", settings=[], app_role=None, source_ca=None)
+        self.assertIn("shorter", send({"prepare-import": [preparation | {"database": "a" * 56}, SHARES]}).stderr)
         ask({"prepare-import": [preparation, SHARES]})
         ask({"admit-loader": ["shop", "p"]})
         # The superuser drops its table, and with it whatever depends on that.
