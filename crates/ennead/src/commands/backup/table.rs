@@ -85,11 +85,13 @@ pub(super) async fn restore(
     args: &RestoreArgs,
 ) -> Result<Exit, CommandError> {
     let (copy, name) = (copy_of(session), &wanted.table);
-    let (database, owner) = wanted.find(session, node).await?;
+    let (database, _) = wanted.find(session, node).await?;
     if let Ok(database) = DatabaseName::new(database.as_str()) {
         answer::<()>(session, node, copy.request(&Request::CloseTunnel { database, role: None }))
             .await?;
     }
+    // Only now, because the table may have belonged to the role of a tunnel.
+    let (database, owner) = wanted.find(session, node).await?;
 
     let primary = primary(session).await?;
     let stand_in = Request::StandIn { database: database.clone(), preferred: Some(owner) };
