@@ -11,7 +11,7 @@ use crate::{Component, kubelet, valkey};
 pub const NAME: &str = "cache-proxy";
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard"],
+    after: &["base", "wireguard", "disks"],
     place: |_, nodes| {
         let has_valkey = nodes.values().any(|node| node.components.contains(valkey::NAME));
         let needs = |node: &&Node| has_valkey && node.components.contains(kubelet::NAME);

@@ -112,6 +112,11 @@ mod tests {
     use crate::orders::{everything, order_for};
     use crate::{ALL, Options};
 
+    fn follows_disks(component: &Component) -> bool {
+        let mut earlier = ALL.iter().filter(|it| component.after.contains(&it.name));
+        component.name == "disks" || earlier.any(|it| follows_disks(it))
+    }
+
     #[test]
     fn no_secret_is_written_before_its_directory_is_encrypted() {
         let (fleet, mut options) = (everything(), Options::default());
@@ -130,6 +135,7 @@ mod tests {
                             if argv.starts_with(&command("move", &[])) =>
                         {
                             assert!(!argv.iter().any(|it| shared.contains(&&**it)), "{argv:?}");
+                            assert!(follows_disks(component), "{}", component.name);
                             safe.extend(argv);
                         }
                         NodeAction::File { path, secret: true, .. } => {
