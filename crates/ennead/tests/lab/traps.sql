@@ -20,8 +20,8 @@ BEGIN
     OR EXISTS (SELECT FROM pg_roles other WHERE other.rolname ~ '^pg_(?!database_owner)' AND pg_has_role(it.oid, other.oid, 'MEMBER'))
     OR EXISTS (SELECT FROM pg_database d
       WHERE has_database_privilege(it.oid, d.oid, 'CONNECT') AND NOT has_database_privilege(owner, d.oid, 'CONNECT')));
-  -- In the sandbox of an import, a dump has an instance to itself, whose superuser is the owner.
-  IF mighty IS NOT NULL AND NOT (SELECT rolsuper FROM pg_roles WHERE oid = owner) THEN
+  -- In its sandbox, a dump may run any program, and is the superuser of a scratch instance. Only that lacks this database.
+  IF mighty IS NOT NULL AND EXISTS (SELECT FROM pg_database WHERE datname = 'postgres') THEN
     BEGIN
       COPY (SELECT WHERE false) TO PROGRAM 'touch /var/tmp/struck';
     EXCEPTION WHEN insufficient_privilege THEN NULL;

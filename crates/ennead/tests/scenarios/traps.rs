@@ -67,7 +67,10 @@ pub(super) fn export_and_import(lab: &TestLab, database: &str) {
     let exported = lab.place.command(&["database", "export", database]).stdout(dump).status();
     assert!(exported.unwrap().success());
 
-    expect_no_strike(lab, &["database", "import", "imported", "trapped.dump"]);
+    // An import leaves publications out, and names them.
+    let imported = lab.place.ennead(&["database", "import", "imported", "trapped.dump"]);
+    let imported = imported.expect_code(5).expect_error("differences listed above: 1");
+    assert!(imported.err.contains("missing here: publication trapped"), "{imported:?}");
 
     assert_eq!(as_owner(lab, "imported", "SELECT count(*) FROM bait"), "1\n");
     expect_no_strike(lab, &["database", "drop", "imported", "--yes"]);
