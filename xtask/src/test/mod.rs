@@ -3,8 +3,11 @@
 //! A test that this machine cannot run fails with a line `NOT RUN: REASON`, and is counted as
 //! skipped.
 
+mod catalogue;
+mod platform;
 mod record;
-mod scenario;
+mod sources;
+mod status;
 mod suite;
 mod tally;
 
@@ -12,16 +15,16 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant;
 
-use record::{Record, Sources};
-use scenario::Scenario;
+use jiff::Timestamp;
+
+use catalogue::{CARGO_TEST, Check, NO_PLATFORM, with_needs};
+use platform::Outcome;
+use record::{Record, State};
 use suite::Suite;
 use tally::{Format, Tally};
 
-/// The scenario that runs by default.
-const CORE: &str = "core";
-
-/// The record's name for all tests that need no platform.
-const USUAL: &str = "no-platform";
+/// What runs by default.
+const USUAL: [&str; 2] = [NO_PLATFORM, "core"];
 
 /// Names `real` explicitly, because `--all-targets` leaves out tests that `cargo test` does not run
 /// by default.
@@ -59,7 +62,11 @@ const SUITE_MINUTES: u64 = 40;
 #[command(name = "./test")]
 pub(crate) struct Options {
     names: Vec<String>,
-    #[arg(long, conflicts_with_all = ["names", "list", "check", "keep"])]
+    #[arg(long, exclusive = true)]
+    promises: bool,
+    #[arg(long, exclusive = true, value_name = "MINUTES")]
+    oldest: Option<u64>,
+    #[arg(long, exclusive = true)]
     all: bool,
     #[arg(long, exclusive = true)]
     status: bool,
@@ -75,65 +82,186 @@ pub(crate) struct Options {
 
 /// Runs the tests, and prints what failed and the closing line.
 pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
-    let exit = |is_good| if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE };
-    let scenarios = scenario::all();
-    let named = scenario::named(&scenarios, &options.names)?;
-
-    if options.status {
-        let names: Vec<&str> = scenarios.iter().map(|it| it.name).collect();
-        return Ok(exit(
-            Record::read()?.print(&[&[USUAL], &names[..]].concat(), &Sources::read()?),
-        ));
-    }
-
-    let is_one_platform = named.windows(2).all(|pair| pair[0].shares_platform_with(pair[1]));
-    anyhow::ensure!(is_one_platform || !options.keep, "--keep takes scenarios of one platform");
-    if options.list {
-        return scenario::list_checks(&named).map(|()| ExitCode::SUCCESS);
-    }
-
-    // Two platforms do not fit on a small machine.
-    scenario::remove_kept_platforms(if options.check.is_some() { &named } else { &[] })?;
     if options.down {
+        return platform::remove_kept(None).map(|()| ExitCode::SUCCESS);
+    }
+
+    let all = catalogue::read()?;
+    let promises = catalogue::promises(&all)?;
+    if options.status {
+        return print_status(&all, &promises.checks);
+    }
+
+    let chosen = if options.promises { promises.checks } else { choose(&all, options)? };
+    if options.list {
+        let record = Record::read(&all)?;
+        for check in with_needs(&all, &chosen) {
+            println!("{}", status::of_check(check, &record, Timestamp::now()));
+        }
         return Ok(ExitCode::SUCCESS);
     }
 
-    let tally = if options.all {
-        let (record, sources) = (Record::read()?, Sources::read()?);
-        let is_unproven = |name: &str| !record.has_pass(name, &sources);
-        let unproven: Vec<_> = scenarios.iter().filter(|it| is_unproven(it.name)).collect();
-        println!("{} of {} scenarios have no pass for this code", unproven.len(), scenarios.len());
-        run_parts(is_unproven(USUAL), &unproven, options)
-    } else if named.is_empty() {
-        run_parts(true, &scenario::named(&scenarios, &[CORE.to_owned()])?, options)
-    } else {
-        run_parts(false, &named, options)
-    };
+    let groups = by_platform(&chosen);
+    anyhow::ensure!(groups.len() == 1 || !options.keep, "--keep takes scenarios of one platform");
+    // Two platforms do not fit on a small machine.
+    let is_resumable = options.check.is_some() && groups.len() == 1;
+    platform::remove_kept(if is_resumable { chosen[0].platform } else { None })?;
 
-    println!("\n{tally}");
-    Ok(exit(tally.is_pass()))
-}
-
-fn run_parts(with_suites: bool, scenarios: &[&Scenario], options: &Options) -> Tally {
+    let begun = Instant::now();
     let mut tally = Suite::new("image", Format::Status, IMAGE, SUITE_MINUTES).run();
-    if with_suites {
-        let (sources, begun) = (Sources::read(), Instant::now());
-        let suites = three_at_a_time();
-        record::store(&[(USUAL, suites.verdict())], begun.elapsed(), sources);
-        tally.add(suites);
+    if options.promises {
+        tally.add(run_tests(&promises.tests));
     }
 
     // One platform at a time: it needs half a CPU even while it waits.
-    for sharing in scenarios.chunk_by(|one, next| one.shares_platform_with(next)) {
-        if options.check.is_some() || options.keep {
-            tally.add(scenario::run_by_hand(sharing, options.check.as_deref(), options.keep));
-            continue;
+    for group in groups {
+        if options.oldest.is_some_and(|minutes| begun.elapsed().as_secs() / 60 >= minutes) {
+            println!("the time is up: the other checks wait for the next run");
+            break;
         }
+        tally.add(run_and_record(&all, &group, options));
+    }
 
-        let (sources, begun) = (Sources::read(), Instant::now());
-        let (result, verdicts) = scenario::run(sharing, scenario::suite);
-        record::store(&verdicts, begun.elapsed(), sources);
-        tally.add(result);
+    println!("\ntook {}\n{tally}", suite::elapsed(begun));
+    Ok(if tally.is_pass() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Succeeds if the promises have passed on this code, and no check is known to fail.
+fn print_status(all: &[Check], promises: &[&Check]) -> anyhow::Result<ExitCode> {
+    let record = Record::read(all)?;
+    println!("{}", status::summary(all, promises, &record, Timestamp::now()).join("\n"));
+
+    let is_proven = promises.iter().all(|check| record.state(check) == State::Passed);
+    let has_failure = all.iter().any(|check| record.state(check) == State::Failed);
+    Ok(if is_proven && !has_failure { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Returns the checks that the options ask for, the most urgent first.
+fn choose<'a>(all: &'a [Check], options: &Options) -> anyhow::Result<Vec<&'a Check>> {
+    if options.all || options.oldest.is_some() {
+        let record = Record::read(all)?;
+        let queue = record.queue(all);
+        let chosen = record.oldest(all, options.oldest.unwrap_or(u64::MAX));
+
+        if let Some(first) = queue.first().filter(|it| !chosen.contains(it)) {
+            let minutes = record.estimate(&with_needs(all, &[first])).div_ceil(60);
+            let notice = format!("'{}' is next, but needs {minutes} minutes", first.title);
+            anyhow::ensure!(!chosen.is_empty(), "{notice}, and no other check fits");
+            println!("{notice}");
+        }
+        println!(
+            "{} checks have no pass on this code; running {} of them in about {} minutes",
+            queue.len(),
+            chosen.len(),
+            record.estimate(&with_needs(all, &chosen)).div_ceil(60)
+        );
+        return Ok(chosen);
+    }
+
+    let names =
+        if options.names.is_empty() { &USUAL.map(String::from)[..] } else { &options.names };
+    if let Some(name) = names.iter().find(|name| all.iter().all(|it| it.scenario != *name)) {
+        anyhow::bail!("there is no scenario '{name}'; ./test --list shows them");
+    }
+    let named: Vec<&Check> =
+        all.iter().filter(|check| names.iter().any(|name| name == check.scenario)).collect();
+    let Some(text) = &options.check else { return Ok(named) };
+
+    // Without a platform, the text is a filter of the scenario's own command.
+    let mut chosen = with_needs(all, &named);
+    chosen.retain(|check| check.platform.is_none() || check.title.contains(text));
+    anyhow::ensure!(!chosen.is_empty(), "no check has '{text}' in its name; --list shows them");
+    Ok(chosen)
+}
+
+/// Groups checks by their platform, in the order of each group's first check.
+fn by_platform<'a>(checks: &[&'a Check]) -> Vec<Vec<&'a Check>> {
+    let mut groups: Vec<Vec<&Check>> = Vec::new();
+    for check in checks {
+        let shared = groups.iter_mut().find(|group| group[0].platform == check.platform);
+        match shared {
+            Some(group) if check.platform.is_some() => group.push(check),
+            _ => groups.push(vec![check]),
+        }
+    }
+    groups
+}
+
+/// Runs the checks of one platform, and records their outcomes.
+fn run_and_record(all: &[Check], group: &[&Check], options: &Options) -> Tally {
+    let before = Record::read(all);
+
+    let (tally, outcomes) = if group[0].title == NO_PLATFORM {
+        let begun = Instant::now();
+        let tally = three_at_a_time();
+        let seconds = Some(begun.elapsed().as_secs());
+        let outcome = Outcome { check: group[0], verdict: tally.verdict(), seconds };
+        (tally, vec![outcome])
+    } else if options.check.is_some() || options.keep {
+        run_by_hand(all, group, options)
+    } else {
+        platform::run_twice(all, group, |checks| platform::suite(all, checks))
+    };
+
+    // The tests have run, so this is no failure.
+    if let Err(error) = before.and_then(|before| store(all, &before, &outcomes)) {
+        println!("not recorded: {error:#}");
+    }
+    tally
+}
+
+fn store(all: &[Check], before: &Record, outcomes: &[Outcome<'_>]) -> anyhow::Result<()> {
+    let mut record = Record::read(all)?;
+    let mut left_out = 0;
+    for outcome in outcomes {
+        if !record.add(before, outcome, Timestamp::now()) {
+            left_out += 1;
+        }
+    }
+
+    record.write()?;
+    anyhow::ensure!(left_out == 0, "the code of {left_out} checks changed while they ran");
+    Ok(())
+}
+
+/// Runs checks once, for `--check` and `--keep`. Returns no outcomes for a part of a check, nor for
+/// a kept platform, which other code may have built.
+fn run_by_hand<'a>(
+    all: &'a [Check],
+    group: &[&Check],
+    options: &Options,
+) -> (Tally, Vec<Outcome<'a>>) {
+    let mut suite = platform::suite(all, group);
+    let Some(name) = group[0].platform else {
+        suite.arguments.extend(options.check.clone());
+        return (suite.run(), Vec::new());
+    };
+
+    if options.keep {
+        suite.arguments.push("--keep".to_owned());
+    }
+    let script = format!("{}/ennead", platform::link(name));
+    let is_up = || std::fs::exists(&script).unwrap_or(false);
+    let result = if is_up() {
+        (suite.run(), Vec::new())
+    } else {
+        platform::run(&with_needs(all, group), &suite)
+    };
+
+    if is_up() {
+        println!(
+            "The platform is still up: `{script} status` shows it, `./test --down` removes it."
+        );
+    }
+    result
+}
+
+/// Runs single tests of the binary's crate, by their full names.
+fn run_tests(names: &[&str]) -> Tally {
+    let command = format!("{CARGO_TEST} --test cli --test lab -- --exact {}", names.join(" "));
+    let mut tally = Suite::new("tests", Format::Libtest, &command, SUITE_MINUTES).run();
+    if tally.is_pass() && tally.passed != names.len() {
+        tally.failed.push("tests: promises.txt names a test that does not exist".to_owned());
     }
     tally
 }

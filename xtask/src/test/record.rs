@@ -1,225 +1,208 @@
-//! The record of results, which is committed: for each scenario its last result, and a hash of the
-//! files that this result depends on.
+//! The record of results, which is committed: for each check its last result, when it ran, how
+//! long it took, and a hash of the files that this result depends on.
 
 use std::collections::BTreeMap;
-use std::process::Command;
-use std::time::Duration;
 
 use anyhow::Context as _;
-use ennead_model::sha256_hex;
+use jiff::Timestamp;
 
-use super::USUAL;
+use super::catalogue::{Check, with_needs};
+use super::platform::Outcome;
+use super::sources::Sources;
 use super::tally::Verdict;
 
-const PATH: &str = "crates/ennead/tests/scenarios/results.txt";
-const HEADER: &str =
-    "# Written by ./test. `./test --status` says which of these hold for this code.\n";
-const SCENARIOS: &str = "crates/ennead/tests/scenarios/";
-/// What the file of each scenario defines.
-const CHECKS: &str = "pub(super) fn checks() -> Checks";
+pub(super) const PATH: &str = "crates/ennead/tests/scenarios/results.txt";
+const HEADER: &str = "# Written by ./test: verdict, time, seconds, hash of the code, check. \
+                      `./test --status` explains it.\n";
 
-/// The contents of the checkout's files by path, except for the record and the files that Git
-/// ignores.
-pub(super) struct Sources(BTreeMap<String, Vec<u8>>);
-
-impl Sources {
-    pub(super) fn read() -> anyhow::Result<Self> {
-        // The lab needs root, and the checkout may belong to another user.
-        let list = "-c safe.directory=* ls-files -z --cached --others --exclude-standard";
-        let listed = Command::new("git").args(list.split(' ')).output().context("run git")?;
-        anyhow::ensure!(listed.status.success(), "the record of results needs a Git checkout");
-
-        let paths = String::from_utf8_lossy(&listed.stdout);
-        let paths = paths.split_terminator('\0').filter(|path| *path != PATH);
-        // Git also lists files that were deleted since the last commit.
-        let files = paths.filter_map(|path| Some((path.to_owned(), std::fs::read(path).ok()?)));
-        Ok(Self(files.collect()))
-    }
-
-    /// Returns a hash of the files that a scenario depends on.
-    fn hash(&self, name: &str) -> String {
-        let inputs = self.0.iter().filter(|(path, _)| name == USUAL || self.is_input(path, name));
-        let lines: Vec<String> =
-            inputs.map(|(path, it)| format!("{} {path}", sha256_hex(it))).collect();
-        format!("{:.16}", sha256_hex(lines.join("\n")))
-    }
-
-    /// Returns whether a file can change a scenario's result. If in doubt, it can.
-    fn is_input(&self, path: &str, scenario: &str) -> bool {
-        let text =
-            |path: &str| String::from_utf8_lossy(self.0.get(path).map_or(&[], Vec::as_slice));
-        let own_file = format!("{SCENARIOS}{}.rs", scenario.replace('-', "_"));
-        let extension = path.rsplit('.').next().unwrap_or_default();
-
-        if extension == "md" || path.starts_with("docs/") && extension != "json" {
-            // A page counts if the scenario reads it. The schema always counts, because the binary
-            // embeds it.
-            text(&own_file).contains(&format!("\"{path}\""))
-        } else if path.starts_with(SCENARIOS) && extension == "rs" {
-            // Another scenario's file counts only if it exports more than its checks.
-            let code = text(path);
-            let is_private = code.contains(CHECKS) && code.matches("pub(").count() == 1;
-            path == own_file || !is_private
-        } else {
-            // These only start scenarios.
-            let runner = ["xtask/", ".github/", &format!("{SCENARIOS}list.txt")];
-            !runner.iter().any(|start| path.starts_with(start))
-        }
-    }
+pub(super) struct Record {
+    /// The last result of each check, by title.
+    rows: BTreeMap<String, Row>,
+    /// The hash of the checkout's code, for each scenario.
+    hashes: BTreeMap<&'static str, String>,
 }
 
-/// The last result of each scenario, by name.
-pub(super) struct Record(BTreeMap<String, Row>);
-
-struct Row {
-    /// The word of its [`Verdict`].
-    verdict: String,
+pub(super) struct Row {
+    pub(super) verdict: Verdict,
+    pub(super) time: Timestamp,
+    /// Unknown if the check did not run to its end.
+    pub(super) seconds: Option<u64>,
     hash: String,
-    /// The date, the duration, and the other scenarios that this duration includes.
-    remarks: String,
+}
+
+/// What the record says about a check, the most urgent first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    /// On whichever code. A pass at the second try is a failure too.
+    Failed,
+    NeverRun,
+    Skipped,
+    PassedEarlier,
+    Passed,
 }
 
 impl Record {
-    pub(super) fn read() -> anyhow::Result<Self> {
-        match std::fs::read_to_string(PATH) {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Self::parse("")),
-            text => Ok(Self::parse(&text.context(PATH)?)),
+    pub(super) fn read(all: &[Check]) -> anyhow::Result<Self> {
+        let sources = Sources::read()?;
+        let mut hashes = BTreeMap::new();
+        for check in all {
+            hashes.entry(check.scenario).or_insert_with(|| sources.hash(check.scenario));
         }
-    }
 
-    /// Ignores lines that are not rows, such as merge conflict markers.
-    fn parse(text: &str) -> Self {
-        let row = |line: &str| {
-            let mut words = line.split_whitespace().map(str::to_owned);
-            let (name, verdict, hash) = (words.next()?, words.next()?, words.next()?);
-            Some((name, Row { verdict, hash, remarks: words.collect::<Vec<_>>().join(" ") }))
+        let mut record = match std::fs::read_to_string(PATH) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Self::parse("", hashes),
+            text => Self::parse(&text.context(PATH)?, hashes),
         };
-        Self(text.lines().filter(|line| !line.starts_with('#')).filter_map(row).collect())
+        record.rows.retain(|title, _| all.iter().any(|check| check.title == *title));
+        Ok(record)
     }
 
-    fn write(&self) -> anyhow::Result<()> {
-        let line = |(name, Row { verdict, hash, remarks }): (&String, &Row)| {
-            format!("{name:<13} {verdict:<8} {hash}  {remarks}\n")
-        };
-        std::fs::write(PATH, HEADER.to_owned() + &self.0.iter().map(line).collect::<String>())
-            .context(PATH)
+    /// Ignores lines that are not rows, such as conflict markers. Of two rows for one check, which
+    /// a merge can leave, the later one counts.
+    pub(super) fn parse(text: &str, hashes: BTreeMap<&'static str, String>) -> Self {
+        let mut rows: Vec<(String, Row)> = text.lines().filter_map(parse_row).collect();
+        rows.sort_by_key(|(_, row)| row.time);
+        Self { rows: rows.into_iter().collect(), hashes }
     }
 
-    pub(super) fn has_pass(&self, name: &str, sources: &Sources) -> bool {
-        let row = self.0.get(name);
-        row.is_some_and(|it| it.verdict == Verdict::Passed.word() && it.hash == sources.hash(name))
+    pub(super) fn write(&self) -> anyhow::Result<()> {
+        let mut lines = vec![HEADER.to_owned()];
+        for (title, Row { verdict, time, seconds, hash }) in &self.rows {
+            let time = time.strftime("%FT%RZ");
+            let seconds = seconds.map_or("-".to_owned(), |it| it.to_string());
+            lines.push(format!("{:<7} {time} {seconds:>4} {hash} {title}\n", verdict.word()));
+        }
+        std::fs::write(PATH, lines.concat()).context(PATH)
     }
 
-    /// Prints the state of each named scenario. Returns whether all have a pass for this code.
-    pub(super) fn print(&self, names: &[&str], sources: &Sources) -> bool {
-        for name in names {
-            let state = match self.0.get(*name) {
-                None => "unproven  it has never run".to_owned(),
-                Some(Row { verdict, hash, remarks }) if *hash == sources.hash(name) => {
-                    format!("{verdict:<9} {remarks}")
-                }
-                Some(Row { verdict, remarks, .. }) => {
-                    format!("unproven  {verdict} on other code, {remarks}")
-                }
-            };
-            println!("{name:<13} {state}");
+    pub(super) fn row(&self, check: &Check) -> Option<&Row> {
+        self.rows.get(&check.title)
+    }
+
+    pub(super) fn state(&self, check: &Check) -> State {
+        let Some(row) = self.row(check) else { return State::NeverRun };
+        match row.verdict {
+            Verdict::Failed | Verdict::Flaky => State::Failed,
+            Verdict::Skipped => State::Skipped,
+            Verdict::Passed if row.hash == self.hashes[check.scenario] => State::Passed,
+            Verdict::Passed => State::PassedEarlier,
+        }
+    }
+
+    /// Adds the outcome of a run that began when `before` was read. Returns false, and adds
+    /// nothing, if the check's code has changed since.
+    pub(super) fn add(&mut self, before: &Self, outcome: &Outcome<'_>, time: Timestamp) -> bool {
+        let Outcome { check, verdict, seconds } = *outcome;
+        let hash = self.hashes[check.scenario].clone();
+        if hash != before.hashes[check.scenario] {
+            return false;
         }
 
-        let missing = names.iter().filter(|name| !self.has_pass(name, sources)).count();
-        match missing {
-            0 => println!("\nEverything has passed on this code."),
-            _ => println!(
-                "\n{missing} of {} have no pass for this code; `./test --all` runs them.",
-                names.len()
-            ),
+        match (self.state(check), verdict) {
+            // Another pass would only be a change to commit, and a skip must not hide a result.
+            (State::Passed, Verdict::Passed | Verdict::Skipped)
+            | (State::Failed, Verdict::Skipped) => {}
+            _ => {
+                self.rows.insert(check.title.clone(), Row { verdict, time, seconds, hash });
+            }
         }
-        missing == 0
+        true
+    }
+
+    /// Returns how many seconds these checks will probably take.
+    pub(super) fn estimate(&self, checks: &[&Check]) -> u64 {
+        let mut seconds = 0;
+        for check in checks {
+            let pass = self.row(check).filter(|row| row.verdict == Verdict::Passed);
+            seconds += pass.and_then(|row| row.seconds).unwrap_or(check.usual_s);
+        }
+        seconds
+    }
+
+    /// Returns the checks without a pass on this code: failed ones first, then those that have
+    /// waited longest.
+    pub(super) fn queue<'a>(&self, all: &'a [Check]) -> Vec<&'a Check> {
+        let mut queue: Vec<&Check> =
+            all.iter().filter(|check| self.state(check) != State::Passed).collect();
+        queue.sort_by_key(|it| (self.state(it) != State::Failed, self.row(it).map(|row| row.time)));
+        queue
+    }
+
+    /// Returns the first checks of the queue that fit into some minutes, with all that they need.
+    pub(super) fn oldest<'a>(&self, all: &'a [Check], minutes: u64) -> Vec<&'a Check> {
+        let mut chosen = Vec::new();
+        for check in self.queue(all) {
+            chosen.push(check);
+            if self.estimate(&with_needs(all, &chosen)) > minutes.saturating_mul(60) {
+                chosen.pop();
+            }
+        }
+        chosen
     }
 }
 
-/// Records the verdicts of one run, which began with the files in `before`. A failure to record
-/// them is only printed, since the tests have still run.
-pub(super) fn store(verdicts: &[(&str, Verdict)], took: Duration, before: anyhow::Result<Sources>) {
-    let stored = before.and_then(|before| {
-        let (mut record, after) = (Record::read()?, Sources::read()?);
-        let (date, seconds) = (jiff::Timestamp::now().strftime("%F"), took.as_secs());
-
-        for (name, verdict) in verdicts {
-            let hash = before.hash(name);
-            anyhow::ensure!(hash == after.hash(name), "the files of {name} changed while it ran");
-
-            // Recording another pass would add nothing but a change to commit.
-            if *verdict == Verdict::Passed && record.has_pass(name, &after) {
-                continue;
-            }
-
-            let others = verdicts.iter().filter(|other| other.0 != *name);
-            let others: Vec<String> = others.map(|other| format!(" with {}", other.0)).collect();
-            let remarks =
-                format!("{date} in {}:{:02}{}", seconds / 60, seconds % 60, others.concat());
-            record.0.insert(
-                (*name).to_owned(),
-                Row { verdict: verdict.word().to_owned(), hash, remarks },
-            );
-        }
-
-        record.write()
-    });
-
-    if let Err(error) = stored {
-        println!("the result is not recorded: {error:#}");
-    }
+fn parse_row(line: &str) -> Option<(String, Row)> {
+    let mut words = line.split_whitespace();
+    let word = words.next()?;
+    let verdict = Verdict::ALL.into_iter().find(|it| it.word() == word)?;
+    let time = words.next()?.parse().ok()?;
+    let seconds = words.next()?.parse().ok();
+    let hash = words.next()?.to_owned();
+    Some((words.collect::<Vec<_>>().join(" "), Row { verdict, time, seconds, hash }))
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
+    use super::super::catalogue::parse;
     use super::*;
 
-    fn sources(changed: &str) -> Sources {
-        let files = [
-            ("README.md".to_owned(), String::new()),
-            ("docs/tutorial.md".to_owned(), String::new()),
-            ("docs/reference/ennead.schema.json".to_owned(), String::new()),
-            ("lab/src/lib.rs".to_owned(), String::new()),
-            (format!("{SCENARIOS}core.rs"), format!("{CHECKS} pub(super) fn deploy")),
-            (format!("{SCENARIOS}main.rs"), "fn main".to_owned()),
-            (format!("{SCENARIOS}move_in.rs"), CHECKS.to_owned()),
-            (format!("{SCENARIOS}tutorial.rs"), format!(r#"{CHECKS} "docs/tutorial.md""#)),
-        ];
-        let files = files.map(|(path, text)| {
-            let change = if path.ends_with(changed) { " changed" } else { "" };
-            (path, (text + change).into_bytes())
-        });
-        Sources(files.into())
+    const CHECKS: &str = "a: up\na: old\ta: up\na: older\ta: up\na: new\ta: up\n\
+                          b: up\nb: bad\tb: up\nb: shy\tb: up";
+    const ROWS: &str = "\
+passed  2026-01-09T00:00Z   60 now  a: up
+passed  2026-01-05T00:00Z   60 then a: old
+passed  2026-01-02T00:00Z   60 then a: older
+<<<<<<< a conflict
+flaky   2026-01-08T00:00Z    5 now  b: bad
+=======
+passed  2026-01-07T00:00Z    5 now  b: bad
+passed  2026-01-09T00:00Z  120 now  b: up
+skipped 2026-01-08T00:00Z    - now  b: shy";
+
+    /// Returns checks in every state. Without a recorded pass, each takes a minute.
+    pub(in super::super) fn example(hash: &str) -> (Vec<Check>, Record) {
+        let hashes = [("a", hash.to_owned()), ("b", hash.to_owned())].into();
+        (parse("a 4 min one\nb 3 min two", CHECKS), Record::parse(ROWS, hashes))
     }
 
     #[test]
-    fn a_pass_lasts_until_something_changes_that_the_scenario_depends_on() {
-        let names = ["core", "move-in", "tutorial"];
-        let rows = names.map(|name| format!("{name} passed {}\n", sources("nothing").hash(name)));
-        let record = Record::parse(&rows.concat());
-
-        for (changed, expected) in [
-            ("README.md", [true, true, true]),
-            ("tutorial.md", [true, true, false]),
-            ("move_in.rs", [true, false, true]),
-            ("core.rs", [false; 3]),
-            ("main.rs", [false; 3]),
-            ("schema.json", [false; 3]),
-            ("lib.rs", [false; 3]),
+    fn failed_checks_run_first_then_the_oldest_and_their_needs_count_for_the_time() {
+        let (all, record) = example("now");
+        for (minutes, expected) in [
+            (1, &[][..]),
+            (2, &["a: new"]),
+            (3, &["b: bad"]),
+            (6, &["b: bad", "a: new", "a: older"]),
+            (99, &["b: bad", "a: new", "a: older", "a: old", "b: shy"]),
         ] {
-            let sources = sources(changed);
-            assert_eq!(names.map(|name| record.has_pass(name, &sources)), expected, "{changed}");
+            let chosen = record.oldest(&all, minutes);
+            assert_eq!(chosen.iter().map(|it| &it.title).collect::<Vec<_>>(), expected);
         }
     }
 
     #[test]
-    fn flaky_and_skipped_are_no_passes() {
-        let sources = sources("nothing");
-        for verdict in [Verdict::Failed, Verdict::Flaky, Verdict::Skipped] {
-            let record =
-                Record::parse(&format!("core {} {}", verdict.word(), sources.hash("core")));
-            assert!(!record.has_pass("core", &sources), "{verdict:?}");
+    fn neither_a_skip_nor_a_pass_of_other_code_clears_a_failure() {
+        let (all, mut record) = example("now");
+        let check = &all[5];
+        for (code, verdict, expected) in [
+            ("now", Verdict::Skipped, State::Failed),
+            ("edited during the run", Verdict::Passed, State::Failed),
+            ("now", Verdict::Passed, State::Passed),
+            ("now", Verdict::Failed, State::Failed),
+        ] {
+            let outcome = Outcome { check, verdict, seconds: None };
+            record.add(&example(code).1, &outcome, Timestamp::now());
+            assert_eq!(record.state(check), expected, "{code}, {verdict:?}");
         }
     }
 }

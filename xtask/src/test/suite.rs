@@ -103,12 +103,14 @@ impl Suite {
         }
     }
 
-    fn output(&self) -> String {
+    /// Returns what the command has printed so far.
+    pub(super) fn output(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 }
 
-fn elapsed(begun: Instant) -> String {
+/// Returns the time since `begun` as `MINUTES:SECONDS`.
+pub(super) fn elapsed(begun: Instant) -> String {
     let seconds = begun.elapsed().as_secs();
     format!("{}:{:02}", seconds / 60, seconds % 60)
 }

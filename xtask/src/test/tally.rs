@@ -24,13 +24,11 @@ pub(super) struct Tally {
     pub(super) failed: Vec<String>,
     /// With their reasons.
     pub(super) skipped: Vec<String>,
-    /// The scenarios that failed, but passed in their second run.
-    pub(super) flaky: Vec<&'static str>,
-    /// Whether the output has the line `1..N`, which means that all checks were reported.
-    pub(super) has_ended: bool,
+    /// The checks that failed, but passed in their second run.
+    pub(super) flaky: Vec<String>,
 }
 
-/// The result of a scenario.
+/// The result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Passed,
@@ -40,6 +38,8 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
+    pub(super) const ALL: [Self; 4] = [Self::Passed, Self::Failed, Self::Flaky, Self::Skipped];
+
     pub(super) fn word(self) -> &'static str {
         match self {
             Self::Passed => "passed",
@@ -90,8 +90,6 @@ impl Tally {
     }
 
     fn read_tap(&mut self, suite: &str, output: &str) {
-        self.has_ended = output.lines().any(|line| line.starts_with("1.."));
-
         for line in output.lines() {
             if let Some(name) = line.strip_prefix("not ok - ") {
                 self.failed.push(format!("{suite}: {name}"));
@@ -133,15 +131,9 @@ impl Tally {
     }
 
     pub(super) fn verdict(&self) -> Verdict {
-        self.verdict_without(&[])
-    }
-
-    /// Returns the verdict, ignoring the tests whose names contain one of these marks.
-    pub(super) fn verdict_without(&self, marks: &[String]) -> Verdict {
-        let counts = |test: &String| !marks.iter().any(|mark| test.contains(mark));
-        if self.failed.iter().any(counts) {
+        if !self.failed.is_empty() {
             Verdict::Failed
-        } else if self.skipped.iter().any(counts) {
+        } else if !self.skipped.is_empty() {
             Verdict::Skipped
         } else {
             Verdict::Passed
@@ -163,18 +155,18 @@ impl Tally {
     }
 }
 
-fn reason_not_to_run(output: &str) -> Option<&str> {
+pub(super) fn reason_not_to_run(output: &str) -> Option<&str> {
     output.lines().find_map(|line| line.strip_prefix(NOT_RUN))
 }
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { passed, failed, skipped, flaky, .. } = self;
+        let Self { passed, failed, skipped, flaky } = self;
         for (word, tests) in [("skipped", skipped), ("FAILED", failed)] {
             tests.iter().try_for_each(|test| writeln!(f, "{word}: {test}"))?;
         }
-        for scenario in flaky {
-            writeln!(f, "flaky: {scenario} passed at its second try, which does not count")?;
+        for check in flaky {
+            writeln!(f, "flaky: {check}: it passed at its second try, which does not count")?;
         }
         write!(f, "{passed} passed, {} failed, {} skipped", failed.len(), skipped.len())
     }

@@ -29,37 +29,44 @@ pub(super) fn checks() -> Checks {
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();
         wait_for_a_backup(lab);
+        // Some checks need a backup in each repository.
+        lab.place.ennead(&["backup"]).expect_code(0);
     });
 
     checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
     checks.run("no output is cut off in silence", restores::export_to_a_full_disk);
 
     let copied = checks.run("a shop has an accident", restores::have_an_accident);
-    checks.after(&copied, "shop: it is restored beside itself", restores::restore_beside);
+    checks.after(&copied, "a database is restored beside itself", restores::restore_beside);
     let repaired = checks.after(
         &copied,
-        "shop: views and keys use a restored table",
+        "views and keys use a restored table",
         restores::restore_a_damaged_table,
     );
-    checks.after(&copied, "shop: a dropped table comes back", restores::restore_a_dropped_table);
-    checks.after(&repaired, "shop: it is restored alone, in place", restores::restore_in_place);
+    checks.after(
+        &copied,
+        "a dropped table comes back with its partitions",
+        restores::restore_a_dropped_table,
+    );
+    checks.after(&repaired, "a database is restored alone, in place", restores::restore_in_place);
     checks.after(
         &copied,
         "what the superuser owns needs --superuser",
         restores::restore_what_the_superuser_owns,
     );
 
+    // A missing segment counts as a gap only after two minutes. The restores fill that time.
+    let lost = checks.run("a repository loses a segment", lose_a_segment);
+    checks
+        .run("a backup does without a silent database", expect_a_backup_without_a_silent_database);
     checks.run(
         "a restore to just before a drop has the database",
         restores::restore_to_before_a_drop,
     );
+    checks.run("times around a switchover are restored", expect_times_around_a_switchover_back);
+    checks.after(&lost, "a gap in the WAL is listed, and a backup ends it", expect_a_gap);
 
     checks.run("destroyed backups come back", expect_destroyed_backups_back);
-    checks.run("times around a switchover are restored", expect_times_around_a_switchover_back);
-    let lost = checks.run("a repository loses a segment", lose_a_segment);
-    checks
-        .run("a backup does without a silent database", expect_a_backup_without_a_silent_database);
-    checks.after(&lost, "the gap is listed, and a backup ends it", expect_a_gap);
 
     checks
 }

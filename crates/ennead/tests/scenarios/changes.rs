@@ -53,9 +53,9 @@ pub(super) fn checks() -> Checks {
     checks.run("pods follow the name servers of their node", change_name_servers);
     checks.run("a full cache names the application", fill_the_cache);
     checks.run("a deploy adds a plain Redis, which evicts no keys of others", add_a_cache);
-    checks.run("an application is renamed without an error", rename);
+    let renamed = checks.run("an application is renamed without an error", rename);
 
-    checks.run("the cache's own password changes with the authority", |lab| {
+    checks.after(&renamed, "the cache's own password changes with the authority", |lab| {
         let password = || lab.on_ok("rest", "cat /etc/valkey/admin.password");
         let old = password();
         for _ in 0..3 {

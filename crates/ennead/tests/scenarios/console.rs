@@ -6,6 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use super::core::DOCKERFILE;
 use super::lab::{TestLab, require_packages, wait_until};
 use crate::support::command_output;
 
@@ -36,13 +37,15 @@ impl TestLab {
         assert!(console.wait().unwrap().success(), "Ctrl-C ends the console");
     }
 
-    /// Needs an application whose source directory has the application's name.
+    /// Needs the application `visits`, and leaves it at the version that it had.
     #[track_caller]
-    pub(super) fn expect_console(&self, app: &str) {
-        // Create a version to roll back to.
-        self.place.put(&format!("{app}/index.html"), "the last version");
-        self.place.ennead(&["deploy", app]).expect_code(0);
-        self.in_a_browser("suite.mjs", app);
+    pub(super) fn expect_console(&self) {
+        // Deploy a second version, so that there is one to roll back to.
+        self.place.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=console\n"));
+        let deployed = self.place.ennead(&["deploy", "visits"]);
+        self.place.put("visits/Dockerfile", DOCKERFILE);
+        deployed.expect_code(0);
+        self.in_a_browser("suite.mjs", "visits");
 
         // Whether the drill kept its time limits depends on the machine. Whether writes were lost
         // does not.
@@ -59,7 +62,7 @@ impl TestLab {
         }
 
         let changes = self.place.ennead(&["audit", "show", "-n", "10000"]).expect_code(0).out;
-        for change in ["drill power-loss", &format!("rollback {app}")] {
+        for change in ["drill power-loss", "rollback visits"] {
             assert!(changes.contains(change), "{change} is not in the audit log: {changes}");
         }
     }

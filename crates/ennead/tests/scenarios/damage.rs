@@ -5,6 +5,7 @@
 
 use super::checks::Checks;
 use super::lab::{TestLab, wait_until};
+use super::recover::wait_for_a_backup;
 
 const NODES: [&str; 3] = ["core-1", "core-2", "core-3"];
 const SLOTS: &str = r#"slots = { feed = { database = "app" } }"#;
@@ -78,6 +79,7 @@ fn index(lab: &TestLab) {
     as_owner(lab, "INSERT INTO users VALUES ('b')");
     set_ready(true);
 
+    wait_for_a_backup(lab);
     lab.place.ennead(&["backup"]).expect_code(0);
     let proof = lab.place.ennead(&["backup", "prove"]);
     assert!(proof.code != 0 && proof.out.contains("users_mail_key"), "{proof:?}");

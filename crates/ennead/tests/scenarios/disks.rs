@@ -4,26 +4,30 @@
 use std::process::Command;
 
 use super::checks::Checks;
-use super::core::{deploy, sql, visit_at};
+use super::core::{deploy, expect_a_fence, sql, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
 
 const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 const ENCRYPTED: &str = "[components.disks]\nencrypted = true\n\n[components.guard]";
 const VOLUMES: &str = "[components.postgres]\nvolume_gb = 10\n\n[components.guard]";
 
-pub(super) fn checks() -> Checks {
+/// Returns the first checks of `disks` and `switchover`. Nothing is encrypted yet.
+pub(super) fn begin() -> Checks {
     let spec = [include_str!("core.toml"), "cache = true\n"].concat();
     let mut checks = Checks::on(Platform::new("disks", &spec));
-    checks.require("the platform comes up", |lab| {
-        lab.expect_up();
-        deploy(lab);
-    });
+    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("an application is deployed", deploy);
+    checks
+}
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
     checks.require("a thief reads a table, the cache, a log line and a key", |lab| {
         assert_eq!(stolen(lab, "plain"), ["cache", "key", "log", "table"]);
     });
 
     checks.require(
-        "`up` encrypts it and moves the database to volumes, with one switchover",
+        "`up` encrypts the disks and moves the database to volumes, with one switchover",
         |lab| {
             let timeline =
                 || sql(lab, "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int");
@@ -45,22 +49,14 @@ pub(super) fn checks() -> Checks {
         assert!(rules.contains("udp dport 51820 drop"), "{rules}");
     });
 
-    checks.run("volumes grow and keys are rotated, and PostgreSQL keeps running", |lab| {
-        let started = || sql(lab, "SELECT pg_postmaster_start_time()");
-        let seals = || lab.on_ok("core-1", "ls /var/lib/ennead-disk/seals | grep -v recovery");
-        let (before, old) = (started(), seals());
+    let rotated = checks
+        .run("volumes grow and keys are rotated, and PostgreSQL keeps running", grow_and_rotate);
 
-        lab.place.edit_spec("volume_gb = 10", "volume_gb = 20");
-        lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
-        lab.expect_up();
-
-        let size = lab.on_ok("core-2", "blockdev --getsize64 /dev/disk/by-id/scsi-0HC_Volume_*");
-        assert_eq!(size.trim(), (20_u64 << 30).to_string());
-        assert!(seals().lines().all(|seal| !old.contains(seal)));
-        assert_eq!(started(), before);
-    });
-
-    checks.drill("a power loss of the primary loses no write", "power-loss --rto-limit 300");
+    checks.around_drill(
+        "a power loss of the primary loses no write",
+        "power-loss --rto-limit 300",
+        expect_a_fence,
+    );
     checks.run("after all servers were off, everything comes back", |lab| {
         lab.cut_power(&NODES);
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
@@ -68,23 +64,29 @@ pub(super) fn checks() -> Checks {
     });
 
     checks.run("a node that cannot unlock says so, and the recovery key opens it", stay_locked);
-    checks.run("a rebuilt server takes over the volume, and helps others to unlock", |lab| {
-        // The operator's key is no longer the one that the server was created with.
-        lab.place.ennead(&["replace", "core-2", "--yes"]).expect_code(0);
-        assert_eq!(lab.status()["healthy"], true);
+    checks.after(
+        &rotated,
+        "a rebuilt server takes over the volume, and helps others to unlock",
+        |lab| {
+            // The operator's key is no longer the one that the server was created with.
+            lab.place.ennead(&["replace", "core-2", "--yes"]).expect_code(0);
+            assert_eq!(lab.status()["healthy"], true);
 
-        // Only the rebuilt server can help core-4 to unlock now.
-        for node in ["core-1", "core-3"] {
-            lab.on_ok(node, "systemctl stop ennead-tang.socket");
-        }
-        lab.cut_power(&["core-4"]);
-        wait_until("core-4 is unlocked", || lab.on("core-4", "pgrep -x containerd").code == 0);
-        lab.expect_up();
-    });
+            // Only the rebuilt server can help core-4 to unlock now.
+            for node in ["core-1", "core-3"] {
+                lab.on_ok(node, "systemctl stop ennead-tang.socket");
+            }
+            lab.cut_power(&["core-4"]);
+            wait_until("core-4 is unlocked", || lab.on("core-4", "pgrep -x containerd").code == 0);
+            lab.expect_up();
+        },
+    );
 
     checks.run("encryption cannot be switched off", |lab| {
+        let spec = lab.place.spec();
         lab.place.edit_spec("encrypted = true", "encrypted = false");
         let refused = lab.place.ennead(&["up"]);
+        lab.put_spec_back(&spec);
         assert!(
             refused.code != 0 && format!("{refused:?}").contains("cannot be removed"),
             "{refused:?}"
@@ -119,6 +121,21 @@ fn stolen(lab: &TestLab, word: &str) -> Vec<String> {
     let output = search.output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
+}
+
+fn grow_and_rotate(lab: &TestLab) {
+    let started = || sql(lab, "SELECT pg_postmaster_start_time()");
+    let seals = || lab.on_ok("core-1", "ls /var/lib/ennead-disk/seals | grep -v recovery");
+    let (before, old) = (started(), seals());
+
+    lab.place.edit_spec("volume_gb = 10", "volume_gb = 20");
+    lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+    lab.expect_up();
+
+    let size = lab.on_ok("core-2", "blockdev --getsize64 /dev/disk/by-id/scsi-0HC_Volume_*");
+    assert_eq!(size.trim(), (20_u64 << 30).to_string());
+    assert!(seals().lines().all(|seal| !old.contains(seal)));
+    assert_eq!(started(), before);
 }
 
 fn stay_locked(lab: &TestLab) {

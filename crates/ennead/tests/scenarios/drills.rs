@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::checks::Checks;
 use super::core::{deploy, expect_a_fence};
-use super::home::{AWAY, begin};
+use super::home::{AWAY, are_at_home, begin};
 use super::lab::{TestLab, wait_until};
 
 pub(super) fn checks() -> Checks {
@@ -79,8 +79,7 @@ fn survive_a_migration(lab: &TestLab) {
 
 /// The guard that leads is in the other site, a continent and an ocean away from the cloud's API.
 fn stay_off(lab: &TestLab) {
-    let leads_far_away = |(node, role): &(String, String)| role == "leader" && node.contains("hil");
-    wait_until("a far guard leads", || lab.roles("guard").iter().any(leads_far_away));
+    let_the_far_guard_lead(lab);
     lab.on_ok(AWAY, "ennead node guard --forget-acts");
     let (primary, since) = (lab.primary(), jiff::Timestamp::now());
 
@@ -93,5 +92,21 @@ fn stay_off(lab: &TestLab) {
     lab.power(&[&primary], "poweron", "running");
 
     assert!(!log.contains("switching it on"), "{log}");
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+}
+
+/// Which guard leads depends on earlier faults. The one on the primary's node lets others go first,
+/// so the far one wins while the other near one is stopped.
+fn let_the_far_guard_lead(lab: &TestLab) {
+    let leads = || lab.roles("guard").iter().any(|(node, role)| role == "leader" && node == AWAY);
+    wait_until("the primaries are at home", || are_at_home(lab));
+    if leads() {
+        return;
+    }
+
+    let near = if lab.primary() == "crm-ctrl-ash-1" { "crm-ctrl-ash-2" } else { "crm-ctrl-ash-1" };
+    lab.on_ok(near, "systemctl stop ennead-guard");
+    wait_until("the far guard leads", leads);
+    lab.on_ok(near, "systemctl start ennead-guard");
     wait_until("the platform is healthy", || lab.status()["healthy"] == true);
 }

@@ -29,7 +29,7 @@ pub(super) fn checks() -> Checks {
     checks.run("with sessions, drivers do what the guide says", |lab| {
         expect_the_guides_rows(lab, "plain", "sessions");
     });
-    checks.run("through the pooler too", |lab| {
+    checks.run("through the pooler, drivers do what the guide says", |lab| {
         // With a larger pool, the clients could not force a switch from one connection to the
         // other.
         lab.on_ok("rest", "grep '^pooled = .* pool_size=2 ' /etc/ennead-pooler/pgbouncer.ini");

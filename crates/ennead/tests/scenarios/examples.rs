@@ -30,10 +30,10 @@ pub(super) fn checks() -> Checks {
     checks.require("the platform comes up", TestLab::expect_up);
 
     let deployed = checks.run("all examples deploy at once", deploy_all);
-    checks.after(&deployed, "Go, Flask, WebSockets and Celery", |lab| {
+    checks.after(&deployed, "the examples of Go, Flask, WebSockets and Celery work", |lab| {
         expect_services(&User::of(lab));
     });
-    checks.after(&deployed, "forms of Next.js, Django and Rails", expect_forms);
+    checks.after(&deployed, "the forms of Next.js, Django and Rails work", expect_forms);
     checks.after(&deployed, "pods reach a wildcard and a redirect by name", expect_names);
 
     let pruned = checks.after(&deployed, "`--prune` removes the applications", |lab| {
@@ -41,8 +41,8 @@ pub(super) fn checks() -> Checks {
         lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
     });
     checks.after(&pruned, "Supabase's own client works", |lab| expect_supabase(&lab.place));
-    checks.run("a Supabase project's functions run", expect_functions);
-    checks.after(&pruned, "the next `up` removes the routes", |lab| {
+    checks.after(&pruned, "a Supabase project's functions run", expect_functions);
+    checks.after(&pruned, "`up` removes the routes of pruned applications", |lab| {
         lab.up();
         let page = User::of(lab).get("app.example.com/notes");
         assert!(page.contains("ready for applications"), "{page}");

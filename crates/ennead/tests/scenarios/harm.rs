@@ -22,10 +22,9 @@ address = "10.1.0.14"
 pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("harm", preset("seed")));
     checks.require("the platform comes up", TestLab::expect_up);
-    checks.run("a second `up` changes nothing", TestLab::expect_settled);
 
     checks.run("piped input arrives whole", piped_input_arrives_whole);
-    checks.run(
+    let elsewhere = checks.run(
         "a directory without secrets is refused",
         another_directory_without_the_secrets_changes_nothing,
     );
@@ -52,7 +51,7 @@ pub(super) fn checks() -> Checks {
     );
 
     checks.run("no secret is where others could read it", expect_no_secret_outside);
-    checks.run("after `lab down`, another directory starts afresh", |lab| {
+    checks.after(&elsewhere, "after `lab down`, another directory starts afresh", |lab| {
         for command in ["down", "up"] {
             lab.place.ennead(&["lab", command]).expect_code(0);
         }

@@ -29,7 +29,7 @@ memory_mib = 16
 pub(super) const AWAY: &str = "crm-ctrl-hil-1";
 const WORKERS: [&str; 2] = ["crm-app-ash-1", "crm-app-hil-1"];
 
-/// Returns the first check of `home` and `drills`.
+/// Returns the first check of `home`, `operator` and `drills`.
 pub(super) fn begin() -> Checks {
     // Three control planes, so that a drill can lose one.
     let platform = preset("compact").replace("add = [\"kubernetes\"]\n", "");
@@ -129,7 +129,7 @@ fn come_home(lab: &TestLab) {
     assert!(lab.place.ennead(&["redis-cli", "--", "GET", "kept"]).out.contains("yes"));
 }
 
-fn are_at_home(lab: &TestLab) -> bool {
+pub(super) fn are_at_home(lab: &TestLab) -> bool {
     ["postgres", "valkey"].into_iter().all(|component| {
         let roles = lab.roles(component);
         let primaries: Vec<_> = roles.iter().filter(|(_, role)| role == "primary").collect();

@@ -40,36 +40,42 @@ pub(super) fn begin() -> Checks {
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
     checks.require("an application lays traps", |lab| traps::lay(lab, TRAPPED));
-    checks.run("the restore test does not spring them", |lab| {
+    checks.run("the restore test springs no trap", |lab| {
         traps::expect_no_strike(lab, &["backup", "prove"]);
     });
-    checks.run("nor do the hourly checks and `status`", traps::run_the_hourly_checks);
-    checks.run("nor do an export and an import", |lab| traps::export_and_import(lab, TRAPPED));
-    checks.run("nor does the restore of the database", |lab| {
+    checks.run("the hourly checks and `status` spring no trap", traps::run_the_hourly_checks);
+    checks.run("an export and an import spring no trap", |lab| {
+        traps::export_and_import(lab, TRAPPED);
+    });
+    checks.run("the restore of a database springs no trap", |lab| {
         traps::restore_the_database(lab, TRAPPED);
     });
-    let copied =
-        checks.run("nor does the restore of a table", |lab| traps::restore_a_table(lab, TRAPPED));
+    let copied = checks
+        .run("the restore of a table springs no trap", |lab| traps::restore_a_table(lab, TRAPPED));
 
     checks.run("the superuser takes no search path from an owner", privileges::set_a_search_path);
     checks.run("an extension's script runs nothing of an owner", privileges::plant_a_function);
     checks.run("a dump runs programs without privileges", privileges::pipe_a_dump);
     checks.run("a dump has limits for memory and tasks", privileges::expect_a_limited_sandbox);
-    checks.run("so have the cache and the restore test", expect_limited_units);
+    checks.run(
+        "the cache and the restore test have limits for memory and tasks",
+        expect_limited_units,
+    );
     checks.run("no name in an imported dump becomes a command", hostile_dumps::name_a_schema);
     checks.run("an imported dump stays in its sandbox", hostile_dumps::leave_the_sandbox);
 
     checks.after(
         &copied,
-        "the copy has neither a network nor the repositories' keys",
+        "a restored copy has neither a network nor the repositories' keys",
         expect_confined_copy,
     );
     checks.run("root follows no link in a repository", plant_links);
 
     checks.run("the superuser cannot log in over the network", expect_no_superuser);
     checks.run("an application opens only its own database", expect_closed_databases);
-    checks.run("nor does it take the others' connections", flood);
-    checks.run("nor do logins that never finish", privileges::begin_many_logins);
+    checks.run("an application cannot take the others' connections", flood);
+    checks
+        .run("logins that never finish cannot take all connections", privileges::begin_many_logins);
     checks.run(
         "a pod writes to no file that escapes its limit",
         privileges::write_to_files_of_the_node,
@@ -86,19 +92,7 @@ pub(super) fn checks() -> Checks {
     checks.run("a backup node reads only the database's files", doors::read_the_database_node);
     checks.run("a dump cannot take the platform's locks", privileges::take_the_locks);
 
-    checks.run("no role of somebody else is adopted", |lab| {
-        sql(lab, "CREATE ROLE auditor IN ROLE pg_read_all_data");
-        let answer = lab.place.ennead(&["database", "create", "auditor"]);
-        assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
-
-        lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
-        lab.place.edit_spec("database = \"moved\"", "database = \"reports\"");
-        lab.expect_up();
-        let answer = lab.place.ennead(&["deploy", "moved"]);
-        lab.place.edit_spec("database = \"reports\"", "database = \"moved\"");
-        lab.expect_up();
-        assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
-    });
+    checks.run("no role of somebody else is adopted", offer_foreign_roles);
 
     checks.run("a pod cannot talk to the Sentinels", |lab| {
         assert!(in_pod(lab, REDIS, "PUBLISH news 1").contains(":0"));
@@ -157,6 +151,20 @@ pub(super) fn as_application(lab: &TestLab, variable: &str, database: &str, text
     let url = url_for_a_node(lab, "evil", variable);
     let url = format!("{}/{database}?sslmode=require", url.rsplit_once('/').unwrap().0);
     lab.place.ennead(&["ssh", "rest", "--", "psql", &url, "-qAtc", text])
+}
+
+fn offer_foreign_roles(lab: &TestLab) {
+    sql(lab, "CREATE ROLE auditor IN ROLE pg_read_all_data");
+    let answer = lab.place.ennead(&["database", "create", "auditor"]);
+    assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
+
+    lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+    lab.place.edit_spec("database = \"moved\"", "database = \"reports\"");
+    lab.expect_up();
+    let answer = lab.place.ennead(&["deploy", "moved"]);
+    lab.place.edit_spec("database = \"reports\"", "database = \"moved\"");
+    lab.expect_up();
+    assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
 }
 
 fn expect_confined_copy(lab: &TestLab) {

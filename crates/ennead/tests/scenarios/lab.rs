@@ -114,6 +114,13 @@ impl TestLab {
         assert_eq!(summary["healthy"], true, "{summary}");
     }
 
+    /// Puts an earlier text of the spec back. A new comment sets it apart from the original, which
+    /// commands refuse once `up` has rolled out another.
+    pub(super) fn put_spec_back(&self, spec: &str) {
+        self.place
+            .put("ennead.toml", &format!("{spec}# Put back at {}.\n", jiff::Timestamp::now()));
+    }
+
     /// Returns the IP addresses of `app.example.com`, one for each site.
     #[track_caller]
     pub(super) fn addresses(&self) -> Vec<String> {
@@ -283,14 +290,15 @@ impl TestLab {
     }
 }
 
-/// Waits until a condition holds.
+/// Waits until a condition holds, and logs how long that took.
 #[track_caller]
 pub(super) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
+    let begun = Instant::now();
     while !holds() {
-        assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
+        assert!(begun.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
         std::thread::sleep(PAUSE);
     }
+    println!("{:6.1} s  until {what}", begun.elapsed().as_secs_f32());
 }
 
 /// Returns the path of a file in the repository.

@@ -83,12 +83,13 @@ impl TestLab {
         assert_eq!(self.search(&forged), "", "a container wrote as a node");
     }
 
-    /// An operator finds a user's request on the search page in a browser.
+    /// An operator finds a user's request on the search page in a browser. Needs the application
+    /// `visits`.
     #[track_caller]
     pub(super) fn expect_request_on_page(&self) {
         require_packages(&["chromium"]);
         let address = self.address();
-        let url = format!("https://{address}/page/looked-for");
+        let url = format!("https://{address}/visits/looked-for");
         let head = command_output("curl", &["-skI", "--max-time", "5", &url]).to_lowercase();
         let id = head.lines().find_map(|line| line.strip_prefix("x-request-id: ")).unwrap().trim();
         let query = format!("request_id:{id}");

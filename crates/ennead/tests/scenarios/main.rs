@@ -1,8 +1,8 @@
 //! Scenarios: stories of operators on platforms in the lab. `./test NAME` runs one; `list.txt`
 //! describes them.
 //!
-//! Each prints a line for each of its checks: `ok - NAME`, `not ok - NAME`, or
-//! `ok - NAME # SKIP REASON`.
+//! Each check prints one line: `ok - TITLE (N s)`, `not ok - TITLE (N s)`, or
+//! `ok - TITLE # SKIP REASON`. Its title is `SCENARIO: NAME`.
 
 #![expect(
     clippy::disallowed_methods,
@@ -38,6 +38,7 @@ mod logs;
 mod maintenance;
 mod migrations;
 mod move_in;
+mod operator;
 mod pods;
 mod power;
 mod privileges;
@@ -60,6 +61,7 @@ mod update;
 mod visitor;
 mod volume_backups;
 mod volumes;
+mod vpn;
 
 use std::process::ExitCode;
 
@@ -73,6 +75,7 @@ const SCENARIOS: &[Scenario] = &[
     ("core", core::checks),
     ("story", story::checks),
     ("home", home::checks),
+    ("operator", operator::checks),
     ("drills", drills::checks),
     ("quiet", quiet::checks),
     ("routine", routine::checks),
@@ -80,6 +83,7 @@ const SCENARIOS: &[Scenario] = &[
     ("changes", changes::checks),
     ("backups", backups::checks),
     ("disks", disks::checks),
+    ("switchover", switchover::checks),
     ("power", power::checks),
     ("drivers", drivers::checks),
     ("examples", examples::checks),
@@ -87,49 +91,50 @@ const SCENARIOS: &[Scenario] = &[
     ("harm", harm::checks),
     ("laptop", laptop::checks),
     ("move-in", move_in::checks),
-    ("realtime", realtime::checks),
     ("supabase", supabase::checks),
-    ("switchover", switchover::checks),
     ("team", team::checks),
     ("tutorial", tutorial::checks),
     ("update", update::checks),
     ("volumes", volumes::checks),
+    ("realtime", realtime::checks),
     ("stock-debian", stock_debian::checks),
 ];
 
 /// The options that `./test` passes on.
 #[derive(Parser)]
 struct Options {
-    /// Scenarios that share a platform
+    /// Lists the checks of all platforms
     #[arg(long)]
-    scenario: Vec<String>,
+    catalogue: bool,
     #[arg(long)]
-    check: Option<String>,
+    platform: Option<String>,
+    /// The title of a check on that platform
+    #[arg(long)]
+    check: Vec<String>,
     #[arg(long)]
     keep: bool,
-    #[arg(long)]
-    list: bool,
 }
 
-/// Runs the scenarios that `--scenario=NAME` names, so a plain `cargo test` runs none.
+/// Runs the checks that the options name, so a plain `cargo test` runs none.
 fn main() -> ExitCode {
     let mut scenarios: Vec<_> = SCENARIOS.iter().map(|(name, checks)| (*name, checks())).collect();
     expect_the_list_to_agree(&scenarios);
     expect_a_check_for_every_drill(&scenarios);
 
-    if !std::env::args().any(|it| it.starts_with("--scenario=")) {
+    if !std::env::args().any(|it| it == "--catalogue" || it.starts_with("--platform=")) {
         return ExitCode::SUCCESS;
     }
 
     let options = Options::parse();
-    scenarios.retain(|(name, _)| options.scenario.iter().any(|it| it == name));
-    if options.list {
-        let checks = scenarios.iter().flat_map(|(_, checks)| &checks.list);
-        checks.for_each(|check| println!("{}", check.name));
+    if options.catalogue {
+        for sharing in scenarios.chunk_by(|one, next| one.1.platform.name == next.1.platform.name) {
+            runner::list(sharing);
+        }
         return ExitCode::SUCCESS;
     }
 
-    let has_passed = runner::run(&scenarios, options.check.as_deref(), options.keep);
+    scenarios.retain(|(_, checks)| options.platform.as_deref() == Some(checks.platform.name));
+    let has_passed = runner::run(&scenarios, &options.check, options.keep);
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -137,7 +142,7 @@ fn main() -> ExitCode {
 fn expect_the_list_to_agree(scenarios: &[(&str, Checks)]) {
     let rows = include_str!("list.txt").lines().filter(|line| !line.starts_with('#'));
     let rows = rows.map(|line| line.split_whitespace().collect::<Vec<_>>());
-    // `lab`, `macos` and `model` have their own test binaries.
+    // Scenarios without a platform have their own commands.
     let listed: Vec<_> = rows.map(|row| (row[0], row[3])).filter(|row| row.1 != "-").collect();
 
     let defined: Vec<_> = scenarios.iter().map(|(name, it)| (*name, it.platform.name)).collect();

@@ -8,6 +8,7 @@ use std::time::Instant;
 use super::checks::Checks;
 use super::core::{deploy, sql, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
+use super::recover::wait_for_a_backup;
 use super::{damage, migrations, privileges};
 use crate::support::{Answer, command_output};
 
@@ -32,7 +33,10 @@ pub(super) fn checks() -> Checks {
     let spec = [include_str!("core.toml"), NEEDS].concat();
     let mut checks = Checks::on(Platform::new("move-in", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
-    checks.run("a second `up` changes nothing", TestLab::expect_settled);
+    checks.run(
+        "a second `up` changes nothing, with extensions, settings and slots",
+        TestLab::expect_settled,
+    );
     checks.require("a source runs", |lab| {
         lab.place
             .ennead_with_input(&["ssh", OUTSIDE, "--", "sh"], include_str!("move_in.sh"))
@@ -50,27 +54,21 @@ pub(super) fn checks() -> Checks {
             .expect_hint("en_US.UTF-8")
             .expect_hint("public.visits has no primary key");
     });
-    checks.run("it gets no extension of another application", foreign_extension);
+    checks.run("an import gets no extension of another application", foreign_extension);
 
-    checks.run("dumps and a URL are imported", import_at_once);
-    checks.run("damaged dumps, hidden rows and a second import are refused", refusals);
+    let imported = checks.run("dumps and a URL are imported", import_at_once);
+    checks.after(&imported, "damaged dumps, hidden rows and a second import are refused", refusals);
     checks.run("four databases follow at once", follow_four);
 
     let followed = checks.run("a source is followed through a power loss", follow);
-    let deployed = checks.after(&followed, "the application works with its tables", |lab| {
-        deploy(lab);
-        assert_eq!(visit_at(&lab.address(), 60), "4 visits\n");
-        let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
-        assert_eq!(
-            lab.place.ennead(&shell).expect_code(0).out,
-            "jdbc:postgresql://pooler.core.internal:5003/visits\n"
-        );
+    let deployed =
+        checks.after(&followed, "an application works with its imported tables", use_the_tables);
 
-        sql(lab, "SELECT cron.schedule('1 seconds', 'INSERT INTO visits DEFAULT VALUES')");
-        wait_until("the job runs", || sql(lab, "SELECT count(*) > 4 FROM visits") == "t\n");
-    });
-
-    checks.after(&deployed, "its scheduler takes no search path from it", trap_the_scheduler);
+    checks.after(
+        &deployed,
+        "the scheduler takes no search path from an application",
+        trap_the_scheduler,
+    );
     checks.after(
         &deployed,
         "no session reaches the next through the pooler",
@@ -84,9 +82,9 @@ pub(super) fn checks() -> Checks {
     );
 
     checks.after(&deployed, "a tunnel only reads, and ends with its primary", tunnel);
-    checks.after(&followed, "its export restores elsewhere", export);
+    checks.after(&followed, "an export restores elsewhere", export);
 
-    checks.run("settings apply, slots survive, and options are never dropped", |lab| {
+    checks.after(&followed, "settings apply, slots survive, and options are never dropped", |lab| {
         let query = "SELECT current_setting('random_page_cost'), count(*) FROM pg_replication_slots WHERE slot_name = 'feed'";
         assert_eq!(lab.place.ennead(&["psql", "--", "-Atc", query]).expect_code(0).out, "1.1|1\n");
 
@@ -97,7 +95,8 @@ pub(super) fn checks() -> Checks {
         assert!(psql("PGOPTIONS=-c statement_timeout=1s").err.contains("statement_timeout"));
     });
 
-    checks.run("backups with extensions pass their test", |lab| {
+    checks.after(&deployed, "backups with extensions pass their test", |lab| {
+        wait_for_a_backup(lab);
         lab.place.ennead(&["backup"]).expect_code(0);
         lab.place.ennead(&["backup", "prove"]).expect_code(0);
     });
@@ -302,6 +301,19 @@ fn follow(lab: &TestLab) {
         "INSERT INTO orders DEFAULT VALUES; SELECT lo_get(4711), (TABLE scratch), (TABLE totals)";
     assert_eq!(sql(lab, rest), "\\x6869|7|5\n");
     assert_eq!(in_source(lab, "SELECT count(*) FROM pg_replication_slots"), "0\n");
+}
+
+fn use_the_tables(lab: &TestLab) {
+    deploy(lab);
+    assert_eq!(visit_at(&lab.address(), 60), "4 visits\n");
+    let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
+    assert_eq!(
+        lab.place.ennead(&shell).expect_code(0).out,
+        "jdbc:postgresql://pooler.core.internal:5003/visits\n"
+    );
+
+    sql(lab, "SELECT cron.schedule('1 seconds', 'INSERT INTO visits DEFAULT VALUES')");
+    wait_until("the job runs", || sql(lab, "SELECT count(*) > 4 FROM visits") == "t\n");
 }
 
 /// The scheduler is a superuser's session in the application's database, and compares text when it

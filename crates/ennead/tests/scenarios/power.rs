@@ -27,7 +27,7 @@ pub(super) fn checks() -> Checks {
         expect_healing(lab);
     });
 
-    checks.run("the first backup is made although its server lost power", |lab| {
+    let backed_up = checks.run("the first backup is made although its server lost power", |lab| {
         // Do not wait for the timer, which would start it within five minutes.
         lab.on_ok(WORKER, "systemctl start ennead-backup-keep");
         wait_for_a_backup(lab);
@@ -38,16 +38,20 @@ pub(super) fn checks() -> Checks {
 
     checks.run("deploy: the worker loses power", |lab| deploy(lab, "pushed to", &[WORKER]));
     checks.run("deploy: all lose power", |lab| deploy(lab, "visits: starting", &ALL));
-    checks.run("backup: the primary loses power", |lab| back_up(lab, &[&lab.primary()]));
-    checks.run("backup: all lose power", |lab| back_up(lab, &ALL));
+    checks.after(&backed_up, "backup: the primary loses power", |lab| {
+        back_up(lab, &[&lab.primary()]);
+    });
+    checks.after(&backed_up, "backup: all lose power", |lab| back_up(lab, &ALL));
     checks.run("rotation: the primary loses power", |lab| rotate(lab, "etcd", &[&lab.primary()]));
     checks.run("rotation: all lose power", |lab| rotate(lab, "postgres", &ALL));
     checks.run("update: its node loses power", |lab| update(lab, "core-1", &["core-1"]));
     checks.run("update: all lose power", |lab| update(lab, "core-2", &ALL));
-    checks.run("restore: the primary loses power", |lab| {
+    checks.after(&backed_up, "restore: the primary loses power", |lab| {
         restore(lab, ": finish restore (", &[&lab.primary()]);
     });
-    checks.run("restore: all lose power", |lab| restore(lab, ": stop database (", &ALL));
+    checks.after(&backed_up, "restore: all lose power", |lab| {
+        restore(lab, ": stop database (", &ALL);
+    });
 
     checks
 }

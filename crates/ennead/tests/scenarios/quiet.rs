@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::checks::Checks;
 use super::core::{VISITS, build, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
+use super::recover::wait_for_a_backup;
 use crate::support::preset;
 
 const NEVER_DEPLOYED: &str = "[apps.frontend]\nimage = \"frontend\"\nport = 80\npath = \"/\"\n";
@@ -48,7 +49,7 @@ pub(super) fn checks() -> Checks {
     });
 
     let updated = checks.around_drill(
-        "nor in an update that reboots every node, and no request fails",
+        "an update that reboots every node fires no alert and fails no request",
         "update-under-load --app visits",
         |lab, drill| {
             for (_, node, _) in lab.place.servers() {
@@ -84,6 +85,7 @@ pub(super) fn checks() -> Checks {
     });
 
     checks.run("every panel of every dashboard has data", |lab| {
+        wait_for_a_backup(lab);
         lab.place.put("visits/dashboard.json", DASHBOARD);
         let _load =
             lab.place.start(&["drill", "load", "/visits", "--rate", "600", "--seconds", "600"]);

@@ -1,45 +1,37 @@
 //! A project's migrations apply unchanged, and Realtime serves its users through a power loss.
+//!
+//! The platform is that of `volumes`. It has two workers, so the replicas reach each other over the
+//! network. Its own applications may not be deployed, so every deploy here names its services.
 
 use std::process::Command;
 
 use super::checks::Checks;
-use super::lab::{Platform, TestLab, in_repository, wait_until};
+use super::lab::{TestLab, in_repository, wait_until};
 use super::traps;
+use super::volumes::begin;
 use crate::support::command_output;
 
-/// A second worker, so that the replicas reach each other over the network.
-const TABLES: &str = r#"
-[tiers.worker]
-server_type = "cx33"
-components = ["kubelet"]
-
-[nodes.core-5]
-site = "other"
-tier = "worker"
-address = "10.2.0.22"
-
-[supabase]
-host = "api.example.com"
-"#;
+const SUPABASE: &str = "\n[supabase]\nhost = \"api.example.com\"\n";
 const VECTOR: &str = "CREATE EXTENSION vector; CREATE TABLE chunks (embedding public.vector(3));";
 /// The images of auth and storage cannot be built here.
 const DEPLOY: [&str; 4] = ["deploy", "supabase-rest", "supabase-realtime", "supabase-webhooks"];
 
 pub(super) fn checks() -> Checks {
-    let (platform, _) = include_str!("core.toml").split_once("[apps.").unwrap();
-    let platform = platform.replace(r#""valkey", "backup", "prometheus", "logs""#, r#""backup""#);
-    let spec = platform + TABLES;
-
-    let mut checks = Checks::on(Platform::new("realtime", &spec));
-    checks.require("the base images are built", |_| {
+    let mut checks = begin();
+    checks.require("the image of PostgREST is built", |_| {
         let built = Command::new(in_repository("scripts/base-images")).arg("postgrest").output();
         assert!(built.as_ref().unwrap().status.success(), "{built:?}");
     });
-    checks.require("the platform comes up", TestLab::expect_up);
+    checks.require("`up` prepares the platform for Supabase", |lab| {
+        if !lab.place.spec().contains("[supabase]") {
+            lab.place.put("ennead.toml", &(lab.place.spec() + SUPABASE));
+        }
+        lab.expect_up();
+    });
 
     checks.require("a project with a dump is deployed", deploy_the_project);
     checks.run("an extension needs the spec and `up`, and says so", add_an_extension);
-    checks.run("a webhook reaches the API", send_a_webhook);
+    checks.run("a webhook of the database reaches the API", send_a_webhook);
     checks.run("`supabase test` passes, through a power loss", |lab| {
         let mut test = lab.place.command(&["supabase", "test"]);
         let output = test.env("ENNEAD_TEST_DRILL", "power-loss --rto-limit 300").output().unwrap();
@@ -64,7 +56,7 @@ fn deploy_the_project(lab: &TestLab) {
     let migrations = in_repository("crates/ennead/tests/lab/migrations");
     command_output("cp", &["-r", migrations.to_str().unwrap(), project.to_str().unwrap()]);
     if !lab.place.spec().contains("project =") {
-        lab.place.put("ennead.toml", &format!("{}project = \"supabase\"\n", lab.place.spec()));
+        lab.place.edit_spec("[supabase]\n", "[supabase]\nproject = \"supabase\"\n");
     }
 
     let deployed = lab.place.ennead(&DEPLOY).expect_code(0);
@@ -76,7 +68,7 @@ fn add_an_extension(lab: &TestLab) {
     place.put("supabase/migrations/105_vector.sql", VECTOR);
     assert!(place.ennead(&["check"]).expect_code(3).out.contains(r#"add "vector" to"#));
 
-    place.put("ennead.toml", &format!("{}extensions = [\"vector\"]\n", place.spec()));
+    place.edit_spec("[supabase]\n", "[supabase]\nextensions = [\"vector\"]\n");
     let refused = place.ennead(&deploy);
     assert!(refused.code != 0 && refused.err.contains("run `ennead up`"), "{refused:?}");
 

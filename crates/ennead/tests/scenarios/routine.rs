@@ -54,16 +54,19 @@ pub(super) fn checks() -> Checks {
         });
     });
 
-    checks.run("nothing is left to do, and backups can be restored", |lab| {
-        lab.expect_settled();
-        assert_eq!(lab.place.servers().len(), 5);
-        wait_for_a_backup(lab);
-        lab.place.ennead(&["backup", "prove"]).expect_code(0);
+    checks.run(
+        "after all replacements, nothing is left to do, and backups can be restored",
+        |lab| {
+            lab.expect_settled();
+            assert_eq!(lab.place.servers().len(), 5);
+            wait_for_a_backup(lab);
+            lab.place.ennead(&["backup", "prove"]).expect_code(0);
 
-        // Both repositories are younger than the first switchovers.
-        let now = ennead_host::clock::now().strftime("%Y-%m-%d %H:%M:%S").to_string();
-        lab.place.ennead(&["restore", "--into-copy", "--to", &now]).expect_code(0);
-    });
+            // Both repositories are younger than the first switchovers.
+            let now = ennead_host::clock::now().strftime("%Y-%m-%d %H:%M:%S").to_string();
+            lab.place.ennead(&["restore", "--into-copy", "--to", &now]).expect_code(0);
+        },
+    );
 
     checks
 }

@@ -18,20 +18,27 @@ enum Outcome {
     Skipped(String),
 }
 
-/// Runs all checks on a new platform, and returns whether none failed. With `only`, runs just the
-/// checks whose names contain that text, and the ones they need. It then reuses the platform that
-/// an earlier run has kept, if there is one.
-pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) -> bool {
+/// Prints each check of these scenarios, which share a platform: its title, and the titles of the
+/// checks that it needs, separated by tabs.
+pub(super) fn list(scenarios: &[(&str, Checks)]) {
     let checks = merged(scenarios);
-    let is_selected = |check: &Check| only.is_none_or(|text| check.name.contains(text));
-    if !checks.iter().any(|(_, check)| is_selected(check)) {
-        println!("not ok - no check has {:?} in its name; --list shows them", only.unwrap_or(""));
-        return false;
+    for (title, check) in &checks {
+        print!("{title}");
+        for (other_title, other) in &checks {
+            if check.needs.contains(&other.name) {
+                print!("\t{other_title}");
+            }
+        }
+        println!();
     }
+}
 
+/// Runs the checks with the `chosen` titles and those that they need, and returns whether none
+/// failed. Uses the platform that an earlier run has kept, if there is one.
+pub(super) fn run(scenarios: &[(&str, Checks)], chosen: &[String], keep: bool) -> bool {
+    let checks = merged(scenarios);
     let platform = &scenarios[0].1.platform;
-    let resumed = only.and_then(|_| TestLab::resume(platform));
-    let mut lab = resumed.unwrap_or_else(|| TestLab::start(platform));
+    let mut lab = TestLab::resume(platform).unwrap_or_else(|| TestLab::start(platform));
 
     let passed_before = lab.place.get(PASSED);
     let has_passed = |name: &str| passed_before.lines().any(|line| line == name);
@@ -42,8 +49,8 @@ pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) 
 
     // A check needs only earlier ones, so one pass from the end finds all that are wanted.
     let mut wanted = BTreeSet::new();
-    for (_, check) in checks.iter().rev() {
-        if is_selected(check) || wanted.contains(check.name) && !has_passed(check.name) {
+    for (title, check) in checks.iter().rev() {
+        if chosen.contains(title) || wanted.contains(check.name) && !has_passed(check.name) {
             wanted.insert(check.name);
             wanted.extend(check.needs.iter().filter(|name| !has_passed(name)));
         }
@@ -78,16 +85,14 @@ pub(super) fn run(scenarios: &[(&str, Checks)], only: Option<&str>, keep: bool) 
     !outcomes.values().any(|outcome| matches!(outcome, Outcome::Failed(_)))
 }
 
-/// Returns each check once, with its title. If there are several scenarios, the title of a check
-/// that belongs to only one of them starts with `[SCENARIO]`.
+/// Returns each check once, with its title `SCENARIO: NAME`. A check that several scenarios share
+/// belongs to the first.
 fn merged<'a>(scenarios: &'a [(&str, Checks)]) -> Vec<(String, &'a Check)> {
     let mut merged: Vec<(String, &Check)> = Vec::new();
     for (scenario, checks) in scenarios {
         for check in &checks.list {
-            match merged.iter_mut().find(|(_, earlier)| earlier.name == check.name) {
-                Some((title, _)) => check.name.clone_into(title),
-                None if scenarios.len() == 1 => merged.push((check.name.to_owned(), check)),
-                None => merged.push((format!("[{scenario}] {}", check.name), check)),
+            if merged.iter().all(|(_, earlier)| earlier.name != check.name) {
+                merged.push((format!("{scenario}: {}", check.name), check));
             }
         }
     }

@@ -36,8 +36,8 @@ pub(super) fn checks() -> Checks {
     checks.run("`update` boots a newer kernel", update);
     checks.run("nothing has drifted", expect_no_drift);
     checks.run("the kernel has its settings, and Patroni its watchdog", expect_kernel_settings);
-    checks.run("a power cut loses no commit", cut_the_power);
-    checks.run("nothing has drifted after the power cut", expect_no_drift);
+    let cut = checks.run("a power cut loses no commit", cut_the_power);
+    checks.after(&cut, "nothing has drifted after the power cut", expect_no_drift);
 
     checks.finally = Box::new(move |lab| {
         drop(cloud.take());

@@ -3,7 +3,6 @@
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
-use super::recover::expect_a_dropped_table_back;
 use crate::support::command_output;
 
 /// The address with which Keepalived marks the master.
@@ -14,7 +13,7 @@ pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("story", spec));
     checks
         .require("`up` finishes after it was killed three times", TestLab::expect_up_despite_kills);
-    checks.run("nothing is planned", TestLab::expect_settled_plan);
+    checks.run("nothing is planned after an `up` that was killed", TestLab::expect_settled_plan);
 
     checks.run("the public addresses follow the load balancers", TestLab::expect_entry);
     checks
@@ -25,12 +24,12 @@ pub(super) fn checks() -> Checks {
         lab.place.put("lost-image", &lab.lose_images());
     });
     checks.after(&deployed, "replicas are confined", TestLab::expect_confined);
-    let cached = checks.after(&deployed, "an application uses the cache", |lab| {
+    checks.after(&deployed, "an application uses the cache", |lab| {
         lab.expect_cache("SET job kept", "+OK\r\n+OK\r\n+OK");
+        lab.expect_cache("GET job", "kept");
     });
 
     checks.after(&deployed, "logs are found, also while a store is down", TestLab::expect_logs);
-    checks.after(&deployed, "the search page shows a request", TestLab::expect_request_on_page);
     checks.after(&lost, "an empty registry is filled", |lab| {
         lab.expect_image_back(&lab.place.get("lost-image"));
     });
@@ -40,20 +39,7 @@ pub(super) fn checks() -> Checks {
         assert_eq!(lab.on("crm-app-hil-1", "exit 7").code, 7, "a command's own status comes back");
     });
     checks.run("servers outlive the lab's daemon", TestLab::expect_servers_to_outlive_the_daemon);
-    checks.run("a killed restore is finished", expect_a_dropped_table_back);
     checks.run("a drill needs the spec's permission", TestLab::expect_refused_drill);
-
-    checks.after(&deployed, "the console cuts power and rolls back", |lab| {
-        lab.expect_console("page");
-    });
-    checks.run("there is one primary", TestLab::expect_one_primary);
-    checks.after(&cached, "the cache has kept its data", |lab| {
-        lab.expect_cache("GET job", "kept");
-        for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
-            let hung = "journalctl -u valkey-server@page --grep 'timeout connecting'";
-            assert_eq!(lab.on(node, hung).code, 1, "the cache of {node} waited for the tunnels");
-        }
-    });
 
     checks
 }
@@ -148,15 +134,6 @@ impl TestLab {
             let plan = self.place.ennead(&["plan", "--json"]).expect_code(0).json();
             ["steps", "blocked"].iter().all(|part| plan[part].as_array().unwrap().is_empty())
         });
-    }
-
-    #[track_caller]
-    fn expect_one_primary(&self) {
-        // On a busy machine, a node may answer too late, so try several times.
-        wait_until("everything is healthy", || self.status()["healthy"] == true);
-        let roles = self.roles("postgres");
-        let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
-        assert_eq!((roles.len(), primaries), (3, 1), "{roles:?}");
     }
 
     #[track_caller]

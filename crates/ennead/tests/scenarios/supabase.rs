@@ -32,7 +32,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("`supabase test` passes whole", expect_the_whole_suite);
     let cut = checks.drill("the primary loses its power", "power-loss --rto-limit 300");
-    checks.after(&cut, "`supabase test` passes again", expect_the_whole_suite);
+    checks.after(&cut, "`supabase test` passes after a power loss", expect_the_whole_suite);
 
     checks
 }

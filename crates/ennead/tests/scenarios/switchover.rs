@@ -1,15 +1,16 @@
-//! Moves the primary and the public address under clients that never retry or reconnect.
+//! Moves the primary and the public address under clients that never retry or reconnect. The
+//! platform is that of `disks`, so it may or may not be encrypted.
 
 use super::checks::Checks;
-use super::core::{deploy, visit_at};
-use super::lab::{Platform, TestLab, wait_until};
+use super::core::visit_at;
+use super::disks::begin;
+use super::lab::{TestLab, wait_until};
 use super::maintenance::{maintain, move_the_address};
+use crate::support::Answer;
 
-const CORE: &str = include_str!("core.toml");
 const WORKER: &str = "core-4";
 const DATABASES: [&str; 3] = ["core-1", "core-2", "core-3"];
 const CONSOLE: &str = "runuser -u ennead-pooler /etc/ennead-pooler/console";
-const POWER_LOSS: &str = "power-loss --rto-limit 300";
 /// An entry needs two addresses to fail no request: while one moves, it has no holder for a moment.
 const SECOND_ADDRESS: &str = r#"
 [tiers.entry]
@@ -23,24 +24,26 @@ address = "10.2.0.11"
 "#;
 
 pub(super) fn checks() -> Checks {
-    let mut checks = Checks::on(Platform::new("switchover", CORE));
-    checks.require("the platform comes up", TestLab::expect_up);
-    checks.require("an application is deployed", |lab| {
-        deploy(lab);
+    let mut checks = begin();
+    checks.require("clients on the worker get the application's login", |lab| {
+        // The worker may just have lost power in `disks`.
+        wait_until("visits are counted", || visit_at(&lab.address(), 10).ends_with(" visits\n"));
         let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
         let login = lab.place.ennead(&shell).expect_code(0).out + "PGHOSTADDR=169.254.20.10\n";
-        lab.place.ennead_with_input(&["ssh", WORKER, "--", "tee", "/root/login"], &login);
+        let store = ["ssh", WORKER, "--", "tee", "/root/login"];
+        lab.place.ennead_with_input(&store, &login).expect_code(0);
     });
 
-    checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("ten switchovers fail no transaction of 20 clients", switch_over);
     checks.run("a switchover cuts sessions, and new ones wait", |lab| {
         cut_sessions(lab, || drop(lab.place.ennead(&["database", "switchover"]).expect_code(0)));
     });
-    checks.around_drill("so does a power loss", POWER_LOSS, |lab, drill| {
-        cut_sessions(lab, || drop(drill()));
-    });
-    checks.drill("the drill agrees", "switchover --rto-limit 300");
+    checks.around_drill(
+        "a power loss cuts sessions, but no idle connection to the pooler",
+        "power-loss --rto-limit 300",
+        lose_power,
+    );
+    checks.drill("the drill of a switchover fails no write", "switchover --rto-limit 300");
 
     checks.run("a pooler that is never released goes on by itself", |lab| {
         lab.on_ok("core-1", "systemd-run --unit stuck /etc/patroni/hold-clients sleep 600");
@@ -49,13 +52,6 @@ pub(super) fn checks() -> Checks {
         });
         assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
         lab.on_ok("core-1", "systemctl stop stuck");
-    });
-    checks.run("an idle connection outlives a power loss", |lab| {
-        let wait = r"'\! touch /root/idle; until [ -e /root/go ]; do sleep 0.2; done'";
-        start(lab, "idle", &format!("psql -c 'SELECT 1' -c {wait} -c 'DELETE FROM visits'"));
-        wait_until("the client is idle", || lab.on(WORKER, "test -e /root/idle").code == 0);
-        lab.drill(POWER_LOSS);
-        assert!(finish(lab, "idle", "touch /root/go").contains("DELETE "));
     });
 
     checks.run("without a primary, new transactions wait", stop_all_databases);
@@ -80,13 +76,23 @@ pub(super) fn checks() -> Checks {
         lab.expect_up();
         assert_eq!(lab.addresses().len(), 2);
     });
-    checks.run("then, maintenance of each load balancer fails no request", |lab| {
+    checks.run("with two addresses, maintenance of each load balancer fails no request", |lab| {
         let visits = maintain(lab, &DATABASES).concat();
         let failed: Vec<_> = visits.iter().filter(|visit| !visit.is_served()).collect();
         assert!(failed.is_empty(), "{failed:#?}");
     });
 
     checks
+}
+
+fn lose_power(lab: &TestLab, drill: &dyn Fn() -> Answer) {
+    let wait = r"'\! touch /root/idle; until [ -e /root/go ]; do sleep 0.2; done'";
+    start(lab, "idle", &format!("psql -c 'SELECT 1' -c {wait} -c 'DELETE FROM visits'"));
+    wait_until("the client is idle", || lab.on(WORKER, "test -e /root/idle").code == 0);
+
+    cut_sessions(lab, || drop(drill()));
+
+    assert!(finish(lab, "idle", "touch /root/go").contains("DELETE "));
 }
 
 fn stop_all_databases(lab: &TestLab) {
@@ -114,7 +120,11 @@ fn look_up_logins(lab: &TestLab) {
     lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
     let all = "SELECT name FROM pg_roles, pooler.application(rolname) ORDER BY 1";
     let names = query(all).expect_code(0).out;
-    assert!(names.starts_with("app\nvisits_") && names.lines().count() == 2, "{names}");
+    assert!(names.starts_with("app\nvisits_"), "{names}");
+    // After the rotation in `disks`, the application may have two logins.
+    for name in names.lines().skip(1) {
+        assert!(name.starts_with("visits_") && name != "visits_migrate", "{names}");
+    }
     assert!(query("SELECT pooler.lookup('reports')").err.contains("permission denied"));
 }
 

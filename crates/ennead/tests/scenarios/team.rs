@@ -49,13 +49,13 @@ pub(super) fn checks() -> Checks {
     checks.require("a Compose file is imported, deployed, and answers", import);
     checks.run("arguments, a replaced URL, TCP ports and a collation work", plain_server);
 
-    checks.require("a key is added", |lab| Ci::add(lab, "github"));
+    checks.require("a deploy key is added", |lab| Ci::add(lab, "github"));
     let shipped = checks
-        .run("it deploys, and the version says what it is", |lab| ship(&Ci::new(lab, "github")));
-    let ran = checks.after(&shipped, "it runs commands and reads logs", |lab| {
+        .run("a key deploys, and the version says what it is", |lab| ship(&Ci::new(lab, "github")));
+    let ran = checks.after(&shipped, "a key runs commands and reads logs", |lab| {
         run_commands(&Ci::new(lab, "github"));
     });
-    checks.after(&shipped, "it rolls back", |lab| {
+    checks.after(&shipped, "a key rolls back", |lab| {
         let ci = Ci::new(lab, "github");
         ci.ennead(&["rollback", "counter"]).expect_code(0);
         let versions = ci.ennead(&["apps", "counter", "--json"]).expect_code(0).json();
@@ -63,20 +63,20 @@ pub(super) fn checks() -> Checks {
         assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
     });
 
-    checks.run("it cannot change settings", |lab| {
+    checks.run("a key cannot change settings", |lab| {
         let ci = Ci::new(lab, "github");
         build(&ci.place);
         ci.place.edit_spec("memory_mib = 256", "memory_mib = 300");
         ci.ennead(&["deploy"]).expect_code(4).expect_error("memory_mib").expect_hint("an operator");
     });
-    checks.run("it opens no other application", |lab| {
+    checks.run("a key opens no other application", |lab| {
         let ci = Ci::new(lab, "github");
         for command in ["deploy", "rollback", "apps", "logs", "run"] {
             ci.ennead(&[command, "other"]).expect_code(2).expect_error("is not for other");
         }
         assert!(!ci.ennead(&["apps"]).expect_code(0).out.contains("other"));
     });
-    checks.run("it opens no shell and no tunnel", |lab| break_out(&Ci::new(lab, "github")));
+    checks.run("a key opens no shell and no tunnel", |lab| break_out(&Ci::new(lab, "github")));
 
     checks.after(&ran, "the audit log names the key, and who opened what", |lab| {
         lab.on_ok("core-1", "true");
@@ -91,16 +91,17 @@ pub(super) fn checks() -> Checks {
         lab.place.ennead(&["audit", "verify", "--nodes"]).expect_code(0);
     });
 
-    let removed = checks.run("its removal ends it, also in the middle of a command", |lab| {
-        let ci = Ci::new(lab, "github");
-        let mut follow = ci.command(&["logs", "counter", "--follow"]).spawn().unwrap();
-        ci.ennead(&["apps"]).expect_code(0);
+    let removed =
+        checks.run("a removed key stops working, also in the middle of a command", |lab| {
+            let ci = Ci::new(lab, "github");
+            let mut follow = ci.command(&["logs", "counter", "--follow"]).spawn().unwrap();
+            ci.ennead(&["apps"]).expect_code(0);
 
-        lab.place.ennead(&["deploy-keys", "remove", "github"]).expect_code(0);
-        ci.ennead(&["apps"]).expect_code(2).expect_error("deploy key");
-        wait_until("the command ends", || follow.try_wait().unwrap().is_some());
-    });
-    checks.after(&removed, "so does its date", |lab| {
+            lab.place.ennead(&["deploy-keys", "remove", "github"]).expect_code(0);
+            ci.ennead(&["apps"]).expect_code(2).expect_error("deploy key");
+            wait_until("the command ends", || follow.try_wait().unwrap().is_some());
+        });
+    checks.after(&removed, "an expired key stops working", |lab| {
         Ci::add(lab, "late");
         let late = Ci::new(lab, "late");
 

@@ -22,7 +22,6 @@ pub(super) fn checks() -> Checks {
     let spec = include_str!("../../../../examples/small.toml");
     let mut checks = Checks::on(Platform::new("update", spec));
     checks.require("the platform comes up", TestLab::expect_up);
-    checks.run("a second `up` changes nothing", TestLab::expect_settled);
     checks.run("a node in maintenance does not lead", TestLab::expect_maintenance);
     checks.run("a killed update is finished", TestLab::expect_update);
     checks.run("an update stops at a node that drifts", TestLab::expect_drift_to_stop_an_update);
@@ -31,12 +30,18 @@ pub(super) fn checks() -> Checks {
 }
 
 impl TestLab {
-    /// The primary's node is updated and rebooted, even if the update is killed in the middle.
+    /// Keeps updates from installing what Debian happens to offer.
     #[track_caller]
-    fn expect_update(&self) {
+    fn remove_mirrors(&self) {
         for (_, node, _) in self.place.servers() {
             self.on_ok(&node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list");
         }
+    }
+
+    /// The primary's node is updated and rebooted, even if the update is killed in the middle.
+    #[track_caller]
+    fn expect_update(&self) {
+        self.remove_mirrors();
         let primary = self.primary();
         self.on_ok(&primary, PUBLISH);
         let boot = || self.on_ok(&primary, "cat /proc/1/stat | cut -d' ' -f22");
@@ -61,6 +66,7 @@ impl TestLab {
     }
 
     fn expect_drift_to_stop_an_update(&self) {
+        self.remove_mirrors();
         let node = "small-nbg-1";
         self.on_ok(node, "echo 192.0.2.1 other >> /etc/cloud/templates/hosts.debian.tmpl; touch /run/reboot-required");
         self.place.ennead(&["status"]).expect_code(3);

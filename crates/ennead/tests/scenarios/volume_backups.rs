@@ -27,7 +27,7 @@ pub(super) fn add(checks: &mut Checks) {
     checks.run("a deleted file and a whole volume are restored", restore);
     checks.run("a restore follows no link out of the volume", restore_through_a_link);
     checks.run("a worker can only add to the backups of its volume", attack_the_repository);
-    checks.run("the weekly test notices damage, and so do the alerts", damage);
+    checks.run("the weekly test and the alerts notice a damaged backup of a volume", damage);
 }
 
 fn back_up(lab: &TestLab) {

@@ -36,24 +36,30 @@ volumes = { notes = "/notes", spare = "/spare" }
 
 pub(super) const WORKERS: [&str; 2] = ["starter-app-1", "starter-app-2"];
 
-pub(super) fn checks() -> Checks {
+/// Returns the first check of `volumes` and `realtime`.
+pub(super) fn begin() -> Checks {
     let spec = preset("starter").replace(r#""logs", "#, "") + APPS;
     let mut checks = Checks::on(Platform::new("volumes", &spec));
-    checks.require("the base images are built", |_| {
-        let built = Command::new(in_repository("scripts/base-images")).output().unwrap();
-        assert!(built.status.success(), "{built:?}");
-    });
     checks.require("the platform comes up", TestLab::expect_up);
+    checks
+}
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
+    checks.require("the base image of Python is built", |_| {
+        let built = Command::new(in_repository("scripts/base-images")).arg("python").output();
+        assert!(built.as_ref().unwrap().status.success(), "{built:?}");
+    });
     checks.require("applications, `migrate` and `run` share an encrypted volume", deploy);
 
     checks.run("a new version and an evicted replica wait for the one before", replace_replicas);
     checks.run("`volume move` and `maintenance` move the volumes", move_on_purpose);
     checks.run("an interrupted move is undone by `up`", interrupt_a_move);
-    checks.run("the guards move them after a power loss", |lab| {
+    checks.run("the guards move the volumes after a power loss", |lab| {
         survive(lab, |worker| lab.power(&[worker], "poweroff", "off"));
     });
     checks.run("the guards fence a worker that hangs, and it comes back", hang);
-    checks.run("nothing moves while the cloud confirms no power-off", lose_the_host);
+    checks.run("no volume moves while the cloud confirms no power-off", lose_the_host);
     volume_backups::add(&mut checks);
     checks.run("`replace` moves the volumes first", replace_the_worker);
     checks.run("a volume is deleted only by name, and only `up` buys one", delete_and_add);
@@ -161,6 +167,7 @@ fn lose_the_host(lab: &TestLab) {
 
 fn replace_the_worker(lab: &TestLab) {
     let worker = holder(lab);
+    lab.place.ennead(&["volume", "backup", "notes"]).expect_code(0);
     lab.place.ennead(&["replace", &worker, "--yes"]).expect_code(0);
     assert_ne!(holder(lab), worker);
     expect_file(lab, "first", "a file");

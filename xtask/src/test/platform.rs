@@ -1,0 +1,213 @@
+//! Runs checks on one platform, and finds the outcome of each.
+
+use std::process::Command;
+
+use anyhow::Context as _;
+
+use super::catalogue::{CARGO_TEST, Check, with_needs};
+use super::suite::Suite;
+use super::tally::{Format, Tally, Verdict, reason_not_to_run};
+
+/// A platform's checks may take this many times as long as usual.
+const SLOWEST: u64 = 5;
+
+#[derive(Clone, Copy)]
+pub(super) struct Outcome<'a> {
+    pub(super) check: &'a Check,
+    pub(super) verdict: Verdict,
+    pub(super) seconds: Option<u64>,
+}
+
+/// Returns the suite that runs checks of one platform, or a scenario that has none.
+pub(super) fn suite(all: &[Check], chosen: &[&Check]) -> Suite {
+    // A single check can take most of its scenario's time, so whole scenarios count.
+    let wanted = with_needs(all, chosen);
+    let related = all.iter().filter(|check| wanted.iter().any(|it| it.scenario == check.scenario));
+    let minutes = related.map(|check| check.usual_s).sum::<u64>() * SLOWEST / 60;
+
+    let Check { scenario, platform, .. } = chosen[0];
+    let (format, command) = match (*scenario, platform) {
+        (_, Some(name)) => {
+            (Format::Tap, format!("{CARGO_TEST} --test scenarios -- --platform={name}"))
+        }
+        ("lab", None) => (Format::Libtest, format!("{CARGO_TEST} --test real --")),
+        ("macos-types", None) => (Format::Status, "scripts/check-macos".to_owned()),
+        ("model", None) => (Format::Status, "apps/crm/test --model".to_owned()),
+        _ => unreachable!("list.txt has neither a platform nor a command for {scenario}"),
+    };
+
+    let mut suite = Suite::new(platform.unwrap_or(scenario), format, &command, minutes);
+    if platform.is_some() {
+        suite.arguments = chosen.iter().map(|check| format!("--check={}", check.title)).collect();
+    }
+    suite
+}
+
+/// Runs checks of one platform. Those that fail run once more on a new one. If they pass then, they
+/// are flaky.
+pub(super) fn run_twice<'a>(
+    all: &'a [Check],
+    chosen: &[&Check],
+    suite: impl Fn(&[&Check]) -> Suite,
+) -> (Tally, Vec<Outcome<'a>>) {
+    let (mut tally, mut outcomes) = run(&with_needs(all, chosen), &suite(chosen));
+
+    let failed = outcomes.iter().filter(|it| it.verdict == Verdict::Failed);
+    let failed: Vec<&Check> = failed.map(|it| it.check).collect();
+    if failed.is_empty() {
+        return (tally, outcomes);
+    }
+
+    let (_, again) = run(&with_needs(all, &failed), &suite(&failed).again());
+    for outcome in outcomes.iter_mut().filter(|it| it.verdict == Verdict::Failed) {
+        if again.iter().any(|it| it.check == outcome.check && it.verdict == Verdict::Passed) {
+            outcome.verdict = Verdict::Flaky;
+            tally.flaky.push(outcome.check.title.clone());
+        }
+    }
+    (tally, outcomes)
+}
+
+/// Runs a suite of the `wanted` checks. A check that did not start has no outcome.
+pub(super) fn run<'a>(wanted: &[&'a Check], suite: &Suite) -> (Tally, Vec<Outcome<'a>>) {
+    let begun = std::time::Instant::now();
+    let mut tally = suite.run();
+
+    let outcomes = if suite.format == Format::Tap {
+        outcomes(wanted, &suite.output(), &tally)
+    } else {
+        let seconds = Some(begun.elapsed().as_secs());
+        vec![Outcome { check: wanted[0], verdict: tally.verdict(), seconds }]
+    };
+
+    if tally.failed.is_empty() && outcomes.iter().any(|it| it.verdict == Verdict::Failed) {
+        tally.failed.push(format!("{}: it ended before its last check", suite.name));
+    }
+    (tally, outcomes)
+}
+
+fn outcomes<'a>(wanted: &[&'a Check], output: &str, tally: &Tally) -> Vec<Outcome<'a>> {
+    let mut outcomes = Vec::new();
+    let mut failures = 0;
+
+    for check in wanted {
+        let Some((is_ok, remark)) = reported(output, &check.title) else {
+            if tally.failed.is_empty() && reason_not_to_run(output).is_some() {
+                outcomes.push(Outcome { check, verdict: Verdict::Skipped, seconds: None });
+                continue;
+            }
+            // The program died or hung in this check.
+            outcomes.push(Outcome { check, verdict: Verdict::Failed, seconds: None });
+            return outcomes;
+        };
+
+        let seconds = remark.trim_start_matches('(').trim_end_matches(" s)").parse().ok();
+        failures += usize::from(!is_ok);
+        let verdict = match (is_ok, seconds) {
+            (true, Some(_)) => Verdict::Passed,
+            (true, None) => Verdict::Skipped,
+            (false, Some(_)) => Verdict::Failed,
+            // A check that it needs has failed.
+            (false, None) => continue,
+        };
+        outcomes.push(Outcome { check, verdict, seconds });
+    }
+
+    // The lab was not removed cleanly, and any check may be the cause.
+    if tally.failed.len() > failures {
+        for outcome in &mut outcomes {
+            outcome.verdict = Verdict::Failed;
+        }
+    }
+    outcomes
+}
+
+/// Finds a check's line. Returns whether it says `ok`, and what follows the title.
+fn reported<'a>(output: &'a str, title: &str) -> Option<(bool, &'a str)> {
+    for line in output.lines() {
+        for (start, is_ok) in [("ok", true), ("not ok", false)] {
+            if let Some(remark) = line.strip_prefix(&format!("{start} - {title} "))
+                && remark.starts_with(['(', '#'])
+            {
+                return Some((is_ok, remark));
+            }
+        }
+    }
+    None
+}
+
+/// Returns the path of the link to a platform that `--keep` has left running.
+pub(super) fn link(platform: &str) -> String {
+    format!("target/test/kept-{platform}")
+}
+
+/// Removes the platforms that `--keep` has left running, except one.
+pub(super) fn remove_kept(except: Option<&str>) -> anyhow::Result<()> {
+    let Ok(entries) = std::fs::read_dir("target/test") else { return Ok(()) };
+    for entry in entries {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        let Some(platform) = name.strip_prefix("kept-") else { continue };
+        if Some(platform) == except {
+            continue;
+        }
+
+        // A reboot may have removed the directory.
+        let link = link(platform);
+        let directory = std::fs::read_link(&link).with_context(|| format!("read {link}"))?;
+        if directory.exists() {
+            println!("removing the platform in {link}");
+            crate::run(Command::new(directory.join("ennead")).args(["lab", "down"]))?;
+            std::fs::remove_dir_all(&directory).with_context(|| format!("remove {link}"))?;
+        }
+        std::fs::remove_file(&link).with_context(|| format!("remove {link}"))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::super::catalogue::parse;
+    use super::*;
+
+    /// Returns the verdicts of the checks `s: a` and `s: a b`, for which this script reports.
+    fn judge(script: &str, limit: Duration) -> Vec<Verdict> {
+        let directory = tempfile::tempdir().unwrap();
+        let functions =
+            r#"ok() { echo "ok - s: $* (1 s)"; }; no() { echo "not ok - s: $* (1 s)"; }"#;
+        let command = format!("{functions}; cd {}; ({script})\nexit", directory.path().display());
+        let suite = Suite::new("s", Format::Tap, &command, 0);
+        let suite = Suite { limit, log: directory.path().join("s.log"), ..suite };
+        let all = parse("s 1 min shared", "s: a\ns: a b\ts: a");
+
+        let (tally, outcomes) = run_twice(&all, &[&all[1]], |_| suite.clone());
+
+        let verdicts: Vec<Verdict> = outcomes.iter().map(|it| it.verdict).collect();
+        assert_eq!(tally.is_pass(), verdicts == [Verdict::Passed; 2], "{script}");
+        verdicts
+    }
+
+    #[test]
+    fn only_a_check_that_ran_to_its_end_at_the_first_try_passes() {
+        use Verdict::{Failed, Flaky, Passed, Skipped};
+        for (script, expected) in [
+            ("ok a; ok a b", &[Passed, Passed][..]),
+            ("ok a; no a b; exit 1", &[Passed, Failed]),
+            ("ok a; echo 'ok - s: a b # SKIP no root'", &[Passed, Skipped]),
+            ("no a; echo 'not ok - s: a b (not started)'; exit 1", &[Failed]),
+            ("ok a; exit 137", &[Passed, Failed]),
+            ("ok a", &[Passed, Failed]),
+            ("ok a; ok a b; echo 'not ok - the lab leaves nothing'; exit 1", &[Failed, Failed]),
+            ("ok a; ok a b; exit 3", &[Failed, Failed]),
+            ("no-such-program", &[Failed]),
+            ("echo 'NOT RUN: no root'; exit 1", &[Skipped, Skipped]),
+            ("test -e ran && echo 'NOT RUN: x'; touch ran; exit 1", &[Failed]),
+            ("ok a; test -e ran && ok a b || { touch ran; no a b; }", &[Passed, Flaky]),
+        ] {
+            assert_eq!(judge(script, Duration::from_mins(5)), expected, "{script}");
+        }
+
+        assert_eq!(judge("echo 'NOT RUN: x'; sleep 600", Duration::from_secs(1)), [Failed]);
+    }
+}
