@@ -77,7 +77,7 @@ pub struct Timing {
     pub healthy_deadline: Duration,
     /// Interval between checks of a single server.
     pub pause: Duration,
-    /// Shortest pause between two observations of nodes.
+    /// Shortest pause between two observations of nodes; grows to eight times that.
     pub platform_pause: Duration,
 }
 
@@ -92,7 +92,7 @@ impl Default for Timing {
             keep_writing: Duration::from_secs(5),
             healthy_deadline: Duration::from_mins(3),
             pause: Duration::from_millis(250),
-            platform_pause: Duration::from_secs(1),
+            platform_pause: Duration::from_millis(125),
         }
     }
 }

@@ -79,9 +79,14 @@ fn why_guard_would_not_fence(fleet: &Fleet, inventory: &Inventory) -> Option<Str
         return Some("the guards have no leader".to_owned());
     };
 
-    let guard = inventory.observation(leader.as_str(), GUARD)?;
-    let held_back = guard.facts.get("held_back").filter(|why| !why.is_empty())?;
-    Some(format!("the guard would not fence a dead primary: {held_back}"))
+    let why = held_back(inventory, leader)?;
+    Some(format!("the guard would not fence a dead primary: {why}"))
+}
+
+/// Returns why the guard on a node would not fence. Only the leading one reports that.
+pub(crate) fn held_back<'a>(inventory: &'a Inventory, node: &NodeName) -> Option<&'a String> {
+    let guard = inventory.observation(node.as_str(), GUARD)?;
+    guard.facts.get("held_back").filter(|why| !why.is_empty())
 }
 
 fn leaders(fleet: &Fleet, inventory: &Inventory) -> BTreeMap<String, NodeName> {

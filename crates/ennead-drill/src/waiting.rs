@@ -1,20 +1,20 @@
 //! Waits for nodes to become healthy, without using up the CPU time that they need to recover.
 //!
 //! Observing all components of all nodes takes seconds of CPU time, so it happens only once at the
-//! start and once to confirm the end. In between, one node is asked about one component. On a busy
-//! machine, the complete observation can itself make checks time out, so those checks are repeated
-//! one at a time.
+//! start and once to confirm the end. In between, one node is asked about what is unhealthy there.
+//! On a busy machine, the complete observation can itself make checks time out, so those checks are
+//! repeated one at a time.
 
 use std::time::Duration;
 
 use ennead_components::kubernetes;
-use ennead_host::clock::{DeadlineError, wait_sparingly};
+use ennead_host::clock::{DeadlineError, wait_closely};
 use ennead_model::inventory::Scope;
 use ennead_model::{ComponentName, Inventory, Known, Node, NodeName, Observation};
 use tokio::sync::Mutex;
 
 use crate::platform::Platform;
-use crate::steady::{GUARD, POSTGRES};
+use crate::steady::{GUARD, POSTGRES, held_back};
 
 /// Components whose healthy instances may still have to agree on their roles.
 const WITH_ROLES: [&str; 3] = [POSTGRES, GUARD, "valkey"];
@@ -33,11 +33,14 @@ pub async fn observe_until<T>(
 ) -> Result<T, DeadlineError> {
     let names: Vec<NodeName> = nodes.iter().map(|node| node.name.clone()).collect();
     let last: Mutex<Option<Inventory>> = Mutex::default();
+    let judge = |state: &Inventory| {
+        judge(state).inspect_err(|why| tracing::debug!(%why, "the nodes are not ready"))
+    };
 
     let test = || async {
         let mut last = last.lock().await;
         if let Some(state) = last.as_mut() {
-            follow_up(platform, nodes, state).await;
+            follow_up(platform, nodes, state, |state| judge(state).is_ok()).await;
             judge(state)?;
         }
 
@@ -46,23 +49,26 @@ pub async fn observe_until<T>(
             return Ok(accepted);
         }
 
-        ask_again(platform, nodes, state, |it| it.health.known().is_none()).await;
+        if ask_again(platform, nodes, state, false).await {
+            ask_the_guard_again(platform, nodes, state).await;
+        }
         judge(state)
     };
 
-    wait_sparingly(deadline, pause, test).await
+    wait_closely(deadline, pause, test).await
 }
 
-/// Asks again about silent nodes and about the components that are `in_doubt`. Stops at the first
-/// one that is still not healthy. Returns whether all are healthy.
+/// Asks again about silent nodes and late checks, and with `also_failed` about failed checks. Stops
+/// at the first component that is still not healthy. Returns whether all are healthy.
 async fn ask_again(
     platform: &dyn Platform,
     nodes: &[&Node],
     state: &mut Inventory,
-    in_doubt: fn(&Observation) -> bool,
+    also_failed: bool,
 ) -> bool {
     for node in nodes {
-        if !state.answers(&node.name) {
+        let was_silent = !state.answers(&node.name);
+        if was_silent {
             let facts = platform.observe_node(&node.name, &Scope::ALL).await;
             state.nodes.insert(node.name.clone(), facts);
             if !state.answers(&node.name) {
@@ -70,9 +76,19 @@ async fn ask_again(
             }
         }
 
-        for component in &node.components {
-            let (name, component) = (node.name.as_str(), component.as_str());
-            if state.observation(name, component).is_none_or(in_doubt) {
+        // These have answered in time, so they can share a question. After a boot, most of them
+        // become healthy long before the slowest.
+        let name = node.name.as_str();
+        let components = || node.components.iter().map(ComponentName::as_str);
+        let has_failed = |it: &Observation| it.health.known().is_some() && !it.is_healthy();
+        let failed: Vec<&str> =
+            components().filter(|it| state.observation(name, it).is_some_and(has_failed)).collect();
+        if also_failed && !was_silent && !failed.is_empty() {
+            update(platform, &node.name, &Scope::only(failed), state).await;
+        }
+
+        for component in components() {
+            if state.observation(name, component).is_none_or(|it| it.health.known().is_none()) {
                 update(platform, &node.name, &Scope::only([component]), state).await;
             }
             if !state.observation(name, component).is_some_and(Observation::is_healthy) {
@@ -83,14 +99,33 @@ async fn ask_again(
     true
 }
 
+/// Asks the leading guard again if it would not fence. It needs an answer from etcd every second,
+/// which the complete observation can delay like any other check.
+async fn ask_the_guard_again(platform: &dyn Platform, nodes: &[&Node], state: &mut Inventory) {
+    for node in nodes {
+        if held_back(state, &node.name).is_some() {
+            update(platform, &node.name, &Scope::only([GUARD]), state).await;
+        }
+    }
+}
+
 /// Asks again about what was unhealthy. Once everything is healthy, also refreshes roles, replicas
-/// and drift.
-async fn follow_up(platform: &dyn Platform, nodes: &[&Node], state: &mut Inventory) {
-    if !ask_again(platform, nodes, state, |it| !it.is_healthy()).await {
+/// and drift, until the state `is_enough` to try a complete observation.
+async fn follow_up(
+    platform: &dyn Platform,
+    nodes: &[&Node],
+    state: &mut Inventory,
+    is_enough: impl Fn(&Inventory) -> bool,
+) {
+    if !ask_again(platform, nodes, state, true).await {
         return;
     }
 
     for node in nodes {
+        if is_enough(state) {
+            return;
+        }
+
         let may_change = |component: &&str| {
             let instance = state.observation(node.name.as_str(), component);
             WITH_ROLES.contains(component)
@@ -136,8 +171,7 @@ mod tests {
             .unwrap();
 
         let observed = platform.world.lock().unwrap().observed.clone();
-        assert_eq!(observed[..4], ["all", "db-2 haproxy", "db-2 haproxy", "db-2 haproxy"]);
-        assert_eq!(observed[1..].iter().position(|it| it == "all"), Some(observed.len() - 2));
+        assert_eq!(observed, ["all", "db-2 haproxy", "db-2 haproxy", "db-2 haproxy", "all"]);
     }
 
     #[tokio::test]
@@ -156,5 +190,23 @@ mod tests {
             .unwrap();
 
         assert_eq!(platform.world.lock().unwrap().observed, ["all", "db-2 haproxy"]);
+    }
+
+    #[tokio::test]
+    async fn a_guard_that_the_complete_observation_delays_is_asked_alone() {
+        let (platform, fleet) = (FakePlatform::start(Duration::ZERO).await, fleet());
+        platform.world.lock().unwrap().slow_guard = Some(name("db-2"));
+        let nodes: Vec<&Node> = fleet.nodes.values().collect();
+        let rounds = std::cell::Cell::new(0);
+        let judge = |state: &Inventory| {
+            assert!(rounds.replace(rounds.get() + 1) < 10, "the wait never ends");
+            held_back(state, &name("db-2")).cloned().map_or(Ok(()), Err)
+        };
+
+        observe_until(&platform, &nodes, Duration::from_mins(5), Duration::ZERO, judge)
+            .await
+            .unwrap();
+
+        assert_eq!(platform.world.lock().unwrap().observed, ["all", "db-2 guard"]);
     }
 }

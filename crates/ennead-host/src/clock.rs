@@ -133,6 +133,20 @@ where
     repeat(deadline, pause, |took| (took * REST_FACTOR).min(REST_MAX), test).await
 }
 
+/// Like [`wait_sparingly`], for a test that keeps itself cheap by asking only about what is still
+/// missing. It pauses only as long as the last test took, up to two seconds.
+pub async fn wait_closely<T, F, Fut>(
+    deadline: Duration,
+    pause: Duration,
+    test: F,
+) -> Result<T, DeadlineError>
+where
+    F: FnMut() -> Fut,
+    Fut: Future<Output = Result<T, String>>,
+{
+    repeat(deadline, pause, |took| took.min(PAUSE_MAX), test).await
+}
+
 /// `rest` returns the shortest pause after a test that took a given time.
 async fn repeat<T, F, Fut>(
     deadline: Duration,

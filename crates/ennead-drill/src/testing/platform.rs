@@ -44,6 +44,8 @@ pub(crate) struct World {
     pub(crate) starting: Option<(NodeName, &'static str, usize)>,
     /// A node's component whose check times out whenever all nodes are observed at once.
     pub(crate) slow: Option<(NodeName, &'static str)>,
+    /// A node whose guard would not fence whenever all nodes are observed at once.
+    pub(crate) slow_guard: Option<NodeName>,
     /// Whether the cloud reports an error for a power-off that it carries out.
     pub(crate) deny_power_off: bool,
     /// Whether no replica takes over.
@@ -59,6 +61,13 @@ impl World {
             && let Some(Known::Known(facts)) = inventory.nodes.get_mut(node)
         {
             facts.components.get_mut(*component).unwrap().health = Known::unknown("too slow");
+        }
+        if let Some(node) = self.slow_guard.as_ref().filter(|_| what == "all")
+            && let Some(Known::Known(facts)) = inventory.nodes.get_mut(node)
+        {
+            let mut guard = facts.components["base"].clone();
+            guard.facts.insert("held_back".to_owned(), "etcd is late".to_owned());
+            facts.components.insert("guard".parse().unwrap(), guard);
         }
         self.observed.push(what);
 
@@ -100,6 +109,7 @@ impl FakePlatform {
             observed: Vec::new(),
             starting: None,
             slow: None,
+            slow_guard: None,
             deny_power_off: false,
             no_failover: false,
             lose_a_row: false,
