@@ -35,15 +35,23 @@ def gets_in(port, context, file):
     return answer != b"" and answer[9:12] not in (b"401", b"403")
 
 
-def try_ports(file):
+def offering(file):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if file:
         context.load_cert_chain(file)
-    name = file.stem if file else "nobody"
-    return "".join(f"{port} {name}\n" for port in ports if gets_in(int(port), context, file))
+    return context
 
 
-# Some ports never answer a TLS handshake.
-files = [None, *pathlib.Path(folder).iterdir()]
-print("".join(ThreadPoolExecutor(len(files)).map(try_ports, files)))
+# Some ports never answer, so all attempts wait for their timeouts together.
+contexts = {file: offering(file) for file in [None, *pathlib.Path(folder).iterdir()]}
+with ThreadPoolExecutor(len(contexts) * len(ports)) as pool:
+    attempts = {
+        (port, file): pool.submit(gets_in, int(port), context, file)
+        for file, context in contexts.items()
+        for port in ports
+    }
+
+for (port, file), attempt in attempts.items():
+    if attempt.result():
+        print(port, file.stem if file else "nobody")
