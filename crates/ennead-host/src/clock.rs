@@ -134,7 +134,7 @@ where
 }
 
 /// Like [`wait_sparingly`], for a test that keeps itself cheap by asking only about what is still
-/// missing. It pauses only as long as the last test took, up to two seconds.
+/// missing. It pauses only as long as the last test took, with the same upper limit.
 pub async fn wait_closely<T, F, Fut>(
     deadline: Duration,
     pause: Duration,
@@ -144,7 +144,7 @@ where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<T, String>>,
 {
-    repeat(deadline, pause, |took| took.min(PAUSE_MAX), test).await
+    repeat(deadline, pause, |took| took.min(REST_MAX), test).await
 }
 
 /// `rest` returns the shortest pause after a test that took a given time.
