@@ -2,8 +2,6 @@
 
 use std::process::{Command, Stdio};
 
-use anyhow::Context as _;
-
 /// Lines of `NAME MINUTES min PLATFORM DESCRIPTION`.
 const LIST: &str = include_str!("../../../crates/ennead/tests/scenarios/list.txt");
 
@@ -15,6 +13,9 @@ pub(super) const CARGO_TEST: &str = "cargo test --locked --workspace --no-fail-f
 
 /// The title of all tests that need no platform. They count as one check.
 pub(super) const NO_PLATFORM: &str = "no-platform";
+
+/// The title of those among them that `promises.txt` names.
+pub(super) const PROMISED_TESTS: &str = "promised-tests";
 
 #[derive(PartialEq)]
 pub(super) struct Check {
@@ -34,7 +35,7 @@ pub(super) fn read() -> anyhow::Result<Vec<Check>> {
     let listed = Command::new("sh").args(["-c", &command]).stderr(Stdio::inherit()).output()?;
     anyhow::ensure!(listed.status.success(), "cannot list the checks: `{command}` failed");
 
-    let list = format!("{NO_PLATFORM} 15 min -\n{LIST}").leak();
+    let list = format!("{NO_PLATFORM} 15 min -\n{PROMISED_TESTS} 3 min -\n{LIST}").leak();
     Ok(parse(list, &String::from_utf8_lossy(&listed.stdout)))
 }
 
@@ -74,32 +75,26 @@ pub(super) fn with_needs<'a>(all: &'a [Check], chosen: &[&Check]) -> Vec<&'a Che
     wanted
 }
 
-/// What proves the README's promises.
-pub(super) struct Promises<'a> {
-    pub(super) checks: Vec<&'a Check>,
-    /// The names of tests that need no platform.
-    pub(super) tests: Vec<&'static str>,
-}
-
+/// Returns the checks that prove the README's promises, with those that they need.
+///
 /// # Errors
 /// If `promises.txt` names a check that does not exist.
-pub(super) fn promises(all: &[Check]) -> anyhow::Result<Promises<'_>> {
-    let mut promises = Promises { checks: Vec::new(), tests: Vec::new() };
-    for title in PROMISES.lines().filter_map(|line| line.strip_prefix("  ")) {
-        if let Some(test) = title.strip_prefix("test: ") {
-            promises.tests.push(test);
-            continue;
-        }
+pub(super) fn promises(all: &[Check]) -> anyhow::Result<Vec<&Check>> {
+    let mut checks = Vec::new();
+    for line in PROMISES.lines().filter_map(|line| line.strip_prefix("  ")) {
+        let title = if line.starts_with("test: ") { PROMISED_TESTS } else { line };
 
         // A scenario's name stands for all its checks.
-        let mut named =
-            all.iter().filter(|it| it.title == title || it.scenario == title).peekable();
-        named.peek().with_context(|| format!("promises.txt names no check with '{title}'"))?;
-        promises.checks.extend(named);
+        let count = checks.len();
+        checks.extend(all.iter().filter(|it| it.title == title || it.scenario == title));
+        anyhow::ensure!(checks.len() > count, "promises.txt names '{title}', which is no check");
     }
+    Ok(with_needs(all, &checks))
+}
 
-    promises.checks = with_needs(all, &promises.checks);
-    Ok(promises)
+/// Returns the full names of the tests in `promises.txt`.
+pub(super) fn promised_tests() -> Vec<&'static str> {
+    PROMISES.lines().filter_map(|line| line.strip_prefix("  test: ")).collect()
 }
 
 #[cfg(test)]

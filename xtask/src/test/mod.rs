@@ -1,4 +1,4 @@
-//! The runner behind `./test`. A test passes only if it ran and succeeded on the first try.
+//! The runner behind `./test`. A test passes only if it ran and succeeded. None is tried twice.
 //!
 //! A test that this machine cannot run fails with a line `NOT RUN: REASON`, and is counted as
 //! skipped.
@@ -11,13 +11,15 @@ mod status;
 mod suite;
 mod tally;
 
+use std::fs::File;
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant;
 
+use anyhow::Context as _;
 use jiff::Timestamp;
 
-use catalogue::{CARGO_TEST, Check, NO_PLATFORM, with_needs};
+use catalogue::{Check, NO_PLATFORM, with_needs};
 use platform::Outcome;
 use record::{Record, State};
 use suite::Suite;
@@ -82,6 +84,7 @@ pub(crate) struct Options {
 
 /// Runs the tests, and prints what failed and the closing line.
 pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
+    let _lock = if options.status || options.list { None } else { Some(lock()?) };
     if options.down {
         return platform::remove_kept(None).map(|()| ExitCode::SUCCESS);
     }
@@ -89,10 +92,10 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     let all = catalogue::read()?;
     let promises = catalogue::promises(&all)?;
     if options.status {
-        return print_status(&all, &promises.checks);
+        return print_status(&all, &promises);
     }
 
-    let chosen = if options.promises { promises.checks } else { choose(&all, options)? };
+    let chosen = if options.promises { promises } else { choose(&all, options)? };
     if options.list {
         let record = Record::read(&all)?;
         for check in with_needs(&all, &chosen) {
@@ -109,9 +112,6 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
 
     let begun = Instant::now();
     let mut tally = Suite::new("image", Format::Status, IMAGE, SUITE_MINUTES).run();
-    if options.promises {
-        tally.add(run_tests(&promises.tests));
-    }
 
     // One platform at a time: it needs half a CPU even while it waits.
     for group in groups {
@@ -122,8 +122,23 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
         tally.add(run_and_record(&all, &group, options));
     }
 
+    if options.promises && tally.is_pass() {
+        let record = Record::read(&all)?;
+        if chosen.iter().any(|check| record.state(check) != State::Passed) {
+            tally.failed.push("files changed during the run, so it proves other code".to_owned());
+        }
+    }
+
     println!("\ntook {}\n{tally}", suite::elapsed(begun));
     Ok(if tally.is_pass() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Keeps out a second run, which would write to the same logs and remove this one's platform.
+fn lock() -> anyhow::Result<File> {
+    std::fs::create_dir_all("target/test")?;
+    let file = File::create("target/test/lock")?;
+    file.try_lock().context("another ./test is running in this checkout; wait for it")?;
+    Ok(file)
 }
 
 /// Succeeds if the promises have passed on this code, and no check is known to fail.
@@ -141,7 +156,10 @@ fn choose<'a>(all: &'a [Check], options: &Options) -> anyhow::Result<Vec<&'a Che
     if options.all || options.oldest.is_some() {
         let record = Record::read(all)?;
         let queue = record.queue(all);
-        let chosen = record.oldest(all, options.oldest.unwrap_or(u64::MAX));
+        let chosen = match options.oldest {
+            Some(minutes) => record.oldest(all, minutes),
+            None => queue.clone(),
+        };
 
         if let Some(first) = queue.first().filter(|it| !chosen.contains(it)) {
             let minutes = record.estimate(&with_needs(all, &[first])).div_ceil(60);
@@ -167,9 +185,9 @@ fn choose<'a>(all: &'a [Check], options: &Options) -> anyhow::Result<Vec<&'a Che
         all.iter().filter(|check| names.iter().any(|name| name == check.scenario)).collect();
     let Some(text) = &options.check else { return Ok(named) };
 
-    // Without a platform, the text is a filter of the scenario's own command.
+    // For `lab`, the text is a filter of `cargo test`.
     let mut chosen = with_needs(all, &named);
-    chosen.retain(|check| check.platform.is_none() || check.title.contains(text));
+    chosen.retain(|check| check.title == "lab" || check.title.contains(text));
     anyhow::ensure!(!chosen.is_empty(), "no check has '{text}' in its name; --list shows them");
     Ok(chosen)
 }
@@ -197,10 +215,8 @@ fn run_and_record(all: &[Check], group: &[&Check], options: &Options) -> Tally {
         let seconds = Some(begun.elapsed().as_secs());
         let outcome = Outcome { check: group[0], verdict: tally.verdict(), seconds };
         (tally, vec![outcome])
-    } else if options.check.is_some() || options.keep {
-        run_by_hand(all, group, options)
     } else {
-        platform::run_twice(all, group, |checks| platform::suite(all, checks))
+        run_platform(all, group, options)
     };
 
     // The tests have run, so this is no failure.
@@ -224,46 +240,32 @@ fn store(all: &[Check], before: &Record, outcomes: &[Outcome<'_>]) -> anyhow::Re
     Ok(())
 }
 
-/// Runs checks once, for `--check` and `--keep`. Returns no outcomes for a part of a check, nor for
-/// a kept platform, which other code may have built.
-fn run_by_hand<'a>(
+/// Returns no outcomes for a part of a check, nor for a kept platform: other code may have built
+/// it, and nothing has checked its removal.
+fn run_platform<'a>(
     all: &'a [Check],
     group: &[&Check],
     options: &Options,
 ) -> (Tally, Vec<Outcome<'a>>) {
     let mut suite = platform::suite(all, group);
-    let Some(name) = group[0].platform else {
-        suite.arguments.extend(options.check.clone());
-        return (suite.run(), Vec::new());
-    };
-
-    if options.keep {
-        suite.arguments.push("--keep".to_owned());
-    }
-    let script = format!("{}/ennead", platform::link(name));
+    let script = format!("{}/ennead", platform::link(&suite.name));
     let is_up = || std::fs::exists(&script).unwrap_or(false);
-    let result = if is_up() {
-        (suite.run(), Vec::new())
-    } else {
-        platform::run(&with_needs(all, group), &suite)
-    };
 
+    if let ("lab", Some(filter)) = (group[0].scenario, &options.check) {
+        suite.arguments.push(filter.clone());
+    } else if options.keep && group[0].platform.is_some() {
+        suite.arguments.push("--keep".to_owned());
+    } else if !is_up() {
+        return platform::run(&with_needs(all, group), &suite);
+    }
+
+    let tally = suite.run();
     if is_up() {
         println!(
             "The platform is still up: `{script} status` shows it, `./test --down` removes it."
         );
     }
-    result
-}
-
-/// Runs single tests of the binary's crate, by their full names.
-fn run_tests(names: &[&str]) -> Tally {
-    let command = format!("{CARGO_TEST} --test cli --test lab -- --exact {}", names.join(" "));
-    let mut tally = Suite::new("tests", Format::Libtest, &command, SUITE_MINUTES).run();
-    if tally.is_pass() && tally.passed != names.len() {
-        tally.failed.push("tests: promises.txt names a test that does not exist".to_owned());
-    }
-    tally
+    (tally, Vec::new())
 }
 
 fn three_at_a_time() -> Tally {

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
-use super::catalogue::{CARGO_TEST, Check, with_needs};
+use super::catalogue::{CARGO_TEST, Check, PROMISED_TESTS, promised_tests, with_needs};
 use super::suite::Suite;
 use super::tally::{Format, Tally, Verdict, reason_not_to_run};
 
@@ -31,6 +31,10 @@ pub(super) fn suite(all: &[Check], chosen: &[&Check]) -> Suite {
             (Format::Tap, format!("{CARGO_TEST} --test scenarios -- --platform={name}"))
         }
         ("lab", None) => (Format::Libtest, format!("{CARGO_TEST} --test real --")),
+        (PROMISED_TESTS, None) => {
+            let names = promised_tests().join(" ");
+            (Format::Libtest, format!("{CARGO_TEST} --test cli --test lab -- --exact {names}"))
+        }
         ("macos-types", None) => (Format::Status, "scripts/check-macos".to_owned()),
         ("model", None) => (Format::Status, "apps/crm/test --model".to_owned()),
         _ => unreachable!("list.txt has neither a platform nor a command for {scenario}"),
@@ -43,35 +47,13 @@ pub(super) fn suite(all: &[Check], chosen: &[&Check]) -> Suite {
     suite
 }
 
-/// Runs checks of one platform. Those that fail run once more on a new one. If they pass then, they
-/// are flaky.
-pub(super) fn run_twice<'a>(
-    all: &'a [Check],
-    chosen: &[&Check],
-    suite: impl Fn(&[&Check]) -> Suite,
-) -> (Tally, Vec<Outcome<'a>>) {
-    let (mut tally, mut outcomes) = run(&with_needs(all, chosen), &suite(chosen));
-
-    let failed = outcomes.iter().filter(|it| it.verdict == Verdict::Failed);
-    let failed: Vec<&Check> = failed.map(|it| it.check).collect();
-    if failed.is_empty() {
-        return (tally, outcomes);
-    }
-
-    let (_, again) = run(&with_needs(all, &failed), &suite(&failed).again());
-    for outcome in outcomes.iter_mut().filter(|it| it.verdict == Verdict::Failed) {
-        if again.iter().any(|it| it.check == outcome.check && it.verdict == Verdict::Passed) {
-            outcome.verdict = Verdict::Flaky;
-            tally.flaky.push(outcome.check.title.clone());
-        }
-    }
-    (tally, outcomes)
-}
-
 /// Runs a suite of the `wanted` checks. A check that did not start has no outcome.
 pub(super) fn run<'a>(wanted: &[&'a Check], suite: &Suite) -> (Tally, Vec<Outcome<'a>>) {
     let begun = std::time::Instant::now();
     let mut tally = suite.run();
+    if suite.name == PROMISED_TESTS && tally.is_pass() && tally.passed != promised_tests().len() {
+        tally.failed.push("promises.txt names a test that does not exist".to_owned());
+    }
 
     let outcomes = if suite.format == Format::Tap {
         outcomes(wanted, &suite.output(), &tally)
@@ -176,12 +158,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let functions =
             r#"ok() { echo "ok - s: $* (1 s)"; }; no() { echo "not ok - s: $* (1 s)"; }"#;
-        let command = format!("{functions}; cd {}; ({script})\nexit", directory.path().display());
+        let command = format!("{functions}; ({script})\nexit");
         let suite = Suite::new("s", Format::Tap, &command, 0);
         let suite = Suite { limit, log: directory.path().join("s.log"), ..suite };
         let all = parse("s 1 min shared", "s: a\ns: a b\ts: a");
 
-        let (tally, outcomes) = run_twice(&all, &[&all[1]], |_| suite.clone());
+        let (tally, outcomes) = run(&[&all[0], &all[1]], &suite);
 
         let verdicts: Vec<Verdict> = outcomes.iter().map(|it| it.verdict).collect();
         assert_eq!(tally.is_pass(), verdicts == [Verdict::Passed; 2], "{script}");
@@ -189,8 +171,8 @@ mod tests {
     }
 
     #[test]
-    fn only_a_check_that_ran_to_its_end_at_the_first_try_passes() {
-        use Verdict::{Failed, Flaky, Passed, Skipped};
+    fn only_a_check_that_ran_to_its_end_passes() {
+        use Verdict::{Failed, Passed, Skipped};
         for (script, expected) in [
             ("ok a; ok a b", &[Passed, Passed][..]),
             ("ok a; no a b; exit 1", &[Passed, Failed]),
@@ -202,8 +184,6 @@ mod tests {
             ("ok a; ok a b; exit 3", &[Failed, Failed]),
             ("no-such-program", &[Failed]),
             ("echo 'NOT RUN: no root'; exit 1", &[Skipped, Skipped]),
-            ("test -e ran && echo 'NOT RUN: x'; touch ran; exit 1", &[Failed]),
-            ("ok a; test -e ran && ok a b || { touch ran; no a b; }", &[Passed, Flaky]),
         ] {
             assert_eq!(judge(script, Duration::from_mins(5)), expected, "{script}");
         }

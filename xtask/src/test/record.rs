@@ -33,7 +33,7 @@ pub(super) struct Row {
 /// What the record says about a check, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
-    /// On whichever code. A pass at the second try is a failure too.
+    /// On whichever code.
     Failed,
     NeverRun,
     Skipped,
@@ -58,10 +58,10 @@ impl Record {
     }
 
     /// Ignores lines that are not rows, such as conflict markers. Of two rows for one check, which
-    /// a merge can leave, the later one counts.
+    /// a merge can leave, a failure counts, or else the later one.
     pub(super) fn parse(text: &str, hashes: BTreeMap<&'static str, String>) -> Self {
         let mut rows: Vec<(String, Row)> = text.lines().filter_map(parse_row).collect();
-        rows.sort_by_key(|(_, row)| row.time);
+        rows.sort_by_key(|(_, row)| (row.verdict == Verdict::Failed, row.time));
         Self { rows: rows.into_iter().collect(), hashes }
     }
 
@@ -72,7 +72,11 @@ impl Record {
             let seconds = seconds.map_or("-".to_owned(), |it| it.to_string());
             lines.push(format!("{:<7} {time} {seconds:>4} {hash} {title}\n", verdict.word()));
         }
-        std::fs::write(PATH, lines.concat()).context(PATH)
+
+        // A full disk must not cut the record short.
+        let draft = format!("{PATH}.new");
+        std::fs::write(&draft, lines.concat()).context(PATH)?;
+        std::fs::rename(draft, PATH).context(PATH)
     }
 
     pub(super) fn row(&self, check: &Check) -> Option<&Row> {
@@ -82,7 +86,7 @@ impl Record {
     pub(super) fn state(&self, check: &Check) -> State {
         let Some(row) = self.row(check) else { return State::NeverRun };
         match row.verdict {
-            Verdict::Failed | Verdict::Flaky => State::Failed,
+            Verdict::Failed => State::Failed,
             Verdict::Skipped => State::Skipped,
             Verdict::Passed if row.hash == self.hashes[check.scenario] => State::Passed,
             Verdict::Passed => State::PassedEarlier,
@@ -90,18 +94,19 @@ impl Record {
     }
 
     /// Adds the outcome of a run that began when `before` was read. Returns false, and adds
-    /// nothing, if the check's code has changed since.
+    /// nothing, for a pass of code that has changed since.
     pub(super) fn add(&mut self, before: &Self, outcome: &Outcome<'_>, time: Timestamp) -> bool {
         let Outcome { check, verdict, seconds } = *outcome;
         let hash = self.hashes[check.scenario].clone();
-        if hash != before.hashes[check.scenario] {
+        if verdict != Verdict::Failed && hash != before.hashes[check.scenario] {
             return false;
         }
 
         match (self.state(check), verdict) {
             // Another pass would only be a change to commit, and a skip must not hide a result.
-            (State::Passed, Verdict::Passed | Verdict::Skipped)
-            | (State::Failed, Verdict::Skipped) => {}
+            (State::Passed, Verdict::Passed | Verdict::Skipped) => {}
+            // Of a whole suite, it only means that no test failed and some could not run.
+            (State::Failed, Verdict::Skipped) if check.platform.is_some() => {}
             _ => {
                 self.rows.insert(check.title.clone(), Row { verdict, time, seconds, hash });
             }
@@ -129,9 +134,15 @@ impl Record {
     }
 
     /// Returns the first checks of the queue that fit into some minutes, with all that they need.
+    /// A check that needs a failed one would probably not start, so it waits for the next run.
     pub(super) fn oldest<'a>(&self, all: &'a [Check], minutes: u64) -> Vec<&'a Check> {
         let mut chosen = Vec::new();
         for check in self.queue(all) {
+            let needs = with_needs(all, &[check]);
+            if needs.iter().any(|it| *it != check && self.state(it) == State::Failed) {
+                continue;
+            }
+
             chosen.push(check);
             if self.estimate(&with_needs(all, &chosen)) > minutes.saturating_mul(60) {
                 chosen.pop();
@@ -163,9 +174,9 @@ passed  2026-01-09T00:00Z   60 now  a: up
 passed  2026-01-05T00:00Z   60 then a: old
 passed  2026-01-02T00:00Z   60 then a: older
 <<<<<<< a conflict
-flaky   2026-01-08T00:00Z    5 now  b: bad
+failed  2026-01-08T00:00Z    5 now  b: bad
 =======
-passed  2026-01-07T00:00Z    5 now  b: bad
+passed  2026-01-09T00:00Z    5 else b: bad
 passed  2026-01-09T00:00Z  120 now  b: up
 skipped 2026-01-08T00:00Z    - now  b: shy";
 
@@ -198,7 +209,7 @@ skipped 2026-01-08T00:00Z    - now  b: shy";
             ("now", Verdict::Skipped, State::Failed),
             ("edited during the run", Verdict::Passed, State::Failed),
             ("now", Verdict::Passed, State::Passed),
-            ("now", Verdict::Failed, State::Failed),
+            ("edited during the run", Verdict::Failed, State::Failed),
         ] {
             let outcome = Outcome { check, verdict, seconds: None };
             record.add(&example(code).1, &outcome, Timestamp::now());

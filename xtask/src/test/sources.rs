@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::Context as _;
 use ennead_model::sha256_hex;
 
-use super::catalogue::NO_PLATFORM;
+use super::catalogue::{NO_PLATFORM, PROMISED_TESTS};
 use super::record;
 
 const SCENARIOS: &str = "crates/ennead/tests/scenarios/";
@@ -74,7 +74,9 @@ impl Sources {
         } else {
             let only_starts_checks = path.starts_with(".github/")
                 || (path.starts_with("xtask/") && scenario != "macos-types")
-                || (path.starts_with(SCENARIOS) && extension == "txt");
+                || (path.starts_with(SCENARIOS)
+                    && extension == "txt"
+                    && scenario != PROMISED_TESTS);
             let is_test_of_a_crate = path.starts_with("crates/")
                 && !path.starts_with("crates/ennead/tests/")
                 && (path.contains("/tests/") || path.ends_with("/tests.rs") || extension == "snap");

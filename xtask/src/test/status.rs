@@ -20,7 +20,7 @@ pub(super) fn summary(
 ) -> Vec<String> {
     let mut cells = Vec::new();
     for checks in all.chunk_by(|one, next| one.scenario == next.scenario) {
-        cells.push(format!("{:<12} {}", checks[0].scenario, of_scenario(checks, record, now)));
+        cells.push(format!("{:<14} {}", checks[0].scenario, of_scenario(checks, record, now)));
     }
 
     let mut lines = Vec::new();
@@ -110,7 +110,7 @@ mod tests {
         let now = "2026-01-09T00:30Z".parse().unwrap();
 
         let expected = [
-            "a            1/4 never run                        b            1/3 FAILED, 24 h ago",
+            "a              1/4 never run                      b              1/3 FAILED, 24 h ago",
             "",
             "FAILED: b: bad",
             "Promises:   1 of 2 passed on this code, 1 passed earlier",

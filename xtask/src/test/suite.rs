@@ -19,7 +19,6 @@ const TIMED_OUT: i32 = 124;
 const EXCERPT_LINES: usize = 25;
 
 /// A shell command that runs tests.
-#[derive(Clone)]
 pub(super) struct Suite {
     pub(super) name: String,
     pub(super) format: Format,
@@ -35,11 +34,6 @@ impl Suite {
         let (limit, log) = (Duration::from_mins(minutes), format!("target/test/{name}.log").into());
         let (name, command) = (name.to_owned(), command.to_owned());
         Self { name, format, command, arguments: Vec::new(), limit, log }
-    }
-
-    /// Returns the same suite with another log file, so that the first log is kept.
-    pub(super) fn again(&self) -> Self {
-        Self { log: self.log.with_extension("again.log"), ..self.clone() }
     }
 
     /// Runs the command to its end, and counts its results.

@@ -24,8 +24,6 @@ pub(super) struct Tally {
     pub(super) failed: Vec<String>,
     /// With their reasons.
     pub(super) skipped: Vec<String>,
-    /// The checks that failed, but passed in their second run.
-    pub(super) flaky: Vec<String>,
 }
 
 /// The result of a check.
@@ -33,18 +31,16 @@ pub(super) struct Tally {
 pub(super) enum Verdict {
     Passed,
     Failed,
-    Flaky,
     Skipped,
 }
 
 impl Verdict {
-    pub(super) const ALL: [Self; 4] = [Self::Passed, Self::Failed, Self::Flaky, Self::Skipped];
+    pub(super) const ALL: [Self; 3] = [Self::Passed, Self::Failed, Self::Skipped];
 
     pub(super) fn word(self) -> &'static str {
         match self {
             Self::Passed => "passed",
             Self::Failed => "failed",
-            Self::Flaky => "flaky",
             Self::Skipped => "skipped",
         }
     }
@@ -144,7 +140,6 @@ impl Tally {
         self.passed += other.passed;
         self.failed.extend(other.failed);
         self.skipped.extend(other.skipped);
-        self.flaky.extend(other.flaky);
     }
 
     /// Returns the numbers for a line of progress, which must not look like the closing line.
@@ -161,12 +156,9 @@ pub(super) fn reason_not_to_run(output: &str) -> Option<&str> {
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { passed, failed, skipped, flaky } = self;
+        let Self { passed, failed, skipped } = self;
         for (word, tests) in [("skipped", skipped), ("FAILED", failed)] {
             tests.iter().try_for_each(|test| writeln!(f, "{word}: {test}"))?;
-        }
-        for check in flaky {
-            writeln!(f, "flaky: {check}: it passed at its second try, which does not count")?;
         }
         write!(f, "{passed} passed, {} failed, {} skipped", failed.len(), skipped.len())
     }

@@ -80,8 +80,6 @@ pub(super) fn run(scenarios: &[(&str, Checks)], chosen: &[String], keep: bool) -
         outcomes.insert(name, report(name, name, None, || lab.remove()));
     }
 
-    // This line tells `./test` that no check is missing.
-    println!("1..{}", outcomes.len());
     !outcomes.values().any(|outcome| matches!(outcome, Outcome::Failed(_)))
 }
 
