@@ -83,11 +83,8 @@ impl Source {
         let pairs = text.lines().filter_map(|line| line.strip_suffix('\'')?.split_once("='"));
         let pairs = pairs.filter(|(key, _)| *key != "sslrootcert");
         let unquoted = |value: &str| value.replace("\\'", "'").replace("\\\\", "\\");
-        let mut parameters: BTreeMap<String, String> =
+        let parameters: BTreeMap<String, String> =
             pairs.map(|(key, value)| (key.to_owned(), unquoted(value))).collect();
-
-        // An import that an older ennead began has libpq's default.
-        parameters.entry("sslmode".to_owned()).or_insert_with(|| "prefer".to_owned());
         Self::new(parameters, ca)
     }
 

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddrV4;
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use crate::names::RouteName;
 
@@ -12,7 +12,7 @@ pub struct Route {
     pub name: RouteName,
     /// The requests' host names, in lower case; empty matches any. `*.example.com` matches one more
     /// label.
-    #[serde(rename = "host", deserialize_with = "one_or_many")]
+    #[serde(rename = "host")]
     pub hosts: Vec<String>,
     /// The path of the requests, starting with `/`: `/api` also matches everything below `/api/`.
     pub path: String,
@@ -69,22 +69,6 @@ impl Route {
 /// Returns `example.com` for `*.example.com`; `None` for an exact name.
 pub fn wildcard_domain(host: &str) -> Option<&str> {
     host.strip_prefix("*.")
-}
-
-/// Accepts a list, a single name or null, because running platforms still store routes in the last
-/// two forms.
-fn one_or_many<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(untagged)]
-    enum Hosts {
-        One(Option<String>),
-        Many(Vec<String>),
-    }
-
-    Ok(match Hosts::deserialize(from)? {
-        Hosts::One(host) => host.into_iter().collect(),
-        Hosts::Many(hosts) => hosts,
-    })
 }
 
 /// What answers the requests of a route. Servers get them over plain HTTP.

@@ -240,7 +240,7 @@ proptest! {
 }
 
 fn crm() -> Operator {
-    let text = ennead_spec::preset("crm").unwrap().text;
+    let text = ennead_spec::preset("default").unwrap().text;
     operator(&ennead_spec::parse_spec(text, ennead_model::Catalogue::embedded()).spec.unwrap())
 }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use ennead_model::{Bucket, BucketName, Finding};
-use toml::de::{DeTable, DeValue};
 
 use crate::fleet::named;
 use crate::text::{Section, did_you_mean};
@@ -77,22 +76,4 @@ pub(crate) fn read_bucket_name(
         table.note(Finding::error("unknown-name", table.place("bucket"), message).hint(hint));
     }
     name
-}
-
-/// Removes `[components.backup.s3]` from the options, and returns a finding that shows what
-/// replaces it. The finding names the bucket `backup`, so that its secret is still `backup-s3`.
-pub(crate) fn take_former_table(components: &mut DeTable<'_>) -> Option<Finding> {
-    let DeValue::Table(backup) = components.get_mut("backup")?.get_mut() else { return None };
-    let former = backup.remove("s3")?;
-
-    let line = |key: &str| {
-        let value = former.get_ref().as_table().and_then(|table| table.get(key));
-        format!("{key} = {:?}", value.and_then(|value| value.get_ref().as_str()).unwrap_or("..."))
-    };
-    let lines = ["endpoint", "bucket", "region", "key"].map(line).join(", ");
-    let hint = format!(
-        "rename this table to [buckets.backup], with {lines}; then add bucket = \"backup\" to \
-         [components.backup]. The backups and their secrets stay as they are"
-    );
-    Some(Finding::error("backup-s3", "components.backup.s3", "has moved to [buckets]").hint(hint))
 }

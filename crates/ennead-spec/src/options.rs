@@ -9,7 +9,6 @@ use serde::Deserialize as _;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::buckets::take_former_table;
 use crate::text::{Document, Section, did_you_mean, join, one_line};
 
 /// The table that has the options of all components.
@@ -23,9 +22,6 @@ pub(crate) fn read_options<'t>(document: &Document<'t>, root: &Section<'_, 't>) 
 
     let mut table = table.clone();
     let mut is_valid = drop_unknown(document, &mut table);
-    if let Some(finding) = take_former_table(&mut table) {
-        document.note(finding);
-    }
 
     // Each error removes at least one entry, so this ends. The limit is a safeguard.
     for _ in 0..1000 {

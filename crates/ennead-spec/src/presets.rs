@@ -11,8 +11,6 @@ use crate::{Promise, Spec, parse_spec};
 pub struct Preset {
     /// Its name on the command line.
     pub name: &'static str,
-    /// Its former name, which still works.
-    pub alias: Option<&'static str>,
     /// What it is, on one line.
     pub summary: &'static str,
     /// The whole file.
@@ -23,43 +21,36 @@ pub struct Preset {
 pub static PRESETS: [Preset; 7] = [
     Preset {
         name: "default",
-        alias: Some("crm"),
         summary: "nine servers in two sites; survives the loss of any server or of the smaller site, and a partition",
         text: include_str!("../../../examples/crm.toml"),
     },
     Preset {
         name: "any-two",
-        alias: None,
         summary: "the same nine servers; survives the loss of any two at once, but commits wait for the other site",
         text: include_str!("../../../examples/any-two.toml"),
     },
     Preset {
         name: "any-site",
-        alias: None,
         summary: "the same nine servers and a witness in a third site; survives the loss of any site",
         text: include_str!("../../../examples/any-site.toml"),
     },
     Preset {
         name: "compact",
-        alias: None,
         summary: "all tiers on five servers in two sites; survives the loss of any server",
         text: include_str!("../../../examples/compact.toml"),
     },
     Preset {
         name: "starter",
-        alias: None,
         summary: "all tiers on five servers in one European site; fits a new account, and survives the loss of any server",
         text: include_str!("../../../examples/starter.toml"),
     },
     Preset {
         name: "small",
-        alias: None,
         summary: "three small servers, one in each of three sites; survives the loss of any server or site",
         text: include_str!("../../../examples/small.toml"),
     },
     Preset {
         name: "seed",
-        alias: None,
         summary: "three small servers in one site, to grow from",
         text: include_str!("../../../examples/seed.toml"),
     },
@@ -67,7 +58,7 @@ pub static PRESETS: [Preset; 7] = [
 
 /// Finds a preset by name.
 pub fn preset(name: &str) -> Option<&'static Preset> {
-    PRESETS.iter().find(|preset| preset.name == name || preset.alias == Some(name))
+    PRESETS.iter().find(|preset| preset.name == name)
 }
 
 /// Returns the preset that makes a promise and is closest in size to a platform with this many
@@ -151,12 +142,6 @@ mod tests {
         assert_eq!(name(Promise::AnySite, 3), "small");
         assert_eq!(name(Promise::AnyTwoServers, 9), "any-two");
         assert_eq!(name(Promise::Site("ash".parse().unwrap()), 9), "any-site");
-    }
-
-    #[test]
-    fn a_preset_keeps_its_former_name() {
-        assert_eq!(preset("crm"), preset("default"));
-        assert_eq!(preset("nothing"), None);
     }
 
     #[test]

@@ -6,9 +6,6 @@ use super::{Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command};
 use crate::action::{file, succeeds, unit};
 use crate::{Context, Declaration, SecretRequest, postgres, tang, volumes};
 
-/// Earlier versions unlocked the disks with these. They are deleted last, when the unit no longer
-/// needs them.
-const OLD_SCRIPTS: [&str; 2] = ["/etc/ennead/disks", "/etc/ennead/disk_keys.py"];
 const RECOVERY: &str = "disk-recovery";
 /// How many other nodes can unlock a node: enough for the loss of any two, or of a site.
 const HELPERS: usize = 4;
@@ -54,7 +51,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             deadline_s: PREPARE_DEADLINE_S,
         }],
         units: vec![unit(UNIT, OnChange::Nothing, &[])],
-        finish: OLD_SCRIPTS.map(|path| NodeAction::Absent { path: path.into() }).to_vec(),
         health: Some(Condition::All {
             of: vec![
                 succeeds(&["sh", "-c", &no_problem]),

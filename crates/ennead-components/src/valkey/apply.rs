@@ -10,7 +10,7 @@ use futures::future::{join_all, try_join_all};
 
 use super::instance::{Local, client, failure, sentinel};
 use super::plan::{NODES_PATH, SENTINEL_PATH, STATE_PATH};
-use super::{Cache, NAME, upgrade};
+use super::{Cache, NAME};
 use crate::component::ComponentError;
 use crate::home::Return;
 
@@ -45,9 +45,6 @@ pub(super) async fn apply(
         ("watch", _) => local.watch().await,
         ("stop-unused", _) => local.stop_unused().await,
         ("load-users", _) => any(caches, async |cache| local.load_users(cache).await).await,
-        ("keep-role", _) => upgrade::keep_role(local).await,
-        ("promote-shared", _) => upgrade::promote(local).await,
-        ("upgrade", _) => upgrade::copy_keys(local, arguments.as_u64().unwrap_or_default()).await,
         ("return-home", _) => {
             let wanted = Return::read(NAME, arguments)?;
             let away = join_all(caches.iter().map(|it| local.primary_away(it, &wanted))).await;
@@ -74,26 +71,23 @@ async fn any<'a, F: Future<Output = Result<bool, ComponentError>>>(
 
 impl Local<'_> {
     /// Returns the node that should be a cache's primary, as this node is about to start.
-    pub(super) async fn primary(&self, cache: &Cache) -> Result<Ipv4Addr, ComponentError> {
+    async fn primary(&self, cache: &Cache) -> Result<Ipv4Addr, ComponentError> {
         let own = self.nodes.own;
         let others = self.inspect_except(cache, own).await;
 
         let state = self.read(STATE_PATH).await?;
         let is_member = |address: &Ipv4Addr| self.nodes.all.contains(address);
-        let saved = |cache: &Cache| {
-            let start = format!("sentinel monitor {} ", cache.group());
-            let line = state.lines().find_map(|line| line.strip_prefix(&start))?;
-            line.split(' ').next()?.parse().ok().filter(is_member)
-        };
+        let start = format!("sentinel monitor {} ", cache.group());
+        let line = state.lines().find_map(|line| line.strip_prefix(&start));
+        let saved = line.and_then(|line| line.split(' ').next()?.parse().ok()).filter(is_member);
 
         // A new cache reaches one node after another, and each node must make the same choice as
         // those before it.
         let mut chosen = others.iter().map(|it| it.source.unwrap_or(it.address));
         Ok(self
             .leader(&others)
-            .or_else(|| saved(cache))
+            .or(saved)
             .or_else(|| chosen.find(|it| *it != own && is_member(it)))
-            .or_else(|| saved(&upgrade::SHARED))
             .or_else(|| self.nodes.all.first().copied())
             .unwrap_or(own))
     }
@@ -122,9 +116,8 @@ impl Local<'_> {
     async fn follow(&self, cache: &Cache) -> Result<bool, ComponentError> {
         let primary = self.primary(cache).await?;
         let source = Some(primary).filter(|it| *it != self.nodes.own);
-        let path = if *cache == upgrade::SHARED { upgrade::ROLE_PATH } else { &cache.role_path() };
 
-        self.write(path, role(cache, source)).await?;
+        self.write(&cache.role_path(), role(cache, source)).await?;
         Ok(true)
     }
 
@@ -194,7 +187,7 @@ impl Local<'_> {
     }
 
     /// Waits until the replicas have all of the primary's current data.
-    pub(super) async fn wait_for_replicas(
+    async fn wait_for_replicas(
         &self,
         cache: &Cache,
         primary: Ipv4Addr,
@@ -254,6 +247,6 @@ impl Local<'_> {
 }
 
 /// Returns the settings that make an instance a replica of `source`, or else a primary.
-pub(super) fn role(cache: &Cache, source: Option<Ipv4Addr>) -> String {
+fn role(cache: &Cache, source: Option<Ipv4Addr>) -> String {
     source.map(|source| format!("replicaof {source} {}\n", cache.port)).unwrap_or_default()
 }

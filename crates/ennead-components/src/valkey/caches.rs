@@ -21,7 +21,7 @@ pub(super) const METRICS_SECRET: &str = "valkey-metrics";
 pub const NAME_VARIABLE: &str = "ENNEAD_CACHE";
 
 const FIRST_PORT: u16 = 16001;
-/// Earlier versions had this many databases, so caches that could run together then still can.
+/// The number of ports to choose from. Changing it would give every cache another port.
 const PORTS: u32 = 1023;
 
 /// The keys of one application, or of several that share them. Each node runs an instance of it.
@@ -44,7 +44,7 @@ impl Cache {
 
     /// Returns the name under which Sentinels know it.
     pub(super) fn group(&self) -> String {
-        if self.name.is_empty() { "cache".to_owned() } else { format!("cache-{}", self.name) }
+        format!("cache-{}", self.name)
     }
 
     pub(super) fn unit(&self) -> String {

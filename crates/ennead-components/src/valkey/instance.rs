@@ -9,7 +9,7 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::plan::{NODES_PATH, PASSWORD_PATH, SENTINEL_PORT};
-use super::{Cache, NAME, upgrade};
+use super::{Cache, NAME};
 use crate::component::ComponentError;
 use crate::leaf::CA_PATH;
 
@@ -25,8 +25,6 @@ pub(super) struct Nodes {
     pub all: Vec<Ipv4Addr>,
     /// How many replicas a primary needs to accept writes.
     pub replicas_least: usize,
-    /// Has a default, because a node gets a new `ennead` binary before the order that upgrades it.
-    #[serde(default = "upgrade::shared_only")]
     pub caches: Vec<Cache>,
 }
 

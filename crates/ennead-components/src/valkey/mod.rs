@@ -7,7 +7,6 @@ mod instance;
 mod observe;
 mod plan;
 mod spec;
-mod upgrade;
 
 pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, SHARED_SECRETS, caches};
 pub(crate) use caches::{PROBE_SECRET, cache_secret, host, variables};

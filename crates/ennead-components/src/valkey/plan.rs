@@ -15,10 +15,7 @@ use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::metrics::SERVER as METRICS_SERVER;
 use crate::render::render;
-use crate::{
-    COPY_DEADLINE_S, Context, Declaration, Disruption, Endpoint, Exporter, Priority, Usage,
-    cache_proxy,
-};
+use crate::{Context, Declaration, Disruption, Endpoint, Exporter, Priority, Usage, cache_proxy};
 
 /// The nodes and caches, for the commands that run on the node.
 pub(super) const NODES_PATH: &str = "/etc/valkey/nodes.json";
@@ -31,13 +28,6 @@ pub(super) const STATE_PATH: &str = "/var/lib/valkey/sentinel.conf";
 pub(super) const DATA_DIRECTORY: &str = "/var/lib/valkey/caches";
 const DROP_IN_DIRECTORY: &str = "/etc/systemd/system/valkey-server@.service.d";
 const DROP_IN_PATH: &str = "/etc/systemd/system/valkey-server@.service.d/ennead.conf";
-/// What the shared Valkey of earlier versions leaves behind, except its data.
-const OLD_FILES: [&str; 4] = [
-    "/etc/valkey/valkey.conf",
-    "/etc/valkey/usage",
-    "/etc/systemd/system/ennead-cache-usage.service",
-    "/etc/systemd/system/ennead-cache-usage.timer",
-];
 const SENTINEL_UNIT: &str = "ennead-sentinel.service";
 const SENTINEL_UNIT_PATH: &str = "/etc/systemd/system/ennead-sentinel.service";
 
@@ -144,19 +134,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         secrets: secrets(context),
         files: files(context, node, &caches),
         priorities: vec![(SENTINEL_UNIT.to_owned(), Priority::Heartbeat)],
-        before_move: vec![verb("keep-role", &(), VERB_DEADLINE_S)],
-        prepare: vec![verb("keep-role", &(), VERB_DEADLINE_S), verb("stop-unused", &(), 300)],
+        prepare: vec![verb("stop-unused", &(), 300)],
         units: vec![restarts_for(SENTINEL_UNIT, [SENTINEL_PATH, SENTINEL_UNIT_PATH])],
-        finish: finish(context),
+        finish: vec![
+            verb("load-users", &(), VERB_DEADLINE_S),
+            // The package starts this unit.
+            unit_off("valkey-server.service"),
+        ],
         // The units would hand over too, but Sentinel stops first.
         leave: vec![verb("leave", &(), VERB_DEADLINE_S)],
         ports: vec![
             tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels"),
-            tcp(
-                super::upgrade::SHARED.port,
-                peers(&[NAME]),
-                "replicas, until an upgrade has ended",
-            ),
             tcp(METRICS_PORT, peers(&["prometheus"]), "metrics"),
         ],
         metrics: caches.iter().map(endpoint).collect(),
@@ -184,18 +172,6 @@ fn restarts_for(name: &str, paths: [&str; 2]) -> NodeAction {
     let keys = [SERVER.cert_path(), SERVER.key_path(), CA_PATH.into()];
     let watches: Vec<_> = paths.into_iter().map(Into::into).chain(keys).collect();
     unit(name, OnChange::Restart, &watches)
-}
-
-fn finish(context: &Context<'_>) -> Vec<NodeAction> {
-    let mut actions = vec![
-        verb("load-users", &(), VERB_DEADLINE_S),
-        verb("upgrade", &context.options.valkey.memory_mib, COPY_DEADLINE_S),
-        // The package starts this unit, and earlier versions used it for the shared Valkey.
-        unit_off("valkey-server.service"),
-        unit_off("ennead-cache-usage.timer"),
-    ];
-    actions.extend(OLD_FILES.map(|path| NodeAction::Absent { path: path.into() }));
-    actions
 }
 
 fn files(context: &Context<'_>, node: &Node, caches: &[Cache]) -> Vec<NodeAction> {

@@ -249,9 +249,8 @@ pub(super) async fn subscription(
     instance: &Instance<'_>,
     database: &DatabaseName,
 ) -> Result<Subscription, Error> {
-    // Through JSON, because an import that an older ennead began has fewer columns.
     let query = "SELECT json_build_object('connection', subconninfo,
-            'app_role', nullif(app_role, ''), 'source_ca', to_json(state) ->> 'source_ca')
+            'app_role', nullif(app_role, ''), 'source_ca', source_ca)
         FROM ennead_import.state, pg_subscription JOIN pg_database d ON d.oid = subdbid
         WHERE datname = current_database() AND pg_get_userbyid(subowner) = $1";
     connect_to_import(instance, database).await?.value(query, &[loader(database).as_str()]).await

@@ -114,9 +114,7 @@ mod tests {
     #[test]
     fn a_deploy_key_keeps_its_names_and_gets_no_others() {
         let page = app(r#""page.example.com""#);
-        let mut stored = json!({ "app": page, "host": "", "secrets": {} });
-        // As older versions stored it.
-        stored["app"]["route"]["host"] = "page.example.com".into();
+        let stored = json!({ "app": page, "host": "", "secrets": {} });
         let settings: Settings = serde_json::from_value(stored).unwrap();
 
         assert!(settings.require_same(&page).is_ok());

@@ -91,7 +91,7 @@ pub(crate) struct ImportArgs {
     #[arg(long)]
     pub(crate) name: Option<AppName>,
     /// The project's directory, outside which nothing is read (default: that of the first file)
-    #[arg(long = "directory", alias = "folder")]
+    #[arg(long = "directory")]
     pub(crate) dir: Option<Utf8PathBuf>,
     /// Do not add compose.override.yaml to a single compose.yaml
     #[arg(long)]

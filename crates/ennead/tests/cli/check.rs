@@ -4,7 +4,7 @@ use crate::support::{Answer, Place, preset};
 
 #[test]
 fn check_shows_what_a_layout_survives() {
-    let place = Place::new("cli", preset("crm"));
+    let place = Place::new("cli", preset("default"));
     let answer = place.ennead(&["check", "--survive"]).expect_code(0);
     for words in
         ["SERVICE", "database writes", "any-site is not kept", "the preset any-site keeps it"]
@@ -21,7 +21,7 @@ fn check_shows_what_a_layout_survives() {
 
 #[test]
 fn a_promise_that_the_layout_breaks_is_an_error() {
-    let text = preset("crm").replace("\"site:hil\"", "\"site:ash\"");
+    let text = preset("default").replace("\"site:hil\"", "\"site:ash\"");
     let place = Place::new("cli", &text);
     let answer = place.ennead(&["check"]).expect_code(3);
     assert!(answer.out.contains("site:ash is not kept: without site ash"), "{answer:?}");
@@ -33,7 +33,7 @@ fn a_promise_that_the_layout_breaks_is_an_error() {
 
 #[test]
 fn check_shows_what_a_platform_costs() {
-    let place = Place::new("cli", preset("crm"));
+    let place = Place::new("cli", preset("default"));
     let answer = place.ennead(&["check", "--cost"]).expect_code(0);
     for words in
         ["server ccx23 in ash", "total, at least", "932.31", "includes 2 TB", "AWS: 1250.46 USD"]
@@ -44,14 +44,14 @@ fn check_shows_what_a_platform_costs() {
     let report = place.ennead(&["check", "--cost", "--json"]).expect_code(0).json();
     assert_eq!(report["bill"]["monthly"], "932.31");
 
-    let text = preset("crm").replace("[platform]", "[platform]\nbudget_per_month = 270");
+    let text = preset("default").replace("[platform]", "[platform]\nbudget_per_month = 270");
     let answer = Place::new("cli", &text).ennead(&["check"]).expect_code(0);
     assert!(answer.out.contains("the budget is 270.00"), "{answer:?}");
 }
 
 #[test]
 fn unavailable_prices_are_an_error_of_one_line() {
-    let place = Place::new("cli", preset("crm"));
+    let place = Place::new("cli", preset("default"));
     place.ennead(&["check", "--cost", "--live"]).expect_code(2).expect_error("lab");
     place.ennead(&["check", "--live"]).expect_code(2);
 

@@ -13,7 +13,7 @@ fn a_wrong_command_line_is_a_usage_error() {
 
 #[test]
 fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
-    let place = Place::new("cli", preset("crm"));
+    let place = Place::new("cli", preset("default"));
     let listed = place.ennead(&["drill", "list"]).expect_code(0);
     for name in ["power-loss", "site-loss", "process-kill", "freeze", "switchover", "partition"] {
         assert!(listed.out.contains(name), "{name}: {listed:?}");
@@ -51,7 +51,7 @@ fn drills_refuse_an_application_that_their_requests_would_not_reach() {
 #[test]
 fn init_writes_a_spec_without_errors_and_never_replaces_one_unasked() {
     let place = Place::new("cli", "");
-    for name in ["default", "crm", "any-two", "any-site", "starter", "small", "seed"] {
+    for name in ["default", "any-two", "any-site", "starter", "small", "seed"] {
         let path = format!("{name}.toml");
         place.ennead(&["--spec", &path, "init", "--preset", name]).expect_code(0);
         place.ennead(&["--spec", &path, "check"]).expect_code(0);

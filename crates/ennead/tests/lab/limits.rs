@@ -24,7 +24,7 @@ fn limits_and_pace_are_kept() {
 #[test]
 fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     let options = ["--remember-only", "--limits", "new-account"];
-    let place = Place::with_lab("live", preset("crm"), &options);
+    let place = Place::with_lab("live", preset("default"), &options);
     let codes = |code: i32| {
         let findings = place.ennead(&["check", "--live", "--json"]).expect_code(code).json();
         let findings = findings.as_array().unwrap().iter();

@@ -6,7 +6,7 @@ const REMEMBER: &[&str] = &["--remember-only"];
 
 #[test]
 fn a_plan_for_an_empty_cloud_shows_everything_and_changes_nothing() {
-    let place = Place::with_lab("plan", preset("crm"), REMEMBER);
+    let place = Place::with_lab("plan", preset("default"), REMEMBER);
     let first = place.ennead(&["plan", "--json"]).expect_code(0);
     let second = place.ennead(&["plan", "--json"]).expect_code(0);
     assert_eq!(first.out, second.out, "a plan is the same bytes while nothing changes");

@@ -56,8 +56,7 @@ pub(super) fn create_pods_without_limits(lab: &TestLab) {
     };
     let create = |pod: &Value| {
         lab.place.put("pod.json", &pod.to_string());
-        let capabilities = "--output=jsonpath={.spec.containers[0].securityContext.capabilities}";
-        lab.place.ennead(&["kubectl", "create", "--dry-run=server", capabilities, "-f", "pod.json"])
+        lab.place.ennead(&["kubectl", "create", "--dry-run=server", "-f", "pod.json"])
     };
 
     let raw = json!({ "drop": ["NET_RAW"], "add": ["NET_RAW"] });
@@ -65,16 +64,13 @@ pub(super) fn create_pods_without_limits(lab: &TestLab) {
         ("/resources/limits", json!({ "memory": "16Mi" }), "no limit"),
         ("/resources/limits", json!({ "ephemeral-storage": "1Gi" }), "no limit"),
         ("/securityContext/capabilities", json!({ "drop": ["MKNOD"] }), "raw sockets"),
+        ("/securityContext/capabilities", Value::Null, "raw sockets"),
         ("/securityContext/capabilities", raw, "raw sockets"),
         ("/securityContext/allowPrivilegeEscalation", json!(true), "gain privileges"),
     ] {
         let answer = create(&changed(pointer, value));
         assert!(answer.code != 0 && answer.out.contains(reason), "{answer:?}");
     }
-
-    // A version that an earlier ennead deployed still starts, and loses the capability.
-    let earlier = create(&changed("/securityContext/capabilities", Value::Null)).expect_code(0);
-    assert!(earlier.out.contains("NET_RAW"), "{earlier:?}");
 
     let mut third_party = changed("/resources", json!({}));
     third_party["spec"]["containers"][0]["image"] = "docker.io/library/nginx".into();

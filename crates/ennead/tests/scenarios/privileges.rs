@@ -87,7 +87,7 @@ pub(super) fn take_the_locks(lab: &TestLab) {
     let opened = || lab.place.ennead_with_input(&["psql", "-d", "evil"], &dump).expect_code(0).out;
     assert_eq!(opened(), "");
 
-    // Make the node look as if an earlier version of ennead had set it up.
+    // `up` closes locks that anyone can open.
     lab.on_ok("data", &format!("chmod 644 {locks}; rm /etc/tmpfiles.d/ennead-locks.conf"));
     assert_eq!(opened().lines().count(), 3);
     lab.expect_up();

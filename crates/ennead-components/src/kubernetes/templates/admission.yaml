@@ -36,31 +36,3 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: { name: ennead-limits }
 spec: { policyName: ennead-limits, validationActions: [Deny] }
----
-# Versions that an earlier ennead deployed have the limits, but do not drop NET_RAW. Their pods must
-# still start after a rollback or the loss of a worker, so it is dropped for them.
-apiVersion: admissionregistration.k8s.io/v1
-kind: MutatingAdmissionPolicy
-metadata: { name: ennead-earlier-versions }
-spec:
-  matchConstraints:
-    resourceRules:
-      - { apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods] }
-  matchConditions:
-    - name: names-no-capabilities
-      expression: >-
-        object.spec.containers.size() == 1 && object.spec.containers.all(c,
-        c.?image.orValue('').startsWith('{{ registry }}/') &&
-        has(c.securityContext) && !has(c.securityContext.capabilities))
-  reinvocationPolicy: Never
-  mutations:
-    - patchType: JSONPatch
-      jsonPatch:
-        expression: >-
-          [JSONPatch{op: 'add', path: '/spec/containers/0/securityContext/capabilities',
-          value: {'drop': ['NET_RAW']}}]
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: MutatingAdmissionPolicyBinding
-metadata: { name: ennead-earlier-versions }
-spec: { policyName: ennead-earlier-versions }

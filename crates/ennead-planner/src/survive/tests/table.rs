@@ -9,7 +9,7 @@ use crate::survive::times::{
 };
 
 fn crm(synchronous: usize, text: impl Fn(&str) -> String) -> Layout {
-    let text = text(preset("crm").unwrap().text);
+    let text = text(preset("default").unwrap().text);
     let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
     let mut layout = Layout::of(&spec.fleet, &spec.options).unwrap();
     layout.synchronous = synchronous;
