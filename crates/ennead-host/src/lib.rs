@@ -20,6 +20,7 @@ mod pinned;
 mod private;
 pub mod redaction;
 pub mod ssh;
+pub mod store;
 mod streams;
 pub mod terminal;
 

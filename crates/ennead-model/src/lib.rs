@@ -23,6 +23,7 @@ pub mod plan;
 pub mod reach;
 pub mod reference;
 pub mod route;
+pub mod suggest;
 pub mod timing;
 pub mod user_data;
 

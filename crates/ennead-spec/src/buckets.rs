@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Bucket, BucketName, Finding};
 
 use crate::fleet::named;
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// Reads the buckets. With `is_lab`, all keys are optional. Reports mistakes as findings.
 ///

@@ -1,9 +1,10 @@
 //! The `[cloud]` table: which cloud provides the servers, and where its token is.
 
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Catalogue, Finding};
 
 use crate::spec::{CloudSpec, LAB_ENDPOINT, TokenSource};
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// The default image, the only one that the components support.
 const DEFAULT_IMAGE: &str = "debian-13";

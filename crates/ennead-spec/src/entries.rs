@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::find;
 use ennead_model::entry::{TTL_S_MAX, TTL_S_MIN, relative};
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{ComponentName, Entry, EntryDns, EntryName, Finding, Fleet, SiteName};
 
 use crate::fleet::named;
 use crate::options::unknown_component;
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// Maximum length of a DNS name in characters. Source: RFC 1035, section 2.3.4.
 const DNS_CHARS_MAX: usize = 253;

@@ -1,7 +1,7 @@
 //! What the operator wants. Parses the text of a spec into a [`Spec`], and reports all mistakes at
-//! once. Also contains the presets, and the [`vault`] with all secrets of a spec.
+//! once. Also contains the presets.
 //!
-//! [`parse_spec`] is pure. Only [`store`], [`Project`] and [`Migrations`] access files.
+//! [`parse_spec`] is pure. Only [`people`], [`Project`] and [`Migrations`] access files.
 
 mod apps;
 mod buckets;
@@ -9,7 +9,6 @@ mod budget;
 mod cloud;
 mod entries;
 mod fleet;
-pub mod import;
 mod mounts;
 mod operator;
 mod options;
@@ -21,10 +20,8 @@ mod promise;
 mod reference;
 mod routes;
 mod spec;
-pub mod store;
 mod supabase;
 mod text;
-pub mod vault;
 mod volumes;
 
 pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with};

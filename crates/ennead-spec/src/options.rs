@@ -5,11 +5,12 @@
 
 use ennead_components::{ALL, Component, Options};
 use ennead_model::Finding;
+use ennead_model::suggest::did_you_mean;
 use serde::Deserialize as _;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::text::{Document, Section, did_you_mean, join, one_line};
+use crate::text::{Document, Section, join, one_line};
 
 /// The table that has the options of all components.
 const COMPONENTS: &str = "components";

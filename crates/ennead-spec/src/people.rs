@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::vpn::Person;
-use ennead_host::HostError;
+use ennead_host::{HostError, store};
 use ennead_model::PersonName;
 use ennead_model::fleet::Prefix;
 use jiff::civil::Date;
@@ -16,8 +16,6 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-
-use crate::store;
 
 /// Version of the file's JSON.
 pub const PEOPLE_FORMAT_VERSION: u32 = 1;

@@ -2,9 +2,10 @@
 
 use std::fmt;
 
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Finding, Fleet, SiteName};
 
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// A failure that a platform has to survive: writes to the database resume automatically without
 /// data loss, a load balancer remains, users can connect to every entry, and applications recover.

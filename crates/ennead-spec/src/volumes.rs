@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use ennead_model::entry::{VOLUME_GB, VOLUMES_PER_SERVER_MAX};
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Finding, Fleet, NodeName, Volume, VolumeName};
 
 use crate::fleet::named;
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// Reads the volumes of a fleet whose nodes are known. Reports mistakes as findings.
 pub(crate) fn read_volumes(

@@ -10,7 +10,7 @@ use ennead_hcloud::{Client, CloudError, RetryPolicy};
 use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
 use ennead_model::{Fingerprints, Inventory, Known, NodeName, Plan, Ref, RefKind};
 use ennead_planner::plan::{PlanInput, plan};
-use ennead_spec::vault::Resolver;
+use ennead_vault::Resolver;
 use secrecy::SecretString;
 use tokio_util::sync::CancellationToken;
 

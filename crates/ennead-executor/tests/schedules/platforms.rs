@@ -4,8 +4,8 @@ use std::sync::{Arc, LazyLock};
 
 use ennead_host::clock;
 use ennead_model::{Catalogue, Ref};
-use ennead_spec::vault::{Vault, Wanted};
 use ennead_spec::{Spec, parse_spec, preset};
+use ennead_vault::{Vault, Wanted};
 
 /// A platform to create.
 pub(crate) struct Wish {

@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 
 use ennead_components::{kubelet, valkey};
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Finding, Fleet, Home, SiteName};
 
 use crate::Promise;
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// Returns the home site (primary region): the one that the spec names, or else the one with the
 /// most database nodes; in a tie, the first in the text. `None` if there is only one site.

@@ -4,13 +4,14 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Catalogue, ComponentName, Finding, Fleet, Node, NodeName, Tier};
 
 use super::addresses::read_address;
 use super::named;
 use super::server_types::{check_sold, find_server_type};
 use super::tiers::read_components;
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// The components that a node removes from those of its tier, and the place of this list in the
 /// spec.

@@ -1,9 +1,10 @@
 //! Server types: whether the cloud has them, where it sells them, and which ones are similar.
 
 use ennead_model::catalogue::CatalogueServerType;
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Catalogue, Finding, Site};
 
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// The architecture that the packages and the ennead binary on the nodes are built for.
 const ARCHITECTURE: &str = "x86";

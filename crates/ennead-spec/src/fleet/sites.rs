@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use ennead_model::fleet::Prefix;
+use ennead_model::suggest::did_you_mean;
 use ennead_model::{Catalogue, Finding, Site, SiteName};
 
 use super::named;
-use crate::text::{Section, did_you_mean};
+use crate::text::Section;
 
 /// Reads the table of sites. The second value is true if all of them are valid.
 pub(crate) fn read_sites(

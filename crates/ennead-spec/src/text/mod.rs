@@ -6,10 +6,8 @@
 mod document;
 mod place;
 mod section;
-mod suggest;
 
 pub(crate) use document::{Document, one_line, without_errors};
 pub(crate) use place::join;
 pub use place::{Places, Position};
 pub(crate) use section::Section;
-pub(crate) use suggest::did_you_mean;

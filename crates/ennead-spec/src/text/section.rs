@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::ops::RangeInclusive;
 
 use ennead_model::Finding;
+use ennead_model::suggest::did_you_mean;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
 use super::document::{Document, type_word};
 use super::place::join;
-use super::suggest::did_you_mean;
 
 /// A table. Reading a key makes it known; [`Section::finish`] reports the keys that were not read.
 pub(crate) struct Section<'d, 't> {

@@ -4,7 +4,7 @@
 use camino::Utf8Path;
 use ennead_host::{environment, files};
 use ennead_model::{App, Ref, RefKind, RefResolver as _};
-use ennead_spec::vault::Vault;
+use ennead_vault::Vault;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;

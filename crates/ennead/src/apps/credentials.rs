@@ -3,8 +3,8 @@
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_model::App;
-use ennead_spec::vault::VaultFiles;
 use ennead_spec::{CloudSpec, TokenSource};
+use ennead_vault::VaultFiles;
 
 use crate::error::CommandError;
 use crate::paths;

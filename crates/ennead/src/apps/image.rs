@@ -3,7 +3,7 @@
 use camino::Utf8Path;
 use ennead_model::{App, AppSource, Build};
 use ennead_spec::Spec;
-use ennead_spec::vault::Vault;
+use ennead_vault::Vault;
 
 use super::build_paths::read_dockerfile;
 use super::build_secrets::BuildSecrets;

@@ -7,7 +7,7 @@ use ennead_components::haproxy::entries;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Node, NodeName, RunningApp};
 use ennead_spec::Spec;
-use ennead_spec::vault::Vault;
+use ennead_vault::Vault;
 use jiff::Timestamp;
 
 use crate::apps::cluster::Cluster;

@@ -4,8 +4,8 @@ use ennead_components::kubernetes;
 use ennead_host::{clock, environment};
 use ennead_model::{AppName, PersonName};
 use ennead_spec::people::parse_expires;
-use ennead_spec::vault::new_ssh_key;
 use ennead_terminal::units::minute;
+use ennead_vault::new_ssh_key;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::{find, one_off};

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use camino::{Utf8Path, Utf8PathBuf};
+use ennead_compose::Project;
 use ennead_host::files;
-use ennead_spec::import::{self, Project};
 
 use crate::apps::credentials::Credentials;
 use crate::cli::Global;
@@ -57,9 +57,9 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
     let imported = if paths[0].as_str().starts_with("Procfile") {
         let text = read(paths[0].as_str())
             .ok_or_else(|| CommandError::usage(format!("{} cannot be read", paths[0])))?;
-        import::procfile(&text, public.get("web").map(String::as_str), &project)
+        ennead_compose::procfile(&text, public.get("web").map(String::as_str), &project)
     } else {
-        import::compose(&paths, &public, &project)
+        ennead_compose::compose(&paths, &public, &project)
     };
     let imported = imported.map_err(CommandError::usage)?;
 
@@ -111,7 +111,8 @@ fn find_files(args: &ImportArgs) -> Result<Vec<Utf8PathBuf>, CommandError> {
 }
 
 fn project_name(args: &ImportArgs, root: &Utf8Path) -> Result<String, CommandError> {
-    let from_dir = || root.iter().rev().find(|name| !GENERIC.contains(name)).map(import::slug);
+    let from_dir =
+        || root.iter().rev().find(|name| !GENERIC.contains(name)).map(ennead_compose::slug);
     let name = args.name.as_ref().map(ToString::to_string).or_else(from_dir).unwrap_or_default();
     // Names that start with `supabase` are reserved: applications could otherwise read Supabase's
     // secrets, which have that prefix.

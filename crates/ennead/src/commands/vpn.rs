@@ -6,8 +6,8 @@ use ennead_host::{clock, files};
 use ennead_model::{Node, PersonName, SiteName};
 use ennead_spec::Spec;
 use ennead_spec::people::{People, PeopleError, parse_expires};
-use ennead_spec::vault::new_wireguard_key;
 use ennead_terminal::units::ago;
+use ennead_vault::new_wireguard_key;
 use jiff::Timestamp;
 use serde::Serialize;
 

@@ -19,9 +19,9 @@ use std::time::Duration;
 
 use ennead_console::view::Model;
 use ennead_console::{Access, Console, Order, Question, router};
+use ennead_host::store;
 use ennead_host::{Command, Host as _, LocalHost, clock, environment, files};
 use ennead_model::sha256_hex;
-use ennead_spec::store;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 

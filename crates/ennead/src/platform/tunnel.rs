@@ -10,7 +10,7 @@ use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::environment;
 use ennead_host::ssh::Forward;
 use ennead_model::{DatabaseName, NodeName, sha256_hex};
-use ennead_spec::vault::random_password;
+use ennead_vault::random_password;
 use tokio::time::timeout;
 
 use super::database::{ask, identifier, primary, query};

@@ -10,8 +10,8 @@ use ennead_executor::audit::Recorder;
 use ennead_executor::walk::WalkReport;
 use ennead_host::{Command, clock, environment};
 use ennead_model::{Digest, NodeName, Plan, sha256_hex};
-use ennead_spec::vault::VaultFiles;
 use ennead_terminal::units::minute;
+use ennead_vault::VaultFiles;
 use serde_json::{Value, json};
 
 use super::{Purpose, Session};

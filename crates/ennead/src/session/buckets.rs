@@ -6,7 +6,7 @@ use ennead_hcloud::lab::{Key, LabClient, Settings};
 use ennead_host::clock;
 use ennead_model::{Bucket, Ref, RefKind, RefResolver as _};
 use ennead_spec::Spec;
-use ennead_spec::vault::Vault;
+use ennead_vault::Vault;
 use secrecy::ExposeSecret as _;
 
 use super::vault_error;

@@ -17,7 +17,7 @@ use ennead_model::{
     CloudAction, Condition, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, RefKind,
 };
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
-use ennead_spec::vault::Resolver;
+use ennead_vault::Resolver;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use tokio::time::timeout;

@@ -9,9 +9,9 @@ use ennead_components::{home, kubernetes};
 use ennead_host::clock::wait_until;
 use ennead_host::files::FileLock;
 use ennead_host::ssh::Conversation;
+use ennead_host::store;
 use ennead_host::{Command, clock, environment, files};
 use ennead_model::{CloudInventory, Fleet, Node, NodeName};
-use ennead_spec::store;
 use futures::future::join_all;
 use tokio::io::AsyncReadExt as _;
 

@@ -5,11 +5,11 @@
 use camino::Utf8PathBuf;
 use ennead_hcloud::{Client, CloudError};
 use ennead_host::files;
+use ennead_host::store;
 use ennead_host::{clock, environment};
 use ennead_model::{CloudInventory, NodeName, ServerFacts};
 use ennead_planner::plan::objects::{is_ours, ssh_key_name};
 use ennead_spec::Spec;
-use ennead_spec::store;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 

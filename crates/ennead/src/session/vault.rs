@@ -4,7 +4,7 @@ use camino::Utf8PathBuf;
 use ennead_host::clock;
 use ennead_model::{Finding, Inventory, NodeName};
 use ennead_spec::Spec;
-use ennead_spec::vault::{Rollout, TrustPhase, Vault, VaultError, VaultFiles, Wanted};
+use ennead_vault::{Rollout, TrustPhase, Vault, VaultError, VaultFiles, Wanted};
 
 use super::{Purpose, Session};
 use crate::cli::Global;

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use camino::Utf8Path;
-use ennead_spec::vault::VaultFiles;
+use ennead_vault::VaultFiles;
 use secrecy::ExposeSecret as _;
 
 use super::Place;

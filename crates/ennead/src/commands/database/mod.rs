@@ -12,7 +12,7 @@ use ennead_database::superuser::Request;
 use ennead_database::{Identifier, Password};
 use ennead_model::{DatabaseName, NodeName};
 use ennead_planner::plan::{promote_plan, switchover_plan};
-use ennead_spec::vault::random_password;
+use ennead_vault::random_password;
 
 use crate::cli::database::DatabaseCommand;
 use crate::cli::{Global, PsqlArgs};

@@ -2,7 +2,7 @@
 
 use ennead_components::Usage;
 use ennead_host::clock;
-use ennead_spec::vault::{CertificateFacts, TrustPhase, Vault};
+use ennead_vault::{CertificateFacts, TrustPhase, Vault};
 use jiff::Timestamp;
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
 //! `ennead secrets import`: sets the secrets of an application from an `.env` file.
 
+use ennead_compose::{read_env, shared_secret};
 use ennead_host::{clock, terminal};
 use ennead_model::AppName;
-use ennead_spec::import::{read_env, shared_secret};
 use secrecy::ExposeSecret as _;
 
 use crate::apps::find;

@@ -6,7 +6,7 @@ mod recipients;
 mod rotate;
 
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
-use ennead_spec::vault::{SecretFacts, Vault};
+use ennead_vault::{SecretFacts, Vault};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Serialize;
 

@@ -1,6 +1,6 @@
 //! `ennead secrets recipients`: manages who can read the secrets.
 
-use ennead_spec::vault::Vault;
+use ennead_vault::Vault;
 use serde::Serialize;
 
 use crate::cli::secrets::RecipientsCommand;

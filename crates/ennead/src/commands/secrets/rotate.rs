@@ -3,7 +3,7 @@
 
 use ennead_components::{ALL, SecretKind, supabase};
 use ennead_host::clock;
-use ennead_spec::vault::{SecretFacts, TrustPhase, Vault};
+use ennead_vault::{SecretFacts, TrustPhase, Vault};
 
 use crate::error::CommandError;
 use crate::session::OperatorVault;

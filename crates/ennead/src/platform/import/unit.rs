@@ -10,8 +10,8 @@ use ennead_host::{Command, Host as _};
 use ennead_import::job::{Order, Task};
 use ennead_import::{Event, Facts, Source};
 use ennead_model::NodeName;
-use ennead_spec::vault::random_password;
 use ennead_terminal::units::size;
+use ennead_vault::random_password;
 use serde_json::json;
 
 use super::Job;

@@ -1,0 +1,169 @@
+//! Converts the variables of a service.
+
+use super::Compose;
+use super::addresses::hosts;
+use super::backing::Backing;
+use super::parts::is_address;
+use super::secrets::{has_password, is_secret};
+use super::service::{Kind, Service};
+use super::template::{Piece, Text};
+use crate::{Table, slug};
+
+/// Suffixes of variables whose values match a service's name only by chance, as in
+/// `DB_TYPE=postgres`.
+#[rustfmt::skip]
+const CHOICES: &[&str] = &[
+    "type", "driver", "engine", "client", "connection", "adapter", "dialect", "backend", "provider",
+    "vendor", "store", "storage", "mode", "role", "db", "database", "name", "user", "scheme",
+    "protocol",
+];
+
+impl Compose<'_> {
+    pub(super) fn add_variables(&self, service: &Service, table: &mut Table) {
+        let backings = [Kind::Database, Kind::Cache].map(|kind| self.backing(service, kind));
+        let backings: Vec<Backing<'_>> = backings.into_iter().flatten().collect();
+        for backing in &backings {
+            backing.add(table);
+        }
+
+        let mut unset = Vec::new();
+        for (name, value) in &service.environment {
+            let is_empty = value.plain().is_empty() && value.secret().is_none();
+            match backings.iter().find_map(|backing| backing.convert(name, value)) {
+                // The platform sets these itself.
+                Some(value)
+                    if value == format!("${{{name}}}")
+                        || ["DIRECT_DATABASE_URL", "PGSSLMODE"].contains(&name.as_str()) => {}
+                Some(value) => table.variable(name, value),
+                None if is_empty && (!value.pieces.is_empty() || is_secret(name, "unknown")) => {
+                    unset.push(name.as_str());
+                }
+                None => self.add_variable(service, name, value, table),
+            }
+        }
+
+        if !unset.is_empty() {
+            table.ask(format!("left unset, because they have no value: {}; add those that the program needs to `secrets` or `environment`", unset.join(", ")));
+        }
+        for file in service.list("env_file").iter().filter(|file| file["is_missing"] == true) {
+            table.ask(format!("{} is not a file in the project's directory: write it and import again, or add its variables here", file["path"]));
+        }
+
+        if !table.secrets.is_empty() || table.environment.values().any(|it| it.contains("@{")) {
+            let name = self.project.prefixed(&service.name);
+            table.note(format!("its secrets are not copied, and are random or missing until you set them: `ennead secrets import {name} < FILE` reads lines of NAME=VALUE"));
+        }
+    }
+
+    fn add_variable(&self, service: &Service, name: &str, value: &Text, table: &mut Table) {
+        let (text, targets) = (value.plain(), self.targets(name, value));
+        if let Some(removed) = targets.iter().find(|target| !self.is_app(target)) {
+            let instead = match removed.kind() {
+                Kind::Database => {
+                    "write it with ${PGHOST}, ${PGPORT}, ${PGUSER}, ${PGPASSWORD} and ${PGDATABASE}; an application has one database"
+                }
+                Kind::Cache => "write it with ${REDIS_URL} or its parts",
+                _ => "set it to what replaces that service",
+            };
+            return table.ask(format!("{name} is left out, because it leads to {} in a form that ennead does not convert: {instead}", removed.name));
+        }
+
+        let mut written = String::new();
+        for piece in &value.pieces {
+            match piece {
+                Piece::Literal(text) => written += &text.replace("${", "$${"),
+                Piece::Optional => {}
+                Piece::Unset(variable) if !is_secret(variable, "unknown") => {
+                    return table.ask(format!("{name} is left out, because {variable} has no value: set it here, or in .env and import again"));
+                }
+                Piece::Secret(variable, _) | Piece::Unset(variable) => {
+                    written += &self.share(variable, table);
+                }
+            }
+        }
+
+        // `@{` would refer to a secret of the platform. Empty variables could join `@` and `{`.
+        let references = value.hidden().count();
+        let is_hidden = has_password(&value.shown())
+            || written.matches("@{").count() > references
+            || references == 0 && is_secret(name, &text);
+        if value.secret().is_some() || is_hidden {
+            for target in targets {
+                let host = self.project.prefixed(&target.name);
+                table.ask(format!("the secret {name} leads to {}: write {host} in its value, with that server's password", target.name));
+            }
+            return self.add_secret(service, name, value, table);
+        }
+        if self.has_servers_password(&text) {
+            return table.ask(format!("{name} is left out, because it contains the database's password: write it with ${{PGPASSWORD}}"));
+        }
+
+        let is_choice = CHOICES.iter().any(|end| name.to_ascii_lowercase().ends_with(end));
+        let other = self.called(&text).filter(|other| other.name != service.name);
+        if let Some(other) = other.filter(|_| targets.is_empty() && !is_choice) {
+            let whereabouts = self.whereabouts(other);
+            table
+                .ask(format!("{name} is {text}: if that is a host name, change it: {whereabouts}"));
+        }
+
+        let local_hosts = ["localhost", "127.0.0.1", "host.docker.internal"];
+        if hosts(&text).iter().any(|host| local_hosts.contains(&host.name)) {
+            table.ask(format!("{name} leads to the developer's machine: unless it means this replica, write the address that it has here"));
+        } else if name.ends_with("ALLOWED_HOSTS") && text != "*" && table.has("port") {
+            table.ask(format!("add its host name to {name}"));
+        }
+
+        table.variable(name, self.with_new_names(name, written));
+    }
+
+    /// Applications that had the same value from the same variable get the same secret.
+    fn add_secret(&self, service: &Service, name: &str, value: &Text, table: &mut Table) {
+        let (source, text) = (value.secret().unwrap_or(name), value.plain());
+        let all = || {
+            self.apps()
+                .flat_map(|app| app.environment.iter().map(move |(name, value)| (app, name, value)))
+        };
+
+        let of_source = all().filter(|(_, name, value)| value.secret().unwrap_or(name) == source);
+        let (same, different): (Vec<_>, Vec<_>) =
+            of_source.partition(|(.., other)| other.plain() == text);
+        if (same.len() > 1 || source != name) && different.is_empty() {
+            let reference = self.share(source, table);
+            return table.variable(name, reference);
+        }
+
+        table.secrets.insert(name.to_owned());
+        let mut twins = all().filter(|(app, twin, value)| {
+            app.name != service.name && value.plain() == text && is_secret(twin, &text)
+        });
+        if let Some((app, twin, _)) = twins.next() {
+            table.ask(format!("{name} had the same value as {twin} of {}: if they have to agree, move both to `environment` as the same @{{secret:NAME}}", app.name));
+        }
+    }
+
+    /// Returns a reference to the project's secret for a variable.
+    fn share(&self, variable: &str, table: &mut Table) -> String {
+        let reference = format!("@{{secret:{}-{}}}", self.project.name, slug(variable));
+        if self.project.spec.contains(&reference) {
+            table.ask(format!(
+                "the spec has {reference} already: rename it, unless both are to share it"
+            ));
+        }
+        reference
+    }
+
+    /// Replaces the names of services by those of their applications. Ports stay as they are.
+    fn with_new_names(&self, name: &str, mut value: String) -> String {
+        if let Some(other) = self.called(&value).filter(|_| is_address(name)) {
+            return self.project.prefixed(&other.name);
+        }
+
+        for address in self.addresses(&value).into_iter().rev() {
+            let start = address.place.start;
+            let end =
+                value[address.place.clone()].find(':').map_or(address.place.end, |at| start + at);
+            value.replace_range(start..end, &self.project.prefixed(&address.service.name));
+        }
+        value
+    }
+}

@@ -1,0 +1,161 @@
+//! Converts a Compose project or a Procfile into tables for a spec, once, and says what it leaves
+//! out. Also reads `.env` files.
+
+mod compose;
+mod env_file;
+mod table;
+
+use camino::{Utf8Component, Utf8Path, Utf8PathBuf};
+pub use compose::compose;
+use ennead_model::App;
+pub use env_file::read_env;
+use table::Table;
+
+/// What is imported. Paths are relative to the directory of its first file.
+pub struct Project<'a> {
+    /// The prefix of all its names: a [`slug`] that the operator chose, never one from its files.
+    pub name: &'a str,
+    /// The directory of its first file, as the spec refers to it.
+    pub dir: &'a Utf8Path,
+    /// Returns the text of a file; `None` if it is not in the project.
+    pub read: &'a dyn Fn(&str) -> Option<String>,
+    /// Returns whether a path is in the project.
+    pub contains: &'a dyn Fn(&str) -> bool,
+    /// The text of the spec that the tables are for.
+    pub spec: &'a str,
+}
+
+#[derive(Debug, Default)]
+pub struct Imported {
+    /// TOML.
+    pub tables: String,
+    /// What was left out or guessed, and what to do about it.
+    pub notes: Vec<String>,
+    /// The number of questions in `undecided`.
+    pub undecided: usize,
+}
+
+impl Imported {
+    fn add(&mut self, name: &str, table: Table) {
+        self.notes.extend(table.notes.iter().map(|note| format!("{name}: {note}")));
+        self.undecided += table.undecided.len();
+        self.tables += &table.render(name);
+    }
+}
+
+impl Project<'_> {
+    /// Returns a path as the spec refers to it.
+    fn source(&self, path: &str) -> String {
+        joined(self.dir, path).into_string()
+    }
+
+    /// Returns a name that starts with the project's.
+    fn prefixed(&self, name: &str) -> String {
+        let name = slug(name);
+        if name == self.name || name.starts_with(&format!("{}-", self.name)) {
+            name
+        } else {
+            slug(&format!("{}-{name}", self.name))
+        }
+    }
+
+    /// Adds a question if an application of the spec already has this name in its `database`,
+    /// `cache` or `volumes`.
+    fn refuse_taken(&self, key: &str, name: &str, table: &mut Table) {
+        let spec: toml::Table = self.spec.parse().unwrap_or_default();
+        let mut apps = spec.get("apps").and_then(toml::Value::as_table).into_iter().flatten();
+        let is_taken = apps.any(|(app, keys)| match keys.get(key) {
+            Some(toml::Value::Boolean(true)) => app == name,
+            value => value.is_some_and(|it| it.as_str() == Some(name) || it.get(name).is_some()),
+        });
+
+        if is_taken {
+            table.ask(format!(
+                "the spec has {name} in `{key}` already: rename it, unless both are to share it"
+            ));
+        }
+    }
+}
+
+/// Joins paths, and resolves `.` and `..`. A path that starts with `~` or a variable stays as it
+/// is.
+fn joined(dir: &Utf8Path, path: &str) -> Utf8PathBuf {
+    if path.starts_with(['~', '$']) {
+        return path.into();
+    }
+
+    let mut resolved = Utf8PathBuf::new();
+    for part in dir.join(path).components() {
+        match part {
+            Utf8Component::CurDir => {}
+            Utf8Component::ParentDir if resolved.file_name().is_some() => {
+                resolved = resolved.with_file_name("");
+            }
+            part => resolved.push(part),
+        }
+    }
+
+    if resolved == "" { ".".into() } else { resolved.components().collect() }
+}
+
+/// Returns a name that an application or a secret can have.
+pub fn slug(name: &str) -> String {
+    name.to_ascii_lowercase()
+        .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-")
+        .trim_matches('-')
+        .to_owned()
+}
+
+/// Returns the secret in an application's `environment` that is named after a variable, with or
+/// without the prefix that the application's own name has.
+pub fn shared_secret(app: &App, variable: &str) -> Option<String> {
+    let (name, variable) = (format!("{}-", app.name), slug(variable));
+    let prefixes = name.match_indices('-').map(|(at, _)| &name[..=at]);
+    prefixes.chain([""]).map(|prefix| format!("{prefix}{variable}")).find(|secret| {
+        app.environment.values().any(|value| value.contains(&format!("@{{secret:{secret}}}")))
+    })
+}
+
+/// Converts a Procfile. `public` is the host or path of `web`. The error is a sentence.
+pub fn procfile(
+    text: &str,
+    public: Option<&str>,
+    project: &Project<'_>,
+) -> Result<Imported, String> {
+    let mut processes = Vec::new();
+    let lines = text.lines().map(str::trim).enumerate();
+    for (at, line) in lines.filter(|(_, it)| !it.is_empty() && !it.starts_with('#')) {
+        let (name, command) =
+            line.split_once(':').ok_or(format!("line {} is not NAME: COMMAND", at + 1))?;
+        processes.push((slug(name), command.trim()));
+    }
+
+    let release = processes.iter().position(|(name, _)| *name == "release");
+    let mut release = release.map(|at| processes.remove(at).1);
+
+    let mut imported = Imported::default();
+    for (name, command) in processes {
+        let mut table = Table::default();
+        table.set("source", project.source("."));
+        table.set("command", command);
+        if name == "web" {
+            table.set("port", 8000);
+            match public {
+                Some(path) if path.starts_with('/') => table.set("path", path),
+                Some(host) => table.set("host", host),
+                None => table.ask("it is private here: to publish it, set `host` or `path`"),
+            }
+        } else {
+            table.set("replicas", 1);
+        }
+        release.take().into_iter().for_each(|it| table.set("migrate", it));
+        imported.add(&project.prefixed(&name), table);
+    }
+
+    if (project.read)("Dockerfile").is_none() {
+        imported.notes.push("write a Dockerfile: ennead has no buildpacks".to_owned());
+    }
+    let note = "a Procfile names no add-ons or variables: add `database = \"NAME\"`, `cache = true` and `secrets = [...]` as needed";
+    imported.notes.push(note.to_owned());
+    Ok(imported)
+}
