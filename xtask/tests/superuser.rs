@@ -18,7 +18,7 @@ const MAY_START_PSQL: [(&str, &str); 14] = [
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
     ("ennead/src/platform/supabase/project/migrate.sh", "as a stand-in, in the sandbox"),
-    ("ennead-import/src/job/scratch.rs", "a scratch instance, in the sandbox"),
+    ("ennead-transfer/src/job/scratch.rs", "a scratch instance, in the sandbox"),
     ("ennead/src/commands/first_run/steps.rs", "ennead's own command"),
 ];
 

@@ -3,8 +3,8 @@
 use ennead_database::{Connection, Identifier};
 use ennead_host::ssh::Conversation;
 use ennead_host::{Command, Host as _, SshHost, one_line};
-use ennead_import::restore;
 use ennead_model::NodeName;
+use ennead_transfer::restore;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 use super::copy::copy_of;

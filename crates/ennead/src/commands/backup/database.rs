@@ -8,8 +8,8 @@ use ennead_components::postgres;
 use ennead_database::superuser::{Blueprint, Request, Swap};
 use ennead_database::{Identifier, Text};
 use ennead_host::{Command, FileWrite, Host as _, clock};
-use ennead_import::restore::database::{Verdict, check, choose};
 use ennead_model::{DatabaseName, NodeName};
+use ennead_transfer::restore::database::{Verdict, check, choose};
 use futures::future::join_all;
 
 use super::confirm::{confirm, loader, report_gaps};

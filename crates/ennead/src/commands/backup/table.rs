@@ -5,8 +5,8 @@ use ennead_components::postgres;
 use ennead_database::Identifier;
 use ennead_database::superuser::Request;
 use ennead_host::clock;
-use ennead_import::restore::table::{self, Restored};
 use ennead_model::{DatabaseName, NodeName};
+use ennead_transfer::restore::table::{self, Restored};
 
 use super::confirm::{confirm, loader, report_gaps};
 use crate::cli::backup::RestoreArgs;

@@ -6,9 +6,9 @@ use ennead_database::superuser::{
     Comparison, Followed, ImportState, Preparation, Request, Room, Subscription,
 };
 use ennead_host::terminal;
-use ennead_import::job::{Order, Task};
-use ennead_import::{Facts, OPEN_SOURCE, Source};
 use ennead_terminal::units::size;
+use ennead_transfer::job::{Order, Task};
+use ennead_transfer::{Facts, OPEN_SOURCE, Source};
 use secrecy::ExposeSecret as _;
 
 use crate::cli::database::ImportArgs;

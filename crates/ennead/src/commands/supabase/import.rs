@@ -6,9 +6,9 @@ use ennead_components::kubernetes::apps;
 use ennead_components::supabase::{DATABASE, REST, SERVICE_ROLE, key};
 use ennead_database::Password;
 use ennead_host::environment;
-use ennead_import::Source;
-use ennead_import::supabase::{Copied, Project, Storage, import};
 use ennead_model::{Ref, RefKind, RefResolver as _};
+use ennead_transfer::Source;
+use ennead_transfer::supabase::{Copied, Project, Storage, import};
 use reqwest::{Certificate, Client};
 
 use crate::error::{CommandError, OrExit as _};

@@ -1,16 +1,16 @@
 //! Imports a database from a dump or from another PostgreSQL server.
 //!
-//! `ennead-import` does the work in a sandboxed unit on the primary's node, so it continues without
-//! the operator. No privileged process touches the dump, and the only output of the unit that
-//! reaches the superuser is the validated values of `Facts`.
+//! `ennead-transfer` does the work in a sandboxed unit on the primary's node, so it continues
+//! without the operator. No privileged process touches the dump, and the only output of the unit
+//! that reaches the superuser is the validated values of `Facts`.
 
 mod job;
 mod unit;
 
 use ennead_components::postgres::extensions;
 use ennead_database::superuser::{ImportState, Request, Room};
-use ennead_import::Facts;
 use ennead_model::{DatabaseName, NodeName};
+use ennead_transfer::Facts;
 
 pub(crate) use self::job::Job;
 use super::database::ask;

@@ -7,10 +7,10 @@ use ennead_database::superuser::{Request, loader};
 use ennead_database::{Identifier, Password, Text};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::{Command, Host as _};
-use ennead_import::job::{Order, Task};
-use ennead_import::{Event, Facts, Source};
 use ennead_model::NodeName;
 use ennead_terminal::units::size;
+use ennead_transfer::job::{Order, Task};
+use ennead_transfer::{Event, Facts, Source};
 use ennead_vault::random_password;
 use serde_json::json;
 

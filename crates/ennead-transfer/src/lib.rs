@@ -1,4 +1,8 @@
-//! Copies a database from a dump or another PostgreSQL, and compares the copy with its source.
+//! Imports and restores: transfers data into a running PostgreSQL, and compares the copy with its
+//! source.
+//!
+//! [`job`] imports a dump or another server's database, [`supabase`] a Supabase project, and
+//! [`restore`] brings back one table or database from a backup.
 //!
 //! A dump can run programs, and any source its own functions. So [`job`] runs in a sandbox on the
 //! primary's node, with the rights of the database's owner. It gets an [`job::Order`], and prints
