@@ -27,8 +27,8 @@ pub async fn apply(order: &NodeOrder, host: &dyn Host, state: &StateDirectory) -
     let watch = Stopwatch::start();
     let component = order.component.as_str();
 
-    let _turn = match accept(order, host, state).await {
-        Ok(turn) => turn,
+    let _lock = match accept(order, host, state).await {
+        Ok(lock) => lock,
         Err(problem) => {
             report.actions.push(timed("accept the order", &watch, problem.into_outcome()));
             return report;
@@ -65,15 +65,15 @@ pub async fn confirm(order: &NodeOrder, host: &dyn Host, state: &StateDirectory)
     let watch = Stopwatch::start();
 
     let begun = async {
-        let turn = accept(order, host, state).await?;
+        let lock = accept(order, host, state).await?;
         let record = state.read_record(host, order.component.as_str()).await?;
         let record = record.filter(|record| record.was_begun_by(order)).ok_or_else(|| {
             Problem::new("this order is not waiting for a confirmation")
                 .hint("run the same command again")
         })?;
-        Ok::<_, Problem>((turn, record))
+        Ok::<_, Problem>((lock, record))
     };
-    let (_turn, mut record) = match begun.await {
+    let (_lock, mut record) = match begun.await {
         Ok(begun) => begun,
         Err(problem) => {
             report.actions.push(timed("accept the order", &watch, problem.into_outcome()));
@@ -174,7 +174,7 @@ async fn accept(
     order: &NodeOrder,
     host: &dyn Host,
     state: &StateDirectory,
-) -> Result<crate::state::Turn, Problem> {
+) -> Result<crate::state::LockGuard, Problem> {
     if order.format_version != ORDER_FORMAT_VERSION {
         let (given, supported) = (order.format_version, ORDER_FORMAT_VERSION);
         return Err(Problem::new(format!(
@@ -184,10 +184,10 @@ async fn accept(
     }
 
     state.prepare(host).await?;
-    let turn = state.turn(&format!("component-{}", order.component)).await?;
-    let _node = state.turn("node").await?;
+    let lock = state.lock(&format!("component-{}", order.component)).await?;
+    let _node = state.lock("node").await?;
     state.accept(host, order).await?;
-    Ok(turn)
+    Ok(lock)
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ fn machine() -> FakeHost {
 }
 
 fn state() -> StateDirectory {
-    StateDirectory::without_turns("/var/lib/ennead")
+    StateDirectory::without_locks("/var/lib/ennead")
 }
 
 async fn record(host: &FakeHost) -> Record {
@@ -205,13 +205,13 @@ async fn orders_of_one_component_take_turns_and_others_do_not_wait() {
     let path = camino::Utf8PathBuf::from_path_buf(directory.path().to_path_buf()).unwrap();
     let state = StateDirectory::new(&path);
 
-    let first = state.turn("component-etcd").await.unwrap();
-    let second = state.turn("component-etcd");
+    let first = state.lock("component-etcd").await.unwrap();
+    let second = state.lock("component-etcd");
     tokio::pin!(second);
     let brief = std::time::Duration::from_millis(60);
     assert!(tokio::time::timeout(brief, &mut second).await.is_err());
 
-    let other = state.turn("component-haproxy");
+    let other = state.lock("component-haproxy");
     assert!(tokio::time::timeout(brief, other).await.is_ok());
 
     drop(first);

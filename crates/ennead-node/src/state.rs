@@ -18,13 +18,13 @@ pub const STATE_DIRECTORY: &str = "/var/lib/ennead";
 
 /// Timeout for locking a component or the node. It is long, because the holder may be installing
 /// packages from a slow mirror. A holder that makes no progress gives up much sooner.
-const TURN_DEADLINE: Duration = Duration::from_hours(6);
+const LOCK_DEADLINE: Duration = Duration::from_hours(6);
 
 /// The state directory of a node.
 #[derive(Debug, Clone)]
 pub struct StateDirectory {
     path: Utf8PathBuf,
-    turns: bool,
+    uses_locks: bool,
 }
 
 /// The node's identity, written with the first order that it accepts.
@@ -35,20 +35,20 @@ pub(crate) struct Identity {
 }
 
 /// A lock between the orders on this node; released when dropped.
-pub(crate) struct Turn {
+pub(crate) struct LockGuard {
     _lock: Option<files::FileLock>,
 }
 
 impl StateDirectory {
     /// Uses the state directory of this machine, with locks so that orders wait for each other.
     pub fn new(path: impl Into<Utf8PathBuf>) -> Self {
-        Self { path: path.into(), turns: true }
+        Self { path: path.into(), uses_locks: true }
     }
 
     /// Like [`Self::new`], but without locks, for a machine that only one process uses, such as a
     /// simulated one.
-    pub fn without_turns(path: impl Into<Utf8PathBuf>) -> Self {
-        Self { path: path.into(), turns: false }
+    pub fn without_locks(path: impl Into<Utf8PathBuf>) -> Self {
+        Self { path: path.into(), uses_locks: false }
     }
 
     fn components(&self) -> Utf8PathBuf {
@@ -73,13 +73,13 @@ impl StateDirectory {
     }
 
     /// Waits for the lock with this name.
-    pub(crate) async fn turn(&self, what: &str) -> Result<Turn, Problem> {
-        if !self.turns {
-            return Ok(Turn { _lock: None });
+    pub(crate) async fn lock(&self, what: &str) -> Result<LockGuard, Problem> {
+        if !self.uses_locks {
+            return Ok(LockGuard { _lock: None });
         }
 
         let path = self.path.join(format!("{what}.lock"));
-        let taken = wait_until(TURN_DEADLINE, Duration::from_millis(20), || async {
+        let taken = wait_until(LOCK_DEADLINE, Duration::from_millis(20), || async {
             match files::try_lock(&path) {
                 Ok(Some(lock)) => Ok(Ok(lock)),
                 Ok(None) => Err("another order holds it".to_owned()),
@@ -89,7 +89,7 @@ impl StateDirectory {
         .await;
 
         match taken {
-            Ok(Ok(lock)) => Ok(Turn { _lock: Some(lock) }),
+            Ok(Ok(lock)) => Ok(LockGuard { _lock: Some(lock) }),
             Ok(Err(error)) => Err(error.into()),
             Err(late) => Err(Problem::new(format!("cannot lock {path}: {late}"))
                 .hint("another run is changing this node; look for `ennead node apply` there")),

@@ -183,8 +183,8 @@ pub(crate) struct Difference {
     is_extra: bool,
     is_missing: bool,
     /// The first word of each definition.
-    there: Option<String>,
-    here: Option<String>,
+    in_source: Option<String>,
+    in_target: Option<String>,
 }
 
 impl Difference {
@@ -202,19 +202,20 @@ impl Difference {
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { kind, name, .. } = self;
-        let [here, there] = [&self.here, &self.there].map(|it| it.as_deref().unwrap_or_default());
+        let source = self.in_source.as_deref().unwrap_or_default();
+        let target = self.in_target.as_deref().unwrap_or_default();
         match kind.as_str() {
             ROLE_SETTINGS => write!(f, "left out: the settings of the role {name}"),
             VIEW_ROWS => {
                 write!(
                     f,
-                    "refreshed: the materialized view {name} has {here} rows, and had {there}"
+                    "refreshed: the materialized view {name} has {target} rows, and had {source}"
                 )
             }
             _ if self.is_missing => write!(f, "missing here: {kind} {name}"),
             _ if self.is_extra => write!(f, "only here: {kind} {name}"),
-            ROWS | NEXT_VALUE if here != there => {
-                write!(f, "different: {kind} {name}: {here} here, {there} in the source")
+            ROWS | NEXT_VALUE if target != source => {
+                write!(f, "different: {kind} {name}: {target} here, {source} in the source")
             }
             _ => write!(f, "different: {kind} {name}"),
         }

@@ -9,7 +9,7 @@ use ennead_host::{Command, Host};
 use ennead_model::{Fleet, Node, Ref, RefKind, Site, Volume};
 
 pub use node::{
-    KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, State, Status, Wanted, backup_unit,
+    KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, State, Status, VolumeSettings, backup_unit,
 };
 
 pub use crate::NoOptions as Options;

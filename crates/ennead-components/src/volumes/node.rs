@@ -30,7 +30,7 @@ pub struct Settings {
     pub node: NodeName,
     pub address: Ipv4Addr,
     /// All volumes of the platform's applications. Any of them may arrive.
-    pub volumes: BTreeMap<VolumeName, Wanted>,
+    pub volumes: BTreeMap<VolumeName, VolumeSettings>,
     /// The nodes that keep backups, the nearest first.
     pub repositories: Vec<(NodeName, Ipv4Addr)>,
     pub retention_days: u32,
@@ -41,7 +41,7 @@ pub struct Settings {
 
 /// A volume as the spec wants it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Wanted {
+pub struct VolumeSettings {
     /// The cloud's ID, which is part of the device's name.
     pub id: String,
     pub size_gb: u32,

@@ -2,7 +2,7 @@
 
 use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
 
-use super::{KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, Wanted};
+use super::{KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, VolumeSettings};
 use crate::action::{directory, file, peers, secret_file, succeeds, tcp, unit};
 use crate::kubernetes::API_PORT;
 use crate::{Context, Declaration, Priority, SecretRequest, guard, kubelet, volume_backup};
@@ -54,7 +54,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
 fn settings(context: &Context<'_>, node: &Node) -> Settings {
     let volumes = context.fleet.app_volumes().into_iter().map(|(name, size_gb)| {
-        (name.clone(), Wanted { id: Ref::new(RefKind::VolumeId, name).to_string(), size_gb })
+        (
+            name.clone(),
+            VolumeSettings { id: Ref::new(RefKind::VolumeId, name).to_string(), size_gb },
+        )
     });
 
     let mut repositories: Vec<&Node> = context.fleet.running(volume_backup::NAME).collect();

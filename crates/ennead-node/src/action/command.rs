@@ -15,7 +15,7 @@ use crate::problem::Problem;
 const PAUSE: Duration = Duration::from_millis(125);
 
 /// A command of an order.
-pub(super) struct Wanted<'a> {
+pub(super) struct Invocation<'a> {
     pub(super) argv: &'a [String],
     pub(super) stdin: Option<&'a str>,
     pub(super) user: &'a str,
@@ -24,7 +24,7 @@ pub(super) struct Wanted<'a> {
 
 pub(super) async fn run(
     host: &dyn Host,
-    wanted: &Wanted<'_>,
+    invocation: &Invocation<'_>,
     unless: Option<&Condition>,
 ) -> Result<Done, Problem> {
     if let Some(condition) = unless
@@ -33,9 +33,9 @@ pub(super) async fn run(
         return Ok(Done::Unchanged);
     }
 
-    let deadline = Duration::from_secs(wanted.deadline_s.into());
-    let mut command = Command::from_argv(wanted.argv).user(wanted.user).deadline(deadline);
-    if let Some(stdin) = wanted.stdin {
+    let deadline = Duration::from_secs(invocation.deadline_s.into());
+    let mut command = Command::from_argv(invocation.argv).user(invocation.user).deadline(deadline);
+    if let Some(stdin) = invocation.stdin {
         command = command.stdin(stdin);
     }
 
@@ -45,10 +45,10 @@ pub(super) async fn run(
     }
 
     // A failed command may echo its input, which may be secret.
-    let redaction = Redaction::of_words(wanted.stdin.unwrap_or_default());
+    let redaction = Redaction::of_words(invocation.stdin.unwrap_or_default());
     let stderr = redaction.apply(&one_line(&output.stderr_tail()));
     let error =
-        format!("`{command}` as {} ended with status {}: {stderr}", wanted.user, output.status);
+        format!("`{command}` as {} ended with status {}: {stderr}", invocation.user, output.status);
     Err(Problem::new(error))
 }
 
@@ -96,8 +96,8 @@ mod tests {
 
     use super::*;
 
-    fn wanted<'a>(argv: &'a [String], stdin: Option<&'a str>) -> Wanted<'a> {
-        Wanted { argv, stdin, user: "postgres", deadline_s: 5 }
+    fn invocation<'a>(argv: &'a [String], stdin: Option<&'a str>) -> Invocation<'a> {
+        Invocation { argv, stdin, user: "postgres", deadline_s: 5 }
     }
 
     #[tokio::test]
@@ -105,7 +105,7 @@ mod tests {
         let host = FakeHost::new("n1").file("/done", "");
         let exists = Condition::PathExists { path: "/done".into() };
         let argv = ["initdb".to_owned()];
-        assert_eq!(run(&host, &wanted(&argv, None), Some(&exists)).await, Ok(Done::Unchanged));
+        assert_eq!(run(&host, &invocation(&argv, None), Some(&exists)).await, Ok(Done::Unchanged));
         assert!(host.ran().is_empty());
     }
 
@@ -116,7 +116,7 @@ mod tests {
         let argv = ["psql".to_owned()];
         let input = "alter role app password 'c2VjcmV0c2VjcmV0c2Vj'";
 
-        let problem = run(&host, &wanted(&argv, Some(input)), None).await.unwrap_err();
+        let problem = run(&host, &invocation(&argv, Some(input)), None).await.unwrap_err();
         assert_eq!(
             problem.error,
             "`psql` as postgres ended with status 3: ERROR: syntax | LINE 1: '[redacted]'"

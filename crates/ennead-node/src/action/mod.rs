@@ -59,11 +59,11 @@ pub(crate) async fn execute(place: Place<'_>, action: &NodeAction) -> Result<Don
     match action {
         NodeAction::Artifact { id } => path::require_artifact(host, id).await,
         NodeAction::Packages { names } => {
-            let _turn = place.state.turn("node").await?;
+            let _lock = place.state.lock("node").await?;
             package::install(host, names).await
         }
         NodeAction::User { name, home, groups } => {
-            let _turn = place.state.turn("node").await?;
+            let _lock = place.state.lock("node").await?;
             account::ensure(host, name, home, groups).await
         }
         NodeAction::Directory { path, owner, group, mode } => {
@@ -82,7 +82,7 @@ pub(crate) async fn execute(place: Place<'_>, action: &NodeAction) -> Result<Don
         NodeAction::Absent { path } => Ok(Done::changed(host.remove(path).await?)),
         NodeAction::Sysctl { key, value } => sysctl::ensure(host, key, value).await,
         NodeAction::Unit { name, enabled, running, on_change, watches } => {
-            let wanted = unit::Wanted {
+            let wanted = unit::DesiredUnit {
                 name,
                 enabled: *enabled,
                 running: *running,
@@ -92,8 +92,12 @@ pub(crate) async fn execute(place: Place<'_>, action: &NodeAction) -> Result<Don
             unit::ensure(place, &wanted).await
         }
         NodeAction::Command { argv, stdin, user, unless, deadline_s } => {
-            let wanted =
-                command::Wanted { argv, stdin: stdin.as_deref(), user, deadline_s: *deadline_s };
+            let wanted = command::Invocation {
+                argv,
+                stdin: stdin.as_deref(),
+                user,
+                deadline_s: *deadline_s,
+            };
             command::run(host, &wanted, unless.as_ref()).await
         }
         NodeAction::WaitUntil { condition, deadline_s } => {

@@ -27,7 +27,7 @@ pub(super) async fn ensure(place: Place<'_>) -> Result<Done, Problem> {
     }
 
     for name in exclusive.units.keys() {
-        let off = unit::Wanted {
+        let off = unit::DesiredUnit {
             name,
             enabled: false,
             running: false,

@@ -22,7 +22,7 @@ const JOB_DEADLINE: Duration = Duration::from_mins(5);
 const JOURNAL_LINES: &str = "20";
 
 /// The state of a unit that an order requires.
-pub(super) struct Wanted<'a> {
+pub(super) struct DesiredUnit<'a> {
     pub(super) name: &'a str,
     pub(super) enabled: bool,
     pub(super) running: bool,
@@ -149,7 +149,7 @@ fn systemctl(verb: &str) -> Command {
     Command::new("systemctl").arg(verb).deadline(JOB_DEADLINE)
 }
 
-pub(super) async fn ensure(place: Place<'_>, wanted: &Wanted<'_>) -> Result<Done, Problem> {
+pub(super) async fn ensure(place: Place<'_>, wanted: &DesiredUnit<'_>) -> Result<Done, Problem> {
     let (host, name) = (place.host, wanted.name);
     let mut state = show(host, name).await?;
     if state.needs_reload || !state.exists() {
@@ -198,7 +198,11 @@ pub(super) async fn ensure(place: Place<'_>, wanted: &Wanted<'_>) -> Result<Done
 }
 
 /// Returns the `systemctl` verb that makes a unit run with its current files, if one is needed.
-fn next_verb(wanted: &Wanted<'_>, state: &UnitState, same_files: bool) -> Option<&'static str> {
+fn next_verb(
+    wanted: &DesiredUnit<'_>,
+    state: &UnitState,
+    same_files: bool,
+) -> Option<&'static str> {
     match (state.active.as_str(), wanted.on_change) {
         _ if !state.runs() => Some("start"),
         (_, OnChange::Restart) if !same_files => Some("restart"),
@@ -211,7 +215,7 @@ fn next_verb(wanted: &Wanted<'_>, state: &UnitState, same_files: bool) -> Option
 
 async fn run_with_current_files(
     place: Place<'_>,
-    wanted: &Wanted<'_>,
+    wanted: &DesiredUnit<'_>,
     state: &UnitState,
 ) -> Result<bool, Problem> {
     let (host, name) = (place.host, wanted.name);

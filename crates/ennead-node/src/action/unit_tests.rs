@@ -22,11 +22,16 @@ fn machine(load: &str, active: &str, file: &str) -> FakeHost {
 }
 
 async fn apply(host: &FakeHost, on_change: OnChange) -> Result<Done, Problem> {
-    let state = StateDirectory::without_turns("/var/lib/ennead");
+    let state = StateDirectory::without_locks("/var/lib/ennead");
     let component = ComponentName::new("etcd").unwrap();
     let watches = [Utf8PathBuf::from(CONF)];
-    let wanted =
-        Wanted { name: "etcd.service", enabled: true, running: true, on_change, watches: &watches };
+    let wanted = DesiredUnit {
+        name: "etcd.service",
+        enabled: true,
+        running: true,
+        on_change,
+        watches: &watches,
+    };
     ensure(Place { host, state: &state, component: &component }, &wanted).await
 }
 

@@ -24,7 +24,7 @@ struct Stored {
 
 /// A reaction to carry out on this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct PendingReaction {
     /// Its unique id: key and revision.
     pub(crate) id: (String, u64),
     /// The node that is off.
@@ -33,7 +33,7 @@ pub(crate) struct Wanted {
     pub(crate) doing: ReactionKind,
 }
 
-impl Wanted {
+impl PendingReaction {
     /// Parses a key; `None` if the reaction is malformed or comes from another version of ennead.
     pub(crate) fn parse(kv: &Kv) -> Option<Self> {
         let stored: Stored = serde_json::from_str(&kv.value()?).ok()?;

@@ -10,7 +10,7 @@ use ennead_model::NodeName;
 use super::cluster::{self, Elected, Reading};
 use super::etcd::{Compare, Etcd, EtcdError, Keys, Kv, Part, Txn};
 use super::keys::KeyNames;
-use super::reaction::{REACTION_S, Wanted};
+use super::reaction::{PendingReaction, REACTION_S};
 
 /// The guards' access to etcd.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Store {
     /// Reads who holds Patroni's leader key, and the reactions for this node to carry out.
     pub(crate) async fn read_primary_and_reactions(
         &self,
-    ) -> Result<(Option<NodeName>, Vec<Wanted>), String> {
+    ) -> Result<(Option<NodeName>, Vec<PendingReaction>), String> {
         let question = Txn::reading(vec![
             Part::Range(Keys::One(self.keys.patroni_leader())),
             Part::Range(Keys::Prefix(self.keys.reactions(&self.own))),
@@ -59,7 +59,7 @@ impl Store {
 
         let primary = cluster::holder(answer.one(0)?)?.map(|holder| holder.member);
         let reactions = answer.range(1).ok_or("the answer has no reactions")?;
-        Ok((primary, reactions.iter().filter_map(Wanted::parse).collect()))
+        Ok((primary, reactions.iter().filter_map(PendingReaction::parse).collect()))
     }
 
     /// Writes this guard's vote, but only if its previous one was written at revision `last` (0:

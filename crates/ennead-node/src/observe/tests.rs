@@ -47,7 +47,7 @@ fn machine() -> FakeHost {
 }
 
 async fn facts(host: &FakeHost) -> Observation {
-    let state = StateDirectory::without_turns("/var/lib/ennead");
+    let state = StateDirectory::without_locks("/var/lib/ennead");
     let facts = observe(host, &state, &Scope::ALL).await.unwrap();
     assert_eq!((facts.generation, facts.memory_bytes, facts.disk_free_bytes), (3, 2048, 1000));
     facts.components["etcd"].clone()
@@ -55,7 +55,7 @@ async fn facts(host: &FakeHost) -> Observation {
 
 async fn applied() -> FakeHost {
     let host = machine();
-    let state = StateDirectory::without_turns("/var/lib/ennead");
+    let state = StateDirectory::without_locks("/var/lib/ennead");
     let report = crate::apply(&order(), &host, &state).await;
     assert_eq!(report.failed(), None);
     host.forget();
@@ -113,7 +113,7 @@ async fn every_kind_of_drift_is_reported() {
 #[tokio::test]
 async fn a_node_without_orders_has_no_components() {
     let host = FakeHost::new("n1").answer("df", 0, "Used Avail\n0 1\n");
-    let state = StateDirectory::without_turns("/var/lib/ennead");
+    let state = StateDirectory::without_locks("/var/lib/ennead");
 
     let facts = observe(&host, &state, &Scope::ALL).await.unwrap();
     assert!(facts.components.is_empty() && facts.generation == 0);

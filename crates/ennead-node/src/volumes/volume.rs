@@ -14,7 +14,7 @@ use std::os::unix::fs::{MetadataExt as _, symlink};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::volume_backup::BackupKey;
-use ennead_components::volumes::{KEY_PATH, LINKS, Settings, State, Status, Wanted};
+use ennead_components::volumes::{KEY_PATH, LINKS, Settings, State, Status, VolumeSettings};
 use ennead_host::{Host as _, clock, files};
 use ennead_model::VolumeName;
 use rustix::fs::{Mode, OFlags};
@@ -28,7 +28,7 @@ pub(super) const RUNTIME: &str = "/run/ennead-volumes";
 /// A volume of the spec, which may be attached to this worker.
 pub(super) struct Volume<'a> {
     pub(super) name: &'a VolumeName,
-    wanted: &'a Wanted,
+    settings: &'a VolumeSettings,
     /// The mount point.
     pub(super) root: Utf8PathBuf,
 }
@@ -36,7 +36,11 @@ pub(super) struct Volume<'a> {
 impl<'a> Volume<'a> {
     pub(super) fn all(settings: &'a Settings) -> impl Iterator<Item = Self> {
         let root = |name: &VolumeName| Utf8Path::new(MOUNTS).join(name.as_str());
-        settings.volumes.iter().map(move |(name, wanted)| Self { name, wanted, root: root(name) })
+        settings.volumes.iter().map(move |(name, settings)| Self {
+            name,
+            settings,
+            root: root(name),
+        })
     }
 
     pub(super) fn named(settings: &'a Settings, name: &VolumeName) -> Result<Self> {
@@ -89,7 +93,7 @@ impl<'a> Volume<'a> {
     }
 
     pub(super) fn is_attached(&self) -> bool {
-        Utf8Path::new(&device_path(&self.wanted.id)).exists()
+        Utf8Path::new(&device_path(&self.settings.id)).exists()
     }
 
     pub(super) fn is_mounted(&self) -> bool {
@@ -98,7 +102,7 @@ impl<'a> Volume<'a> {
 
     /// Returns whether the mount is left over from a device that was detached.
     pub(super) fn is_stale(&self) -> bool {
-        let attached = Utf8Path::new(&device_path(&self.wanted.id)).metadata().ok();
+        let attached = Utf8Path::new(&device_path(&self.settings.id)).metadata().ok();
         let attached = attached.map(|device| device.rdev());
         mounted_device(&self.root).is_some_and(|mounted| Some(mounted) != attached)
     }
@@ -108,7 +112,7 @@ impl<'a> Volume<'a> {
         // The kernel refuses this for a device that is mounted in any namespace.
         let flags = OFlags::RDONLY | OFlags::EXCL | OFlags::CLOEXEC;
         !self.is_attached()
-            || rustix::fs::open(device_path(&self.wanted.id), flags, Mode::empty()).is_ok()
+            || rustix::fs::open(device_path(&self.settings.id), flags, Mode::empty()).is_ok()
     }
 
     pub(super) fn state(&self) -> Result<State> {
@@ -187,7 +191,7 @@ impl<'a> Volume<'a> {
     pub(super) async fn open(&self) -> Result<()> {
         let host = host();
         if !self.is_mounted() {
-            let device = device_path(&self.wanted.id);
+            let device = device_path(&self.settings.id);
             files::make_private_directory(&self.root)?;
             allow_encryption(&host, &device).await?;
             call("mount", &["-o", "discard,nodev,nosuid", &device, self.root.as_str()]).await?;
@@ -205,7 +209,8 @@ impl<'a> Volume<'a> {
 
     /// Lets the file system fill the volume.
     pub(super) async fn grow(&self) -> Result<()> {
-        Ok(grow_file_system(&host(), &device_path(&self.wanted.id), self.wanted.size_gb).await?)
+        Ok(grow_file_system(&host(), &device_path(&self.settings.id), self.settings.size_gb)
+            .await?)
     }
 
     /// Adds what a mounted volume lacks. The applications' directory comes last, because the volume

@@ -36,7 +36,7 @@ pub(super) struct Account {
 }
 
 /// Memory that counts for an account until this is dropped.
-pub(super) struct Charge {
+pub(super) struct Reservation {
     account: Arc<Account>,
     bytes: usize,
 }
@@ -124,7 +124,7 @@ impl Drop for Account {
     }
 }
 
-impl Charge {
+impl Reservation {
     pub(super) fn new(account: &Arc<Account>) -> Self {
         Self { account: Arc::clone(account), bytes: 0 }
     }
@@ -142,7 +142,7 @@ impl Charge {
     }
 }
 
-impl Drop for Charge {
+impl Drop for Reservation {
     fn drop(&mut self) {
         // It fails only for an evicted account, which no longer counts.
         let _ = self.set(0);
@@ -226,15 +226,15 @@ mod tests {
     fn the_largest_socket_makes_room_in_its_party_and_in_the_replica() {
         let budget = Budget::default();
         let open = |user: usize, bytes| {
-            let mut charge = Charge::new(&budget.open(Party::user(&user.to_string())));
-            charge.set(bytes).map(|()| charge)
+            let mut memory = Reservation::new(&budget.open(Party::user(&user.to_string())));
+            memory.set(bytes).map(|()| memory)
         };
         let evicted =
-            |all: &[Charge]| all.iter().filter(|it| it.account.evicted.is_cancelled()).count();
+            |all: &[Reservation]| all.iter().filter(|it| it.account.evicted.is_cancelled()).count();
         let fill = |user| (0..8).map(move |_| open(user, SOCKET_BYTES_MAX).unwrap());
 
         assert_eq!(open(0, SOCKET_BYTES_MAX + 1).err(), Some(SOCKET_IS_FULL));
-        let mut large: Vec<Charge> = (0..5).flat_map(fill).collect();
+        let mut large: Vec<Reservation> = (0..5).flat_map(fill).collect();
         assert_eq!(open(0, SOCKET_BYTES_MAX).err(), Some(PARTY_IS_FULL));
         assert_eq!(open(9, SOCKET_BYTES_MAX).err(), Some(REPLICA_IS_FULL));
         assert_eq!((evicted(&large), budget.used_bytes()), (0, ALL_BYTES_MAX));

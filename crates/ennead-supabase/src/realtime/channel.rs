@@ -7,12 +7,12 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::Server;
-use super::budget::{Charge, bytes_of};
+use super::budget::{Reservation, bytes_of};
 use super::checker::Rights;
-use super::hub::{Id, Member, News, Presence};
+use super::hub::{HubEvent, Id, Member, Presence};
 use super::outbox::Outbox;
 use super::protocol::{Broadcast, NAME_BYTES_MAX, PREFIX, Request, Topic};
-use super::subscription::{Failure, Subscriber, Subscription, Wish};
+use super::subscription::{Failure, Subscriber, Subscription, SubscriptionRequest};
 use super::token::Identity;
 
 const PRESENCE_BYTES_MAX: usize = 8 << 10;
@@ -35,9 +35,9 @@ pub(super) struct Channel {
     wants_presence: bool,
     subscriptions: Arc<[Subscription]>,
     /// For the channel and its token.
-    charge: Charge,
-    _subscriptions_charge: Charge,
-    presence_charge: Charge,
+    memory: Reservation,
+    _subscriptions_memory: Reservation,
+    presence_memory: Reservation,
 }
 
 /// The payload of `phx_join` and of `access_token`.
@@ -51,7 +51,7 @@ struct Join {
 struct Config {
     broadcast: Option<BroadcastConfig>,
     presence: Option<PresenceConfig>,
-    postgres_changes: Option<Vec<Wish>>,
+    postgres_changes: Option<Vec<SubscriptionRequest>>,
     private: Option<bool>,
 }
 
@@ -99,14 +99,14 @@ impl Channel {
         let topic = Topic { name: name.to_owned(), is_private: config.private == Some(true) };
         let (broadcast, presence) =
             (config.broadcast.unwrap_or_default(), config.presence.unwrap_or_default());
-        let wishes = config.postgres_changes.unwrap_or_default();
+        let requested = config.postgres_changes.unwrap_or_default();
         let id = rand::random();
         let (wants_presence, presence_key) = (presence.enabled != Some(false), presence.key_or(id));
 
         if broadcast.replay.is_some() {
             return Err("this server keeps no broadcasts, so it cannot replay them".to_owned());
         }
-        if wishes.len() > room {
+        if requested.len() > room {
             return Err("this socket has too many subscriptions to postgres_changes".to_owned());
         }
 
@@ -116,15 +116,15 @@ impl Channel {
         };
 
         let account = outbox.account();
-        let [mut charge, mut wishes_charge, mut subscriptions_charge, presence_charge] =
-            [account; 4].map(Charge::new);
-        charge_for(&mut charge, outbox, &identity, &topic, &presence_key)?;
-        wishes_charge.set(wishes.iter().map(Wish::count_bytes).sum())?;
+        let [mut memory, mut requested_memory, mut subscriptions_memory, presence_memory] =
+            [account; 4].map(Reservation::new);
+        reserve_for(&mut memory, outbox, &identity, &topic, &presence_key)?;
+        requested_memory.set(requested.iter().map(SubscriptionRequest::count_bytes).sum())?;
 
         let _turn = account.take_turn().await?;
         let rights = require_rights(server, &identity, &topic).await?;
         let resolved =
-            Subscription::resolve_all(server, &identity, &wishes, &mut subscriptions_charge);
+            Subscription::resolve_all(server, &identity, &requested, &mut subscriptions_memory);
         let (subscriptions, problems) = resolved.await.map_err(|failure| match failure {
             Failure::Wrong(why) => why,
             Failure::Database(error) => unavailable(&error),
@@ -142,27 +142,32 @@ impl Channel {
             presence_key,
             wants_presence,
             subscriptions: subscriptions.into(),
-            charge,
-            _subscriptions_charge: subscriptions_charge,
-            presence_charge,
+            memory,
+            _subscriptions_memory: subscriptions_memory,
+            presence_memory,
         };
-        channel.welcome(request, &wishes, &problems);
+        channel.acknowledge_join(request, &requested, &problems);
         Ok(channel)
     }
 
-    fn welcome(&self, request: &Request, wishes: &[Wish], problems: &[String]) {
+    fn acknowledge_join(
+        &self,
+        request: &Request,
+        requested: &[SubscriptionRequest],
+        problems: &[String],
+    ) {
         // The client learns the IDs from the reply, so the reply must come before any change. The
         // client may also act on the reply at once, so the channel must be in the hub before the
         // reply is sent. Both hold, because a socket's task writes nothing while it runs this
         // function.
-        let response = json!({ "postgres_changes": wishes });
+        let response = json!({ "postgres_changes": requested });
         self.outbox.push(request.reply(self.outbox.version, Ok(response)));
         self.register();
 
         for problem in problems {
             self.notify("postgres_changes", "error", problem);
         }
-        if !wishes.is_empty() && problems.is_empty() {
+        if !requested.is_empty() && problems.is_empty() {
             self.notify("postgres_changes", "ok", "Subscribed to PostgreSQL");
         }
         if self.broadcast.replication_ready {
@@ -193,7 +198,7 @@ impl Channel {
     }
 
     /// Returns whether a request is for this channel, and not for an earlier one with its topic.
-    pub(super) fn is_meant_by(&self, request: &Request) -> bool {
+    pub(super) fn matches_join_ref(&self, request: &Request) -> bool {
         request.join_ref.is_null() || self.join_ref.is_null() || request.join_ref == self.join_ref
     }
 
@@ -238,7 +243,7 @@ impl Channel {
         let broadcast = broadcast.ok_or("a broadcast must be an object")?;
 
         let skipped = (!self.broadcast.to_self).then_some(self.id);
-        self.server.hub.announce(&News::Broadcast(self.topic.clone(), broadcast), skipped);
+        self.server.hub.announce(&HubEvent::Broadcast(self.topic.clone(), broadcast), skipped);
         self.server.metrics.broadcasts.add(1);
         Ok(())
     }
@@ -261,11 +266,11 @@ impl Channel {
             }
         };
         let bytes = presence.as_ref().map_or(0, |it| it.key.len() + it.meta.get().len());
-        self.presence_charge.set(PRESENCE_COPIES * bytes)?;
+        self.presence_memory.set(PRESENCE_COPIES * bytes)?;
 
         self.wants_presence = true;
         self.register();
-        self.server.hub.announce(&News::Presence(self.topic.clone(), self.id, presence), None);
+        self.server.hub.announce(&HubEvent::Presence(self.topic.clone(), self.id, presence), None);
         Ok(())
     }
 
@@ -273,14 +278,14 @@ impl Channel {
     async fn renew(&mut self, request: &Request) -> Result<(), String> {
         let Some(token) = parse::<Join>(request)?.access_token else { return Ok(()) };
         let identity = self.server.keys.verify(&token)?;
-        charge_for(&mut self.charge, &self.outbox, &identity, &self.topic, &self.presence_key)?;
+        reserve_for(&mut self.memory, &self.outbox, &identity, &self.topic, &self.presence_key)?;
 
         let _turn = self.outbox.account().take_turn().await?;
         self.rights = require_rights(&self.server, &identity, &self.topic).await?;
         self.identity = identity;
         self.register();
         if !self.rights.presence.write {
-            self.server.hub.announce(&News::Presence(self.topic.clone(), self.id, None), None);
+            self.server.hub.announce(&HubEvent::Presence(self.topic.clone(), self.id, None), None);
         }
         Ok(())
     }
@@ -312,9 +317,10 @@ impl PresenceConfig {
     }
 }
 
-/// Charges for a channel with this token. From now on, its socket counts for the token's user.
-fn charge_for(
-    charge: &mut Charge,
+/// Reserves memory for a channel with this token. From now on, its socket counts for the token's
+/// user.
+fn reserve_for(
+    memory: &mut Reservation,
     outbox: &Outbox,
     identity: &Identity,
     topic: &Topic,
@@ -325,7 +331,7 @@ fn charge_for(
     }
     // The socket, the channel, the room and the subscriber each have the topic.
     let names = 4 * topic.name.len() + bytes_of(presence_key);
-    charge.set(CHANNEL_BYTES + names + bytes_of(&identity.claims))
+    memory.set(CHANNEL_BYTES + names + bytes_of(&identity.claims))
 }
 
 async fn require_rights(

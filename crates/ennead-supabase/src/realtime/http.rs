@@ -18,8 +18,8 @@ use serde_json::value::RawValue;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
-use super::budget::{Account, Charge, Party};
-use super::hub::News;
+use super::budget::{Account, Party, Reservation};
+use super::hub::HubEvent;
 use super::metered::Metered;
 use super::outbox::FRAME_BYTES_MAX;
 use super::peers::{self, Greeting};
@@ -76,7 +76,7 @@ pub(super) fn router(server: Arc<Server>) -> Router {
     Router::new()
         .route("/api/broadcast", post(post_batch))
         .route("/api/broadcast/{topic}/events/{event}", post(post_one))
-        .route_layer(middleware::from_fn_with_state(Arc::clone(&server), charge_body))
+        .route_layer(middleware::from_fn_with_state(Arc::clone(&server), reserve_body))
         .route("/websocket", get(connect))
         .route("/peer", get(connect_peer))
         .route("/health", get(health))
@@ -94,8 +94,8 @@ fn origin(request: &Request) -> Party {
     Party::address(forwarded.or(direct).unwrap_or([0; 4].into()))
 }
 
-/// Lets in a request of a known client, and charges it for its body before that is read.
-async fn charge_body(
+/// Lets in a request of a known client, and reserves memory for its body before that is read.
+async fn reserve_body(
     State(server): Shared,
     mut request: Request,
     next: Next,
@@ -105,8 +105,8 @@ async fn charge_body(
 
     let length = header_text(request.headers(), "content-length").and_then(|it| it.parse().ok());
     let bytes = length.unwrap_or(MESSAGE_BYTES_MAX).min(MESSAGE_BYTES_MAX);
-    let mut charge = Charge::new(&account);
-    charge.set(BODY_COPIES * bytes).map_err(Refusal::too_many)?;
+    let mut memory = Reservation::new(&account);
+    memory.set(BODY_COPIES * bytes).map_err(Refusal::too_many)?;
 
     request.extensions_mut().insert(Poster { identity, account: Arc::clone(&account) });
     let response = account.evicted.run_until_cancelled(next.run(request)).await;
@@ -234,7 +234,7 @@ async fn publish(
 
     server.metrics.broadcasts.add(broadcasts.len());
     for (topic, broadcast) in broadcasts {
-        server.hub.announce(&News::Broadcast(topic, broadcast), None);
+        server.hub.announce(&HubEvent::Broadcast(topic, broadcast), None);
     }
     Ok(StatusCode::ACCEPTED)
 }

@@ -51,7 +51,7 @@ pub(super) struct Presence {
 
 /// What a replica tells the others about its own clients.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum News {
+pub(super) enum HubEvent {
     Broadcast(Topic, Broadcast),
     /// The presence of a channel, or its end.
     Presence(Topic, Id, Option<Presence>),
@@ -85,7 +85,7 @@ impl Hub {
 
         room.members.remove(&id);
         if room.present.contains_key(&id) {
-            state.announce(&News::Presence(topic.clone(), id, None), None);
+            state.announce(&HubEvent::Presence(topic.clone(), id, None), None);
         }
         state.forget_if_empty(topic);
     }
@@ -99,15 +99,15 @@ impl Hub {
         self.state().subscribers.values().cloned().collect()
     }
 
-    /// Sends news to the clients of all replicas, except for the channel `sender`.
-    pub(super) fn announce(&self, news: &News, sender: Option<Id>) {
-        self.state().announce(news, sender);
+    /// Sends an event to the clients of all replicas, except for the channel `sender`.
+    pub(super) fn announce(&self, event: &HubEvent, sender: Option<Id>) {
+        self.state().announce(event, sender);
     }
 
-    /// Sends news only to this replica's clients. It comes from another replica's `link`, or else
-    /// from the database.
-    pub(super) fn deliver(&self, news: &News, link: Option<Id>) {
-        self.state().deliver(news, None, link);
+    /// Sends an event only to this replica's clients. It comes from another replica's `link`, or
+    /// else from the database.
+    pub(super) fn deliver(&self, event: &HubEvent, link: Option<Id>) {
+        self.state().deliver(event, None, link);
     }
 
     /// Ends the presence of all clients that were known over a link.
@@ -115,15 +115,15 @@ impl Hub {
         let mut state = self.state();
         let gone = state.presence_from(Some(link));
         for (topic, id, _) in gone {
-            state.deliver(&News::Presence(topic, id, None), None, Some(link));
+            state.deliver(&HubEvent::Presence(topic, id, None), None, Some(link));
         }
     }
 
-    /// Starts sending news to another replica, beginning with who is present here.
+    /// Starts sending events to another replica, beginning with who is present here.
     pub(super) fn add_peer(&self, id: Id, outbox: Outbox) {
         let mut state = self.state();
         for (topic, id, presence) in state.presence_from(None) {
-            outbox.push(News::Presence(topic, id, Some(presence)).encode());
+            outbox.push(HubEvent::Presence(topic, id, Some(presence)).encode());
         }
         state.peers.insert(id, outbox);
     }
@@ -134,23 +134,23 @@ impl Hub {
 }
 
 impl State {
-    fn announce(&mut self, news: &News, sender: Option<Id>) {
-        self.deliver(news, sender, None);
+    fn announce(&mut self, event: &HubEvent, sender: Option<Id>) {
+        self.deliver(event, sender, None);
 
         if !self.peers.is_empty() {
-            let message = news.encode();
+            let message = event.encode();
             self.peers.values().for_each(|peer| peer.push(message.clone()));
         }
     }
 
-    fn deliver(&mut self, news: &News, sender: Option<Id>, link: Option<Id>) {
-        match news {
-            News::Broadcast(topic, broadcast) => {
+    fn deliver(&mut self, event: &HubEvent, sender: Option<Id>, link: Option<Id>) {
+        match event {
+            HubEvent::Broadcast(topic, broadcast) => {
                 let Some(room) = self.rooms.get(topic) else { return };
                 let wants = |id, member: &Member| member.gets_broadcasts && Some(id) != sender;
                 room.send(wants, |version| broadcast.encode(version, topic));
             }
-            News::Presence(topic, id, now) => {
+            HubEvent::Presence(topic, id, now) => {
                 let room = self.rooms.entry(topic.clone()).or_default();
                 let before = match now {
                     Some(presence) => room.present.insert(*id, (presence.clone(), link)),
@@ -206,7 +206,7 @@ impl Room {
     }
 }
 
-impl News {
+impl HubEvent {
     fn encode(&self) -> Message {
         // Unlike `json!`, this keeps a payload's numbers as they are.
         Message::text(serde_json::to_string(self).expect("all keys are strings"))

@@ -1,4 +1,4 @@
-//! Charges a connection for what it has read, before that is a whole message.
+//! Reserves memory for what a connection has read, before that is a whole message.
 
 use std::io;
 use std::pin::Pin;
@@ -8,9 +8,9 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::budget::{Account, Charge};
+use super::budget::{Account, Reservation};
 
-/// What a socket may read without a charge.
+/// What a socket may read without a reservation.
 const FREE_BYTES: usize = 4 << 10;
 /// The read buffer, which stays as large as the largest message, and the parsed request.
 const COPIES: usize = 2;
@@ -20,12 +20,12 @@ pub(super) struct Metered<T> {
     pub(super) account: Arc<Account>,
     /// The bytes since the last whole message. The reader of messages resets it.
     pub(super) unparsed: Arc<AtomicUsize>,
-    charge: Charge,
+    memory: Reservation,
 }
 
 impl<T> Metered<T> {
     pub(super) fn new(connection: T, account: Arc<Account>) -> Self {
-        Self { connection, unparsed: Arc::default(), charge: Charge::new(&account), account }
+        Self { connection, unparsed: Arc::default(), memory: Reservation::new(&account), account }
     }
 }
 
@@ -40,8 +40,8 @@ impl<T: AsyncRead + Unpin> AsyncRead for Metered<T> {
 
         let read = buffer.filled().len() - before;
         let unparsed = self.unparsed.fetch_add(read, Relaxed) + read;
-        if unparsed > FREE_BYTES && COPIES * unparsed > self.charge.bytes() {
-            self.charge.set(COPIES * unparsed).map_err(io::Error::other)?;
+        if unparsed > FREE_BYTES && COPIES * unparsed > self.memory.bytes() {
+            self.memory.set(COPIES * unparsed).map_err(io::Error::other)?;
         }
         Poll::Ready(Ok(()))
     }

@@ -159,7 +159,7 @@ impl Client {
             },
             "phx_leave" => {
                 // The client may have joined again since.
-                let is_current = |channel: &Channel| channel.is_meant_by(request);
+                let is_current = |channel: &Channel| channel.matches_join_ref(request);
                 if self.channels.get(&request.topic).is_some_and(is_current) {
                     self.channels.remove(&request.topic);
                 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Server;
-use super::budget::{Charge, Party, bytes_of};
+use super::budget::{Party, Reservation, bytes_of};
 use super::filter::{self, Condition};
 use super::outbox::Outbox;
 use super::protocol::Topic;
@@ -18,7 +18,7 @@ use super::wal::Action;
 /// A subscription as the client has written it. The reply echoes it, and the client compares the
 /// two.
 #[derive(Deserialize, Serialize)]
-pub(super) struct Wish {
+pub(super) struct SubscriptionRequest {
     #[serde(skip_deserializing, default = "new_id")]
     id: u64,
     event: String,
@@ -58,7 +58,7 @@ pub(super) enum Failure {
     Database(anyhow::Error),
 }
 
-impl Wish {
+impl SubscriptionRequest {
     /// Returns its memory in bytes.
     pub(super) fn count_bytes(&self) -> usize {
         let names = [&self.schema, &self.table, &self.filter].into_iter().flatten();
@@ -75,20 +75,20 @@ fn new_id() -> u64 {
 
 impl Subscription {
     /// Returns the valid subscriptions, and all problems. As on Supabase, a faulty subscription
-    /// does not keep a client from joining its channel. Fails if `charge` cannot grow to their
+    /// does not keep a client from joining its channel. Fails if `memory` cannot grow to their
     /// memory, or the database does not answer.
     pub(super) async fn resolve_all(
         server: &Server,
         identity: &Identity,
-        wishes: &[Wish],
-        charge: &mut Charge,
+        requested: &[SubscriptionRequest],
+        memory: &mut Reservation,
     ) -> Result<(Vec<Self>, Vec<String>), Failure> {
         let (mut subscriptions, mut problems) = (Vec::new(), Vec::new());
-        for wish in wishes {
-            match Self::resolve(server, identity, wish).await {
+        for request in requested {
+            match Self::resolve(server, identity, request).await {
                 Ok((subscription, warning)) => {
-                    charge
-                        .set(charge.bytes() + subscription.count_bytes())
+                    memory
+                        .set(memory.bytes() + subscription.count_bytes())
                         .map_err(str::to_owned)?;
                     subscriptions.push(subscription);
                     problems.extend(warning);
@@ -105,27 +105,27 @@ impl Subscription {
     async fn resolve(
         server: &Server,
         identity: &Identity,
-        wish: &Wish,
+        request: &SubscriptionRequest,
     ) -> Result<(Self, Option<String>), Failure> {
-        let action = match wish.event.to_ascii_uppercase().as_str() {
+        let action = match request.event.to_ascii_uppercase().as_str() {
             "*" => None,
             "INSERT" => Some(Action::Insert),
             "UPDATE" => Some(Action::Update),
             "DELETE" => Some(Action::Delete),
             _ => return Err("`event` must be INSERT, UPDATE, DELETE or *".to_owned().into()),
         };
-        if json!(wish).to_string().len() > filter::BYTES_MAX {
+        if json!(request).to_string().len() > filter::BYTES_MAX {
             return Err(format!("a subscription may have {} bytes", filter::BYTES_MAX).into());
         }
 
         let named = |name: &Option<String>| name.clone().filter(|it| !matches!(&**it, "" | "*"));
-        let (schema, table) = (named(&wish.schema), named(&wish.table));
+        let (schema, table) = (named(&request.schema), named(&request.table));
         if let Some(hidden) = schema.as_ref().filter(|schema| !server.schemas.contains(schema)) {
             return Err(format!("the API does not expose the schema {hidden}").into());
         }
 
-        let written = filter::parse(wish.filter.as_deref().unwrap_or_default())?;
-        let (id, columns) = (wish.id, wish.select.clone());
+        let written = filter::parse(request.filter.as_deref().unwrap_or_default())?;
+        let (id, columns) = (request.id, request.select.clone());
         let mut subscription = Self { id, action, schema, table, conditions: Vec::new(), columns };
         let (Some(schema), Some(name)) = (&subscription.schema, &subscription.table) else {
             if written.is_empty() {

@@ -72,8 +72,8 @@ impl Job<'_> {
         self.copy_policies().await?;
 
         let (source, target) = (self.open_source().await?, self.open_target().await?);
-        let expected = self.there(&source).schema().await?;
-        self.require_same(&expected, &self.here(&target).schema().await?).await?;
+        let expected = self.source_side(&source).schema().await?;
+        self.require_same(&expected, &self.target_side(&target).schema().await?).await?;
 
         let published = "SELECT prrelid::regclass::text FROM pg_publication_rel
             JOIN pg_publication p ON p.oid = prpubid WHERE pubname = $1";
@@ -155,10 +155,10 @@ impl Job<'_> {
         self.copy_the_rest(&source, &target).await?;
 
         expected.extend(compare::sequences(&source).await?);
-        expected.extend(self.there(&source).schema().await?);
-        expected.extend(self.there(&source).other_roles().await?);
+        expected.extend(self.source_side(&source).schema().await?);
+        expected.extend(self.source_side(&source).other_roles().await?);
         let mut found = compare::sequences(&target).await?;
-        found.extend(self.here(&target).schema().await?);
+        found.extend(self.target_side(&target).schema().await?);
         self.require_same(&expected, &found).await?;
 
         Ok(Copied { expected, found, snapshot: snapshot(target).await? })
@@ -226,13 +226,14 @@ impl Job<'_> {
         self.fill_views().await?;
 
         let target = self.open_target().await?;
-        let mut found = self.here(&target).schema().await?;
+        let mut found = self.target_side(&target).schema().await?;
         found.extend(sequences_and_rows(&target).await?);
 
         let expected = async {
             let source = self.open_source().await?;
             Ok::<_, Error>(
-                [self.there(&source).schema().await?, sequences_and_rows(&source).await?].concat(),
+                [self.source_side(&source).schema().await?, sequences_and_rows(&source).await?]
+                    .concat(),
             )
         };
         match expected.await {

@@ -105,7 +105,7 @@ impl Job<'_> {
             facts.no_import.push(Text::lossy(problem));
         }
 
-        for setting in self.there(source).settings().await? {
+        for setting in self.source_side(source).settings().await? {
             if ["lc_monetary", "lc_numeric", "lc_time"].contains(&setting.name.as_str()) {
                 facts.locales.insert(Locale::new(setting.value)?);
             }

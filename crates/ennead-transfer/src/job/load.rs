@@ -50,7 +50,7 @@ impl Job<'_> {
 
         self.say("comparing");
         let target = self.open_target().await?;
-        let mut found = self.here(&target).schema().await?;
+        let mut found = self.target_side(&target).schema().await?;
         found.extend(compare::sequences(&target).await?);
         found.extend(compare::rows(&target, depth).await?);
 
@@ -78,8 +78,8 @@ impl Job<'_> {
         }
 
         expected.extend(compare::sequences(source).await?);
-        expected.extend(self.there(source).schema().await?);
-        expected.extend(self.there(source).other_roles().await?);
+        expected.extend(self.source_side(source).schema().await?);
+        expected.extend(self.source_side(source).other_roles().await?);
         expected.extend(match depth {
             Depth::Digests => compare::rows(source, depth).await?,
             Depth::Counts => count_rows(source).await?,

@@ -142,11 +142,11 @@ impl Job<'_> {
         self.order.app_role.as_ref().map_or("", Identifier::as_str)
     }
 
-    fn there<'a>(&'a self, session: &'a Connection) -> Side<'a> {
-        Side { app_role: self.app_role(), ..self.here(session) }
+    fn source_side<'a>(&'a self, session: &'a Connection) -> Side<'a> {
+        Side { app_role: self.app_role(), ..self.target_side(session) }
     }
 
-    fn here<'a>(&'a self, session: &'a Connection) -> Side<'a> {
+    fn target_side<'a>(&'a self, session: &'a Connection) -> Side<'a> {
         let Order { database, publication, source, .. } = self.order;
         let database = database.as_str();
         Side { session, database, app_role: database, publication, is_server: source.is_some() }

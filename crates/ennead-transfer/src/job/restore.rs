@@ -64,7 +64,7 @@ impl Job<'_> {
 
     /// Gives the database the settings that the application had at the source.
     pub(super) async fn copy_settings(&self) -> Result<(), Error> {
-        let settings = self.there(&self.open_source().await?).settings().await?;
+        let settings = self.source_side(&self.open_source().await?).settings().await?;
 
         let target = self.open_target().await?;
         target.run(include_str!("../sql/apply-settings.sql")).await?;

@@ -17,8 +17,10 @@ pub struct Table<'a> {
     copy: &'a Connection,
     /// A session of the table's owner in the running database.
     live: &'a Connection,
-    then: Relation,
-    now: Option<Relation>,
+    /// The table in the copy.
+    original: Relation,
+    /// The table in the running database; `None` if it was dropped.
+    current: Option<Relation>,
     /// The tables that inherited from it or were its partitions, in the copy.
     children: Vec<Child>,
 }
@@ -66,25 +68,27 @@ impl<'a> Table<'a> {
         };
         let is_table = |table: &&Relation| matches!(table.kind, Kind::Table | Kind::Partitioned);
 
-        let then = relations(copy).await?.iter().filter(is_table).find(has_name).cloned();
-        let then = then.ok_or_else(|| {
+        let original = relations(copy).await?.iter().filter(is_table).find(has_name).cloned();
+        let original = original.ok_or_else(|| {
             Error::new(format!("{schema}.{name} was not a table of an application"))
         })?;
 
         let live_relations = relations(live).await?;
-        let now = live_relations.iter().filter(is_table).find(has_name).cloned();
+        let current = live_relations.iter().filter(is_table).find(has_name).cloned();
 
         // Views, foreign keys and sequences follow a table that is renamed.
-        if let (None, Some(moved)) = (&now, live_relations.iter().find(|it| it.oid == then.oid)) {
+        if let (None, Some(moved)) =
+            (&current, live_relations.iter().find(|it| it.oid == original.oid))
+        {
             return Err(Error::new(format!(
-                "{then} is now called {moved}, and all that used it has followed it: give it its old name and schema back"
+                "{original} is now called {moved}, and all that used it has followed it: give it its old name and schema back"
             )));
         }
 
-        let (query, path) = (include_str!("../sql/children.sql"), then.path());
+        let (query, path) = (include_str!("../sql/children.sql"), original.path());
         let children: Vec<Child> = copy.rows(query, &[path.as_str()]).await?;
         for Child { name, is_unlogged, .. } in
-            children.iter().filter(|it| it.is_part && now.is_some())
+            children.iter().filter(|it| it.is_part && current.is_some())
         {
             if *is_unlogged {
                 return Err(Error::new(format!("{name} is unlogged, so no backup has its rows")));
@@ -97,12 +101,12 @@ impl<'a> Table<'a> {
             }
         }
 
-        Ok(Self { copy, live, then, now, children })
+        Ok(Self { copy, live, original, current, children })
     }
 
     /// Returns whether the running database has the table.
     pub fn exists(&self) -> bool {
-        self.now.is_some()
+        self.current.is_some()
     }
 
     /// Restores it in one transaction. `definition` is the output of `pg_dump --schema-only` for a
@@ -112,7 +116,7 @@ impl<'a> Table<'a> {
         let before = relations(live).await?;
         live.run("BEGIN; SET LOCAL lock_timeout = '30s'; SET CONSTRAINTS ALL IMMEDIATE").await?;
 
-        if self.now.is_none() {
+        if self.current.is_none() {
             // Default privileges are switched off: the definition grants the table's privileges,
             // but would not revoke the defaults.
             let defaults = live.rows(include_str!("../sql/default-privileges.sql"), &[]).await?;
@@ -128,8 +132,8 @@ impl<'a> Table<'a> {
             live.run(sql!("ALTER TABLE {} DROP CONSTRAINT {}", table, name)).await?;
         }
 
-        if let Some(now) = &self.now {
-            restored.kept = Some(self.keep_rows(now, keep_as, &mut restored.gaps).await?);
+        if let Some(current) = &self.current {
+            restored.kept = Some(self.keep_rows(current, keep_as, &mut restored.gaps).await?);
         } else {
             keys = self.with_lost_keys(keys).await?;
         }
@@ -150,8 +154,11 @@ impl<'a> Table<'a> {
         side: &Connection,
         query: &'static str,
     ) -> Result<Vec<T>, Error> {
-        side.rows(sql!("{}\n{}", Sql::from(FAMILY), Sql::from(query)), &[self.then.path().as_str()])
-            .await
+        side.rows(
+            sql!("{}\n{}", Sql::from(FAMILY), Sql::from(query)),
+            &[self.original.path().as_str()],
+        )
+        .await
     }
 
     async fn foreign_keys(&self, side: &Connection) -> Result<Vec<ForeignKey>, Error> {
@@ -193,7 +200,7 @@ impl<'a> Table<'a> {
     /// table's name.
     async fn keep_rows(
         &self,
-        now: &Relation,
+        current: &Relation,
         name: &Identifier,
         gaps: &mut Vec<Text>,
     ) -> Result<Text, Error> {
@@ -203,7 +210,7 @@ impl<'a> Table<'a> {
             SELECT '_' || relowner FROM pg_namespace WHERE nspname = $1 AND nspowner <> relowner), ''))
             FROM pg_class WHERE oid = $2::regclass";
         let (owner, schema): (Identifier, Identifier) =
-            live.value(place, &[KEPT_SCHEMA, now.path().as_str()]).await?;
+            live.value(place, &[KEPT_SCHEMA, current.path().as_str()]).await?;
         if !live.finds("SELECT FROM pg_namespace WHERE nspname = $1", &[schema.as_str()]).await? {
             live.run(sql!("CREATE SCHEMA {} AUTHORIZATION {}", schema, owner)).await?;
         }
@@ -219,7 +226,7 @@ impl<'a> Table<'a> {
         let kept = sql!("{}.{}", schema, name);
         let keep = sql!(
             "LOCK TABLE {0}; CREATE {3} TABLE {1} AS SELECT * FROM {0}; ALTER TABLE {1} OWNER TO {2}",
-            now.with_partitions(),
+            current.with_partitions(),
             kept,
             owner,
             Sql::from(if is_published { "UNLOGGED" } else { "" })
@@ -229,19 +236,19 @@ impl<'a> Table<'a> {
     }
 
     async fn replace_rows(&self, gaps: &mut Vec<Text>) -> Result<u64, Error> {
-        let (live, mut table) = (self.live, self.then.clone());
-        if let Some(now) = &self.now {
-            for column in table.stored_columns().iter().filter(|it| !now.columns.contains(it)) {
-                gaps.push(Text::lossy(format!("not restored: the column {column}, which {now} no longer has; add it, and restore again")));
+        let (live, mut table) = (self.live, self.original.clone());
+        if let Some(current) = &self.current {
+            for column in table.stored_columns().iter().filter(|it| !current.columns.contains(it)) {
+                gaps.push(Text::lossy(format!("not restored: the column {column}, which {current} no longer has; add it, and restore again")));
             }
-            for column in now.stored_columns().iter().filter(|it| !table.columns.contains(it)) {
+            for column in current.stored_columns().iter().filter(|it| !table.columns.contains(it)) {
                 gaps.push(Text::lossy(format!("the column {column} is newer than these rows, and has its default in all of them")));
             }
 
-            table.columns = now.stored_columns();
-            table.columns.retain(|column| self.then.columns.contains(column));
+            table.columns = current.stored_columns();
+            table.columns.retain(|column| self.original.columns.contains(column));
             table.generated.clear();
-            table.kind = now.kind;
+            table.kind = current.kind;
         }
 
         for Child { name, is_part, is_unlogged } in &self.children {
@@ -271,13 +278,13 @@ impl<'a> Table<'a> {
     /// Names the objects that used the table before, but do not get the restored rows.
     async fn left_behind(&self) -> Result<Vec<Text>, Error> {
         let query = include_str!("../sql/dependents.sql");
-        let (then, now): (Vec<Dependent>, Vec<Dependent>) =
+        let (original, current): (Vec<Dependent>, Vec<Dependent>) =
             (self.query(self.copy, query).await?, self.query(self.live, query).await?);
 
-        let gone = then.iter().filter(|it| !now.contains(it));
+        let gone = original.iter().filter(|it| !current.contains(it));
         let gone =
             gone.map(|it| format!("not restored: {} is gone, or uses another table", it.name));
-        let stale = now.iter().filter(|it| it.is_materialized);
+        let stale = current.iter().filter(|it| it.is_materialized);
         let stale = stale.map(|it| {
             format!("not refreshed: {} keeps its rows until REFRESH MATERIALIZED VIEW", it.name)
         });

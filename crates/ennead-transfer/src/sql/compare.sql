@@ -31,7 +31,7 @@ UPDATE found SET kind = 'setting' WHERE kind = 'server setting';
 
 CREATE TEMPORARY TABLE differences AS
 SELECT DISTINCT kind, name, e.kind IS NULL AS is_extra, f.kind IS NULL AS is_missing,
-    split_part(e.definition, ' ', 1) AS there, split_part(f.definition, ' ', 1) AS here
+    split_part(e.definition, ' ', 1) AS in_source, split_part(f.definition, ' ', 1) AS in_target
 FROM expected e FULL JOIN found f USING (kind, name)
 WHERE CASE
     WHEN e.kind IS NULL OR f.kind IS NULL THEN kind <> 'rows of the view'

@@ -17,7 +17,7 @@ use self::audience::Audience;
 use self::effort::Effort;
 use super::Server;
 use super::checker::Checker;
-use super::hub::News;
+use super::hub::HubEvent;
 use super::protocol::{Broadcast, Topic};
 use super::subscription::Subscriber;
 use super::table::Table;
@@ -206,7 +206,7 @@ impl<'s> Dispatcher<'s> {
 
         if let Some(broadcast) = Broadcast::json(&sent.event, sent.payload, Some(&sent.id)) {
             // Each replica reads it from the WAL itself.
-            self.server.hub.deliver(&News::Broadcast(topic, broadcast), None);
+            self.server.hub.deliver(&HubEvent::Broadcast(topic, broadcast), None);
             self.server.metrics.broadcasts.add(1);
         }
     }
