@@ -156,11 +156,12 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
         reasons.push(Refusal::OwnNode);
     }
 
-    let recent =
-        |seen: &&ClusterSnapshot| now_ms.saturating_sub(seen.asked_ms) <= timing.cluster_max_age_ms;
-    let Some(seen) = checks.seen.filter(recent) else {
-        reasons.push(Refusal::StateUnknown);
-        return reasons;
+    let seen = match checks.seen {
+        Some(seen) if now_ms.saturating_sub(seen.asked_ms) <= timing.cluster_max_age_ms => seen,
+        _ => {
+            reasons.push(Refusal::StateUnknown);
+            return reasons;
+        }
     };
 
     let holder = seen.leader.as_ref().map(|holder| &holder.member);
@@ -189,7 +190,9 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
         reasons.push(Refusal::PrimaryTooNew { for_ms });
     }
 
-    if let Some(intent) = seen.intent.as_ref().filter(|intent| intent.node != *target) {
+    if let Some(intent) = &seen.intent
+        && intent.node != *target
+    {
         reasons.push(Refusal::Unfinished { node: intent.node.clone() });
     }
 
@@ -198,16 +201,16 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
 
 /// Returns whether this leadership lasts long enough to fence a node at `now_ms`.
 pub fn leads(leadership: Option<Leadership>, now_ms: u64, timing: &Timing) -> bool {
-    let enough = |lead: Leadership| now_ms.saturating_add(timing.lease_margin_ms) < lead.until_ms;
-    leadership.is_some_and(enough)
+    let Some(leadership) = leadership else { return false };
+    now_ms.saturating_add(timing.lease_margin_ms) < leadership.until_ms
 }
 
 /// Counts the synchronous standbys that stream and answer this guard.
 fn ready_replicas(target: &NodeName, seen: &ClusterSnapshot, reached: &BTreeSet<NodeName>) -> u32 {
-    let fit = |replica: &&NodeName| {
+    let ready = seen.sync.standbys.iter().filter(|replica| {
         *replica != target && seen.streaming.contains(*replica) && reached.contains(*replica)
-    };
-    u32::try_from(seen.sync.standbys.iter().filter(fit).count()).unwrap_or(u32::MAX)
+    });
+    u32::try_from(ready.count()).unwrap_or(u32::MAX)
 }
 
 /// Tracks how long the current holder has held the leader key, according to this guard's own reads.
@@ -219,11 +222,15 @@ pub struct Tenure {
 impl Tenure {
     /// Applies a snapshot. A new lease starts a new tenure, because the member restarted.
     pub fn update(&mut self, seen: &ClusterSnapshot) {
-        let before = self.held.take();
-        self.held = seen.leader.clone().map(|holder| match before {
-            Some((old, since)) if old == holder => (holder, since),
-            _ => (holder, seen.asked_ms),
-        });
+        let Some(holder) = &seen.leader else {
+            self.held = None;
+            return;
+        };
+
+        let is_unchanged = self.held.as_ref().is_some_and(|(previous, _)| previous == holder);
+        if !is_unchanged {
+            self.held = Some((holder.clone(), seen.asked_ms));
+        }
     }
 
     /// Returns when this guard first saw the last known holder hold the key.

@@ -141,13 +141,13 @@ impl Suspected {
     pub(crate) fn permit(self, checks: &Checks<'_>) -> Result<Permitted, Vec<Refusal>> {
         let node = self.death.node().clone();
         let reasons = refusals(&node, checks);
-        let Some((seen, holder)) = checks.seen.and_then(|seen| Some((seen, seen.leader.as_ref()?)))
-        else {
-            return Err(if reasons.is_empty() { vec![Refusal::StateUnknown] } else { reasons });
-        };
         if !reasons.is_empty() {
             return Err(reasons);
         }
+
+        // `refusals` has checked both already.
+        let Some(seen) = checks.seen else { return Err(vec![Refusal::StateUnknown]) };
+        let Some(holder) = &seen.leader else { return Err(vec![Refusal::StateUnknown]) };
 
         let witnesses = self.death.witnesses().clone();
         Ok(Permitted {

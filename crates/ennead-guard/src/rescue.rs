@@ -67,25 +67,31 @@ fn step_of(
     volumes: &BTreeMap<VolumeName, Volume>,
     workers: &BTreeMap<NodeName, Worker>,
 ) -> Option<Step> {
-    let step = |name: &VolumeName| {
-        let volume = volumes.get(name)?;
+    for name in group {
+        let Some(volume) = volumes.get(name) else { continue };
         // Do nothing unless another worker can take the volume. This also spares a site that is
         // only cut off.
-        let target = target(group, volume, volumes, workers)?;
+        let Some(target) = target(group, volume, volumes, workers) else { continue };
 
         let Some(server) = volume.server else {
-            return volume.is_abandoned.then(|| Step::Attach(name.clone(), target.clone()));
-        };
-        let (holder, worker) = workers.iter().find(|(_, worker)| worker.server == server)?;
-        match worker.status {
-            ServerStatus::Off => Some(Step::Detach(name.clone(), holder.clone())),
-            ServerStatus::Running if worker.is_dead && worker.is_in_use => {
-                Some(Step::Fence(holder.clone()))
+            if volume.is_abandoned {
+                return Some(Step::Attach(name.clone(), target.clone()));
             }
-            _ => None,
+            continue;
+        };
+        let Some((holder, worker)) = workers.iter().find(|(_, worker)| worker.server == server)
+        else {
+            continue;
+        };
+        match worker.status {
+            ServerStatus::Off => return Some(Step::Detach(name.clone(), holder.clone())),
+            ServerStatus::Running if worker.is_dead && worker.is_in_use => {
+                return Some(Step::Fence(holder.clone()));
+            }
+            _ => {}
         }
-    };
-    group.iter().find_map(step)
+    }
+    None
 }
 
 /// Returns the worker that should get a volume: one that has another volume of its group, or else
@@ -96,18 +102,18 @@ fn target<'w>(
     volumes: &BTreeMap<VolumeName, Volume>,
     workers: &'w BTreeMap<NodeName, Worker>,
 ) -> Option<&'w NodeName> {
-    let can_take = |(_, worker): &(_, &Worker)| {
+    let candidates = workers.iter().filter(|(_, worker)| {
         worker.location == volume.location
             && worker.status == ServerStatus::Running
             && worker.is_in_use
             && worker.answers
-    };
-    let rank = |(_, worker): &(_, &Worker)| {
-        let held = || volumes.iter().filter(|(_, volume)| volume.server == Some(worker.server));
-        (!held().any(|(name, _)| group.contains(name)), held().count())
-    };
-
-    workers.iter().filter(can_take).min_by_key(rank).map(|(name, _)| name)
+    });
+    let (best, _) = candidates.min_by_key(|(_, worker)| {
+        let held = volumes.iter().filter(|(_, volume)| volume.server == Some(worker.server));
+        let has_none_of_group = !held.clone().any(|(name, _)| group.contains(name));
+        (has_none_of_group, held.count())
+    })?;
+    Some(best)
 }
 
 #[cfg(test)]

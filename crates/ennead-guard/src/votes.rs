@@ -107,55 +107,59 @@ pub fn is_dead(
     ballots: &[Ballot],
     timing: &Timing,
 ) -> Decision {
-    let counted: Vec<&Ballot> = ballots
-        .iter()
-        .filter(|ballot| {
-            ballot.vantage != *node && ballot.in_majority && ballot.verdict != Verdict::Unknown
-        })
-        .collect();
-    let voters = |wanted: fn(&Verdict) -> bool| -> BTreeSet<NodeName> {
-        let matching = counted.iter().filter(|ballot| wanted(&ballot.verdict));
-        matching.map(|ballot| ballot.vantage.clone()).collect()
-    };
+    let mut alive = BTreeSet::new();
+    let mut suspected = BTreeSet::new();
+    let mut witnesses = BTreeSet::new();
+    let mut witness_domains = BTreeSet::new();
+    let mut shortest_silence_ms = u64::MAX;
+    let mut domain_can_vote = false;
 
-    let alive = voters(|verdict| matches!(verdict, Verdict::Alive));
+    for ballot in ballots {
+        if ballot.vantage == *node || !ballot.in_majority {
+            continue;
+        }
+        if ballot.domain == watched.domain {
+            domain_can_vote = true;
+        }
+
+        match ballot.verdict {
+            Verdict::Unknown => {}
+            Verdict::Alive => {
+                alive.insert(ballot.vantage.clone());
+            }
+            Verdict::Suspect => {
+                suspected.insert(ballot.vantage.clone());
+            }
+            Verdict::Silent { for_ms } => {
+                witnesses.insert(ballot.vantage.clone());
+                witness_domains.insert(&ballot.domain);
+                shortest_silence_ms = shortest_silence_ms.min(for_ms);
+            }
+        }
+    }
+
     if !alive.is_empty() {
         return Decision::Alive(alive);
     }
-
-    let suspected = voters(|verdict| matches!(verdict, Verdict::Suspect));
     if !suspected.is_empty() {
         return Decision::Undecided(Doubt::Suspected(suspected));
     }
-
-    let witnesses = voters(|verdict| matches!(verdict, Verdict::Silent { .. }));
     if witnesses.len() < WITNESSES_MIN {
         return Decision::Undecided(Doubt::FewWitnesses(witnesses));
     }
 
-    let domains: BTreeSet<&Domain> = counted.iter().map(|it| &it.domain).collect();
-    let dead = || Decision::Dead(Death { node: node.clone(), witnesses });
-    if domains.len() >= DOMAINS_MIN {
-        return dead();
+    // If all witnesses are in one domain, only the exception for a lost site can apply.
+    if witness_domains.len() < DOMAINS_MIN {
+        if domain_can_vote {
+            return Decision::Undecided(Doubt::OneDomain(watched.domain.clone()));
+        }
+        let left_ms = timing.domain_patience_ms.saturating_sub(shortest_silence_ms);
+        if left_ms > 0 {
+            return Decision::Undecided(Doubt::DomainMayReturn { left_ms });
+        }
     }
 
-    // All witnesses are in one domain, so only the exception for a lost site can apply.
-    let domain_can_vote = ballots.iter().any(|ballot| {
-        ballot.in_majority && ballot.vantage != *node && ballot.domain == watched.domain
-    });
-    if domain_can_vote {
-        return Decision::Undecided(Doubt::OneDomain(watched.domain.clone()));
-    }
-
-    let silent_for = counted.iter().map(|ballot| match ballot.verdict {
-        Verdict::Silent { for_ms } => for_ms,
-        _ => 0,
-    });
-    let left_ms = timing.domain_patience_ms.saturating_sub(silent_for.min().unwrap_or(0));
-    if left_ms > 0 {
-        return Decision::Undecided(Doubt::DomainMayReturn { left_ms });
-    }
-    dead()
+    Decision::Dead(Death { node: node.clone(), witnesses })
 }
 
 /// The last vote of each vantage point, with the earliest time at which it can have been written.
@@ -194,17 +198,20 @@ impl VoteBook {
         vantages: &BTreeMap<NodeName, Domain>,
         timing: &Timing,
     ) -> Vec<Ballot> {
-        let ballot = |(vote, born_ms): &(Vote, Option<u64>)| {
+        let mut ballots = Vec::new();
+        for (vote, born_ms) in self.votes.values() {
+            let Some(domain) = vantages.get(&vote.vantage) else { continue };
             let age_ms = born_ms.map(|at| now_ms.saturating_sub(at));
             let fresh = age_ms.is_some_and(|age| age <= timing.vote_max_age_ms);
-            Some(Ballot {
+
+            ballots.push(Ballot {
                 vantage: vote.vantage.clone(),
-                domain: vantages.get(&vote.vantage)?.clone(),
+                domain: domain.clone(),
                 in_majority: fresh && vote.in_majority,
                 verdict: vote.verdicts.get(node).copied().unwrap_or(Verdict::Unknown),
-            })
-        };
-        self.votes.values().filter_map(ballot).collect()
+            });
+        }
+        ballots
     }
 }
 

@@ -1,4 +1,18 @@
 //! Fencing: from the written record to the revoked lease, and every way to give up in between.
+//!
+//! 1. **Write the record** to etcd (`Intending`). A guard that dies before that has changed
+//!    nothing.
+//! 2. **Request the power-off,** if the node is still dead (`Asking`), and add the action to the
+//!    record. From here on, a crash may leave the server off, whether or not the record says so.
+//! 3. **Confirm it:** wait until the action has succeeded (`Action`), and then until the server is
+//!    `off` (`Status`). The proof is only in memory, and dies with the guard.
+//! 4. **Read the leader key again** (`Lease`), while the components react.
+//! 5. **Revoke the lease** if it is still the same (`Revoking`). A replica then takes over, with or
+//!    without the guard.
+//!
+//! A crash after step 1 leaves the record, which the next leader adopts. If the dead node still
+//! holds the leader key, that guard may start again at step 1; otherwise the lease expires by
+//! itself. Either way, [`super::restore`] follows.
 
 use ennead_model::NodeName;
 
@@ -55,7 +69,8 @@ impl Guard {
         self.forget_cluster();
         if written != Written::Yes {
             // If it was written after all, the next read will find it.
-            return out.push(record(permitted.node().clone(), What::Unrecorded));
+            out.push(record(permitted.node().clone(), What::Unrecorded));
+            return;
         }
 
         if self.is_still_dead(permitted.node(), now_ms) {
@@ -67,9 +82,8 @@ impl Guard {
     }
 
     fn is_still_dead(&self, node: &NodeName, now_ms: u64) -> bool {
-        let watched = self.settings.nodes.get(node);
-        watched
-            .is_some_and(|watched| matches!(self.decide(node, watched, now_ms), Decision::Dead(_)))
+        let Some(watched) = self.settings.nodes.get(node) else { return false };
+        matches!(self.decide(node, watched, now_ms), Decision::Dead(_))
     }
 
     pub(super) fn ask_power_off(
@@ -214,9 +228,11 @@ impl Guard {
         out.push(Command::ReadLease { request: pending.request });
         out.push(record(intent.node.clone(), What::ConfirmedOff));
 
-        let reactions = self.reactions.iter();
-        let orders = reactions.flat_map(|reaction| reaction.orders(&proof));
-        out.extend(orders.map(|order| Command::React { order }));
+        for reaction in &*self.reactions {
+            for order in reaction.orders(&proof) {
+                out.push(Command::React { order });
+            }
+        }
         self.state.phase = Phase::Lease { proof, intent, pending };
     }
 
@@ -243,7 +259,8 @@ impl Guard {
             .find_map(|reaction| reaction.revocation(&proof, holder.as_ref(), now_ms, timing));
         match revocation {
             Some(Ok(order)) => {
-                let (pending, lease) = (self.ask(now_ms), order.lease_id());
+                let pending = self.ask(now_ms);
+                let lease = order.lease_id();
                 out.push(Command::RevokeLease { request: pending.request, order });
                 self.state.phase = Phase::Revoking { lease, intent, pending };
             }
@@ -277,7 +294,8 @@ impl Guard {
     /// Checks timeouts, and repeats requests that may be repeated.
     pub(super) fn check_deadlines(&mut self, now_ms: u64, out: &mut Vec<Command>) {
         let timing = &self.settings.timing;
-        let (etcd_ms, api_ms) = (timing.etcd_ms, timing.api_ms);
+        let etcd_ms = timing.etcd_ms;
+        let api_ms = timing.api_ms;
         let late = |since_ms: u64| now_ms.saturating_sub(since_ms) >= timing.fence_ms;
         let due = |poll: &Poll| poll.is_due(now_ms, timing.confirm_poll_ms, api_ms);
 

@@ -160,17 +160,7 @@ impl Guard {
             Event::ClusterRead { request, seen } => {
                 self.cluster_read(request, seen.map(|seen| *seen));
             }
-            Event::Leads { term, until_ms } => {
-                let same_term = self.state.leadership.filter(|it| it.term == term);
-                let since_ms = same_term.map_or(now_ms, |it| it.since_ms);
-                let until_ms = same_term.map_or(until_ms, |it| it.until_ms.max(until_ms));
-
-                if same_term.is_none() {
-                    self.state.phase = Phase::Starting;
-                    self.forget_cluster();
-                }
-                self.state.leadership = Some(Leadership { term, since_ms, until_ms });
-            }
+            Event::Leads { term, until_ms } => self.lead(now_ms, term, until_ms),
             Event::LeadershipLost => self.depose(out),
             Event::IntentWritten { request, written } => {
                 self.intent_written(now_ms, request, written, out);
@@ -190,6 +180,20 @@ impl Guard {
                 self.lease_revoked(now_ms, request, written, out);
             }
         }
+    }
+
+    /// Extends the leadership, or starts afresh in a new term.
+    fn lead(&mut self, now_ms: u64, term: Term, until_ms: u64) {
+        if let Some(current) = &mut self.state.leadership
+            && current.term == term
+        {
+            current.until_ms = current.until_ms.max(until_ms);
+            return;
+        }
+
+        self.state.phase = Phase::Starting;
+        self.forget_cluster();
+        self.state.leadership = Some(Leadership { term, since_ms: now_ms, until_ms });
     }
 
     /// Changes the phase if the time or new data allows it.
@@ -243,17 +247,20 @@ impl Guard {
     }
 
     fn verdict(&self, node: &NodeName, now_ms: u64) -> Verdict {
-        let detector = self.state.detectors.get(node);
-        detector
-            .map_or(Verdict::Unknown, |detector| detector.verdict(now_ms, &self.settings.timing))
+        match self.state.detectors.get(node) {
+            Some(detector) => detector.verdict(now_ms, &self.settings.timing),
+            None => Verdict::Unknown,
+        }
+    }
+
+    /// Returns whether a node answers this guard. Its own always does.
+    fn reaches(&self, node: &NodeName, now_ms: u64) -> bool {
+        *node == self.settings.own || self.verdict(node, now_ms) == Verdict::Alive
     }
 
     /// Returns the watched nodes that answer this guard, including its own.
     fn reached(&self, now_ms: u64) -> BTreeSet<NodeName> {
-        let alive = |node: &&NodeName| {
-            **node == self.settings.own || self.verdict(node, now_ms) == Verdict::Alive
-        };
-        self.settings.nodes.keys().filter(alive).cloned().collect()
+        self.settings.nodes.keys().filter(|node| self.reaches(node, now_ms)).cloned().collect()
     }
 
     /// Numbers a new request.

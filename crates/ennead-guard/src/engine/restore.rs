@@ -1,4 +1,11 @@
 //! After a fence: waits for a new primary, switches the server on and removes the record.
+//!
+//! 1. **Wait** until another member is primary, the node is back, or the time is up (`Takeover`).
+//! 2. **Switch the server on,** unless it is gone or somebody else had switched it off. Watch it
+//!    until a late power-off can no longer take effect (`Restoring`).
+//! 3. **Remove the record** (`Clearing`).
+//!
+//! The record stays until the last step, so after a crash the next leader starts again at step 1.
 
 use ennead_model::NodeName;
 
@@ -36,7 +43,9 @@ impl Guard {
     /// time.
     pub(super) fn await_takeover(&mut self, now_ms: u64, out: &mut Vec<Command>) {
         let Phase::Takeover { intent, adopted, since_ms } = &self.state.phase else { return };
-        let (intent, adopted, since_ms) = (intent.clone(), *adopted, *since_ms);
+        let intent = intent.clone();
+        let adopted = *adopted;
+        let since_ms = *since_ms;
 
         // A guard that continues an earlier guard's work may fence again, with its own power-off
         // and confirmation.
@@ -45,12 +54,13 @@ impl Guard {
         }
 
         let leader = self.state.seen.as_ref().and_then(|seen| seen.leader.clone());
-        let is_replaced = leader.as_ref().is_some_and(|it| it.member != intent.node);
         let is_reborn = leader
             .as_ref()
             .is_some_and(|leader| leader.member == intent.node && leader.lease != intent.lease);
-        if is_replaced {
-            out.extend(leader.map(|leader| record(intent.node.clone(), What::TakenOver(leader))));
+        if let Some(leader) = leader
+            && leader.member != intent.node
+        {
+            out.push(record(intent.node.clone(), What::TakenOver(leader)));
         } else if now_ms.saturating_sub(since_ms) >= self.settings.timing.takeover_ms {
             out.push(record(intent.node.clone(), What::NoTakeover));
         } else if !is_reborn && self.verdict(&intent.node, now_ms) != Verdict::Alive {
@@ -115,7 +125,8 @@ impl Guard {
         let doubt_ms = self.settings.timing.doubt_ms;
         let Phase::Restoring(work) = &mut self.state.phase else { return };
         let Some(asked_ms) = work.poll.answered(request) else { return };
-        let (node, id) = (work.intent.node.clone(), work.intent.id);
+        let node = work.intent.node.clone();
+        let id = work.intent.id;
 
         match status {
             Some(ServerStatus::Running) => {

@@ -28,11 +28,9 @@ impl Guard {
             _ => timing.probe_every_ms / 3,
         };
 
-        let (probe_due, vote_due, read_due) = (
-            due(self.state.probed_ms, timing.probe_every_ms),
-            due(self.state.voted.at_ms, timing.vote_every_ms),
-            due(self.state.read_ms, read_interval_ms),
-        );
+        let probe_due = due(self.state.probed_ms, timing.probe_every_ms);
+        let vote_due = due(self.state.voted.at_ms, timing.vote_every_ms);
+        let read_due = due(self.state.read_ms, read_interval_ms);
 
         if probe_due {
             self.state.probed_ms = Some(now_ms);
@@ -50,14 +48,13 @@ impl Guard {
     /// Returns whether the primary answers and this guard is not fencing a node. Then reads can be
     /// less frequent.
     fn is_quiet(&self, now_ms: u64) -> bool {
-        let calm =
-            matches!(self.state.phase, Phase::Follower | Phase::Watching | Phase::Restoring(_));
-        let alive = |node: &NodeName| {
-            *node == self.settings.own || self.verdict(node, now_ms) == Verdict::Alive
-        };
+        if !matches!(self.state.phase, Phase::Follower | Phase::Watching | Phase::Restoring(_)) {
+            return false;
+        }
+
         let primary = self.state.seen.as_ref().and_then(|seen| seen.leader.as_ref());
-        calm && (primary.is_some_and(|it| alive(&it.member))
-            || self.settings.nodes.keys().all(alive))
+        primary.is_some_and(|primary| self.reaches(&primary.member, now_ms))
+            || self.settings.nodes.keys().all(|node| self.reaches(node, now_ms))
     }
 
     fn read_all(&mut self, now_ms: u64, out: &mut Vec<Command>) {
@@ -231,17 +228,20 @@ impl Guard {
     /// Returns whether this guard is idle and another eligible one votes, so that the other can
     /// take over the leadership.
     pub fn has_heir(&self, now_ms: u64, leaders: &BTreeSet<NodeName>) -> bool {
+        if !matches!(self.state.phase, Phase::Watching) {
+            return false;
+        }
+
         let Settings { own, vantages, timing, .. } = &*self.settings;
-        let mut ballots = self.state.book.ballots(own, now_ms, vantages, timing).into_iter();
-        let may_lead = |vantage: &NodeName| vantage != own && leaders.contains(vantage);
-        matches!(self.state.phase, Phase::Watching)
-            && ballots.any(|ballot| ballot.in_majority && may_lead(&ballot.vantage))
+        let ballots = self.state.book.ballots(own, now_ms, vantages, timing);
+        ballots.iter().any(|ballot| {
+            ballot.in_majority && ballot.vantage != *own && leaders.contains(&ballot.vantage)
+        })
     }
 
     /// Returns the result of all votes, including this guard's own.
     pub(super) fn decide(&self, node: &NodeName, watched: &Watched, now_ms: u64) -> Decision {
-        let (own, timing) = (&self.settings.own, &self.settings.timing);
-        let vantages = &self.settings.vantages;
+        let Settings { own, vantages, timing, .. } = &*self.settings;
         let mut ballots = self.state.book.ballots(node, now_ms, vantages, timing);
         ballots.retain(|ballot| ballot.vantage != *own);
 
@@ -306,12 +306,14 @@ impl Guard {
 
 /// Returns whether two reports differ only in their numbers.
 fn is_same(one: &Evidence, other: &Evidence) -> bool {
-    one.node == other.node
-        && match (&one.what, &other.what) {
-            (What::Doubted(one), What::Doubted(other)) => discriminant(one) == discriminant(other),
-            (What::Refused(one), What::Refused(other)) => {
-                one.iter().map(discriminant).eq(other.iter().map(discriminant))
-            }
-            (one, other) => one == other,
+    if one.node != other.node {
+        return false;
+    }
+    match (&one.what, &other.what) {
+        (What::Doubted(one), What::Doubted(other)) => discriminant(one) == discriminant(other),
+        (What::Refused(one), What::Refused(other)) => {
+            one.iter().map(discriminant).eq(other.iter().map(discriminant))
         }
+        (one, other) => one == other,
+    }
 }

@@ -95,8 +95,15 @@ impl Cloud {
             is_urgent: true,
             ..RetryPolicy::default()
         };
-        let (migrating, unanswered) = Default::default();
-        Self { endpoint, token, servers, policy, cached: Mutex::new(None), migrating, unanswered }
+        Self {
+            endpoint,
+            token,
+            servers,
+            policy,
+            cached: Mutex::new(None),
+            migrating: LastTime::default(),
+            unanswered: LastTime::default(),
+        }
     }
 
     /// Keeps a connection to the cloud open, which saves a fence two round trips. Never returns.
@@ -226,24 +233,25 @@ impl Cloud {
             // Only the cloud's own answers have a correlation id; an error page from a proxy has
             // none.
             Err(CloudError::NotFound { at, .. }) if at.correlation.is_some() => {
-                // A new server with the same name may have replaced it, and may be running.
-                let name = self.servers.iter().find(|(id, _)| *id == server).map(|(_, name)| name);
-                let is_replaced = async {
-                    match name {
-                        Some(name) => !matches!(client.server_named(name.as_str()).await, Ok(None)),
-                        None => false,
-                    }
-                };
-
-                let (is_replaced, sees_another) =
-                    tokio::join!(is_replaced, self.sees_another(&client, server));
-                (!is_replaced && sees_another).then_some(ServerStatus::Gone)
+                let (may_be_replaced, sees_another) = tokio::join!(
+                    self.may_be_replaced(&client, server),
+                    self.sees_another(&client, server)
+                );
+                if sees_another && !may_be_replaced { Some(ServerStatus::Gone) } else { None }
             }
             Err(error) => {
                 tracing::warn!(%error, "the server could not be checked");
                 None
             }
         }
+    }
+
+    /// Returns whether a new server may have the name of a missing one. It could be running.
+    async fn may_be_replaced(&self, client: &Client, missing: ServerId) -> bool {
+        let Some((_, name)) = self.servers.iter().find(|(id, _)| *id == missing) else {
+            return false;
+        };
+        !matches!(client.server_named(name.as_str()).await, Ok(None))
     }
 
     /// Returns whether the token can see another server of the platform. To a token from another

@@ -91,12 +91,12 @@ impl Daemon {
         };
 
         // Tell the guard if its leadership began, was extended or ended.
-        match (before, self.election.leadership()) {
-            (before, Some((term, until_ms))) if before != Some((term, until_ms)) => {
-                self.step(Event::Leads { term, until_ms });
+        let after = self.election.leadership();
+        if after != before {
+            match after {
+                Some((term, until_ms)) => self.step(Event::Leads { term, until_ms }),
+                None => self.step(Event::LeadershipLost),
             }
-            (Some(_), None) => self.step(Event::LeadershipLost),
-            _ => {}
         }
 
         if let Some(event) = event {
@@ -144,7 +144,8 @@ impl Daemon {
             }),
         }
 
-        let (own, leaders) = (&self.tasks.config.node, &self.tasks.config.leaders);
+        let own = &self.tasks.config.node;
+        let leaders = &self.tasks.config.leaders;
         if !leaders.contains(own) {
             return;
         }

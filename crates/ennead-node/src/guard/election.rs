@@ -99,7 +99,9 @@ impl Election {
                 self.hold(lease, sent_ms, ttl_s);
             }
             Some(Renewal::Gone) if self.lease() == Some(lease) => {
-                (self.lease, self.term, self.upkeep_at_ms) = (None, None, 0);
+                self.lease = None;
+                self.term = None;
+                self.upkeep_at_ms = 0;
             }
             _ => self.retry_upkeep(sent_ms),
         }
@@ -126,8 +128,10 @@ impl Election {
         }
         self.revision = revision;
 
-        let own = self.lease();
-        self.term = elected.filter(|it| Some(it.lease) == own).map(|it| Term(it.created));
+        self.term = match elected {
+            Some(elected) if Some(elected.lease) == self.lease() => Some(Term(elected.created)),
+            _ => None,
+        };
         self.vacant_since_ms = match elected {
             None => Some(self.vacant_since_ms.unwrap_or(now_ms)),
             Some(_) => None,
@@ -152,7 +156,11 @@ impl Election {
 
     /// Returns the term to give up in favour of another guard, if this one leads.
     pub(crate) fn resign(&mut self) -> Option<Term> {
-        let term = self.term.filter(|_| !self.campaign_asked)?;
+        if self.campaign_asked {
+            return None;
+        }
+
+        let term = self.term?;
         self.campaign_asked = true;
         Some(term)
     }

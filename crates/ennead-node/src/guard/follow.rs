@@ -22,7 +22,8 @@ const RETRY: Duration = Duration::from_millis(250);
 
 /// Follows the cluster. Never returns.
 pub(crate) async fn follow(tasks: Arc<Tasks>) {
-    let (store, changed) = (&tasks.store, Notify::new());
+    let store = &tasks.store;
+    let changed = Notify::new();
     tokio::join!(
         store.etcd.watch(Keys::One(store.keys.patroni_leader()), &changed),
         store.etcd.watch(Keys::Prefix(store.keys.reactions(&store.own)), &changed),
@@ -50,7 +51,9 @@ async fn act(tasks: &Arc<Tasks>, changed: &Notify) {
             for reaction in reactions.into_iter().filter(|it| !done.contains(&it.id)) {
                 tasks.execute(reaction.doing, reaction.dead);
             }
-            if let Some(new) = primary.as_ref().filter(|_| primary != *old_primary) {
+            if let Some(new) = &primary
+                && primary != *old_primary
+            {
                 send_writes_to(tasks, new).await;
             }
         }

@@ -110,7 +110,10 @@ pub(crate) async fn clients_of(
 fn clients(sessions: &str, server: &str) -> Vec<SocketAddrV4> {
     let client = |line: &str| {
         let field = |name| line.split_whitespace().find_map(|word| word.strip_prefix(name));
-        (field("srv=")? == server).then_some(field("src=")?)?.parse().ok()
+        if field("srv=")? != server {
+            return None;
+        }
+        field("src=")?.parse().ok()
     };
     sessions.lines().filter_map(client).collect()
 }

@@ -31,7 +31,8 @@ pub(crate) async fn keep_apart(tasks: Arc<Tasks>) {
 }
 
 async fn check_leader(tasks: &Tasks) -> Result<(), EtcdError> {
-    let (etcd, config) = (&tasks.store.etcd, &tasks.config);
+    let etcd = &tasks.store.etcd;
+    let config = &tasks.config;
     let Some(own) = config.etcd.endpoints.first() else { return Ok(()) };
     let status = etcd.status(own).await?;
     if status.leader != status.header.member_id {

@@ -37,9 +37,12 @@ impl PendingReaction {
     /// Parses a key; `None` if the reaction is malformed or comes from another version of ennead.
     pub(crate) fn parse(kv: &Kv) -> Option<Self> {
         let stored: Stored = serde_json::from_str(&kv.value()?).ok()?;
-        let is_known = stored.format_version == FORMAT_VERSION;
+        if stored.format_version != FORMAT_VERSION {
+            return None;
+        }
+
         let id = (kv.key()?, kv.mod_revision.count());
-        is_known.then_some(Self { id, dead: stored.dead, doing: stored.doing })
+        Some(Self { id, dead: stored.dead, doing: stored.doing })
     }
 }
 

@@ -127,7 +127,8 @@ async fn run_loop(
             _ = ticks.tick() => daemon.tick(),
             _ = seconds.tick() => {
                 notify(NotifyState::Watchdog);
-                let (file, path) = (daemon.status(), status.to_owned());
+                let file = daemon.status();
+                let path = status.to_owned();
                 tokio::task::spawn_blocking(move || {
                     if let Err(error) = file.write(&path) {
                         tracing::warn!(%error, "the status was not written");
@@ -177,7 +178,8 @@ fn guard(config: &Config) -> Guard {
 
 fn tasks(config: Config, sender: mpsc::UnboundedSender<TaskEvent>) -> Result<Tasks, GuardError> {
     let store = Arc::new(store(&config)?);
-    let (endpoint, token) = (config.cloud.endpoint.clone(), config.cloud.token.clone());
+    let endpoint = config.cloud.endpoint.clone();
+    let token = config.cloud.token.clone();
     let servers = config.databases.iter().map(|(name, it)| (it.server, name.clone())).collect();
     let cloud = Cloud::new(endpoint, token, servers, Duration::from_millis(config.timing.api_ms));
     let prober = Prober::new(&config)

@@ -144,8 +144,8 @@ impl Store {
         let put = Part::Put { key: self.keys.intent(), value, lease: None };
         match writing {
             Writing::Act { acts } => {
-                let Some(compare) = latest.and_then(|latest| self.may_begin(intent, acts, latest))
-                else {
+                let Some(latest) = latest else { return Written::No };
+                let Some(compare) = self.may_begin(intent, acts, latest) else {
                     return Written::No;
                 };
                 self.begin(compare, put, id).await
@@ -159,14 +159,16 @@ impl Store {
     fn may_begin(&self, intent: &Intent, acts: u32, latest: &Reading) -> Option<Vec<Compare>> {
         let open = latest.seen.intent.as_ref();
         let is_later = open.is_none_or(|open| open.node == intent.node && open.id < intent.id);
-        (latest.seen.recent_fences == acts && is_later).then(|| {
-            vec![
-                Compare::CreatedAt(self.keys.guard_election(), intent.id.term.0),
-                // 0 if there was no record: there must still be none.
-                Compare::WrittenAt(self.keys.intent(), latest.intent_revision),
-                Compare::NoneWrittenAfter(self.keys.acts(), latest.revision),
-            ]
-        })
+        if latest.seen.recent_fences != acts || !is_later {
+            return None;
+        }
+
+        Some(vec![
+            Compare::CreatedAt(self.keys.guard_election(), intent.id.term.0),
+            // 0 if there was no record: there must still be none.
+            Compare::WrittenAt(self.keys.intent(), latest.intent_revision),
+            Compare::NoneWrittenAfter(self.keys.acts(), latest.revision),
+        ])
     }
 
     async fn begin(&self, compare: Vec<Compare>, put: Part, id: IntentId) -> Written {
@@ -265,7 +267,7 @@ impl Store {
 fn vote(kv: &Kv, keys: &KeyNames) -> Option<Vote> {
     let vote: Vote = serde_json::from_str(&kv.value()?).ok()?;
     // A guard may only write its own vote.
-    (kv.key()? == keys.vote(&vote.vantage)).then_some(vote)
+    if kv.key()? == keys.vote(&vote.vantage) { Some(vote) } else { None }
 }
 
 fn written(answer: Result<bool, EtcdError>) -> Written {

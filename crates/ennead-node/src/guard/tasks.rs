@@ -79,7 +79,8 @@ impl Tasks {
             return self.execute(order.doing(), order.dead().clone());
         }
 
-        let (at, stored) = (order.at().clone(), reaction::stored(order));
+        let at = order.at().clone();
+        let stored = reaction::stored(order);
         let tasks = Arc::clone(self);
         tokio::spawn(async move {
             let Some((name, value)) = stored else { return };

@@ -59,21 +59,17 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
         missed = if answers { 0 } else { missed.saturating_add(1) };
 
         let asks = missed >= MISSES && (missed < PATIENCE || missed.is_multiple_of(SELDOM));
-        let wanted = if answers {
-            Some(false)
-        } else if asks && is_tainted != Some(true) {
-            let status = tasks.cloud.server(config.server).await;
-            (status == Some(ServerStatus::Off)).then_some(true)
-        } else {
-            None
-        };
+        let is_off = asks
+            && is_tainted != Some(true)
+            && tasks.cloud.server(config.server).await == Some(ServerStatus::Off);
 
-        if wanted.is_some() && wanted != is_tainted {
+        // A worker that is silent but not known to be off keeps whatever taint it has.
+        if (answers || is_off) && is_tainted != Some(is_off) {
             // Check that the API server listens. Otherwise, after a boot, `kubectl` would run
             // repeatedly with the guard's priority.
             let api = timeout(INTERVAL, TcpStream::connect((tasks.config.address, API_PORT)));
-            if matches!(api.await, Ok(Ok(_))) && taint(worker, wanted == Some(true)).await {
-                is_tainted = wanted;
+            if matches!(api.await, Ok(Ok(_))) && taint(worker, is_off).await {
+                is_tainted = Some(is_off);
             } else {
                 pause_for(RETRY).await;
             }

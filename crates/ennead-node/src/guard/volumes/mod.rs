@@ -26,9 +26,10 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a worker must be silent before a guard votes that it is dead. A power-off ends all of
 /// its pods, so this is far longer than any stall of a busy machine.
 const SILENT_MIN: Duration = Duration::from_secs(15);
-/// Intervals between queries to the cloud while a volume is missing: at first, and after
-/// [`PATIENCE`].
-const QUERY_EVERY: [Duration; 2] = [Duration::from_secs(4), Duration::from_mins(1)];
+/// Interval between queries to the cloud while a volume is missing.
+const QUERY_OFTEN: Duration = Duration::from_secs(4);
+/// Interval between those queries after [`PATIENCE`].
+const QUERY_SELDOM: Duration = Duration::from_mins(1);
 const PATIENCE: Duration = Duration::from_secs(90);
 const ANSWER_BYTES_MAX: u64 = 1 << 16;
 
@@ -107,17 +108,19 @@ impl Watch<'_> {
                 }
                 Answer::Refused => {}
                 Answer::Silent => {
-                    heard
-                        .not_running
-                        .extend(before.not_running.get(worker).map(|at| (worker.clone(), *at)));
+                    if let Some(seen_off) = before.not_running.get(worker) {
+                        heard.not_running.insert(worker.clone(), *seen_off);
+                    }
                     heard.silent.insert(worker.clone(), since(before.silent.get(worker)));
                 }
             }
         }
 
-        let missing = self.volumes.groups.iter().flatten().filter(|name| !listed.contains(*name));
-        heard.missing =
-            missing.map(|name| (name.clone(), since(before.missing.get(name)))).collect();
+        for name in self.volumes.groups.iter().flatten() {
+            if !listed.contains(name) {
+                heard.missing.insert(name.clone(), since(before.missing.get(name)));
+            }
+        }
 
         let dead = heard.silent.iter().filter(|(_, since)| since.elapsed() >= SILENT_MIN);
         dead.map(|(worker, _)| worker.clone()).collect()
@@ -131,7 +134,8 @@ impl Watch<'_> {
             return;
         }
 
-        let (mut queried, mut reported) = (None::<Stopwatch>, String::new());
+        let mut queried: Option<Stopwatch> = None;
+        let mut reported = String::new();
         loop {
             pause_for(INTERVAL / 4).await;
             let newest = {
@@ -139,8 +143,8 @@ impl Watch<'_> {
                 heard.missing.values().chain(heard.silent.values()).map(Stopwatch::elapsed).min()
             };
             let Some(newest) = newest else { continue };
-            if queried.is_some_and(|at| at.elapsed() < QUERY_EVERY[usize::from(newest > PATIENCE)])
-            {
+            let interval = if newest > PATIENCE { QUERY_SELDOM } else { QUERY_OFTEN };
+            if queried.is_some_and(|at| at.elapsed() < interval) {
                 continue;
             }
 
@@ -148,7 +152,8 @@ impl Watch<'_> {
             if !problem.is_empty() && problem != reported {
                 tracing::warn!("volumes cannot move: {problem}");
             }
-            (queried, reported) = (Some(Stopwatch::start()), problem);
+            queried = Some(Stopwatch::start());
+            reported = problem;
         }
     }
 }

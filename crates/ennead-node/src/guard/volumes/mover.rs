@@ -1,4 +1,15 @@
 //! Executes the steps that move volumes, while this guard holds the lock.
+//!
+//! 1. **Take the lock** in etcd. If this guard dies, the lock expires after [`LOCK_TIME`].
+//! 2. **Fence** the dead worker: count the fence in etcd, request the power-off, and wait until the
+//!    cloud confirms it. If the guard dies between the count and the request, no guard repeats the
+//!    request until that count has expired.
+//! 3. **Detach** the volume from the worker that is off. A crash after that leaves it detached, and
+//!    another guard attaches it once it has been missing for [`ABANDONED_AFTER`].
+//! 4. **Attach** it to another worker, whose daemon mounts it.
+//!
+//! The cloud is observed again before each step, and [`next_step`] chooses from that, also when to
+//! switch the worker on again. So the next guard continues wherever this one has stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,7 +51,8 @@ impl Watch<'_> {
     /// Takes every step that is possible now. If one fails, returns the reason.
     pub(super) async fn rescue(&self) -> Result<(), String> {
         let state = timeout(LOCK_TIME, self.observe(&self.client(RetryPolicy::default())?)).await;
-        if self.step(&state.ok_or("the cloud does not answer")??).is_none() {
+        let Some(state) = state else { return Err("the cloud does not answer".to_owned()) };
+        if self.step(&state?).is_none() {
             return Ok(());
         }
 
@@ -70,7 +82,9 @@ impl Watch<'_> {
         loop {
             let mut state = self.observe(&client).await?;
             for (name, volume) in &mut state.volumes {
-                volume.is_abandoned |= detached.contains(name);
+                if detached.contains(name) {
+                    volume.is_abandoned = true;
+                }
             }
             let Some(step) = self.step(&state) else { return Ok(()) };
             // A guard that was stalled must not act on outdated data.
@@ -181,13 +195,12 @@ impl Watch<'_> {
             return Err(format!("the cloud did not accept the power-off of {worker}: {answer:?}"));
         };
 
-        let is_off = || async {
+        let confirmed = wait_until(CONFIRM_MAX, CONFIRM_EVERY, || async {
             let is_off = cloud.action(action).await == ActionState::Success
                 && cloud.server(server).await == Some(ServerStatus::Off);
-            is_off.then_some(()).ok_or_else(String::new)
-        };
-        let confirmed = wait_until(CONFIRM_MAX, CONFIRM_EVERY, is_off).await;
-        confirmed.map_err(|_| format!("the cloud has not confirmed that {worker} is off"))
+            if is_off { Ok(()) } else { Err(String::new()) }
+        });
+        confirmed.await.map_err(|_| format!("the cloud has not confirmed that {worker} is off"))
     }
 }
 

@@ -27,7 +27,8 @@ impl Watch<'_> {
             let (lease, _) = store.etcd.grant(VOTE_S).await?;
             vec![Part::Put { key, value: String::new(), lease: Some(lease.0) }]
         } else {
-            [key, store.keys.fenced(worker)].map(|key| Part::Delete(Keys::One(key))).into()
+            let fenced = store.keys.fenced(worker);
+            vec![Part::Delete(Keys::One(key)), Part::Delete(Keys::One(fenced))]
         };
         store.etcd.txn(&Txn { then, ..Txn::default() }).await.map(drop)
     }
@@ -39,9 +40,13 @@ impl Watch<'_> {
         let running = self.names_below(keys.votes()).await?;
         let voted = self.names_below(keys.silent(worker)).await?;
 
-        let others = self.volumes.watchers.iter().filter(|watcher| *watcher != worker);
-        let mut running = others.filter(|watcher| running.contains(watcher.as_str()));
-        Ok(voted.len() >= WITNESSES_MIN && running.all(|watcher| voted.contains(watcher.as_str())))
+        for watcher in &self.volumes.watchers {
+            let must_vote = watcher != worker && running.contains(watcher.as_str());
+            if must_vote && !voted.contains(watcher.as_str()) {
+                return Ok(false);
+            }
+        }
+        Ok(voted.len() >= WITNESSES_MIN)
     }
 
     async fn names_below(&self, prefix: String) -> Result<BTreeSet<String>, String> {
@@ -61,7 +66,8 @@ impl Watch<'_> {
             Part::Put { key: key.clone(), value: store.own.to_string(), lease: Some(lease.0) };
         let txn =
             Txn { compare: vec![Compare::CreatedAt(key, 0)], then: vec![put], ..Txn::default() };
-        Ok(store.etcd.txn(&txn).await?.succeeded.then_some(lease))
+        let answer = store.etcd.txn(&txn).await?;
+        Ok(if answer.succeeded { Some(lease) } else { None })
     }
 
     /// Adds a worker's fence to the guards' shared count. Fails with the reason if the fence is not
@@ -97,7 +103,10 @@ impl Watch<'_> {
         };
 
         let is_counted = store.etcd.txn(&txn).await.map_err(|error| chain(&error))?.succeeded;
-        is_counted.then_some(()).ok_or_else(|| "another fence has just begun".to_owned())
+        if !is_counted {
+            return Err("another fence has just begun".to_owned());
+        }
+        Ok(())
     }
 
     /// Returns whether a guard has asked for the power-off of a worker since it fell silent.
