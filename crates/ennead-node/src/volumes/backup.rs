@@ -1,8 +1,15 @@
-//! Backs up a volume, in two passes.
+//! Backs up a volume, in two passes. A backup is what a power cut would have left, from which
+//! databases such as SQLite recover.
 //!
-//! The first copies nearly everything while applications write. The second copies what has changed
-//! since, while the file system is frozen: writes wait, reads continue. So a backup is what a power
-//! cut would have left, from which databases such as SQLite recover.
+//! 1. **The live pass** copies nearly everything while applications write, to the first repository
+//!    that takes it. A crash after it leaves only a [`Kind::Live`] backup, whose files may not be
+//!    from the same moment.
+//! 2. **The frozen pass** copies what has changed since, while the file system is frozen: writes
+//!    wait, reads continue. If the process is killed, its unit runs [`thaw`].
+//! 3. **Copy** the backups to the other repositories. What a crash leaves out is copied along with
+//!    the next backup.
+//! 4. **Note the time** on the volume, if the frozen pass has succeeded. Until then, the backup
+//!    counts as due.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +39,9 @@ pub async fn back_up(name: &VolumeName) -> Result<()> {
 
     let result = back_up_everywhere(&settings, &volume).await;
     match &result {
-        Ok(()) => drop(files::remove(&volume.backup_error_path())?),
+        Ok(()) => {
+            files::remove(&volume.backup_error_path())?;
+        }
         Err(error) => files::write(&volume.backup_error_path(), error.to_string())?,
     }
     result
@@ -70,14 +79,19 @@ async fn back_up_everywhere(settings: &Settings, volume: &Volume<'_>) -> Result<
     // Not retried after a failure, because writes wait while it runs.
     let frozen = frozen_pass(first, volume).await;
     if listing.answers.len() > 1 {
-        let copied = Listing::of(&repositories).await?.replicate(settings.retention_days).await;
-        errors.extend(copied.err());
+        let updated = Listing::of(&repositories).await?;
+        if let Err(error) = updated.replicate(settings.retention_days).await {
+            errors.push(error);
+        }
     }
     frozen?;
 
     // A repository that is down has its own alerts, and catches up with the next backup.
     volume.note_backup()?;
-    errors.first().map_or(Ok(()), |error| Err(VolumeError(format!("one copy is missing: {error}"))))
+    match errors.first() {
+        Some(error) => Err(VolumeError(format!("one copy is missing: {error}"))),
+        None => Ok(()),
+    }
 }
 
 async fn frozen_pass(repository: &Repository<'_>, volume: &Volume<'_>) -> Result<()> {

@@ -77,10 +77,12 @@ impl<'a> Cluster<'a> {
     /// Makes the worker get the pods of exactly these volumes.
     pub(super) async fn label(&self, wanted: &BTreeSet<VolumeName>) -> Result<(), String> {
         let current = self.labelled().await?;
-        let change =
-            |name| (label(name), if wanted.contains(name) { json!("") } else { Value::Null });
-        let labels: BTreeMap<String, Value> =
-            current.symmetric_difference(wanted).map(change).collect();
+        let mut labels = BTreeMap::new();
+        for name in current.symmetric_difference(wanted) {
+            // In a merge patch, `null` removes a label.
+            let value = if wanted.contains(name) { json!("") } else { Value::Null };
+            labels.insert(label(name), value);
+        }
 
         if !labels.is_empty() {
             let patch = json!({ "metadata": { "labels": labels } });
@@ -95,12 +97,12 @@ impl<'a> Cluster<'a> {
         let list: List =
             self.send(Method::GET, &format!("{PODS}?fieldSelector={selector}"), None).await?;
 
-        let pod = |Object { metadata, spec }| Pod {
+        let pods = list.items.into_iter().map(|Object { metadata, spec }| Pod {
             name: metadata.name,
             volumes: volumes_in(&spec.node_selector),
             is_stopping: metadata.deletion_timestamp.is_some(),
-        };
-        Ok(list.items.into_iter().map(pod).collect())
+        });
+        Ok(pods.collect())
     }
 
     /// Begins to stop a pod, with its usual grace period.

@@ -1,5 +1,14 @@
 //! The worker's daemon. It mounts the volumes that are attached, gets their pods from Kubernetes,
 //! gives up those that are released, and starts backups.
+//!
+//! Each round reads the devices, mounts and marks again, so a crash at any step leaves nothing to
+//! repair:
+//!
+//! 1. Mount and unlock each volume that is attached and not released.
+//! 2. Label the worker for exactly the volumes that are ready, then stop the pods of all others.
+//! 3. Unmount the volumes that are released, detached or no longer in the spec, once their pods
+//!    have ended.
+//! 4. Grow file systems, and start the backups that are due.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +37,9 @@ pub async fn run() -> Result<()> {
     let settings = settings()?;
     files::make_private_directory(MOUNTS.into())?;
     files::make_private_directory(RUNTIME.into())?;
-    Volume::all(&settings).try_for_each(|volume| volume.link())?;
+    for volume in Volume::all(&settings) {
+        volume.link()?;
+    }
 
     let listener = TcpListener::bind((settings.address, PORT)).await.map_err(|error| {
         VolumeError(format!("cannot listen on {}:{PORT}: {error}", settings.address))
@@ -84,12 +95,17 @@ impl Daemon<'_> {
             } else if !volume.is_stale() && volume.state()? != State::Released {
                 unwanted.retain(|name| name != volume.name.as_str());
                 report(&volume, volume.open().await)?;
-                served.extend((volume.state()? == State::Mounted).then(|| volume.name.clone()));
+                if volume.state()? == State::Mounted {
+                    served.insert(volume.name.clone());
+                }
             }
         }
 
-        let is_current = |(synced, at): &(_, Stopwatch)| *synced == served && at.elapsed() < SELDOM;
-        if self.synced.as_ref().is_some_and(is_current) && unwanted.is_empty() {
+        if let Some((synced, since)) = &self.synced
+            && *synced == served
+            && since.elapsed() < SELDOM
+            && unwanted.is_empty()
+        {
             return Ok(());
         }
 
@@ -120,7 +136,10 @@ impl Daemon<'_> {
         cluster.label(served).await?;
 
         let pods = cluster.pods().await?;
-        for pod in pods.iter().filter(|pod| !pod.is_stopping && !pod.volumes.is_subset(served)) {
+        for pod in &pods {
+            if pod.is_stopping || pod.volumes.is_subset(served) {
+                continue;
+            }
             tracing::info!(pod = pod.name, "stopping it, because this worker gives up its volume");
             cluster.stop(pod).await?;
         }
@@ -131,11 +150,12 @@ impl Daemon<'_> {
     async fn maintain(&mut self, served: &BTreeSet<VolumeName>) {
         for volume in Volume::all(self.settings).filter(Volume::is_mounted) {
             // This includes a volume that is being restored, which may have run out of space.
-            let mut results = vec![volume.grow().await];
-            if served.contains(volume.name) {
-                results.push(self.start_backup(&volume).await);
+            if let Err(error) = volume.grow().await {
+                tracing::warn!(volume = %volume.name, "{error}");
             }
-            for error in results.into_iter().filter_map(Result::err) {
+            if served.contains(volume.name)
+                && let Err(error) = self.start_backup(&volume).await
+            {
                 tracing::warn!(volume = %volume.name, "{error}");
             }
         }
@@ -168,13 +188,14 @@ async fn close(name: &str, in_use: &Result<BTreeSet<VolumeName>>) -> Result<()> 
 /// reason once.
 fn report(volume: &Volume<'_>, result: Result<()>) -> Result<()> {
     let path = volume.problem_path();
-    match result {
-        Ok(()) => drop(files::remove(&path)?),
-        Err(VolumeError(why)) if files::read_text(&path)?.as_ref() != Some(&why) => {
-            tracing::warn!(volume = %volume.name, "{why}");
-            files::write(&path, why)?;
-        }
-        Err(_) => {}
+    let Err(VolumeError(why)) = result else {
+        files::remove(&path)?;
+        return Ok(());
+    };
+
+    if files::read_text(&path)?.as_ref() != Some(&why) {
+        tracing::warn!(volume = %volume.name, "{why}");
+        files::write(&path, why)?;
     }
     Ok(())
 }

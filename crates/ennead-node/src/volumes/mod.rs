@@ -63,21 +63,28 @@ pub fn statuses() -> Result<Vec<Status>> {
 /// Fails while a volume that has left the spec is mounted, so that `up` does not delete it yet.
 pub fn check() -> Result<()> {
     let settings = settings()?;
-    let dropped =
-        volume::mounted()?.into_iter().find(|it| !settings.volumes.contains_key(it.as_str()));
-    dropped.map_or(Ok(()), |name| Err(VolumeError(format!("the volume {name} is still mounted"))))
+    for name in volume::mounted()? {
+        if !settings.volumes.contains_key(name.as_str()) {
+            return Err(VolumeError(format!("the volume {name} is still mounted")));
+        }
+    }
+    Ok(())
 }
 
 /// Returns metrics in the text format of Prometheus.
 pub fn metrics() -> Result<String> {
-    let (settings, statuses) = (settings()?, statuses()?);
+    let settings = settings()?;
+    let statuses = statuses()?;
     let mut text = String::new();
 
     for name in settings.volumes.keys() {
         let status = statuses.iter().find(|it| it.name == *name && it.state == State::Mounted);
         let used = status.and_then(Status::used_percent);
-        let backed_up = status.filter(|_| !settings.repositories.is_empty());
-        let backed_up = backed_up.map(|it| it.covered.map_or(0, jiff::Timestamp::as_second));
+        let backed_up = if settings.repositories.is_empty() {
+            None
+        } else {
+            status.map(|status| status.covered.map_or(0, jiff::Timestamp::as_second))
+        };
 
         for (metric, value) in [
             ("mounted", Some(u8::from(status.is_some()).to_string())),
@@ -100,8 +107,10 @@ pub async fn prepare(request: &Prepare) -> Result<()> {
     let volume = Volume::named(&settings, &request.volume)?;
 
     files::remove(&volume.release_mark())?;
-    let is_mounted = || async { volume.is_mounted().then_some(()).ok_or_else(|| volume.problem()) };
-    wait(&volume, "is not mounted", is_mounted).await?;
+    wait(&volume, "is not mounted", || async {
+        if volume.is_mounted() { Ok(()) } else { Err(volume.problem()) }
+    })
+    .await?;
 
     volume.initialize(request.backup_key.as_ref(), request.awaits_restore).await?;
     mount(std::slice::from_ref(&request.volume)).await
@@ -117,7 +126,7 @@ pub async fn mount(names: &[VolumeName]) -> Result<()> {
         let volume = Volume::named(&settings, name)?;
         files::remove(&volume.release_mark())?;
 
-        let is_ready = || async {
+        wait(&volume, "is not mounted", || async {
             match volume.state().map_err(|error| error.0)? {
                 State::Unavailable(why) => Err(why),
                 State::Mounted if !cluster.labelled().await?.contains(name) => {
@@ -125,8 +134,8 @@ pub async fn mount(names: &[VolumeName]) -> Result<()> {
                 }
                 _ => Ok(()),
             }
-        };
-        wait(&volume, "is not mounted", is_ready).await?;
+        })
+        .await?;
     }
     Ok(())
 }
@@ -135,8 +144,10 @@ pub async fn mount(names: &[VolumeName]) -> Result<()> {
 /// unmounted until they are detached, or until [`mount`].
 pub async fn release(names: &[VolumeName]) -> Result<()> {
     let settings = settings()?;
-    let volumes = names.iter().map(|name| Volume::named(&settings, name));
-    let mut volumes = volumes.collect::<Result<Vec<_>>>()?;
+    let mut volumes = Vec::new();
+    for name in names {
+        volumes.push(Volume::named(&settings, name)?);
+    }
     volumes.retain(Volume::is_attached);
 
     for volume in &volumes {
@@ -145,8 +156,10 @@ pub async fn release(names: &[VolumeName]) -> Result<()> {
     }
 
     for volume in &volumes {
-        let is_free = || async { volume.is_unused().then_some(()).ok_or_else(|| volume.problem()) };
-        wait(volume, "is still in use", is_free).await.map_err(|error| {
+        let unused = wait(volume, "is still in use", || async {
+            if volume.is_unused() { Ok(()) } else { Err(volume.problem()) }
+        });
+        unused.await.map_err(|error| {
             let name = volume.name;
             VolumeError(format!(
                 "{error}. `ennead volume move {name} --power-off` does not wait for it"

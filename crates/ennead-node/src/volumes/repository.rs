@@ -23,21 +23,25 @@ pub async fn run_task(task: Task) -> Result<()> {
     let passphrase = read_secret(PASSPHRASE_PATH)?;
     let directory = Utf8Path::new(REPOSITORIES);
 
-    let (mut logins, mut errors) = (Vec::new(), Vec::new());
+    let mut logins = Vec::new();
+    let mut errors = Vec::new();
     for volume in &settings.volumes {
         let key = BackupKey::derive(&passphrase, volume);
         logins.push(login(volume, &key));
-        let result = execute(task, &settings, volume, &key).await;
-        errors.extend(result.err().map(|error| format!("the volume {volume}: {error}")));
+        if let Err(error) = execute(task, &settings, volume, &key).await {
+            errors.push(format!("the volume {volume}: {error}"));
+        }
     }
     if task == Task::Prepare {
         files::write_private(&directory.join(".htpasswd"), logins.concat())?;
     }
 
-    let first = errors.first().cloned();
     let report = Report { at: clock::now(), errors };
     files::write(&directory.join(task.report_name()), serde_json::json!(report).to_string())?;
-    first.map_or(Ok(()), |error| Err(VolumeError(error)))
+    match report.errors.first() {
+        Some(error) => Err(VolumeError(error.clone())),
+        None => Ok(()),
+    }
 }
 
 /// Returns metrics about the last run of each task, in the text format of Prometheus.
@@ -47,7 +51,8 @@ pub async fn repository_metrics() -> Result<String> {
         if let Some(report) =
             task.report(&host()).await.map_err(|error| VolumeError(error.to_string()))?
         {
-            let (task, failed) = (task.name(), report.errors.len());
+            let task = task.name();
+            let failed = report.errors.len();
             // Writing to a String cannot fail.
             let _ = writeln!(text, "ennead_volume_repository_failed{{task=\"{task}\"}} {failed}");
         }
@@ -68,11 +73,13 @@ async fn execute(
         restic: &restic,
     };
     let mut all = vec![on_disk];
-    all.extend(settings.bucket.as_ref().map(|bucket| Repository {
-        name: "in the bucket",
-        location: format!("s3:{}/{volume}", bucket.url),
-        restic: &restic,
-    }));
+    if let Some(bucket) = &settings.bucket {
+        all.push(Repository {
+            name: "in the bucket",
+            location: format!("s3:{}/{volume}", bucket.url),
+            restic: &restic,
+        });
+    }
 
     match task {
         Task::Prepare => all[0].create_if_missing().await,
@@ -81,7 +88,10 @@ async fn execute(
             bucket.create_if_missing().await?;
             let listing = Listing::of(&all).await?;
             listing.replicate(settings.retention_days).await?;
-            listing.errors.into_iter().next().map_or(Ok(()), Err)
+            match listing.errors.into_iter().next() {
+                Some(error) => Err(error),
+                None => Ok(()),
+            }
         }
         Task::Expire => {
             // By age, not by number: otherwise a worker could add backups until the real ones

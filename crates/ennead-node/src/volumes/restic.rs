@@ -174,8 +174,10 @@ impl<'r> Listing<'r> {
         }
 
         if listing.answers.is_empty() {
-            let none = || VolumeError("the platform has no backups".to_owned());
-            return Err(listing.errors.into_iter().next().unwrap_or_else(none));
+            let first = listing.errors.into_iter().next();
+            return Err(
+                first.unwrap_or_else(|| VolumeError("the platform has no backups".to_owned()))
+            );
         }
         Ok(listing)
     }
@@ -191,11 +193,14 @@ impl<'r> Listing<'r> {
         for (target, existing) in &self.answers {
             let mut present: BTreeSet<String> = existing.iter().map(Snapshot::backup_id).collect();
             for (source, snapshots) in &self.answers {
-                let is_needed = |backup: &&Snapshot| {
-                    newest.duration_since(backup.time) < retention
-                        && present.insert(backup.backup_id())
-                };
-                let ids: Vec<&str> = snapshots.iter().filter(is_needed).map(|it| &*it.id).collect();
+                let mut ids = Vec::new();
+                for snapshot in snapshots {
+                    let is_retained = newest.duration_since(snapshot.time) < retention;
+                    if is_retained && present.insert(snapshot.backup_id()) {
+                        ids.push(snapshot.id.as_str());
+                    }
+                }
+
                 if !ids.is_empty() {
                     let copy =
                         target.patient(&["copy", "--quiet", "--from-repo", &source.location]);

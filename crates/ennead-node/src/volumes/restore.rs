@@ -1,7 +1,18 @@
 //! Restores a volume, or one path of it, in place.
 //!
 //! A mark on the volume keeps its applications stopped from the first change to the last, also
-//! across reboots and moves. What the restore replaces is backed up first.
+//! across reboots and moves.
+//!
+//! 1. **Check** that a repository has the backup, and the backup has the path. This changes
+//!    nothing.
+//! 2. **Stop and save:** write an empty mark, wait until the applications have stopped, and back up
+//!    what they leave. After an error they start again, unless they were stopped before. A crash
+//!    leaves them stopped, with their files intact.
+//! 3. **Replace the files,** after writing `begun PATH` into the mark. An error or a crash leaves
+//!    the applications stopped, and a mix of old and new files. Only a restore of the same path or
+//!    of the whole volume continues from there. It skips step 2, so the mix is never backed up.
+//! 4. **Remove the mark,** whereupon the daemon starts the applications. A request without a backup
+//!    takes only this step, and is refused once step 3 has begun.
 
 use ennead_components::volume_backup::{Kind, Restore};
 use ennead_components::volumes::{Settings, State};
@@ -31,7 +42,7 @@ pub async fn restore(request: &Restore) -> Result<()> {
 
     if let Some(backup) = &request.backup {
         replace_files(&settings, &volume, backup, &request.path).await?;
-    } else if files::read_text(&volume.restore_mark())?.is_some_and(|it| it.starts_with(BEGUN)) {
+    } else if begun_mark(&volume)?.is_some() {
         return Err(VolumeError(format!(
             "the volume {} is half restored: finish that",
             volume.name
@@ -53,10 +64,12 @@ async fn replace_files(
     let repositories = repositories(settings, volume, &restic);
     let listing = Listing::of(&repositories).await?;
 
-    let copies = listing.answers.iter().filter_map(|(repository, snapshots)| {
-        Some((*repository, snapshots.iter().find(|it| it.backup_id() == backup)?.id.as_str()))
-    });
-    let copies: Vec<(&Repository<'_>, &str)> = copies.collect();
+    let mut copies = Vec::new();
+    for (repository, snapshots) in &listing.answers {
+        if let Some(snapshot) = snapshots.iter().find(|snapshot| snapshot.backup_id() == backup) {
+            copies.push((*repository, snapshot.id.as_str()));
+        }
+    }
     let Some((first, id)) = copies.first() else {
         return Err(VolumeError(format!("no repository that answers has the backup {backup}")));
     };
@@ -70,7 +83,7 @@ async fn replace_files(
 
     // Switching to another path would leave the previous one half restored.
     let begun = format!("{BEGUN} {path}");
-    match files::read_text(&volume.restore_mark())?.filter(|mark| mark.starts_with(BEGUN)) {
+    match begun_mark(volume)? {
         Some(mark) if path != "/" && mark != begun => {
             let previous = mark.trim_start_matches(BEGUN).trim();
             return Err(VolumeError(format!(
@@ -85,7 +98,7 @@ async fn replace_files(
     // After a move, the daemon may not have seen the mark yet.
     wait_until_stopped(settings, volume).await?;
 
-    let mut failure = None;
+    let mut why = String::new();
     for (repository, id) in &copies {
         let args = ["restore", id, "--target=.", "--delete", "--sparse", "--verify", "--quiet"];
         let mut restore = repository.patient(&args);
@@ -94,11 +107,10 @@ async fn replace_files(
         }
         match repository.run(&restic::inside(&volume.data(), restore), &[]).await {
             Ok(_) => return Ok(()),
-            Err(error) => failure = Some(error),
+            Err(error) => why = error.0,
         }
     }
 
-    let why = failure.map(|error| error.0).unwrap_or_default();
     Err(VolumeError(format!(
         "{why}; its applications stay stopped until a restore succeeds. If the volume is full, raise \
          its `size_gb` and run `ennead up` first"
@@ -114,34 +126,48 @@ async fn stop_and_save(
     let was_stopped = volume.state()? == State::Restoring;
     set_mark(volume, Some("")).await?;
 
-    let saved = async {
-        wait_until_stopped(settings, volume).await?;
-        if !volume.is_empty()? {
-            let save = pass(repository, volume, Kind::BeforeRestore);
-            repository.run(&save, &[SOME_FILES_UNREADABLE]).await?;
+    if let Err(error) = save_once_stopped(settings, volume, repository).await {
+        if !was_stopped {
+            set_mark(volume, None).await?;
         }
-        Ok(())
-    };
-    let saved: Result<()> = saved.await;
-
-    if saved.is_err() && !was_stopped {
-        set_mark(volume, None).await?;
+        return Err(VolumeError(format!("nothing was changed: {error}")));
     }
-    saved.map_err(|error| VolumeError(format!("nothing was changed: {error}")))
+    Ok(())
+}
+
+async fn save_once_stopped(
+    settings: &Settings,
+    volume: &Volume<'_>,
+    repository: &Repository<'_>,
+) -> Result<()> {
+    wait_until_stopped(settings, volume).await?;
+    if !volume.is_empty()? {
+        let save = pass(repository, volume, Kind::BeforeRestore);
+        repository.run(&save, &[SOME_FILES_UNREADABLE]).await?;
+    }
+    Ok(())
 }
 
 async fn wait_until_stopped(settings: &Settings, volume: &Volume<'_>) -> Result<()> {
     let cluster = Cluster::of(settings);
-    let has_stopped = || async {
+    wait(volume, "is still in use", || async {
         // Once the label is gone, no new pod can arrive, so the list below is complete.
         if cluster.labelled().await?.contains(volume.name) {
             return Err("the worker still takes its pods".to_owned());
         }
         let pods = cluster.pods().await?;
-        let user = pods.iter().find(|pod| pod.volumes.contains(volume.name));
-        user.map_or(Ok(()), |pod| Err(format!("the pod {} still runs", pod.name)))
-    };
-    wait(volume, "is still in use", has_stopped).await
+        match pods.iter().find(|pod| pod.volumes.contains(volume.name)) {
+            Some(pod) => Err(format!("the pod {} still runs", pod.name)),
+            None => Ok(()),
+        }
+    })
+    .await
+}
+
+/// Returns the content of the mark, if a restore has begun to change files.
+fn begun_mark(volume: &Volume<'_>) -> Result<Option<String>> {
+    let mark = files::read_text(&volume.restore_mark())?;
+    Ok(mark.filter(|mark| mark.starts_with(BEGUN)))
 }
 
 /// Writes or removes the mark between two syncs, so that it stays consistent with the files after a
@@ -149,9 +175,10 @@ async fn wait_until_stopped(settings: &Settings, volume: &Volume<'_>) -> Result<
 async fn set_mark(volume: &Volume<'_>, content: Option<&str>) -> Result<()> {
     let sync = ["--file-system", volume.root.as_str()];
     call("sync", &sync).await?;
-    match content {
-        Some(content) => files::write(&volume.restore_mark(), content)?,
-        None => drop(files::remove(&volume.restore_mark())?),
+    if let Some(content) = content {
+        files::write(&volume.restore_mark(), content)?;
+    } else {
+        files::remove(&volume.restore_mark())?;
     }
     call("sync", &sync).await
 }
@@ -166,13 +193,22 @@ async fn contains(repository: &Repository<'_>, id: &str, path: &str) -> Result<b
 
     let listed =
         repository.run(&repository.command(&["ls", "--json", "--no-lock", id, path]), &[]).await?;
-    let has_path = |line: &str| serde_json::from_str::<Entry>(line).is_ok_and(|it| it.path == path);
-    Ok(listed.stdout_text().lines().any(has_path))
+    for line in listed.stdout_text().lines() {
+        if serde_json::from_str::<Entry>(line).is_ok_and(|entry| entry.path == path) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the pattern that matches only this path.
 fn literal(path: &str) -> String {
-    let escape =
-        |c: char| ['*', '?', '[', ']', '\\'].contains(&c).then_some('\\').into_iter().chain([c]);
-    path.chars().flat_map(escape).collect()
+    let mut pattern = String::new();
+    for character in path.chars() {
+        if matches!(character, '*' | '?' | '[' | ']' | '\\') {
+            pattern.push('\\');
+        }
+        pattern.push(character);
+    }
+    pattern
 }

@@ -35,17 +35,17 @@ pub(super) struct Volume<'a> {
 
 impl<'a> Volume<'a> {
     pub(super) fn all(settings: &'a Settings) -> impl Iterator<Item = Self> {
-        let root = |name: &VolumeName| Utf8Path::new(MOUNTS).join(name.as_str());
-        settings.volumes.iter().map(move |(name, settings)| Self {
+        settings.volumes.iter().map(|(name, settings)| Self {
             name,
             settings,
-            root: root(name),
+            root: Utf8Path::new(MOUNTS).join(name.as_str()),
         })
     }
 
     pub(super) fn named(settings: &'a Settings, name: &VolumeName) -> Result<Self> {
-        let unknown = format!("this worker does not know the volume {name}: run `ennead up`");
-        Self::all(settings).find(|volume| volume.name == name).ok_or(VolumeError(unknown))
+        Self::all(settings).find(|volume| volume.name == name).ok_or_else(|| {
+            VolumeError(format!("this worker does not know the volume {name}: run `ennead up`"))
+        })
     }
 
     fn stored(&self, name: &str) -> Utf8PathBuf {
@@ -116,12 +116,9 @@ impl<'a> Volume<'a> {
     }
 
     pub(super) fn state(&self) -> Result<State> {
-        let host = host();
-        let dir = EncryptedDir::new(&host, self.root.as_str());
-
-        Ok(if files::exists(&self.release_mark())? {
+        let state = if files::exists(&self.release_mark())? {
             State::Released
-        } else if !self.is_mounted() || self.is_stale() || dir.exists()? && !dir.is_unlocked() {
+        } else if !self.is_mounted() || self.is_stale() || self.is_locked()? {
             State::Unavailable(self.problem())
         } else if !files::exists(&self.data())? {
             State::New
@@ -129,35 +126,54 @@ impl<'a> Volume<'a> {
             State::Restoring
         } else {
             State::Mounted
-        })
+        };
+        Ok(state)
+    }
+
+    /// Returns whether it has an encrypted directory whose key the kernel lacks.
+    fn is_locked(&self) -> Result<bool> {
+        let host = host();
+        let dir = EncryptedDir::new(&host, self.root.as_str());
+        Ok(dir.exists()? && !dir.is_unlocked())
     }
 
     pub(super) fn status(&self) -> Result<Status> {
-        let state = self.state()?;
-        let is_open = matches!(state, State::Mounted | State::Restoring);
-        let space = is_open.then(|| space(&self.root)).transpose()?;
-
-        Ok(Status {
+        let mut status = Status {
             name: self.name.clone(),
-            state,
-            space: space.map(|space| (space.used, space.free)),
-            is_empty: is_open && self.is_empty()?,
-            has_backup_key: is_open && files::exists(&self.stored("backup-key"))?,
-            backed_up: if is_open { self.time_in("backed-up")? } else { None },
-            covered: if is_open { self.covered()? } else { None },
-            backup_error: files::read_text(&self.backup_error_path())?,
-        })
+            state: self.state()?,
+            space: None,
+            is_empty: false,
+            has_backup_key: false,
+            backed_up: None,
+            covered: None,
+            backup_error: None,
+        };
+
+        if matches!(status.state, State::Mounted | State::Restoring) {
+            let space = space(&self.root)?;
+            status.space = Some((space.used, space.free));
+            status.is_empty = self.is_empty()?;
+            status.has_backup_key = files::exists(&self.stored("backup-key"))?;
+            status.backed_up = self.time_in("backed-up")?;
+            status.covered = self.covered()?;
+        }
+        status.backup_error = files::read_text(&self.backup_error_path())?;
+        Ok(status)
     }
 
     pub(super) fn is_empty(&self) -> Result<bool> {
-        let entries = self.data().read_dir();
-        let failed = |error| VolumeError(format!("cannot list the volume {}: {error}", self.name));
-        Ok(entries.map_err(failed)?.next().is_none())
+        match self.data().read_dir() {
+            Ok(mut entries) => Ok(entries.next().is_none()),
+            Err(error) => {
+                Err(VolumeError(format!("cannot list the volume {}: {error}", self.name)))
+            }
+        }
     }
 
     pub(super) fn backup_key(&self) -> Result<BackupKey> {
-        let why = || format!("the volume {} has no key for backups: run `ennead up`", self.name);
-        read_json(self.stored("backup-key").as_str())?.ok_or_else(|| VolumeError(why()))
+        read_json(self.stored("backup-key").as_str())?.ok_or_else(|| {
+            VolumeError(format!("the volume {} has no key for backups: run `ennead up`", self.name))
+        })
     }
 
     fn time_in(&self, name: &str) -> Result<Option<jiff::Timestamp>> {
@@ -197,8 +213,8 @@ impl<'a> Volume<'a> {
             call("mount", &["-o", "discard,nodev,nosuid", &device, self.root.as_str()]).await?;
         }
 
-        let dir = EncryptedDir::new(&host, self.root.as_str());
-        if dir.exists()? && !dir.is_unlocked() {
+        if self.is_locked()? {
+            let dir = EncryptedDir::new(&host, self.root.as_str());
             let unlocked = dir.unlock(&[], Some(&read_secret(KEY_PATH)?)).await;
             let why =
                 "the secret volumes-key does not unlock it: use the secrets that it was made with";
@@ -220,7 +236,8 @@ impl<'a> Volume<'a> {
         key: Option<&BackupKey>,
         awaits_restore: bool,
     ) -> Result<()> {
-        let (host, secret) = (host(), read_secret(KEY_PATH)?);
+        let host = host();
+        let secret = read_secret(KEY_PATH)?;
         let dir = EncryptedDir::new(&host, self.root.as_str());
         if !dir.exists()? {
             dir.create(&secret).await?;
@@ -256,6 +273,7 @@ pub(super) fn mounted() -> Result<Vec<String>> {
 
 /// Returns the number of the device that is mounted at a directory, if any.
 fn mounted_device(directory: &Utf8Path) -> Option<u64> {
-    let device = |path: &Utf8Path| path.metadata().ok().map(|metadata| metadata.dev());
-    device(directory).filter(|mounted| Some(*mounted) != device(Utf8Path::new(MOUNTS)))
+    let device = directory.metadata().ok()?.dev();
+    let is_parents = Utf8Path::new(MOUNTS).metadata().is_ok_and(|parent| parent.dev() == device);
+    if is_parents { None } else { Some(device) }
 }
