@@ -1,4 +1,20 @@
-//! Moves the writes from a followed source to the platform.
+//! Moves the writes from a followed source to the platform. Both must never take writes at once.
+//!
+//! The table `ennead_import.state` and the subscription record the progress. From them,
+//! `ennead database import --finish` decides where to continue after a crash.
+//!
+//! 1. **Check** all that can be checked while the source takes writes, and catch up with it.
+//!    A crash leaves the source open and followed. The next run starts here.
+//! 2. **Close the source**, catch up again, copy what replication leaves out, and compare the
+//!    schemas. After an error or `SIGTERM`, the job tries to open the source again. A job that is
+//!    killed cannot, so the source may refuse writes until the next run, which starts at step 1.
+//! 3. **Switch:** one transaction marks the import as complete and disables the subscription. From
+//!    here on, the job never opens the source again. If the transaction was not committed, the next
+//!    run starts at step 1.
+//! 4. **Compare the rows** as they were at the switch, and record the number of differences. A
+//!    crash loses that snapshot, so the next run compares the current rows ([`Job::compare_late`]).
+//! 5. **Unsubscribe.** A crash may leave the slot, which keeps WAL in the source. The next run
+//!    repeats only this step.
 
 use std::collections::BTreeSet;
 
@@ -18,10 +34,9 @@ use crate::rows::{Kind, Parts, Relation, relations};
 const ROUNDS: usize = 3;
 
 impl Job<'_> {
-    /// Until the database takes writes, this can be repeated from the start.
+    /// Runs all steps. Until the database takes writes, this can be repeated from the start.
     pub(super) async fn cut_over(&self, allow_differences: bool) -> Result<(), Error> {
         let mut stop = signal(SignalKind::terminate()).map_err(Error::new)?;
-        let stopped = || Error::new("it was stopped");
         tokio::select! {
             ready = self.get_ready(allow_differences) => ready?,
             _ = stop.recv() => return Err(stopped()),
@@ -32,7 +47,7 @@ impl Job<'_> {
             copied = self.close_and_copy() => copied,
             _ = stop.recv() => Err(stopped()),
         };
-        let Copied { mut expected, mut found, snapshot } = match copied {
+        let copied = match copied {
             Ok(copied) => copied,
             Err(error) => {
                 self.reopen_source().await;
@@ -42,36 +57,20 @@ impl Job<'_> {
 
         // The source stays closed from here on: a commit may succeed although its answer is lost,
         // and both sides must never take writes.
-        let finish = async {
-            let take_writes = sql!(
-                "UPDATE ennead_import.state SET is_complete = true; ALTER SUBSCRIPTION {} DISABLE",
-                self.order.publication
-            );
-            self.open_target().await?.run(take_writes).await?;
-            let seconds = pause.elapsed().as_secs_f64();
-            self.say(format!("Writes stopped for {seconds:.1} s. The database takes writes now; the source refuses them."));
-
-            self.say("comparing the rows");
-            found.extend(compare::rows(&snapshot, Depth::Digests).await?);
-            snapshot.run("COMMIT").await?;
-            expected.extend(compare::rows(&self.open_source().await?, Depth::Digests).await?);
-            self.fill_views().await?;
-            self.conclude(&expected, &found, "the source").await?;
-            self.unsubscribe().await
-        };
         tokio::select! {
-            done = finish => done,
+            done = self.switch_and_compare(copied, pause) => done,
             _ = stop.recv() => Err(stopped()),
         }
     }
 
-    /// Runs all checks that are possible while the source still takes writes.
+    /// Step 1: runs all checks that are possible while the source still takes writes.
     async fn get_ready(&self, allow_differences: bool) -> Result<(), Error> {
         self.say("comparing the schemas");
         self.copy_settings().await?;
         self.copy_policies().await?;
 
-        let (source, target) = (self.open_source().await?, self.open_target().await?);
+        let source = self.open_source().await?;
+        let target = self.open_target().await?;
         let expected = self.source_side(&source).schema().await?;
         self.require_same(&expected, &self.target_side(&target).schema().await?).await?;
 
@@ -111,25 +110,32 @@ impl Job<'_> {
     }
 
     /// Compares tables while they change. The platform's snapshot lies between two of the source,
-    /// so a part of a table that is the same in both of those must be the same here.
+    /// so a part of a table that is the same in both of those must be the same on the platform.
     async fn require_same_rows(&self, tables: Vec<Relation>) -> Result<(), Error> {
-        let mut suspects: Vec<(Relation, Option<BTreeSet<String>>)> =
-            tables.into_iter().map(|table| (table, None)).collect();
+        let mut suspects: Vec<Suspect> =
+            tables.into_iter().map(|table| Suspect { table, parts: None }).collect();
 
         for _ in 0..ROUNDS {
             let before = snapshot(self.open_source().await?).await?;
             self.catch_up().await?;
-            let here = snapshot(self.open_target().await?).await?;
+            let target = snapshot(self.open_target().await?).await?;
             let after = snapshot(self.open_source().await?).await?;
 
-            for (table, earlier) in std::mem::take(&mut suspects) {
-                let (source, target) = tokio::try_join!(table.parts(&before), table.parts(&here))?;
-                if source == target {
+            for Suspect { table, parts: earlier } in std::mem::take(&mut suspects) {
+                let (parts_before, parts_in_target) =
+                    tokio::try_join!(table.parts(&before), table.parts(&target))?;
+                if parts_before == parts_in_target {
                     continue;
                 }
-                let mut parts = settled_differences(&source, &target, &table.parts(&after).await?);
-                parts.retain(|part| earlier.as_ref().is_none_or(|earlier| earlier.contains(part)));
-                suspects.extend((!parts.is_empty()).then_some((table, Some(parts))));
+
+                let parts_after = table.parts(&after).await?;
+                let mut parts = settled_differences(&parts_before, &parts_in_target, &parts_after);
+                if let Some(earlier) = earlier {
+                    parts.retain(|part| earlier.contains(part));
+                }
+                if !parts.is_empty() {
+                    suspects.push(Suspect { table, parts: Some(parts) });
+                }
             }
 
             if suspects.is_empty() {
@@ -137,20 +143,25 @@ impl Job<'_> {
             }
         }
 
-        let lines = suspects.iter().map(|(table, _)| format!("different: rows of {table}"));
-        self.list(&lines.collect::<Vec<_>>());
+        let lines: Vec<String> = suspects
+            .iter()
+            .map(|suspect| format!("different: rows of {}", suspect.table))
+            .collect();
+        self.list(&lines);
         Err(Error::new(
             "rows differ, so the source stays open. An UPDATE there sends its rows again, even one that changes \
              nothing, such as `SET token = token`. To go on as it is, add --allow-differences",
         ))
     }
 
+    /// Step 2: stops writes in the source, and completes the copy.
     async fn close_and_copy(&self) -> Result<Copied, Error> {
         self.say("stopping writes in the source");
         self.open_source().await?.run_each(include_str!("../sql/close-source.sql"), &[]).await?;
         self.catch_up().await?;
 
-        let (source, target) = (self.open_source().await?, self.open_target().await?);
+        let source = self.open_source().await?;
+        let target = self.open_target().await?;
         let mut expected = compare::sequences(&source).await?;
         self.copy_the_rest(&source, &target).await?;
 
@@ -202,25 +213,48 @@ impl Job<'_> {
         restore.run(&["--role", self.order.database.as_str(), "--single-transaction"]).await
     }
 
+    /// Steps 3 to 5. `pause` has run since the source began to refuse writes.
+    async fn switch_and_compare(&self, copied: Copied, pause: Stopwatch) -> Result<(), Error> {
+        let Copied { mut expected, mut found, snapshot } = copied;
+
+        let take_writes = sql!(
+            "UPDATE ennead_import.state SET is_complete = true; ALTER SUBSCRIPTION {} DISABLE",
+            self.order.publication
+        );
+        self.open_target().await?.run(take_writes).await?;
+        let seconds = pause.elapsed().as_secs_f64();
+        self.say(format!("Writes stopped for {seconds:.1} s. The database takes writes now; the source refuses them."));
+
+        self.say("comparing the rows");
+        found.extend(compare::rows(&snapshot, Depth::Digests).await?);
+        snapshot.run("COMMIT").await?;
+        expected.extend(compare::rows(&self.open_source().await?, Depth::Digests).await?);
+        self.fill_views().await?;
+        self.conclude(&expected, &found, "the source").await?;
+
+        self.unsubscribe().await
+    }
+
     /// Undoes `close-source.sql`, and reports the outcome.
     async fn reopen_source(&self) {
-        let reopened = async {
-            let source = self.open_source().await?;
-            source.run(include_str!("../sql/open-source.sql")).await?;
-            self.say("The source takes writes again.");
-
-            let triggers = "SELECT format('DROP TRIGGER ennead_moved ON %s', tgrelid::regclass)
-                FROM pg_trigger WHERE tgname = 'ennead_moved'";
-            source.run_each(triggers, &[]).await?;
-            source.run("DROP SCHEMA ennead_moved CASCADE").await
-        };
-        if let Err(error) = reopened.await {
+        if let Err(error) = self.try_reopen_source().await {
             self.say(error.context("the source still has the schema ennead_moved"));
         }
     }
 
-    /// Compares after an interruption. Applications may have written here since, and the source
-    /// may be gone.
+    async fn try_reopen_source(&self) -> Result<(), Error> {
+        let source = self.open_source().await?;
+        source.run(include_str!("../sql/open-source.sql")).await?;
+        self.say("The source takes writes again.");
+
+        let triggers = "SELECT format('DROP TRIGGER ennead_moved ON %s', tgrelid::regclass)
+                FROM pg_trigger WHERE tgname = 'ennead_moved'";
+        source.run_each(triggers, &[]).await?;
+        source.run("DROP SCHEMA ennead_moved CASCADE").await
+    }
+
+    /// Steps 4 and 5 after an interruption. Applications may have written to the platform since,
+    /// and the source may be gone.
     pub(super) async fn compare_late(&self) -> Result<(), Error> {
         self.say("The database takes writes already, so what differs may have been written since.");
         self.fill_views().await?;
@@ -229,19 +263,26 @@ impl Job<'_> {
         let mut found = self.target_side(&target).schema().await?;
         found.extend(sequences_and_rows(&target).await?);
 
-        let expected = async {
-            let source = self.open_source().await?;
-            Ok::<_, Error>(
-                [self.source_side(&source).schema().await?, sequences_and_rows(&source).await?]
-                    .concat(),
-            )
-        };
-        match expected.await {
+        match self.schema_and_rows_of_source().await {
             Ok(expected) => self.conclude(&expected, &found, "the source").await?,
             Err(error) => self.say(error.context("the source cannot be compared")),
         }
         self.unsubscribe().await
     }
+
+    async fn schema_and_rows_of_source(&self) -> Result<Vec<Entry>, Error> {
+        let source = self.open_source().await?;
+        let mut entries = self.source_side(&source).schema().await?;
+        entries.extend(sequences_and_rows(&source).await?);
+        Ok(entries)
+    }
+}
+
+/// A table whose rows may differ between the source and the platform.
+struct Suspect {
+    table: Relation,
+    /// The parts that have differed in every round so far; `None` before the first round.
+    parts: Option<BTreeSet<String>>,
 }
 
 /// The descriptions of both sides, once everything is copied and neither takes writes.
@@ -252,8 +293,14 @@ struct Copied {
     snapshot: Connection,
 }
 
+fn stopped() -> Error {
+    Error::new("it was stopped")
+}
+
 async fn sequences_and_rows(session: &Connection) -> Result<Vec<Entry>, Error> {
-    Ok([compare::sequences(session).await?, compare::rows(session, Depth::Digests).await?].concat())
+    let mut entries = compare::sequences(session).await?;
+    entries.extend(compare::rows(session, Depth::Digests).await?);
+    Ok(entries)
 }
 
 /// Makes a session keep seeing the rows as they are now.
@@ -262,10 +309,14 @@ async fn snapshot(session: Connection) -> Result<Connection, Error> {
     Ok(session)
 }
 
-/// Returns the parts that are the same before and after, but not here.
-fn settled_differences(before: &Parts, here: &Parts, after: &Parts) -> BTreeSet<String> {
-    let differs = |part: &&String| {
-        before.get(*part) == after.get(*part) && before.get(*part) != here.get(*part)
-    };
-    before.keys().chain(here.keys()).filter(differs).cloned().collect()
+/// Returns the parts that are the same in the source before and after, but differ in the target.
+fn settled_differences(before: &Parts, target: &Parts, after: &Parts) -> BTreeSet<String> {
+    let mut differences = BTreeSet::new();
+    for part in before.keys().chain(target.keys()) {
+        let is_settled = before.get(part) == after.get(part);
+        if is_settled && before.get(part) != target.get(part) {
+            differences.insert(part.clone());
+        }
+    }
+    differences
 }

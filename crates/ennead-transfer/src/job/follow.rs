@@ -67,12 +67,13 @@ impl Job<'_> {
         let target = self.open_target().await?;
         target.run(sql!("ALTER SUBSCRIPTION {} ENABLE", name)).await?;
         let refreshed = target.run(sql!("ALTER SUBSCRIPTION {} REFRESH PUBLICATION", name)).await;
-        if refreshed.is_err() {
+        if let Err(error) = refreshed {
             // The slot would keep the source's WAL.
             target.run(sql!("ALTER SUBSCRIPTION {} DISABLE", name)).await?;
             self.release_source().await?;
+            return Err(error);
         }
-        refreshed
+        Ok(())
     }
 
     /// Waits until all tables are copied.
@@ -87,7 +88,8 @@ impl Job<'_> {
 
     /// Waits until everything that the source has committed so far has arrived.
     pub(super) async fn catch_up(&self) -> Result<(), Error> {
-        let (source, target) = (self.open_source().await?, self.open_target().await?);
+        let source = self.open_source().await?;
+        let target = self.open_target().await?;
         let end: Text =
             source.value("SELECT pg_logical_emit_message(true, 'ennead', '')", &[]).await?;
 
@@ -106,7 +108,8 @@ impl Job<'_> {
         target: &Connection,
         holds: impl AsyncFn() -> Result<bool, Error>,
     ) -> Result<(), Error> {
-        let (mut last_report, mut last_work) = (Stopwatch::start(), Stopwatch::start());
+        let mut last_report = Stopwatch::start();
+        let mut last_work = Stopwatch::start();
         let mut errors_before = None;
 
         while !holds().await? {
@@ -138,7 +141,8 @@ impl Job<'_> {
 
     /// Removes the slot and the publication.
     async fn release_source(&self) -> Result<(), Error> {
-        let (source, name) = (self.open_source().await?, &self.order.publication);
+        let source = self.open_source().await?;
+        let name = &self.order.publication;
         let remove = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1";
 
         // The subscription's connection may not have ended yet.
@@ -151,17 +155,18 @@ impl Job<'_> {
         source.run(sql!("DROP PUBLICATION IF EXISTS {}", name)).await
     }
 
+    /// Like [`Self::release_source`], but first ends the connection that uses the slot: after a
+    /// failover, the source may still serve the former primary.
+    async fn disconnect_and_release_source(&self) -> Result<(), Error> {
+        let end = "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1 AND active";
+        self.open_source().await?.execute(end, &[self.order.publication.as_str()]).await?;
+        self.release_source().await
+    }
+
     /// The subscription goes last: it has the source's address, which the next attempt would need.
     pub(super) async fn unsubscribe(&self) -> Result<(), Error> {
         let name = &self.order.publication;
-        // After a failover, the source may still serve the former primary.
-        let end = "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1 AND active";
-        let released = async {
-            self.open_source().await?.execute(end, &[name.as_str()]).await?;
-            self.release_source().await
-        };
-
-        if let Err(error) = released.await {
+        if let Err(error) = self.disconnect_and_release_source().await {
             self.say(error);
             self.say(format!(
                 "The source keeps WAL until you run there: SELECT pg_drop_replication_slot('{name}'); DROP PUBLICATION {name};"

@@ -93,7 +93,13 @@ pub async fn run(order: &Order, report: &(dyn Fn(Event) + Sync)) -> bool {
         Task::Unsubscribe => job.unsubscribe().await,
     };
 
-    result.map_err(|error| report(Event::Failed(error.message))).is_ok()
+    match result {
+        Ok(()) => true,
+        Err(error) => {
+            report(Event::Failed(error.message));
+            false
+        }
+    }
 }
 
 struct Job<'a> {
@@ -142,10 +148,12 @@ impl Job<'_> {
         self.order.app_role.as_ref().map_or("", Identifier::as_str)
     }
 
+    /// Describes the source, through a session in it.
     fn source_side<'a>(&'a self, session: &'a Connection) -> Side<'a> {
         Side { app_role: self.app_role(), ..self.target_side(session) }
     }
 
+    /// Describes the database on the platform, through a session in it.
     fn target_side<'a>(&'a self, session: &'a Connection) -> Side<'a> {
         let Order { database, publication, source, .. } = self.order;
         let database = database.as_str();
