@@ -123,7 +123,8 @@ impl WalFiles {
     pub(super) fn gaps<'b>(&self, backups: impl Iterator<Item = &'b Entry>) -> Vec<Gap> {
         let backups: Vec<&Entry> = backups.collect();
         let time = |seconds| Timestamp::from_second(seconds).unwrap_or_default();
-        let (now, segments) = (now().as_second(), self.segments().collect::<Vec<_>>());
+        let now = now().as_second();
+        let segments: Vec<_> = self.segments().collect();
 
         let pairs = segments.iter().zip(segments.iter().skip(1));
         let missing = pairs.filter(|(last, next)| {
@@ -218,7 +219,10 @@ impl Timelines {
 /// Reads a timeline's history. Returns the previous timeline if this one continues from its end.
 fn parent_timeline(history: &str) -> Option<u32> {
     let last = history.lines().rfind(|line| !line.trim().is_empty())?;
-    let (before, _) = last.trim().split_once('\t').filter(|_| last.contains(NO_TARGET))?;
+    if !last.contains(NO_TARGET) {
+        return None;
+    }
+    let (before, _) = last.trim().split_once('\t')?;
     before.parse().ok()
 }
 

@@ -50,10 +50,9 @@ impl fmt::Display for Table {
 impl Copy {
     /// Describes the copy of the platform's database.
     pub fn of(platform: &str, options: &postgres::Options) -> Self {
-        let (stanza, version) = (platform.to_owned(), options.version);
         Self(Scratch {
-            stanza,
-            version,
+            stanza: platform.to_owned(),
+            version: options.version,
             dir: DIR.to_owned(),
             is_confined: true,
             needs_limits: true,
@@ -84,9 +83,14 @@ impl Copy {
             return restored.map(|_| None);
         };
 
-        let (path, content) = (NEWEST_PATH.into(), newest.clone().into());
-        let (owner, group) = ("root".to_owned(), "root".to_owned());
-        host.write(&FileWrite { path, content, owner, group, mode: 0o600 }).await?;
+        let file = FileWrite {
+            path: NEWEST_PATH.into(),
+            content: newest.clone().into(),
+            owner: "root".to_owned(),
+            group: "root".to_owned(),
+            mode: 0o600,
+        };
+        host.write(&file).await?;
         Ok(Some(newest))
     }
 
@@ -115,8 +119,11 @@ impl Copy {
     pub fn psql(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
         let role = role.map_or(postgres::USER, Identifier::as_str);
         let psql = self.0.program("psql").args(["--host", DIR, "--dbname", database.as_str()]);
-        let search_path = (role == postgres::USER).then_some("PGOPTIONS=-c search_path=public");
-        let psql = Command::new("env").args(search_path).arg(psql.program).args(psql.args);
+        let mut env = Command::new("env");
+        if role == postgres::USER {
+            env = env.arg("PGOPTIONS=-c search_path=public");
+        }
+        let psql = env.arg(psql.program).args(psql.args);
         postgres::confined(psql.args(["--username", role]), ACCOUNT)
     }
 
@@ -158,8 +165,11 @@ impl Copy {
     ) -> Command {
         let table = sql!("{}.{}", table.schema, table.name);
         let dump = self.pg_dump(database, role);
-        let dump = dump.args(["--schema-only", "--table-and-children", table.as_str()]);
-        postgres::confined(dump.args(role.map(|_| "--no-owner")), ACCOUNT)
+        let mut dump = dump.args(["--schema-only", "--table-and-children", table.as_str()]);
+        if role.is_some() {
+            dump = dump.arg("--no-owner");
+        }
+        postgres::confined(dump, ACCOUNT)
     }
 
     /// Returns the command that dumps a database. Its entries have the same numbers each time.

@@ -4,9 +4,22 @@
 //! requested time there. It replaces the running one only after that has succeeded, so an
 //! unreachable time or a damaged backup does no harm.
 //!
-//! A separate unit does this: it may take hours and does not need the operator's connection. A
-//! report on the node records the progress, so that running the same command again continues the
-//! restore.
+//! A report on that node records the progress, so that running the same command again continues the
+//! restore. The planner orders these steps:
+//!
+//! 1. **Begin:** start a unit that restores and recovers. It may take hours, and does not need the
+//!    operator's connection. A crash leaves the running database untouched. The next run waits for
+//!    the unit if it still runs, and otherwise starts it again unless its result can be used.
+//! 2. **Finish:** check the unit's result, and store the restored database's identifier in etcd.
+//! 3. **Stop** the database on the other nodes, and delete their data if it is from another
+//!    cluster. A crash leaves the old database with fewer replicas, or none.
+//! 4. **Replace:** stop Patroni, rename the old data directory and then the restored one, and
+//!    record that in the report. Then delete the cluster's state from etcd, and start Patroni. A
+//!    crash may leave the database down, but loses neither directory. The next run starts at step 1
+//!    if the report lacks the renaming, and at step 3 if the node is not the primary yet.
+//! 5. **Start** the database on the other nodes, which then follow the restored one.
+//! 6. **Clean up,** which removes the report. Until then, the next run repeats step 5. The old data
+//!    directory is kept.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -35,7 +48,7 @@ const PATRONI_UNIT: &str = "patroni.service";
 /// The fact that holds the requested time of an unfinished restore, once the restored database has
 /// replaced the old one.
 pub const RESTORED_TO: &str = "restored_to";
-/// The same fact before that, while the old database is still in place.
+/// The fact that holds the requested time of a restore while the old database is still in place.
 pub const RESTORING_TO: &str = "restoring_to";
 
 /// How long the last WAL may take to arrive in a repository.
@@ -118,11 +131,9 @@ pub async fn report(host: &dyn Host) -> Result<Option<Report>, ComponentError> {
 
 /// Returns the name and value of the fact from which the planner learns about a node's restore.
 pub(super) async fn observe(host: &dyn Host) -> Result<Option<(String, String)>, ComponentError> {
-    let fact = |report: Report| {
-        let name = if report.old.is_some() { RESTORED_TO } else { RESTORING_TO };
-        (name.to_owned(), report.to)
-    };
-    Ok(report(host).await?.map(fact))
+    let Some(report) = report(host).await? else { return Ok(None) };
+    let name = if report.old.is_some() { RESTORED_TO } else { RESTORING_TO };
+    Ok(Some((name.to_owned(), report.to)))
 }
 
 /// Archives the running primary's last WAL, so that the database can be restored to any time until
@@ -137,7 +148,7 @@ pub async fn archive_last_changes(primary: &dyn Host, stanza: &str) -> Result<()
     let segment = primary.run_ok(&switch).await?.stdout_text().trim().to_owned();
 
     let get = pgbackrest(stanza).args([IO_TIMEOUT, "archive-get", &segment, "/dev/null"]);
-    wait_until(ARCHIVED, PAUSE, || async {
+    let is_archived = wait_until(ARCHIVED, PAUSE, || async {
         let output = primary.run(&get).await.map_err(|error| error.to_string())?;
         let message = output.stderr_tail();
         // The repositories belong to other databases, so none will accept this WAL.
@@ -145,9 +156,12 @@ pub async fn archive_last_changes(primary: &dyn Host, stanza: &str) -> Result<()
         if output.success() || is_hopeless { Ok(output.success()) } else { Err(message) }
     })
     .await
-    .map_err(|error| failure(format!("no repository has received the last WAL: {error}")))?
-    .then_some(())
-    .ok_or_else(|| failure("no repository can be read".to_owned()))
+    .map_err(|error| failure(format!("no repository has received the last WAL: {error}")))?;
+
+    if !is_archived {
+        return Err(failure("no repository can be read".to_owned()));
+    }
+    Ok(())
 }
 
 /// Returns a database that contains users' tables, if there is one.
@@ -167,7 +181,8 @@ pub async fn in_use(primary: &dyn Host) -> Result<Option<String>, ComponentError
 impl Restore {
     /// Describes a restore of the platform's database.
     pub fn of(context: &Context<'_>, target: Option<Target>) -> Self {
-        let (stanza, version) = (context.fleet.platform.clone(), context.options.postgres.version);
+        let stanza = context.fleet.platform.clone();
+        let version = context.options.postgres.version;
         let data = data_directory(version);
         let dir = format!("{data}.restored");
         Self {
@@ -205,18 +220,7 @@ impl Restore {
 
     /// Starts the unit, unless it is already running or has finished this restore.
     async fn begin(&self, host: &dyn Host) -> Result<bool, ComponentError> {
-        let same_restore =
-            report(host).await?.filter(|last| last.to == goal(self.target) && last.old.is_none());
-        let has_begun = match same_restore.map(|report| report.newest) {
-            None => false,
-            Some(None) => host.run(&systemctl("is-active", UNIT)).await?.success(),
-            // Without a target, the restore is repeated: there may be newer WAL by now.
-            Some(Some(newest)) => {
-                let dir = self.restored.dir.as_str().into();
-                newest.is_ok() && self.target.is_some() && host.facts(dir).await?.is_some()
-            }
-        };
-        if has_begun {
+        if self.has_begun(host).await? {
             return Ok(false);
         }
 
@@ -231,6 +235,24 @@ impl Restore {
         Ok(true)
     }
 
+    /// Returns whether the unit is working on this restore, or has left a result that can be used.
+    async fn has_begun(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+        let Some(last) = report(host).await? else { return Ok(false) };
+        if last.to != goal(self.target) || last.old.is_some() {
+            return Ok(false);
+        }
+
+        match last.newest {
+            None => Ok(host.run(&systemctl("is-active", UNIT)).await?.success()),
+            Some(Ok(_)) if self.target.is_some() => {
+                Ok(host.facts(self.restored.dir.as_str().into()).await?.is_some())
+            }
+            // Without a target, even a restore that has succeeded is repeated: there may be newer
+            // WAL by now.
+            Some(_) => Ok(false),
+        }
+    }
+
     async fn write_report(
         &self,
         host: &dyn Host,
@@ -239,9 +261,14 @@ impl Restore {
     ) -> Result<(), ComponentError> {
         let report = Report { to: goal(self.target), newest, old };
         let content = serde_json::to_vec(&report).map_err(|error| failure(error.to_string()))?;
-        let (owner, group) = ("root".to_owned(), "root".to_owned());
-        let path = REPORT_PATH.into();
-        host.write(&FileWrite { path, content, owner, group, mode: 0o644 }).await?;
+        let file = FileWrite {
+            path: REPORT_PATH.into(),
+            content,
+            owner: "root".to_owned(),
+            group: "root".to_owned(),
+            mode: 0o644,
+        };
+        host.write(&file).await?;
         Ok(())
     }
 
@@ -280,7 +307,8 @@ impl Restore {
     }
 
     fn etcd(&self, arguments: &[&str]) -> Command {
-        let (certificate, private) = (PATRONI.cert_path(), PATRONI.key_path());
+        let certificate = PATRONI.cert_path();
+        let private = PATRONI.key_path();
         let client = etcd::client(&self.etcd, certificate.as_str(), private.as_str());
         client.args(["--write-out", "simple"]).args(arguments.iter().copied())
     }
@@ -330,15 +358,18 @@ impl Restore {
         let own_system = self.identifier(host, &self.data).await?;
         let databases = known_databases(host, &self.stanza).await?;
 
-        let databases_in = |repository: usize| {
-            databases.iter().filter(move |database| database.repository == repository)
-        };
-        let is_survivor = |repository: &usize| {
-            let mut stored = databases_in(*repository).peekable();
-            stored.peek().is_some()
-                && stored.all(|database| database.system.to_string() != own_system)
-        };
-        Ok((1..=self.repositories).filter(is_survivor).collect())
+        let mut survivors = Vec::new();
+        for repository in 1..=self.repositories {
+            let systems: Vec<String> = databases
+                .iter()
+                .filter(|database| database.repository == repository)
+                .map(|database| database.system.to_string())
+                .collect();
+            if !systems.is_empty() && !systems.contains(&own_system) {
+                survivors.push(repository);
+            }
+        }
+        Ok(survivors)
     }
 
     async fn prepare_from(

@@ -239,25 +239,24 @@ impl Scratch {
         let mut restore = pgbackrest(&self.stanza)
             .args([repository, format!("--set={backup}"), format!("--pg1-path={}", self.dir)])
             .arg("--io-timeout=10");
-        let point = match (stop, target) {
+        match (stop, target) {
             (Stop::Before(position), _) => {
-                vec![
-                    "--type=lsn".to_owned(),
-                    format!("--target={position}"),
-                    "--target-exclusive".to_owned(),
-                ]
+                restore = restore
+                    .arg("--type=lsn")
+                    .arg(format!("--target={position}"))
+                    .args(["--target-exclusive", "--target-action=promote"]);
             }
             (Stop::AtTarget, Some(Target { time, .. })) => {
-                vec![
-                    "--type=time".to_owned(),
-                    format!("--target={}", time.strftime("%Y-%m-%d %H:%M:%S%.f+00")),
-                ]
+                restore = restore
+                    .arg("--type=time")
+                    .arg(format!("--target={}", time.strftime("%Y-%m-%d %H:%M:%S%.f+00")))
+                    .arg("--target-action=promote");
             }
-            (Stop::AtTarget, None) => Vec::new(),
-        };
-        let action = (!point.is_empty()).then_some("--target-action=promote");
-        let timeline = target.map(|target| format!("--target-timeline={}", target.timeline));
-        restore = restore.args(point).args(action).args(timeline);
+            (Stop::AtTarget, None) => {}
+        }
+        if let Some(target) = target {
+            restore = restore.arg(format!("--target-timeline={}", target.timeline));
+        }
 
         let output = host.run(&restore.arg("restore").deadline(LONG)).await?;
         if !output.success() {
@@ -275,11 +274,11 @@ impl Scratch {
             }
             (recovered, _) => recovered?,
         }
+        let replay = watch.elapsed().saturating_sub(copy);
 
         // Read now, because a restart forgets this time.
         let newest = "SELECT coalesce(pg_last_xact_replay_timestamp()::text, 'the backup itself')";
-        let (replay, newest) =
-            (watch.elapsed().saturating_sub(copy), self.query_text(host, newest).await?);
+        let newest = self.query_text(host, newest).await?;
         Ok(Some(Restored { copy, replay, newest }))
     }
 

@@ -1,7 +1,15 @@
 //! The superuser's part in restoring one database: creating an empty one like the original, and
-//! swapping it in.
+//! swapping it in. A restored database has the owner of its original, whatever its name is.
 //!
-//! A restored database has the owner of its original, whatever its name is.
+//! 1. **Create** an empty database under a temporary name, mark it with [`UNFINISHED`], and create
+//!    the roles that are missing. A crash before the mark leaves a database that the next restore
+//!    asks the operator to drop.
+//! 2. The caller **fills** it, and compares it with the copy. A crash leaves the marked database,
+//!    which the next restore deletes. The database in use has not been touched.
+//! 3. **Swap:** one transaction renames both databases, so after a crash either both have their new
+//!    names or neither has. The replaced database is kept.
+//! 4. **Disconnect** the replicas' clients. After a crash, they read the replaced database until
+//!    they connect again.
 
 use std::time::Duration;
 
@@ -12,7 +20,7 @@ use serde_json::json;
 
 use super::roles::ensure_role;
 use super::{Extension, Instance, databases, tunnels};
-use crate::{Error, Identifier, SortOrder, Text, sql};
+use crate::{Connection, Error, Identifier, SortOrder, Text, sql};
 
 /// The comment of a database that is being filled. Only a database with this comment is replaced
 /// silently.
@@ -76,7 +84,7 @@ pub(super) async fn disconnect(
 ) -> Result<(), Error> {
     let renamed = wait_until(REPLAY_MAX, PAUSE, || async {
         let is_known = instance.has(database).await.map_err(|error| error.to_string())?;
-        is_known.then_some(()).ok_or_else(|| "it is behind the primary".to_owned())
+        if is_known { Ok(()) } else { Err("it is behind the primary".to_owned()) }
     });
     renamed.await.map_err(|late| Error::new(late.last_seen))?;
 
@@ -92,7 +100,8 @@ impl Blueprint {
         instance: &Instance<'_>,
         database: &DatabaseName,
     ) -> Result<Vec<Identifier>, Error> {
-        let (postgres, owner) = (&instance.postgres, &self.owner);
+        let postgres = &instance.postgres;
+        let owner = &self.owner;
         instance.take_turn().await?;
         abandon(instance, database).await?;
         if instance.has(database).await? {
@@ -103,7 +112,10 @@ impl Blueprint {
 
         let mut created = Vec::new();
         for role in [owner].into_iter().chain(&self.roles) {
-            created.extend(ensure_role(postgres, role).await?.then(|| role.clone()));
+            let is_new = ensure_role(postgres, role).await?;
+            if is_new {
+                created.push(role.clone());
+            }
         }
 
         databases::create_closed(instance, database, &Identifier::new("postgres")?, &self.order)
@@ -150,7 +162,7 @@ impl Swap {
     /// Renames both databases in one transaction. Returns the replication slots of the replaced
     /// one.
     pub(super) async fn execute(&self, instance: &Instance<'_>) -> Result<Vec<Text>, Error> {
-        let Self { restored, name, keep_as, owner } = self;
+        let Self { restored, name, keep_as, .. } = self;
         let postgres = &instance.postgres;
         instance.take_turn().await?;
 
@@ -166,13 +178,10 @@ impl Swap {
 
         let rename = async {
             postgres.run("BEGIN").await?;
-            for (old, new) in keep_as.iter().map(|kept| (name, kept)).chain([(restored, name)]) {
-                postgres.run(sql!("ALTER DATABASE {} RENAME TO {}", old, new)).await?;
-                let comment = if new.as_str() == owner.as_str() { "" } else { OTHER_STATE };
-                postgres
-                    .run(sql!("COMMENT ON DATABASE {} IS {}", new, Text::lossy(comment)))
-                    .await?;
+            if let Some(keep_as) = keep_as {
+                self.rename(postgres, name, keep_as).await?;
             }
+            self.rename(postgres, restored, name).await?;
             postgres.run("COMMIT").await
         };
 
@@ -180,6 +189,17 @@ impl Swap {
         let replaced = if keep_as.is_some() { name.as_str() } else { "" };
         while_disconnecting(instance, [replaced, restored.as_str()], rename).await?;
         Ok(slots)
+    }
+
+    async fn rename(
+        &self,
+        postgres: &Connection,
+        old: &DatabaseName,
+        new: &DatabaseName,
+    ) -> Result<(), Error> {
+        postgres.run(sql!("ALTER DATABASE {} RENAME TO {}", old, new)).await?;
+        let comment = if new.as_str() == self.owner.as_str() { "" } else { OTHER_STATE };
+        postgres.run(sql!("COMMENT ON DATABASE {} IS {}", new, Text::lossy(comment))).await
     }
 }
 

@@ -15,11 +15,13 @@ const LEFT_OUT: [&str; 2] = ["scheduled job", "subscription"];
 pub async fn choose(list: &[u8], target: &Connection, is_superuser: bool) -> Result<String, Error> {
     let schemas: Vec<String> = target.column("SELECT nspname FROM pg_namespace", &[]).await?;
 
-    // The superuser's grants are those on the objects of extensions, and on its own future ones.
-    let is_grant = |entry: &str| entry.starts_with("ACL ") || entry.starts_with("DEFAULT ACL ");
-    let is_wanted =
-        |entry: &str| is_superuser || !(is_grant(entry) && entry.ends_with(" postgres"));
-    Ok(choose_restorable(list, &schemas, is_wanted))
+    Ok(choose_restorable(list, &schemas, |entry| is_superuser || !is_grant_of_superuser(entry)))
+}
+
+/// The superuser's grants are those on the objects of extensions, and on its own future ones.
+fn is_grant_of_superuser(entry: &str) -> bool {
+    let is_grant = entry.starts_with("ACL ") || entry.starts_with("DEFAULT ACL ");
+    is_grant && entry.ends_with(" postgres")
 }
 
 /// How a restored database compares with the copy.

@@ -19,12 +19,13 @@ pub(super) struct ForeignKey {
 /// Adds a foreign key. If existing rows violate it, it is enforced only for new ones, and the
 /// result says so.
 pub(super) async fn add(live: &Connection, key: &ForeignKey) -> Result<Option<Text>, Error> {
-    let ForeignKey { shown: (table, name), .. } = key;
+    let (table, name) = &key.shown;
     let add = sql!("ALTER TABLE {} ADD CONSTRAINT {} {}", key.table, key.name, key.definition);
     let broken = format!("rows of {table} break the foreign key {name}");
 
     live.run("SAVEPOINT adding").await?;
     let gap = match live.run(add.clone()).await {
+        Ok(()) => None,
         Err(error) if error.code == Some(SqlState::FOREIGN_KEY_VIOLATION) => {
             let for_new_rows = live.run(sql!("ROLLBACK TO adding; {} NOT VALID", add)).await;
             for_new_rows.map_err(|_| {
@@ -34,9 +35,7 @@ pub(super) async fn add(live: &Connection, key: &ForeignKey) -> Result<Option<Te
                 "{broken}; repair them, then run: ALTER TABLE {table} VALIDATE CONSTRAINT {name}"
             ))
         }
-        added => added
-            .map(|()| None)
-            .map_err(|error| error.context(format!("the foreign key {name} of {table}")))?,
+        Err(error) => return Err(error.context(format!("the foreign key {name} of {table}"))),
     };
 
     live.run(sql!("RELEASE adding; {}", key.comment)).await?;

@@ -1,4 +1,16 @@
 //! Restores a table's earlier rows in place, so that everything that uses the table sees them.
+//!
+//! [`Table::find`] changes nothing. [`Table::restore`] takes these steps in one transaction:
+//!
+//! 1. Create the table, if it was dropped.
+//! 2. Drop the foreign keys from and to it.
+//! 3. Copy its current rows to a new table, if it was not dropped.
+//! 4. Replace its rows with those of the copy, while its triggers are disabled.
+//! 5. Add the foreign keys again.
+//! 6. Advance its sequences, and commit.
+//!
+//! After an error or a crash before the commit, PostgreSQL rolls everything back, except that
+//! sequences may stay advanced.
 
 use ennead_database::{Connection, Error, Generated, Identifier, Sql, Text, sql};
 use serde::Deserialize;
@@ -63,42 +75,25 @@ impl<'a> Table<'a> {
         schema: &Identifier,
         name: &Identifier,
     ) -> Result<Self, Error> {
-        let has_name = |table: &&Relation| {
-            (table.schema.as_str(), table.name.as_str()) == (schema.as_str(), name.as_str())
+        let Some(original) = find_table(&relations(copy).await?, schema, name) else {
+            return Err(Error::new(format!("{schema}.{name} was not a table of an application")));
         };
-        let is_table = |table: &&Relation| matches!(table.kind, Kind::Table | Kind::Partitioned);
-
-        let original = relations(copy).await?.iter().filter(is_table).find(has_name).cloned();
-        let original = original.ok_or_else(|| {
-            Error::new(format!("{schema}.{name} was not a table of an application"))
-        })?;
-
         let live_relations = relations(live).await?;
-        let current = live_relations.iter().filter(is_table).find(has_name).cloned();
+        let current = find_table(&live_relations, schema, name);
 
         // Views, foreign keys and sequences follow a table that is renamed.
-        if let (None, Some(moved)) =
-            (&current, live_relations.iter().find(|it| it.oid == original.oid))
+        if current.is_none()
+            && let Some(moved) = live_relations.iter().find(|it| it.oid == original.oid)
         {
             return Err(Error::new(format!(
                 "{original} is now called {moved}, and all that used it has followed it: give it its old name and schema back"
             )));
         }
 
-        let (query, path) = (include_str!("../sql/children.sql"), original.path());
-        let children: Vec<Child> = copy.rows(query, &[path.as_str()]).await?;
-        for Child { name, is_unlogged, .. } in
-            children.iter().filter(|it| it.is_part && current.is_some())
-        {
-            if *is_unlogged {
-                return Err(Error::new(format!("{name} is unlogged, so no backup has its rows")));
-            }
-            // Its rows would have no place, or would go to the default partition.
-            if live_relations.iter().all(|it| it.shown != *name) {
-                return Err(Error::new(format!(
-                    "its partition {name} is gone: restore that first"
-                )));
-            }
+        let query = include_str!("../sql/children.sql");
+        let children: Vec<Child> = copy.rows(query, &[original.path().as_str()]).await?;
+        if current.is_some() {
+            require_restorable_partitions(&children, &live_relations)?;
         }
 
         Ok(Self { copy, live, original, current, children })
@@ -112,17 +107,20 @@ impl<'a> Table<'a> {
     /// Restores it in one transaction. `definition` is the output of `pg_dump --schema-only` for a
     /// table that is gone. `keep_as` names the table for the rows of one that exists.
     pub async fn restore(&self, definition: &str, keep_as: &Identifier) -> Result<Restored, Error> {
-        let (live, mut restored) = (self.live, Restored::default());
+        let live = self.live;
+        let mut restored = Restored::default();
         let before = relations(live).await?;
         live.run("BEGIN; SET LOCAL lock_timeout = '30s'; SET CONSTRAINTS ALL IMMEDIATE").await?;
 
         if self.current.is_none() {
             // Default privileges are switched off: the definition grants the table's privileges,
             // but would not revoke the defaults.
-            let defaults = live.rows(include_str!("../sql/default-privileges.sql"), &[]).await?;
+            let defaults: Vec<Switch> =
+                live.rows(include_str!("../sql/default-privileges.sql"), &[]).await?;
             let definition = without_psql_commands(definition);
-            self.without(&defaults, async { Ok(live.client().batch_execute(&definition).await?) })
-                .await?;
+            self.disable(&defaults).await?;
+            live.client().batch_execute(&definition).await?;
+            self.enable(&defaults).await?;
         }
 
         // The role that has logged in sees the rows that policies hide from the owner.
@@ -140,7 +138,9 @@ impl<'a> Table<'a> {
         restored.rows = self.replace_rows(&mut restored.gaps).await?;
 
         for key in &keys {
-            restored.gaps.extend(add(live, key).await?);
+            if let Some(gap) = add(live, key).await? {
+                restored.gaps.push(gap);
+            }
         }
         restored.gaps.extend(self.left_behind().await?);
         self.raise_sequences(&before).await?;
@@ -180,20 +180,18 @@ impl<'a> Table<'a> {
         Ok(keys)
     }
 
-    /// Runs `work` while `switches` are disabled.
-    async fn without<T>(
-        &self,
-        switches: &[Switch],
-        work: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, Error> {
+    async fn disable(&self, switches: &[Switch]) -> Result<(), Error> {
         for switch in switches {
             self.live.run(sql!("{}", switch.disable)).await?;
         }
-        let result = work.await?;
+        Ok(())
+    }
+
+    async fn enable(&self, switches: &[Switch]) -> Result<(), Error> {
         for switch in switches {
             self.live.run(sql!("{}", switch.enable)).await?;
         }
-        Ok(result)
+        Ok(())
     }
 
     /// Copies the table's current rows to a new table with the same owner, and returns the new
@@ -236,7 +234,8 @@ impl<'a> Table<'a> {
     }
 
     async fn replace_rows(&self, gaps: &mut Vec<Text>) -> Result<u64, Error> {
-        let (live, mut table) = (self.live, self.original.clone());
+        let live = self.live;
+        let mut table = self.original.clone();
         if let Some(current) = &self.current {
             for column in table.stored_columns().iter().filter(|it| !current.columns.contains(it)) {
                 gaps.push(Text::lossy(format!("not restored: the column {column}, which {current} no longer has; add it, and restore again")));
@@ -264,12 +263,11 @@ impl<'a> Table<'a> {
         }
 
         // These rows have passed the triggers already.
-        let triggers = self.query(live, include_str!("../sql/triggers.sql")).await?;
-        let replace = async {
-            live.run(sql!("TRUNCATE {}", table.with_partitions())).await?;
-            table.fill(self.copy, live).await
-        };
-        let rows = self.without(&triggers, replace).await?;
+        let triggers: Vec<Switch> = self.query(live, include_str!("../sql/triggers.sql")).await?;
+        self.disable(&triggers).await?;
+        live.run(sql!("TRUNCATE {}", table.with_partitions())).await?;
+        let rows = table.fill(self.copy, live).await?;
+        self.enable(&triggers).await?;
 
         live.run(sql!("ANALYZE {}", table.path())).await?;
         Ok(rows)
@@ -278,17 +276,26 @@ impl<'a> Table<'a> {
     /// Names the objects that used the table before, but do not get the restored rows.
     async fn left_behind(&self) -> Result<Vec<Text>, Error> {
         let query = include_str!("../sql/dependents.sql");
-        let (original, current): (Vec<Dependent>, Vec<Dependent>) =
-            (self.query(self.copy, query).await?, self.query(self.live, query).await?);
+        let original: Vec<Dependent> = self.query(self.copy, query).await?;
+        let current: Vec<Dependent> = self.query(self.live, query).await?;
 
-        let gone = original.iter().filter(|it| !current.contains(it));
-        let gone =
-            gone.map(|it| format!("not restored: {} is gone, or uses another table", it.name));
-        let stale = current.iter().filter(|it| it.is_materialized);
-        let stale = stale.map(|it| {
-            format!("not refreshed: {} keeps its rows until REFRESH MATERIALIZED VIEW", it.name)
-        });
-        Ok(gone.chain(stale).map(Text::lossy).collect())
+        let mut gaps = Vec::new();
+        for dependent in &original {
+            if !current.contains(dependent) {
+                let name = &dependent.name;
+                gaps.push(Text::lossy(format!(
+                    "not restored: {name} is gone, or uses another table"
+                )));
+            }
+        }
+        for Dependent { name, is_materialized } in &current {
+            if *is_materialized {
+                gaps.push(Text::lossy(format!(
+                    "not refreshed: {name} keeps its rows until REFRESH MATERIALIZED VIEW"
+                )));
+            }
+        }
+        Ok(gaps)
     }
 
     /// Advances the table's sequences, so that they return no number twice. No sequence goes
@@ -306,11 +313,9 @@ impl<'a> Table<'a> {
                 continue;
             }
 
-            let next =
-                async |side| sequence.next_value(side).await?.parse::<i128>().map_err(Error::new);
             let is_new = before.iter().all(|it| it.shown != sequence.shown);
             let ascends = uses.iter().any(|it| it.sequence == sequence.shown && it.raise.is_some());
-            if is_new || (ascends && next(self.copy).await? > next(self.live).await?) {
+            if is_new || (ascends && self.is_ahead_in_copy(&sequence).await?) {
                 sequence.copy_value(self.copy, self.live).await?;
             }
         }
@@ -320,6 +325,36 @@ impl<'a> Table<'a> {
         }
         Ok(())
     }
+
+    async fn is_ahead_in_copy(&self, sequence: &Relation) -> Result<bool, Error> {
+        let in_copy: i128 = sequence.next_value(self.copy).await?.parse().map_err(Error::new)?;
+        let live: i128 = sequence.next_value(self.live).await?.parse().map_err(Error::new)?;
+        Ok(in_copy > live)
+    }
+}
+
+fn find_table(relations: &[Relation], schema: &Identifier, name: &Identifier) -> Option<Relation> {
+    let table = relations.iter().find(|relation| {
+        matches!(relation.kind, Kind::Table | Kind::Partitioned)
+            && relation.schema.as_str() == schema.as_str()
+            && relation.name.as_str() == name.as_str()
+    });
+    table.cloned()
+}
+
+/// Fails unless each partition can get its own rows back.
+fn require_restorable_partitions(children: &[Child], live: &[Relation]) -> Result<(), Error> {
+    for partition in children.iter().filter(|child| child.is_part) {
+        let name = &partition.name;
+        if partition.is_unlogged {
+            return Err(Error::new(format!("{name} is unlogged, so no backup has its rows")));
+        }
+        // Its rows would have no place, or would go to the default partition.
+        if live.iter().all(|relation| relation.shown != *name) {
+            return Err(Error::new(format!("its partition {name} is gone: restore that first")));
+        }
+    }
+    Ok(())
 }
 
 /// Removes the lines with which a dump disables and re-enables the meta-commands of `psql`.
