@@ -85,10 +85,11 @@ impl<'a> EncryptedDir<'a> {
         helpers: &[Helper],
         recovery_key: Option<&str>,
     ) -> Result<(), Problem> {
-        if let Some(recovery_key) = recovery_key.filter(|_| !self.is_unlocked()) {
+        if let Some(recovery_key) = recovery_key
+            && !self.is_unlocked()
+        {
             // After a rotation this fails, and only the helpers can unlock it.
-            let seal = self.seals.join("recovery");
-            self.try_key(&jose("dec", recovery_key).args(["-i", seal.as_str()])).await;
+            self.log_failure(self.unlock_with_recovery_key(recovery_key).await);
         }
 
         let seals = files::list(&self.seals)?;
@@ -97,7 +98,7 @@ impl<'a> EncryptedDir<'a> {
             for name in seals.iter().filter(|name| name.starts_with(&prefix)) {
                 if !self.is_unlocked() && answers(helper).await {
                     let decrypt = clevis(&self.seals.join(name)).arg("decrypt");
-                    self.try_key(&decrypt.deadline(UNSEAL_DEADLINE)).await;
+                    self.log_failure(self.try_key(&decrypt.deadline(UNSEAL_DEADLINE)).await);
                 }
             }
         }
@@ -118,19 +119,32 @@ impl<'a> EncryptedDir<'a> {
         )))
     }
 
-    /// Gives the kernel the key that a command prints. A failure only means that the directory
-    /// stays locked.
-    async fn try_key(&self, unseal: &Command) {
-        let why = match self.host.run_ok(unseal).await.map(|output| Key::try_from(output.stdout)) {
-            Ok(Ok(key)) => match fscrypt::add_key(self.root, &key) {
-                Ok(_) => return,
-                Err(error) => format!("the kernel refuses the key: {error}"),
-            },
-            // These bytes may be part of the key, so they stay out of the log.
-            Ok(Err(bytes)) => format!("`{unseal}` printed {} bytes, not a key", bytes.len()),
-            Err(error) => chain(&error),
-        };
-        tracing::warn!("an attempt to unlock {} failed: {why}", self.root);
+    /// Unlocks the directory without helpers. The error is the cause alone, without advice.
+    pub(crate) async fn unlock_with_recovery_key(&self, recovery_key: &str) -> Result<(), String> {
+        let seal = self.seals.join("recovery");
+        self.try_key(&jose("dec", recovery_key).args(["-i", seal.as_str()])).await
+    }
+
+    /// Unlocks the directory with the key that a command prints.
+    async fn try_key(&self, unseal: &Command) -> Result<(), String> {
+        let output = self.host.run_ok(unseal).await.map_err(|error| chain(&error))?;
+        // These bytes may be part of the key, so they stay out of the error.
+        let key = Key::try_from(output.stdout)
+            .map_err(|bytes| format!("`{unseal}` printed {} bytes, not a key", bytes.len()))?;
+        fscrypt::add_key(self.root, &key)
+            .map_err(|error| format!("the kernel refuses the key: {error}"))?;
+
+        if !self.is_unlocked() {
+            return Err("the kernel has the key, but the directory is still locked".to_owned());
+        }
+        Ok(())
+    }
+
+    /// A failed attempt only means that the directory stays locked.
+    fn log_failure(&self, attempt: Result<(), String>) {
+        if let Err(why) = attempt {
+            tracing::warn!("an attempt to unlock {} failed: {why}", self.root);
+        }
     }
 
     /// Seals the key for recovery and for each helper that answers. Then removes the seals of
@@ -199,4 +213,21 @@ fn clevis(input: &Utf8Path) -> Command {
 async fn answers(helper: &Helper) -> bool {
     let connection = timeout(CONNECT_DEADLINE, TcpStream::connect((helper.address, helper.port)));
     matches!(connection.await, Some(Ok(_)))
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::FakeHost;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_failed_unlock_names_its_cause_and_no_key() {
+        let host = FakeHost::new("node").answer("jose", 0, "short");
+        let dir = EncryptedDir::new(&host, "/nowhere");
+
+        let why = dir.unlock_with_recovery_key("secret").await.unwrap_err();
+        assert!(why.ends_with("printed 5 bytes, not a key"), "{why}");
+        assert!(!why.contains("short") && !why.contains("A256KW"), "{why}");
+    }
 }

@@ -215,10 +215,12 @@ impl<'a> Volume<'a> {
 
         if self.is_locked()? {
             let dir = EncryptedDir::new(&host, self.root.as_str());
-            let unlocked = dir.unlock(&[], Some(&read_secret(KEY_PATH)?)).await;
-            let why =
-                "the secret volumes-key does not unlock it: use the secrets that it was made with";
-            unlocked.map_err(|_| VolumeError(why.to_owned()))?;
+            dir.unlock_with_recovery_key(&read_secret(KEY_PATH)?).await.map_err(|cause| {
+                VolumeError(format!(
+                    "cannot unlock it: {cause}; if the secret volumes-key has changed, use the \
+                     secrets that the volume was made with"
+                ))
+            })?;
         }
         Ok(())
     }
