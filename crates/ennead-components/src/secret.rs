@@ -35,7 +35,7 @@ pub enum SecretKind {
     BucketKey,
     /// The whole value of one application's variable, which may be anything.
     Variable { app: AppName, variable: String },
-    /// The same, for all applications that refer to it.
+    /// The whole value of a variable, for all applications that refer to it.
     Shared,
 }
 

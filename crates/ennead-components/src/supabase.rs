@@ -29,7 +29,7 @@ pub const KEY_ROLES: [&str; 2] = ["anon", SERVICE_ROLE];
 pub const SIGNING_KEY: &str = "supabase-signing-key";
 /// The public keys that verify users' tokens, as a JWKS.
 pub const JWKS: &str = "jwks";
-/// The same with [`JWT_SECRET`], for services that verify the keys of clients too.
+/// [`JWKS`] together with [`JWT_SECRET`], for services that verify the keys of clients too.
 pub const JWKS_WITH_SECRET: &str = "jwks-with-secret";
 /// The keys for the service that signs users' tokens, as a list of JWKs.
 pub const PRIVATE_KEYS: &str = "private-keys";

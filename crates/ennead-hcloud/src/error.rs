@@ -41,7 +41,7 @@ impl fmt::Display for Call {
 /// Whether the client sends the same request again after an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
-    /// The same request can succeed after this time.
+    /// The request can succeed if it is repeated after this time.
     After(Duration),
     /// The client must not repeat the request by itself.
     Never,

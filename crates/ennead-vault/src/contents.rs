@@ -66,7 +66,7 @@ pub(super) struct Password {
 pub(super) struct Authority {
     /// PEM.
     pub(super) certificate: String,
-    /// The same with a name constraint, for etcd.
+    /// The certificate with a name constraint, for etcd. PEM.
     pub(super) for_etcd: String,
     /// PKCS 8 PEM.
     pub(super) key: Secret,

@@ -8,7 +8,7 @@ const LIST: &str = include_str!("../../../crates/ennead/tests/scenarios/list.txt
 /// Each promise, followed by its checks, which are indented.
 const PROMISES: &str = include_str!("../../../crates/ennead/tests/scenarios/promises.txt");
 
-/// The same packages and targets as in `./test`, so that nothing is compiled again.
+/// Runs the tests of the packages and targets that `./test` builds, so nothing is compiled again.
 pub(super) const CARGO_TEST: &str = "cargo test --locked --workspace --no-fail-fast";
 
 /// The title of all tests that need no platform. They count as one check.

@@ -300,7 +300,7 @@ pub(super) async fn has_backup(
 /// Returns what can be restored from a repository of the node.
 ///
 /// # Errors
-/// The same as for [`all_backups`].
+/// Fails if [`all_backups`] does.
 pub async fn contents(
     host: &dyn Host,
     stanza: &str,

@@ -15,7 +15,7 @@ pub(super) const WANTED_PATH: &str = "/etc/ennead/firewall.nft";
 pub(super) const CONFIRMED_PATH: &str = "/var/lib/ennead/firewall/confirmed.nft";
 /// Digest of the confirmed rules as `nft` lists them, for `sha256sum --check`.
 pub(super) const LISTING_PATH: &str = "/var/lib/ennead/firewall/listing.sha256";
-/// The same digest for the rules on trial.
+/// Digest of the rules on trial, in the format of [`LISTING_PATH`].
 pub(super) const TRIAL_PATH: &str = "/var/lib/ennead/firewall/trial.sha256";
 /// The timer that restores the last confirmed rules, unless the new ones are confirmed in time.
 pub(super) const TIMER_NAME: &str = "ennead-firewall-rollback.timer";

@@ -32,7 +32,7 @@ const FILES_VOLUME: &str = "files";
 const INTERNAL: &str = "ennead/internal";
 /// Timeout of a scheduled run, in seconds.
 const RUN_MAX_S: u32 = 86_400;
-/// The same for schedules that run hourly or more often.
+/// Timeout of a run that is scheduled hourly or more often, in seconds.
 const HOURLY_RUN_MAX_S: u32 = 3_600;
 /// Timeout for pulling an image ahead of its use, in seconds.
 const PULL_MAX_S: u32 = 600;

@@ -48,7 +48,7 @@ const PROBE_MAX_S: u32 = 20;
 const START_MAX_S: u32 = 1200;
 /// Seconds between HTTP probes of a starting replica.
 const HTTP_START_PERIOD_S: u32 = 1;
-/// The same for [`PROBE`], which starts several processes each time.
+/// Seconds between runs of [`PROBE`] in a starting replica. Each starts several processes.
 const SHELL_START_PERIOD_S: u32 = 3;
 
 /// Returns the arguments of a container that runs a shell command.

@@ -26,8 +26,8 @@ pub const PASSPHRASE_PATH: &str = "/etc/ennead/volume-backup/secrets/passphrase"
 pub const BUCKET_SECRET_PATH: &str = "/etc/ennead/volume-backup/secrets/bucket";
 /// Contains a repository for each volume. The component's units see the directory at this path.
 pub const REPOSITORIES: &str = "/var/lib/ennead-volume-backups";
-/// The same directory as all other processes see it. It is beside the database's backups, even if
-/// those are on a volume.
+/// [`REPOSITORIES`] as processes outside those units see it. It is beside the database's backups,
+/// even if those are on a volume.
 const DIRECTORY: &str = "/var/lib/pgbackrest/.volumes";
 
 /// The disk of a server type that is newer than the catalogue. An estimate.

@@ -35,7 +35,7 @@ pub(crate) struct World {
     /// Whether the old primary acknowledges a write while it is cut off, and loses that write after
     /// the repair.
     pub(crate) forget_after_repair: bool,
-    /// The same for a write of the client on the other side of a partition.
+    /// Whether the repair loses an acknowledged write of the client beyond a partition.
     pub(crate) forget_beyond: bool,
     pub(crate) calls: Vec<String>,
     /// What was observed: `all`, or a node with the components that it was asked about.

@@ -75,7 +75,7 @@ impl Recorder {
     /// Fetches other operators' records from the nodes, and returns the whole log.
     ///
     /// # Errors
-    /// The same as [`Recorder::record`].
+    /// Fails in the same cases as [`Recorder::record`].
     pub async fn catch_up(
         &self,
         copies: &dyn Copies,

@@ -75,17 +75,17 @@ size_gb = 10
 "#;
 
 pub(crate) static BESIDE: LazyLock<Wish> = LazyLock::new(|| Wish::read(ENTRY));
-/// The same with a larger volume.
+/// [`BESIDE`] with a larger volume.
 pub(crate) static BESIDE_GROWN: LazyLock<Wish> =
     LazyLock::new(|| Wish::read(&ENTRY.replace("size_gb = 10", "size_gb = 12")));
 pub(crate) static TWO: LazyLock<Wish> = LazyLock::new(|| Wish::read(PAIR));
-/// The same two servers with other ports and another operator's address: both get another firewall.
+/// [`TWO`] with other ports and another operator's address: both servers get another firewall.
 pub(crate) static TWO_MOVED: LazyLock<Wish> = LazyLock::new(|| {
     let options = "[components.vpn]\ngateways = [\"two-hil-1\", \"two-ash-1\"]\n\
                    [components.firewall]\nssh_from = [\"203.0.113.0/24\"]\n";
     Wish::read(&format!("{PAIR}{options}"))
 });
-/// The same two servers for another operator's address: their firewall gets other rules.
+/// [`TWO`] for another operator's address: the servers' firewall gets other rules.
 pub(crate) static TWO_NARROWED: LazyLock<Wish> = LazyLock::new(|| {
     let options = "[components.firewall]\nssh_from = [\"203.0.113.0/24\", \"198.51.100.7/32\"]\n";
     Wish::read(&format!("{PAIR}{options}"))

@@ -33,7 +33,7 @@ const ENCRYPTED: &str = "/mnt/ennead-postgres/encrypted/var-lib-postgresql";
 enum Fault {
     /// The command is killed after a step.
     Kill,
-    /// The same, but the database stops too and the mounts are lost.
+    /// After a step, the command is killed, the database stops and the mounts are lost.
     PowerLoss,
     /// A step fails.
     Error,

@@ -199,7 +199,7 @@ impl AuditRun<'_> {
     /// change.
     ///
     /// # Errors
-    /// The same as for [`Session::begin_audit`].
+    /// Fails in the same cases as [`Session::begin_audit`].
     pub(crate) async fn go_on(&self, plan: &Plan) -> Result<(), CommandError> {
         let event = |_| Event::WentOn { run: self.begun.clone(), plan_sha256: digest(plan) };
         // The record must be on this machine's disk before the plan changes anything. Nodes receive

@@ -60,8 +60,8 @@ use crate::{paths, ui};
 const SSH_PORT: u16 = 22;
 /// Maximum number of nodes to query in parallel.
 const NODES_AT_ONCE: usize = 64;
-/// The same in the lab, whose servers share this machine's CPUs. If all were queried at once, their
-/// health checks would time out.
+/// Maximum number of nodes to query in parallel in the lab, whose servers share this machine's
+/// CPUs. If all were queried at once, their health checks would time out.
 const LAB_NODES_AT_ONCE: usize = 3;
 
 /// The purpose of a session.
