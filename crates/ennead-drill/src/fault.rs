@@ -76,9 +76,9 @@ impl Fault {
     /// Returns why only the lab supports the fault; `None` if every cloud does.
     pub fn only_in_lab(&self) -> Option<&'static str> {
         match self {
-            Self::Freeze => Some("the cloud cannot freeze a server"),
-            Self::DeadHost => Some("the cloud does not let a host die on request"),
-            Self::Partition { .. } => Some("a cloud cannot cut the network between its locations"),
+            Self::Freeze => Some("Hetzner cannot freeze a server"),
+            Self::DeadHost => Some("Hetzner cannot make a host fail on request"),
+            Self::Partition { .. } => Some("Hetzner cannot cut the network between its locations"),
             _ => None,
         }
     }

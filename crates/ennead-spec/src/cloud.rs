@@ -169,7 +169,7 @@ fn check_image(section: &Section<'_, '_>, image: &str, catalogue: &Catalogue) {
     let place = section.place("image");
     let Some(known) = catalogue.image(image) else {
         let names = catalogue.images.iter().map(|image| image.name.as_str());
-        let message = format!("the cloud has no image {image:?}");
+        let message = format!("Hetzner has no image {image:?}");
         let hint = did_you_mean(image, "images", names);
         section.note(Finding::error("unknown-image", place, message).hint(hint));
         return;

@@ -69,7 +69,7 @@ fn read_sites(
         table.note(Finding::error("entry-nowhere", table.path(), message).hint(hint));
     } else if listed.is_empty() && table.value("sites").is_some() {
         let message = "lists no site";
-        let hint = "remove the key to use every site that can have it";
+        let hint = "remove the key to use every site that can hold an address";
         table.note(Finding::error("entry-nowhere", table.place("sites"), message).hint(hint));
     }
 
@@ -126,13 +126,13 @@ fn read_dns(table: &Section<'_, '_>) -> Option<EntryDns> {
 
     if let Some(zone) = make_zone.as_ref().filter(|zone| relative(&name, zone).is_none()) {
         let message = format!("{name} is not in the zone {zone}");
-        let hint = "the zone is the spare domain that dns is in, such as company-apps.com";
+        let hint = "name the spare domain that contains `dns`, such as company-apps.com";
         table.note(Finding::error("dns-zone", table.place("make_zone"), message).hint(hint));
         return None;
     }
     if let Some(zone) = make_zone.as_ref().filter(|zone| is_subdomain(zone)) {
         let message =
-            format!("{zone} may be a subdomain, and the cloud has zones only for whole domains");
+            format!("{zone} may be a subdomain, and Hetzner has zones only for whole domains");
         let hint = "use a whole spare domain, such as company-apps.com";
         table.note(Finding::warning("dns-zone", table.place("make_zone"), message).hint(hint));
     }

@@ -24,9 +24,10 @@ const LOGIN_MAX: Duration = Duration::from_secs(20);
 /// After this long without an answer, TCP sends keepalive probes.
 const IDLE: Duration = Duration::from_secs(30);
 
-const UNVERIFIED: &str = "If the source has a CA of its own, add ?sslrootcert=FILE to the URL, and \
-    &sslmode=verify-ca if its certificate lacks the host's name. ?sslmode=require goes without \
-    verification, and ?sslmode=disable without TLS: anyone on the way can then take the password";
+const UNVERIFIED: &str = "If the source has a CA of its own, add ?sslrootcert=FILE to the URL, \
+                          and &sslmode=verify-ca if its certificate lacks the host's name. \
+                          ?sslmode=require goes without verification, and ?sslmode=disable \
+                          without TLS: anyone on the network path can then steal the password";
 
 /// A database that a client can log in to.
 #[derive(Clone, Serialize, Deserialize)]

@@ -105,8 +105,8 @@ impl Vault {
         let parsed: Result<Recipient, _> = recipient.trim().parse();
         let recipient = parsed.map_err(|_| VaultError::Refused {
             what: format!("{recipient:?} is not a recipient"),
-            hint: "it is a word that begins with age1: `ennead secrets recipients mine` prints it \
-                   on their machine"
+            hint: "a recipient begins with age1: `ennead secrets recipients mine` prints it on \
+                   their machine"
                 .to_owned(),
         })?;
         let recipient = recipient.to_string();

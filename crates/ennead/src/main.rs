@@ -142,7 +142,8 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Vpn(command) => commands::vpn::run(&global, &command).await?,
         #[cfg(not(target_os = "linux"))]
         Command::Lab { .. } => {
-            let hint = "use a Linux machine for it, or the real cloud: see docs/guide/install.md";
+            let hint =
+                "run the lab on a Linux machine, or use Hetzner Cloud: see docs/guide/install.md";
             return Err(CommandError::usage(ennead_hcloud::lab::NEEDS).hint(hint));
         }
         #[cfg(target_os = "linux")]

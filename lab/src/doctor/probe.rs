@@ -36,11 +36,7 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
     let files = raise_open_files();
 
     let all = [
-        (
-            "CPU architecture",
-            owned(architecture),
-            "use an x86-64 machine, like the cloud's servers",
-        ),
+        ("CPU architecture", owned(architecture), "use an x86-64 machine, like Hetzner's servers"),
         ("root", owned(root), "run the lab as root, for example with sudo"),
         ("overlayfs", works(try_overlay(state)), "modprobe overlay; use ext4 or xfs for the lab"),
         ("network namespaces", in_namespace(&link).await, "apt install iproute2; modprobe veth"),

@@ -43,10 +43,11 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     if repositories.is_empty() && options.bucket.is_some() {
         let message =
             "with a bucket alone, there is no weekly restore test, and no `restore --into-copy`";
-        let hint = "for those, add backup to a node that does not run postgres";
+        let hint = "to get both, add backup to a node that does not run postgres";
         findings.push(Finding::note("backup-bucket-only", place, message).hint(hint));
     } else if repositories.is_empty() {
-        let message = "no node keeps the backups: a database server's own would be lost with it";
+        let message = "no separate node stores the backups, so they would be lost with the \
+                       database's server";
         findings.push(
             Finding::error("backup-without-repository", place, message)
                 .hint("add backup to a node that does not run postgres, or set bucket"),

@@ -169,8 +169,11 @@ impl Scratch {
         let invalid = unconfined.query_text(host, dropped::INVALID).await?.replace('\n', ", ");
         if !invalid.is_empty() {
             unconfined.query_text(host, dropped::DROP_INVALID).await?;
-            restored.newest =
-                format!("{}; it lacks what was being dropped by then: {invalid}", restored.newest);
+            restored.newest = format!(
+                "{}; these databases are missing, because they were being dropped at that time: \
+                 {invalid}",
+                restored.newest
+            );
         }
 
         if self.is_confined {

@@ -18,7 +18,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     if options.ssh_from.len() > PREFIXES_MAX {
         let count = options.ssh_from.len();
         let message = format!(
-            "there are {count} prefixes, but a rule in the cloud's firewall can have only {PREFIXES_MAX}"
+            "there are {count} prefixes, but a rule in Hetzner's firewall can have only \
+             {PREFIXES_MAX}"
         );
         findings.push(Finding::error("ssh-from-long", OPERATOR_PLACE, message));
     }

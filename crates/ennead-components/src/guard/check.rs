@@ -29,7 +29,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let leaders = guards.iter().filter(|guard| holds_token(guard));
     let names: Vec<&str> = leaders.map(|guard| guard.name.as_str()).collect();
     if names.is_empty() {
-        let what = "every guard runs beside pods, where the cloud's token is not allowed, so none can fence a node";
+        let what = "every guard runs beside pods, where the Hetzner token is not allowed, so none \
+                    can fence a node";
         let hint = "list guard on a node without kubelet";
         findings.push(Finding::error("guard-beside-pods", "components.guard", what).hint(hint));
         return findings;
@@ -90,7 +91,8 @@ fn placement(context: &Context<'_>, guards: &[&Node]) -> Vec<Finding> {
 
     if guards.len() < GUARDS_MIN {
         let what = format!(
-            "only {} of at least {GUARDS_MIN} guards: if one dies, two others must confirm it",
+            "only {} of at least {GUARDS_MIN} guards: when a node dies, two other guards must \
+             confirm its death",
             guards.len()
         );
         let hint = "list guard on every database node, and name a witness without a database";
@@ -107,7 +109,7 @@ fn placement(context: &Context<'_>, guards: &[&Node]) -> Vec<Finding> {
     let all_sites: BTreeSet<_> = context.fleet.nodes.values().map(|node| &node.site).collect();
     let guard_sites: BTreeSet<_> = guards.iter().map(|guard| &guard.site).collect();
     if all_sites.len() > 1 && guard_sites.len() == 1 {
-        let what = "all guards are in one site, so they cannot confirm a death in that site";
+        let what = "all guards are in one site, so none is left to confirm the loss of that site";
         let hint = "name a witness in another site";
         findings.push(Finding::warning("guard-one-site", place, what).hint(hint));
     }

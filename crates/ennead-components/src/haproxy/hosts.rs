@@ -123,7 +123,8 @@ fn needs_zone(context: &Context<'_>, host: &str, place: &str) -> Option<Finding>
     }
 
     let message = format!(
-        "{host} needs its DNS zone in the cloud project: a public CA issues a wildcard certificate only after a DNS challenge"
+        "{host} needs its DNS zone in your Hetzner project: a public CA issues a wildcard \
+         certificate only after a DNS challenge"
     );
     let hint = "see docs/guide/entry.md#your-domain; with `acme_contact`, `ennead check --live` says if it is missing";
     Some(Finding::note("wildcard-zone", format!("{place}.host"), message).hint(hint))

@@ -27,8 +27,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     }
 
     if fleet.running(NAME).next().is_some() && !fleet.running(NAME).any(holds_token) {
-        let what = "every load balancer runs beside pods, where the cloud's token is not allowed, so none can \
-                    take over an address";
+        let what = "every load balancer runs beside pods, where the Hetzner token is not allowed, \
+                    so none can take over an address";
         let hint = "list haproxy and keepalived on a node without kubelet";
         findings.push(Finding::error("entry-beside-pods", "entries", what).hint(hint));
     }

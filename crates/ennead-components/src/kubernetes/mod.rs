@@ -53,7 +53,8 @@ pub static COMPONENT: Component = Component {
     can_leave: |_| false,
     kept_secrets: &[(
         plan::SECRET,
-        "the cluster could not read its data with a new one; the secret works only inside the private network",
+        "Kubernetes could not decrypt its data with a new secret; the secret works only inside \
+         the private network",
     )],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,

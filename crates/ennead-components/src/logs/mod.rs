@@ -16,7 +16,7 @@ pub(crate) const PORT: u16 = 19532;
 pub static COMPONENT: Component = Component {
     after: &["base", "wireguard", "disks"],
     check: |context| {
-        context.warn_if_single(NAME, "a single node keeps the logs: they are lost with it")
+        context.warn_if_single(NAME, "only one node stores the logs: if it is lost, so are they")
     },
     without: "past logs are lost",
     ..Component::new(NAME, &plan::declare)

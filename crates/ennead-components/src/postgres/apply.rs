@@ -181,7 +181,10 @@ async fn bootstrap_database(host: &dyn Host, arguments: &Value) -> Result<bool, 
 
     while_copying(host, PRIMARY_DEADLINE, settled).await.and_then(Result::ok).ok_or_else(|| {
         let why = last_error.lock().unwrap_or_else(PoisonError::into_inner);
-        failure(format!("it neither leads nor follows, and no copy advances; last seen: {why}"))
+        failure(format!(
+            "it is neither the primary nor a replica, and is making no progress in copying the \
+             database; last seen: {why}"
+        ))
     })
 }
 

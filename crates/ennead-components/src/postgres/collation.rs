@@ -45,5 +45,5 @@ fn mistake(context: &Context<'_>, app: &App) -> Option<(String, &'static str)> {
 
     let other = required(context.fleet, database).filter(|it| *it != SortOrder::libc(&locale))?;
     let message = format!("another application asks for {} in {database}", other.name());
-    Some((message, "a database has one collation: write the same in both"))
+    Some((message, "a database has only one collation: set the same one in both places"))
 }

@@ -40,7 +40,7 @@ impl Copy {
         let mib = done >> 20;
         if self.is_rewind {
             return format!(
-                "pg_rewind makes it a replica again: {mib} MiB are copied after {seconds} s"
+                "pg_rewind makes it a replica again: {mib} MiB copied after {seconds} s"
             );
         }
 
@@ -48,9 +48,9 @@ impl Copy {
         match (remaining * u128::from(seconds)).checked_div(done.into()) {
             Some(eta_s) if total > 0 => {
                 let (total_mib, minutes) = (total >> 20, eta_s.div_ceil(60));
-                format!("{mib} of {total_mib} MiB are copied, about {minutes} min left")
+                format!("{mib} of {total_mib} MiB copied, about {minutes} min left")
             }
-            _ => format!("{mib} MiB are copied"),
+            _ => format!("{mib} MiB copied"),
         }
     }
 }
@@ -98,6 +98,6 @@ mod tests {
     async fn a_copy_says_how_long_it_still_takes() {
         let host = FakeHost::new("n1").answer("sh", 0, "pg_basebackup 600\n1073741824\n3145728\n");
         let copy = Copy::find(&host).await.unwrap();
-        assert_eq!(copy.describe(), "1024 of 3072 MiB are copied, about 20 min left");
+        assert_eq!(copy.describe(), "1024 of 3072 MiB copied, about 20 min left");
     }
 }

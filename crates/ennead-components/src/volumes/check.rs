@@ -28,8 +28,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 
     if workers.len() < 2 {
         let message = format!(
-            "{} has one worker, and volumes cannot leave their location: while it is down, so are \
-             their applications",
+            "{} has only one worker, and volumes cannot leave their location: while that worker \
+             is down, applications with volumes are down too",
             site.name
         );
         let hint = format!("add a worker to {}", site.name);
@@ -45,9 +45,11 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let tightest = repositories.map(|it| (volume_backup::room_gb(fleet, it), &it.name)).min();
     if let Some((room_gb, node)) = tightest.filter(|(room_gb, _)| *room_gb < u64::from(total_gb)) {
         let message = format!(
-            "{node} keeps at most {room_gb} GB of backups of volumes, and they can hold {total_gb} GB"
+            "{node} has room for {room_gb} GB of volume backups, but the volumes can hold \
+             {total_gb} GB"
         );
-        let hint = "give it a volume in [volumes], or a larger one: these backups may use a third";
+        let hint = "give it a volume in [volumes], or a larger one: volume backups may use only a \
+                    third of the space";
         findings.push(Finding::warning("volumes-backup-room", &place, message).hint(hint));
     }
 

@@ -28,7 +28,8 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     kept_secrets: &[(
         plan::KEY,
-        "a new key could not unlock the volumes; it is useless without one of them or a snapshot",
+        "a new key could not unlock the volumes; the key is useless to anyone who has no volume \
+         or snapshot",
     )],
     observe: |host| Box::pin(observe(host)),
     warnings,

@@ -135,7 +135,8 @@ impl Compose<'_> {
                     backing.database()
                 )),
                 None => Fate::LeftOut(
-                    "no application gets it, and each has one `database` and one `cache`: set those where they are needed",
+                    "no application is connected to it: set `database` or `cache` where it is \
+                     needed; an application can have one of each",
                 ),
             },
             _ if !service.is_active => Fate::Converted(
@@ -238,7 +239,11 @@ impl Compose<'_> {
             if once.environment.iter().any(|(name, value)| app.environment.get(name) != Some(value))
                 || once.list("volumes").iter().any(|volume| !app.list("volumes").contains(volume))
             {
-                table.ask(format!("`migrate` gets this application's variables and volumes, but {} had others: make sure that it can do without them", once.name));
+                table.ask(format!(
+                    "`migrate` gets this application's variables and volumes, but {} had others: \
+                     check that the migration works without them",
+                    once.name
+                ));
             }
         }
 

@@ -73,7 +73,10 @@ impl Compose<'_> {
         let mut options = entries(&self.whole["volumes"][source]).chain(entries(&volume["volume"]));
         let unsupported = ["driver_opts", "external", "subpath"];
         if options.any(|(key, _)| unsupported.contains(&key.as_str())) || is_read_only {
-            table.ask(format!("the options of the volume {source} are left out: make sure that it can do with all of a new, writable volume"));
+            table.ask(format!(
+                "the options of the volume {source} are left out: check that the application \
+                 works with a whole, new, writable volume"
+            ));
         }
 
         self.project.refuse_taken("volumes", &name, table);

@@ -79,7 +79,7 @@ impl Compose<'_> {
         if let Some(port) = port {
             table.set("port", i64::from(port));
         } else if self.choice(service).is_some() {
-            table.ask("the project does not tell where it serves HTTP: set `port`");
+            table.ask("the project does not say on which port it serves HTTP: set `port`");
         }
 
         if !ports.is_empty() {
@@ -108,7 +108,10 @@ impl Compose<'_> {
         for other in service.list("ports") {
             let [target, protocol] = ["target", "protocol"].map(|key| text(&other[key]));
             if protocol != "tcp" || port.is_none() || number(target) != port {
-                table.ask(format!("its port {target}/{protocol} was published, but only HTTP to `port` can be here: make sure that nobody outside the platform needs it"));
+                table.ask(format!(
+                    "its port {target}/{protocol} was published, but ennead publishes only HTTP \
+                     to `port`: make sure that nobody outside the platform needs it"
+                ));
             }
         }
     }

@@ -176,13 +176,17 @@ impl Preparation {
         match state(instance, database).await? {
             now if now != self.seen => {
                 return Err(Error::new(format!(
-                    "the database {database} has changed since the import began, and is kept: \
-                     find out who uses it"
+                    "the database {database} has changed since the import began, so it was not \
+                     replaced: find out who uses it"
                 )));
             }
             ImportState::Missing => return databases::refuse_adoption(instance, database).await,
             ImportState::Empty | ImportState::Unfinished => {}
-            _ => return Err(Error::new(format!("the database {database} has data, and is kept"))),
+            _ => {
+                return Err(Error::new(format!(
+                    "the database {database} has data, so it was not replaced"
+                )));
+            }
         }
 
         let client = "SELECT usename FROM pg_stat_activity JOIN pg_roles r ON r.oid = usesysid

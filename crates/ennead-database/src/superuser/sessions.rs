@@ -32,8 +32,8 @@ impl Sessions<'_> {
         match session.optional::<u32>(left, &[&pids]).await? {
             None => Ok(()),
             Some(pid) => Err(Error::new(format!(
-                "a session of {name} does not end: find the process {pid} in pg_stat_activity, \
-                 and try again when it is gone"
+                "a session of {name} could not be ended: find the process {pid} in \
+                 pg_stat_activity, and try again when it is gone"
             ))),
         }
     }

@@ -189,7 +189,7 @@ pub fn may_begin(
             return Err(DrillError::OnlyInLab { what: options.fault.name(), why });
         }
         if options.without_api {
-            let why = "a cloud cannot block its servers' access to the API";
+            let why = "Hetzner cannot block its servers' access to the API";
             return Err(DrillError::OnlyInLab { what: "--without-api", why });
         }
     }

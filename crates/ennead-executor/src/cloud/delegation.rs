@@ -47,7 +47,7 @@ pub(super) async fn check(
             (&zone.name, servers, client.all_rrsets(zone.id).await?)
         }
         (None, Some(name)) => {
-            (name, "those that the cloud's console shows after `up`".to_owned(), Vec::new())
+            (name, "those that the Hetzner Console shows after `up`".to_owned(), Vec::new())
         }
         _ => return Ok(None),
     };
@@ -63,7 +63,8 @@ fn finding(place: String, domain: &str, servers: &str, lost: Option<&[String]>) 
                 see docs/guide/entry.md#your-domain";
     if let Some(lost @ [_, ..]) = lost {
         let message = format!(
-            "{domain} is in use: pointing its name servers to the cloud would lose {}, and maybe more",
+            "{domain} is in use: pointing its name servers to Hetzner would lose {}, and maybe \
+             more",
             lost.join(", ")
         );
         let hint =
@@ -77,7 +78,7 @@ fn finding(place: String, domain: &str, servers: &str, lost: Option<&[String]>) 
         "its present records could not be looked up"
     };
     let message =
-        format!("{domain} is not delegated to the cloud, so nobody finds the platform; {risk}");
+        format!("{domain} is not delegated to Hetzner, so users cannot find the platform; {risk}");
     let hint = format!(
         "if it is a spare domain, set its name servers at your registrar to {servers}. If not, that can stop your mail: {advice}"
     );

@@ -57,16 +57,16 @@ pub fn cloud_hint(error: &CloudError) -> &'static str {
             "the token may be read-only: create one with permission to read and write"
         }
         CloudError::LimitExceeded { .. } => {
-            "ask for a higher limit in the cloud's console, then run the same command again; \
+            "ask for a higher limit in the Hetzner Console, then run the same command again; \
              `ennead check --live` says which limits the platform needs"
         }
         CloudError::ResourceUnavailable { .. } => {
             "choose another server type or location in the spec, or try again later"
         }
         CloudError::Foreign { .. } => {
-            "choose another name in the spec, or use another project of the cloud"
+            "choose another name in the spec, or use another Hetzner project"
         }
-        CloudError::Protected { .. } => "disable the protection in the cloud's console",
+        CloudError::Protected { .. } => "disable the protection in the Hetzner Console",
         CloudError::Unreachable { .. } => {
             "check that the endpoint answers, then run the same command again"
         }
@@ -76,7 +76,7 @@ pub fn cloud_hint(error: &CloudError) -> &'static str {
         | CloudError::Deadline { .. }
         | CloudError::ActionFailed { .. } => "run the same command again: it continues from here",
         CloudError::Api { status: 500.., .. } => {
-            "the cloud has a problem: see its status page, then run the same command again"
+            "Hetzner has a problem: see its status page, then run the same command again"
         }
         _ => "",
     }

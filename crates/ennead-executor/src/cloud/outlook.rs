@@ -31,7 +31,7 @@ fn blocked(servers: &[Server], floating_ips: &[FloatingIp]) -> Vec<Finding> {
     let floating = floating.map(|address| (format!("floating-ip/{}", address.name), &address.ip));
 
     let finding = |(place, ip): (String, &String)| {
-        Finding::warning("address-blocked", place, format!("the cloud has blocked {ip}"))
+        Finding::warning("address-blocked", place, format!("Hetzner has blocked {ip}"))
             .hint("look for Hetzner's message about it, and ask its support to unblock the address")
     };
     of_servers.chain(floating).map(finding).collect()
@@ -64,8 +64,8 @@ fn missing(fleet: &Fleet, types: &[ServerType], name: &str, images: &[Image]) ->
     let kind = types.iter().filter(is_used).find(|kind| !has_image(kind))?;
 
     let message =
-        format!("the cloud has no image {name} for {}, so it creates no servers", kind.name);
-    let hint = "use a version of ennead that supports one of the cloud's current images";
+        format!("Hetzner has no image {name} for {}, so no server can be created", kind.name);
+    let hint = "use a version of ennead that supports one of Hetzner's current images";
     Some(Finding::error("image-missing", "cloud.image", message).hint(hint))
 }
 

@@ -148,6 +148,7 @@ fn limits(
     let is_modest = count <= NEW_ACCOUNT_SERVERS && dedicated.is_empty();
     let finding = if is_modest { Finding::note } else { Finding::warning };
     Some(finding("account-limits", "cloud", message).hint(
-        "compare with \"Limits\" in the cloud's console, and ask for more there: a new account may have 5 servers",
+        "compare with \"Limits\" in the Hetzner Console, and ask for more there: a new account \
+         may have 5 servers",
     ))
 }

@@ -90,10 +90,10 @@ impl NodeError {
                  among those in the spec that may use SSH, then run the same command again"
             }
             Self::HostKey { .. } => {
-                "another machine may answer at this address, or the server was rebuilt, restored from an \
-                 old backup, or given new host keys: check it in the cloud's console before you trust it; \
-                 its data is not touched. If the server is new, it may have missed its configuration: \
-                 delete it there, then run `ennead up` again"
+                "another machine may answer at this address, or the server was rebuilt, restored \
+                 from an old backup, or given new host keys: check it in the Hetzner Console \
+                 before you trust it; its data is not touched. If the server is new, it may have \
+                 missed its configuration: delete it there, then run `ennead up` again"
             }
             Self::System { .. } => "use a newer image, or an ennead built on an older system",
             Self::Died { .. } | Self::Answer { .. } => {

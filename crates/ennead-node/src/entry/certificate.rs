@@ -190,7 +190,7 @@ impl Certificates {
         name: &str,
     ) -> Result<Proof, String> {
         if wildcard_domain(name).is_some() {
-            let no_zone = || "a wildcard needs its DNS zone in the cloud project".to_owned();
+            let no_zone = || "a wildcard needs its DNS zone in your Hetzner project".to_owned();
             return zone.map(|_| Proof::Dns).ok_or_else(no_zone);
         }
 

@@ -55,7 +55,7 @@ pub(crate) async fn require_no_drift(
 
     settled.await.map_err(|late| {
         Problem::new(late.last_seen)
-            .hint("`ennead up` repairs the node; until then, no other one is touched")
+            .hint("`ennead up` repairs the node; until then, no other node is changed")
     })
 }
 

@@ -21,7 +21,8 @@ pub(super) fn check_distance(context: &Context<'_>) -> Vec<Finding> {
             format!("the home site, with the primaries: from here, {times}")
         } else {
             format!(
-                "a round trip to {} takes {}, which a request that needs data pays once; from here, {times}",
+                "a round trip to {} takes {}, which is added once to each request that needs \
+                 data; from here, {times}",
                 home.site,
                 time(query)
             )

@@ -44,7 +44,7 @@ fn check_entry(context: &Context<'_>, entry: &Entry) -> Vec<Finding> {
             "{name} has addresses in {} sites but no DNS name: if a site is lost, its users cannot connect",
             entry.sites.len()
         );
-        let hint = "add dns = \"app.example.com\" with a name of a zone in the cloud";
+        let hint = "add dns = \"app.example.com\" with a name in one of your DNS zones at Hetzner";
         findings
             .push(Finding::warning("entry-no-name", format!("entries.{name}"), message).hint(hint));
     }
@@ -60,7 +60,7 @@ fn gap_in_planned_work(entry: &Entry) -> Option<Finding> {
     let (cause, hint) = match &entry.dns {
         _ if entry.sites.len() == 1 => (
             "has only one address",
-            "with a second site and a DNS name, users are led to the other address first"
+            "with a second site and a DNS name, DNS sends users to the other address first"
                 .to_owned(),
         ),
         Some(_) if entry.steering_dns().is_none() => (

@@ -39,7 +39,7 @@ fn no_backups(spec: &Spec) -> Option<Finding> {
     spec.fleet.running("postgres").next()?;
 
     let finding = if spec.cloud.is_real() { Finding::warning } else { Finding::note };
-    let message = "the database has no backups: replicas do not bring back what was deleted";
+    let message = "the database has no backups: replicas cannot restore deleted data";
     let hint = "set bucket in [components.backup], or add backup to a node without postgres";
     let has_none = repositories(&spec.fleet, &spec.options.backup).is_empty();
     has_none.then(|| finding("no-backups", "components.backup", message).hint(hint))
@@ -66,7 +66,7 @@ fn example_names(spec: &Spec) -> Vec<Finding> {
 
     let finding = |(place, name): (String, &str)| {
         RESERVED.iter().find(|domain| relative(name, domain).is_some())?;
-        let message = format!("{name} is only an example, and nobody can own it");
+        let message = format!("{name} is reserved for examples, so you cannot own it");
         let hint = "use a domain of yours; see docs/guide/entry.md#your-domain";
         Some(Finding::error("example-domain", place, message).hint(hint))
     };

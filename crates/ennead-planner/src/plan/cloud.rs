@@ -49,7 +49,7 @@ pub(super) fn plan_cloud(input: &PlanInput<'_>) -> CloudPart {
     let mut part = CloudPart::default();
     for foreign in &input.inventory.cloud.foreign {
         let why = format!("this name is taken in the cloud, by {}", owner(input, foreign));
-        let hint = "choose another name in the spec, or use another project of the cloud";
+        let hint = "choose another name in the spec, or use another Hetzner project";
         part.blocked.push(Blocked::new(foreign, why, hint));
     }
 
@@ -225,8 +225,8 @@ fn plan_existing_server(
         Some(address) => part.blocked.push(Blocked {
             what: format!("server/{}", node.name),
             why: format!(
-                "its address in {network} is {address}, but the spec wants {}; every peer knows it by \
-                 the old one",
+                "its address in {network} is {address}, but the spec wants {}; the other nodes \
+                 know it by the old address",
                 node.address
             ),
             hint: format!("set nodes.{}.address back to {address}", node.name),

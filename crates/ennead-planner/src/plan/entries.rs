@@ -113,7 +113,7 @@ fn plan_name(input: &PlanInput<'_>, entry: &Entry, dns: &EntryDns, part: &mut Cl
         let id = object_id("zone", &zone);
         if !part.steps.iter().any(|step| step.id == id) {
             let action = CloudAction::CreateZone { name: zone.clone(), labels };
-            let why = format!("{} is in no zone of the cloud", dns.name);
+            let why = format!("{} is in none of your DNS zones at Hetzner", dns.name);
             part.steps.push(cloud_step(id.clone(), action, Vec::new(), why));
         }
         after.push(id);
@@ -134,7 +134,7 @@ fn plan_name(input: &PlanInput<'_>, entry: &Entry, dns: &EntryDns, part: &mut Cl
 fn no_zone(entry: &Entry, dns: &EntryDns) -> Blocked {
     Blocked {
         what: format!("records/{}", dns.name),
-        why: "the cloud has no zone for it".to_owned(),
+        why: "your Hetzner project has no DNS zone for it".to_owned(),
         hint: format!(
             "use a name in a spare domain, and set make_zone in [entries.{}] to that domain; see \
              docs/guide/entry.md#your-domain",

@@ -43,7 +43,7 @@ pub(super) fn refuse(input: &PlanInput<'_>, components: &[&'static Component]) -
             let hint = format!("{revert}, or replace the node with one of another name");
             ("it cannot be removed from a node", hint, None)
         } else if has_cluster && fleet.running(name).next().is_none() {
-            ("no other node has it, so none could take over", revert, None)
+            ("no other node runs it, so none could take over", revert, None)
         } else if component.holds_data && !input.allow_destroy.contains(&node) {
             let hint = format!("{revert}, or permit the loss with `--allow-destroy {node}`");
             ("its data there is given up", hint, Some(node.to_string()))
@@ -51,7 +51,7 @@ pub(super) fn refuse(input: &PlanInput<'_>, components: &[&'static Component]) -
             return None;
         };
 
-        let why = format!("the spec no longer has it on this node; {why}");
+        let why = format!("the spec no longer lists it for this node; {why}");
         Some(Blocked { what: format!("{name} on {node}"), why, hint, destroys })
     };
 

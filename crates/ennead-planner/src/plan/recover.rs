@@ -122,7 +122,7 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let others = fleet.running("postgres").map(|it| it.name.clone()).filter(|it| it != node);
     let late = others.filter(|it| steps.answers(it) && input.inventory.is_late(it, "postgres"));
     if let Some(late) = Late::of(late) {
-        let hint = format!("{}; if it hangs for good, switch its server off first", Late::HINT);
+        let hint = format!("{}; if it stays unresponsive, switch its server off first", Late::HINT);
         refuse(&mut steps, "postgres", &late.to_string(), &hint);
         return steps.plan();
     }

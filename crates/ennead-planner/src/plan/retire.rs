@@ -136,7 +136,8 @@ pub(super) fn is_silent(inventory: &Inventory, name: &str, server: &ServerFacts)
 
 pub(super) fn refuse_silent(name: &str) -> Blocked {
     let why = "it runs but does not answer, so it cannot hand over";
-    let hint = "run the same command again when it answers; if it is lost, switch it off in the cloud's console first";
+    let hint = "run the same command again when it answers; if it is lost, switch it off in the \
+                Hetzner Console first";
     Blocked::new(format!("server/{name}"), why, hint)
 }
 
@@ -278,7 +279,7 @@ fn why_first(steps: &mut Steps<'_>, node: &Node, price: &str) -> String {
     for component in ALL.iter().filter(is_only) {
         let name = component.name;
         if IRREPLACEABLE.contains(&name) {
-            let why = "no other node has it, so its data would be lost";
+            let why = "no other node runs it, so its data would be lost";
             let hint = "give the node a new name and a new address in the spec: then its successor joins first";
             steps.blocked.push(Blocked::new(format!("{name} on {}", node.name), why, hint));
         } else if !component.without.is_empty() {

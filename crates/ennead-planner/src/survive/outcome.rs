@@ -197,8 +197,8 @@ impl Verdict {
             }
             Reason::Resumed => "the former primary resumes its role".to_owned(),
             Reason::Unproven(left, needed) => format!(
-                "replicas left: {left}, needed to prove that nothing is missing: {needed}, so \
-                 no replica is promoted"
+                "it takes {needed} replicas to prove that no commit is missing, and with {left} \
+                 left, none is promoted"
             ),
             Reason::CutOff => {
                 "the primary steps down without etcd's majority, and the others cannot \

@@ -33,7 +33,7 @@ pub(super) fn check_prefix(entry: &Section<'_, '_>, place: String, prefix: Prefi
         Finding::error("prefix-not-private", place, message)
             .hint("choose it from 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16")
     } else if prefix.bits > PREFIX_BITS_MAX {
-        let message = format!("{prefix} is smaller than the cloud's smallest network");
+        let message = format!("{prefix} is smaller than Hetzner's smallest network");
         let wide = u32::from(prefix.address) & (u32::MAX << (32 - u32::from(PREFIX_BITS_MAX)));
         let wide = Ipv4Addr::from(wide);
         Finding::error("prefix-too-small", place, message)

@@ -46,7 +46,7 @@ fn read_location(entry: &Section<'_, '_>, catalogue: &Catalogue) -> Option<(Stri
     }
 
     let names = catalogue.locations.iter().map(|location| location.name.as_str());
-    let message = format!("the cloud has no location {location:?}");
+    let message = format!("Hetzner has no location {location:?}");
     let hint = did_you_mean(location, "locations", names);
     entry.note(Finding::error("unknown-location", entry.place("location"), message).hint(hint));
     None

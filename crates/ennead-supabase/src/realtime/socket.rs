@@ -79,7 +79,7 @@ pub(super) async fn serve(
         () = expired(expires) => (CloseCode::Policy, EXPIRED),
         () = account.evicted.cancelled() => {
             metrics.cut_off.add(1);
-            (CloseCode::Again, "memory is short, and this socket had the most; use fewer channels")
+            (CloseCode::Again, "the server is short of memory, and this socket used the most; use fewer channels")
         }
         written = writer.run(&mut sink) => {
             metrics.cut_off.add(usize::from(written.is_ok()));

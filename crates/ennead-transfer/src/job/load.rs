@@ -56,8 +56,8 @@ impl Job<'_> {
 
         if self.order.source.is_some() && source.finds(OTHER_CLIENTS, &[]).await? {
             self.say(
-                "The source has other clients. What they have written since the copy began is not here; \
-                 --follow would bring it.",
+                "The source has other clients. What they wrote after the copy began was not \
+                 imported; use --follow to include it.",
             );
         }
 

@@ -86,7 +86,8 @@ impl<'a> Table<'a> {
             && let Some(moved) = live_relations.iter().find(|it| it.oid == original.oid)
         {
             return Err(Error::new(format!(
-                "{original} is now called {moved}, and all that used it has followed it: give it its old name and schema back"
+                "{original} is now called {moved}, and everything that used it now refers to that \
+                 name: restore its old name and schema first"
             )));
         }
 
@@ -241,7 +242,10 @@ impl<'a> Table<'a> {
                 gaps.push(Text::lossy(format!("not restored: the column {column}, which {current} no longer has; add it, and restore again")));
             }
             for column in current.stored_columns().iter().filter(|it| !table.columns.contains(it)) {
-                gaps.push(Text::lossy(format!("the column {column} is newer than these rows, and has its default in all of them")));
+                gaps.push(Text::lossy(format!(
+                    "the column {column} was added after this backup, so all restored rows have \
+                     its default value"
+                )));
             }
 
             table.columns = current.stored_columns();

@@ -27,7 +27,7 @@ pub(super) fn read_dockerfile(
         if let Some(link) = files::first_link(directory, Utf8Path::new(name)) {
             let message = format!("{}: the path of `{key}` has the symbolic link {link}", app.name);
             return Err(CommandError::usage(message)
-                .hint(format!("if you trust where it leads, name that place in `{key}`")));
+                .hint(format!("if you trust the link's target, write that path in `{key}`")));
         }
 
         let real = Utf8Path::new(".").join(&path).canonicalize_utf8().map_err(|error| {

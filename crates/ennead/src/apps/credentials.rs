@@ -40,15 +40,16 @@ impl Credentials {
     /// directory that contains one.
     pub(super) fn refuse(&self, app: &App, path: &Utf8Path) -> Result<(), CommandError> {
         if let Some(token) = self.tokens.iter().find(|token| token.starts_with(path)) {
-            let message = format!("{} could read the cloud's token in {token}", app.name);
+            let message = format!("{} could read the Hetzner token in {token}", app.name);
             return Err(CommandError::usage(message)
                 .hint("keep the token outside of every `source` and `files`, or use `token_env`"));
         }
 
         if let Some(identity) = self.identity.as_ref().filter(|it| it.starts_with(path)) {
             let message = format!("{} could read the key to the secrets in {identity}", app.name);
-            return Err(CommandError::usage(message)
-                .hint("move the application's files to a directory of their own, and name that"));
+            return Err(CommandError::usage(message).hint(
+                "move the application's files to a separate directory, and use that in the spec",
+            ));
         }
 
         Ok(())

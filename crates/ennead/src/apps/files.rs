@@ -104,7 +104,7 @@ mod tests {
 
         assert!(mount("own.conf").is_ok());
         assert!(mount("linked/other.env").unwrap_err().contains("behind the link"));
-        assert!(mount("./token").unwrap_err().contains("the cloud's token"));
+        assert!(mount("./token").unwrap_err().contains("the Hetzner token"));
     }
 
     #[test]

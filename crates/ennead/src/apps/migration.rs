@@ -135,7 +135,8 @@ impl Migration<'_> {
         );
         Err(CommandError::failed(message)
             .hint(format!(
-                "an earlier build has failed, perhaps for duplicates; run `REINDEX INDEX CONCURRENTLY {first}` in `ennead psql -d {database}`"
+                "an earlier attempt to build the index failed, perhaps because of duplicate \
+                 values; run `REINDEX INDEX CONCURRENTLY {first}` in `ennead psql -d {database}`"
             ))
             .hint("the previous version still runs, if there is one"))
     }
@@ -159,8 +160,8 @@ impl Migration<'_> {
         let place =
             database.map_or("its database".to_owned(), |it| format!("`ennead psql -d {it}`"));
         error = error.hint(format!(
-            "what it has committed stays, and the next deploy runs it again: first check in {place} \
-             that its changes and its table of versions agree"
+            "the migration may be partly applied, and the next deploy will rerun it: first check \
+             in {place} that the schema matches your migration tool's version table"
         ));
         if matches!(stop, Stop::Cancelled) {
             error = error.hint(format!(

@@ -140,7 +140,7 @@ impl<'a> Versions<'a> {
         }
 
         let message = format!(
-            "that version of {} has other settings or secrets, which a deploy key cannot bring back",
+            "that version of {} has other settings or secrets, which a deploy key cannot restore",
             self.app
         );
         Err(CommandError::blocked(message)

@@ -112,7 +112,7 @@ async fn verify(global: &Global, args: &AuditVerifyArgs) -> Result<Exit, Command
         let runs = runs(&records);
         let unended = runs.iter().filter(|run| run.ending == Ending::Unknown).count();
         ui::say(format!(
-            "{}: {} records, {} runs, {unended} without an end, {} findings.",
+            "{}: {} records, {} runs, {unended} unfinished, {} findings.",
             log.path(),
             records.len(),
             runs.len(),

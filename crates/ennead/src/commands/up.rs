@@ -419,7 +419,7 @@ fn finish(
 fn unsettled(plan: &Plan) -> CommandError {
     let first = plan.steps.first().map(|step| format!("{}: {}", step.id, step.why));
     let message = format!(
-        "the platform does not settle: {} steps are left: {}",
+        "the platform still differs from the spec: {} steps are left: {}",
         plan.steps.len(),
         first.unwrap_or_default()
     );

@@ -102,7 +102,9 @@ async fn move_volume(session: &Session, args: &MoveArgs) -> Result<Exit, Command
         _ => None,
     });
     if let Some(silent) = silent.filter(|_| !yes) {
-        ui::say(format!("{silent} is switched off first. What it has not synced is lost."));
+        ui::say(format!(
+            "{silent} is switched off first. Data that it has not written to disk will be lost."
+        ));
         confirm(silent)?;
     }
     execute(session, &format!("volume move {volume}"), lock, &plan).await?;

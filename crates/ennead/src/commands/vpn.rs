@@ -82,7 +82,7 @@ fn hand_over(
         {
             ui::say(code);
         }
-        ui::say("The private key is kept nowhere else: hand the profile over now.");
+        ui::say("This is the only copy of the private key: give the profile to its user now.");
         return Ok(());
     };
 
@@ -92,7 +92,7 @@ fn hand_over(
         let _ = files::remove(out);
         return Err(error);
     }
-    ui::say(format!("{out} holds the profile; the private key is kept nowhere else."));
+    ui::say(format!("{out} contains the profile, with the only copy of the private key."));
     Ok(())
 }
 

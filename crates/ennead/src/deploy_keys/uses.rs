@@ -132,6 +132,6 @@ pub(crate) async fn collect_if_possible(global: &Global) {
         collect(&session, &cluster?).await.map(|()| true)
     };
     if !Box::pin(collected).await.unwrap_or(false) {
-        ui::say("Kubernetes does not answer, so what deploy keys did lately may be missing.");
+        ui::say("Kubernetes does not answer, so recent uses of deploy keys may be missing.");
     }
 }

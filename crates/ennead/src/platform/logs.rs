@@ -71,7 +71,7 @@ fn none_answered(failed: &[(&NodeName, String)]) -> CommandError {
             .hint("FIELD:VALUE is a LogsQL filter; put a space in front to search for it as text");
     }
     if failed.iter().any(|(_, why)| why.contains(TOO_MANY)) {
-        return CommandError::usage("the log stores lack the memory for so many lines")
+        return CommandError::usage("the log stores do not have enough memory for that many lines")
             .hint("print fewer with `-n`, or those of one node with `--node`");
     }
 

@@ -22,7 +22,7 @@ pub(crate) async fn current(global: &Global, spec: &Spec) -> Result<PriceList, C
 
     let today = clock::now().strftime("%Y-%m-%d").to_string();
     convert(&pricing, client.endpoint(), today)
-        .map_err(|error| error.context("the cloud's prices cannot be read"))
+        .map_err(|error| error.context("Hetzner's prices cannot be read"))
         .map_err(|error| CommandError::usage(format!("{error:#}")).hint(hint))
 }
 

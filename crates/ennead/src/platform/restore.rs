@@ -140,8 +140,8 @@ async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     let others: Vec<&str> = roles.lines().filter(is_other).collect();
     if !others.is_empty() {
         ui::say(format!(
-            "The vault does not know these roles, so they have the passwords of that time: {}. `\\password ROLE` in \
-             `ennead psql` sets another.",
+            "The vault does not know these roles, so their passwords are those in the backup: {}. \
+             `\\password ROLE` in `ennead psql` sets another.",
             others.join(", ")
         ));
     }

@@ -35,6 +35,6 @@ fn warning(Surveyed { database, found }: &Surveyed<Unlogged>) -> Option<String> 
                  has: {names}{more}; `ALTER TABLE ... SET LOGGED` keeps their rows"
             ))
         }
-        Err(why) => Some(format!("it is not known whether {database} has unlogged tables: {why}")),
+        Err(why) => Some(format!("could not check whether {database} has unlogged tables: {why}")),
     }
 }

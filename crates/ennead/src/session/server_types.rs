@@ -43,7 +43,7 @@ pub(crate) async fn check_spec_live(global: &Global) -> Result<Checked, CommandE
     let text = serde_json::to_string_pretty(&types).or_exit(Exit::Internal)?;
     files::write(&path(&global.spec), text + "\n").or_exit(Exit::Usage)?;
     ui::say(format!(
-        "Wrote the cloud's new server types to {}: keep it with the spec.",
+        "Wrote Hetzner's new server types to {}: keep it with the spec.",
         path(&global.spec)
     ));
     check_spec(&global.spec)

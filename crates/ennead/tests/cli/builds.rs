@@ -34,7 +34,7 @@ fn no_link_is_followed_to_a_context_or_a_dockerfile() {
         build(&place, &format!("source = \"guest/{source}\""))
             .expect_code(2)
             .expect_error("web: the path of `source` has the symbolic link")
-            .expect_hint("name that place in `source`");
+            .expect_hint("write that path in `source`");
     }
 
     for keys in ["source = \"guest/plain\"", "source = \"guest\"\ndockerfile = \"up/Dockerfile\""] {

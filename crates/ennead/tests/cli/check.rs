@@ -93,7 +93,7 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
         "error: supabase.project: 1_a.sql creates the extension vector, which the spec does not",
         "error: supabase.project: 1_a.sql creates the extension \"pgmq\", which is not available",
         "warning: supabase.project: 1_a.sql has CREATE ROLE",
-        "2_b.sql has an address at supabase.co",
+        "2_b.sql contains a supabase.co address",
         "functions that have no index.ts: gone",
         "anyone can sign up with somebody else's address",
     ] {

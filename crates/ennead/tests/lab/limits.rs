@@ -51,7 +51,7 @@ fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     let spec = place.spec();
     place.edit_spec("make_zone =", "# make_zone =");
     let findings = codes(3);
-    for wanted in ["ccx23 is sold out in hil", "token-read-only", "no zone for it"] {
+    for wanted in ["ccx23 is sold out in hil", "token-read-only", "no DNS zone for it"] {
         assert!(findings.contains(wanted), "{findings}");
     }
 

@@ -324,7 +324,7 @@ class Supabase(Trapped):
             refused = send({"ensure-supabase": {"logins": []}}).stderr
             os.kill(pid, signal.SIGCONT)
         self.assertEqual(as_superuser("SELECT to_regproc('pg_ennead.realtime_read')", "supabase"), "")
-        self.assertIn("does not end", refused)
+        self.assertIn("could not be ended", refused)
         ask({"ensure-supabase": {"logins": []}})
 
     def test_what_an_earlier_version_has_left_is_removed(self):

@@ -100,7 +100,7 @@ pub(super) fn restore_a_damaged_table(lab: &TestLab) {
     let restored =
         restore(lab, &["--table", "shop.public.orders", "--yes", "public.orders"]).expect_code(3);
 
-    let old_table = between(&restored, "until now are in ", ". Drop");
+    let old_table = between(&restored, "previous rows are in ", ". Drop");
     let query = format!(
         "SELECT (TABLE revenue), (SELECT count(*) FROM items), (SELECT count(*) FROM {old_table})"
     );

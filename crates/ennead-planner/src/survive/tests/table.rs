@@ -82,7 +82,7 @@ fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
     assert_eq!(lost.writes.outcome, Outcome::DataLost { up_to_s: 12 });
     assert_eq!(
         lost.writes.reason(&layout),
-        "replicas left: 1, needed to prove that nothing is missing: 2, so no replica is \
+        "it takes 2 replicas to prove that no commit is missing, and with 1 left, none is \
          promoted (the worst case: primary on crm-ctrl-ash-1)"
     );
 }
@@ -192,7 +192,7 @@ fn a_broken_promise_is_an_error_with_its_counterexample() {
         panic!("{errors:?}")
     };
     let expected = "any-two-servers is not kept: without seed-1 and seed-2: database writes by \
-                    hand, up to 12 s lost: replicas left: 1, needed";
+                    hand, up to 12 s lost: it takes 2 replicas";
     assert!(message.starts_with(expected), "{message}");
     assert!(message.contains("(line "), "{message}");
 }

@@ -165,7 +165,7 @@ impl Need {
                 "add one to [buckets]; see docs/guide/files.md",
             ),
             Self::CloudAddress => (
-                "has an address at supabase.co, where its requests would still go".to_owned(),
+                "contains a supabase.co address, so its requests would still go there".to_owned(),
                 "put your API's host there, in a later migration if this one is applied",
             ),
         };

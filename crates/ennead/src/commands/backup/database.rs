@@ -65,8 +65,9 @@ impl<'a> Restore<'a> {
         if replaces {
             refuse_unfinished(session, &primary, name).await?;
             ui::say(format!(
-                "This replaces the database {name}, and disconnects its clients for a moment. What was written since \
-                 that time is then only in the replaced database, which is kept under another name."
+                "This replaces the database {name}, and disconnects its clients for a moment. The \
+                 replaced database is kept under another name; only it will contain what was \
+                 written since that time."
             ));
             confirm(name.as_str(), args)?;
         }
@@ -113,7 +114,8 @@ impl<'a> Restore<'a> {
         ));
         if let Some(replaced) = keep_as {
             ui::say(format!(
-                "What it had until now is in {replaced}. To delete that: ennead database drop {replaced}"
+                "Its previous contents are in {replaced}. To delete them: \
+                 ennead database drop {replaced}"
             ));
         }
         for role in new_roles.iter().filter(|role| !(in_use && role.as_str() == original.as_str()))

@@ -114,7 +114,8 @@ pub(super) async fn restore(
     let mut definition = String::new();
     if table.exists() {
         ui::say(format!(
-            "This replaces all rows of {name} in {database}, and keeps the present ones in another table."
+            "This replaces all rows of {name} in {database}, and saves the current rows in \
+             another table."
         ));
         confirm(&name.to_string(), args)?;
     } else {
@@ -135,7 +136,7 @@ pub(super) async fn restore(
     say_with_time(&format!("{name} is back in {database}: {rows} rows, the same as in the copy"));
     if let Some(kept) = kept {
         ui::say(format!(
-            "The rows that it had until now are in {kept}. Drop that table when you no longer need them."
+            "Its previous rows are in {kept}. Drop that table when you no longer need them."
         ));
     }
     if !gaps.is_empty() {

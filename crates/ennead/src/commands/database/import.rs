@@ -138,7 +138,7 @@ async fn execute(
             Ok(next @ Step::Finish(_)) if step == Step::Watch => next,
             _ => {
                 let message =
-                    format!("the import of {name} on {node} has ended before it was complete");
+                    format!("the import of {name} on {node} stopped before it was complete");
                 return Err(explain(
                     CommandError::failed(message).hint("run the same command again"),
                 ));
@@ -309,7 +309,10 @@ async fn conclude(
         None => format!("{name} is imported, but could not be compared with its source"),
     };
     Err(CommandError::failed(message)
-        .hint(format!("`ennead psql -d {name}` lets you look and repair; then run `ennead backup` and `ennead deploy`"))
+        .hint(format!(
+            "`ennead psql -d {name}` lets you inspect and repair it; then run `ennead backup` and \
+             `ennead deploy`"
+        ))
         .hint(format!("`ennead database drop {name}` discards it")))
 }
 

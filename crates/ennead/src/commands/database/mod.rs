@@ -107,7 +107,8 @@ async fn switch_over(global: &Global, to: Option<&NodeName>) -> Result<Exit, Com
     ui::say(format!("{primary} is the primary."));
     if fleet.nodes.get(&primary).is_some_and(|node| fleet.is_away("postgres", node)) {
         ui::say(
-            "It is outside the home site, so the role returns in about a minute. To keep it there, set `home_site` in [platform].",
+            "It is outside the home site, so the primary will move back in about a minute. To \
+             prevent that, set `home_site` in [platform].",
         );
     }
     Ok(Exit::Done)

@@ -54,7 +54,8 @@ fn unavoidable_gaps(session: &Session, entry: &Entry) -> Result<usize, CommandEr
     let holders: Vec<_> = session.spec().fleet.holders(entry, site).collect();
     let [only] = holders.as_slice() else { return Ok(holders.len()) };
     let message = format!(
-        "only {} can hold the address of {site}: nobody is served while it reboots",
+        "only {} can hold the address of {site}: that address does not answer while the node \
+         reboots",
         only.name
     );
     Err(CommandError::usage(message)

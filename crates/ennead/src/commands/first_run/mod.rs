@@ -68,7 +68,10 @@ pub(crate) async fn run(global: &Global, args: &FirstRunArgs) -> Result<Exit, Co
         return Err(CommandError::failed(message).hint(format!("run `{down}`")));
     }
     report.print();
-    ui::say(format!("Please send us {}. It has no secrets, but names and addresses.", written?));
+    ui::say(format!(
+        "Please send us {}. It contains names and addresses, but no secrets.",
+        written?
+    ));
     Ok(if report.has_failures() { Exit::DrillFailed } else { Exit::Done })
 }
 
@@ -95,8 +98,8 @@ async fn approve(
     let bill = bill(&spec.fleet, &prices::current(&platform.global, &spec).await?);
     bill.lines.iter().for_each(|line| ui::say(format!("{:5} {}", line.count, line.item)));
     ui::say(format!(
-        "A whole month would cost {}{} {} without VAT. The cloud bills by the hour, and the run \
-         deletes everything at its end.",
+        "A whole month would cost {}{} {} without VAT. Hetzner bills by the hour, and the run \
+         deletes everything when it ends.",
         if bill.at_least { "at least " } else { "" },
         cents(bill.monthly),
         bill.currency

@@ -36,7 +36,11 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
         let applied =
             runs.iter().rfind(|run| verb(run) == "up" && verdict(run) == Some(Verdict::Done));
         if applied.is_none_or(|run| run.spec_sha256.0 != session.spec_sha256()) {
-            access.gaps.push("The last successful `ennead up` had another spec, so the servers may let others in.".to_owned());
+            access.gaps.push(
+                "The last successful `ennead up` used a different spec, so the servers may admit \
+                 people who are not listed here."
+                    .to_owned(),
+            );
         }
 
         let recent = || runs.iter().filter(|run| run.at >= since);
@@ -128,7 +132,9 @@ async fn restore_tests(session: &Session) -> Section {
 }
 
 async fn access(session: &Session) -> Section {
-    let about = "According to the files of whoever wrote this report; deploy keys as the platform has them now. Whoever can open the cloud's project has all rights too; ennead has no record of that.";
+    let about = "People are listed from the files of this report's author, and deploy keys from \
+                 the running platform. Whoever can open the Hetzner project has all rights too; \
+                 ennead has no record of that.";
     let mut section = Section::new("Who has access", about, &["Who", "To what", "Until"]);
     let until = |at: Option<Timestamp>| at.map_or_else(|| "no end date".to_owned(), minute);
     let mut add = |who: &str, what: &str, at| {

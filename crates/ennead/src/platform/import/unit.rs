@@ -163,7 +163,10 @@ impl Job<'_> {
         loop {
             let state = Command::new("systemctl").args(["show", "--value", "--property=SubState"]);
             let state = session.run_on(node, state.arg(self.unit())).await.map_err(|error| {
-                error.hint("the import goes on if the node runs; run the same command again")
+                error.hint(
+                    "the import continues as long as the node is running; run the same command \
+                     again",
+                )
             })?;
 
             let mut events = self.events().await?;

@@ -171,7 +171,7 @@ pub(crate) fn warnings(objects: &[Open]) -> impl Iterator<Item = String> {
             ),
             Open::Unknown(why) => {
                 lines.push(format!(
-                    "{word}: it is not known what the public key of Supabase can reach: {why}"
+                    "{word}: could not check what Supabase's public key can access: {why}"
                 ));
                 continue;
             }

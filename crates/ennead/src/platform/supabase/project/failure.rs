@@ -10,8 +10,10 @@ const ROLLED_BACK: i32 = 1;
 const STAYS_LOCKED: i32 = 73;
 
 /// The hint for any other exit status.
-pub(super) const PARTLY_APPLIED: &str = "a part of it may be committed, and the next deploy starts it again unless \
-    `supabase_migrations.schema_migrations` lists it: first check and undo that part in `ennead psql -d supabase`";
+pub(super) const PARTLY_APPLIED: &str = "the migration may be partly applied, and the next deploy \
+                                         will rerun it unless \
+                                         `supabase_migrations.schema_migrations` lists it: first \
+                                         check and undo that part in `ennead psql -d supabase`";
 
 /// Error codes. Source: PostgreSQL 17, appendix A.
 const NOT_SUPPORTED: &str = "0A000";
