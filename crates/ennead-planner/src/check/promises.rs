@@ -21,10 +21,11 @@ pub(super) fn check_promises(context: &Context<'_>, promises: &[Promise]) -> Vec
     let broken = promises.iter().map(|promise| judge(&layout, promise)).filter(|it| !it.kept);
     broken
         .map(|judged| {
-            let message = format!("{} is not kept: {}", judged.promise, judged.counterexample);
+            let message =
+                format!("this layout cannot promise {}: {}", judged.promise, judged.counterexample);
             let hint = match judged.preset {
                 Some(preset) => {
-                    format!("`ennead init --preset {preset}` writes a layout that keeps it")
+                    format!("`ennead init --preset {preset}` writes a layout that can")
                 }
                 None => "`ennead check --survive` shows what the layout survives".to_owned(),
             };

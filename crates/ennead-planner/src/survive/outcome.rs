@@ -325,10 +325,28 @@ impl Outcomes {
         }
     }
 
-    /// Returns why a promise is not kept, as a sentence without a full stop.
-    #[must_use]
-    pub fn complaint(&self, layout: &Layout) -> String {
-        let (service, verdict) = self.broken(layout).unwrap_or(("entry", self.entry));
-        format!("{service} {}: {}", verdict.outcome, verdict.reason(layout))
+    /// Returns what breaks the promises, or `None` if they are kept. The `situation` begins the
+    /// sentence, for example "without site ash".
+    pub(super) fn breach(&self, layout: &Layout, situation: &str) -> Option<Breach> {
+        let (service, verdict) = self.broken(layout)?;
+        let effect = match verdict.outcome {
+            Outcome::Up | Outcome::UpAfter { .. } => return None,
+            Outcome::ReadOnly => format!("{service} would stop"),
+            Outcome::ByHand => format!("you would have to recover {service} by hand"),
+            Outcome::DataLost { up_to_s } => format!(
+                "you would have to recover {service} by hand, and could lose {up_to_s} s of data"
+            ),
+            Outcome::Down => format!("{service} would be down"),
+        };
+
+        Some(Breach { summary: format!("{situation}, {effect}"), reason: verdict.reason(layout) })
     }
+}
+
+/// A loss that breaks a promise. Both parts are sentences without a full stop.
+pub(super) struct Breach {
+    /// The loss, and what it means for the operator.
+    pub(super) summary: String,
+    /// Why the loss has that effect.
+    pub(super) reason: String,
 }

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::layout::Layout;
 use super::loss::{lose, part};
-use super::outcome::Outcomes;
+use super::outcome::Breach;
 use super::sequence::maintain;
 use super::set::Servers;
 
@@ -17,6 +17,9 @@ pub struct Kept {
     pub kept: bool,
     /// The smallest loss that breaks it, as a sentence without a full stop; empty if it is kept.
     pub counterexample: String,
+    /// The counterexample without its reason.
+    #[serde(skip)]
+    pub summary: String,
     /// A preset that keeps it, if this layout does not.
     pub preset: Option<&'static str>,
 }
@@ -41,45 +44,43 @@ pub fn judge(layout: &Layout, promise: &Promise) -> Kept {
             if sides.len() > 2 {
                 return None;
             }
-            complain(layout, &format!("partition {name}"), &part(layout, &sides))
+            part(layout, &sides).breach(layout, &format!("in the partition {name}"))
         }),
         Promise::Maintenance => layout.all.iter().find_map(|server| {
             let what = format!("during maintenance of {}", layout.name(server));
-            complain(layout, &what, &maintain(layout, server))
+            maintain(layout, server).breach(layout, &what)
         }),
     };
 
     let preset = broken.as_ref().and_then(|_| preset_that_promises(promise, layout.all.len()));
+    let counterexample = broken.as_ref().map(|it| format!("{}: {}", it.summary, it.reason));
     Kept {
         preset: preset.map(|preset| preset.name),
         promise: promise.to_string(),
         kept: broken.is_none(),
-        counterexample: broken.unwrap_or_default(),
+        counterexample: counterexample.unwrap_or_default(),
+        summary: broken.map(|it| it.summary).unwrap_or_default(),
     }
 }
 
 /// Returns the smallest loss of at most this many servers that breaks the promise.
-fn servers(layout: &Layout, most: usize) -> Option<String> {
-    let nothing = complain(layout, "even when nothing is lost", &lose(layout, Servers::NONE));
+fn servers(layout: &Layout, most: usize) -> Option<Breach> {
+    let nothing = lose(layout, Servers::NONE).breach(layout, "even when nothing is lost");
     nothing.or_else(|| {
         (1..=most).find_map(|count| {
             let mut subsets = subsets(layout.all, count).into_iter();
             subsets.find_map(|lost| {
                 let what = format!("without {}", layout.list(lost));
-                complain(layout, &what, &lose(layout, lost))
+                lose(layout, lost).breach(layout, &what)
             })
         })
     })
 }
 
-fn sites(layout: &Layout, wanted: impl Fn(&ennead_model::SiteName) -> bool) -> Option<String> {
+fn sites(layout: &Layout, wanted: impl Fn(&ennead_model::SiteName) -> bool) -> Option<Breach> {
     layout.sites.iter().filter(|(site, _)| wanted(site)).find_map(|(site, lost)| {
-        complain(layout, &format!("without site {site}"), &lose(layout, *lost))
+        lose(layout, *lost).breach(layout, &format!("without site {site}"))
     })
-}
-
-fn complain(layout: &Layout, what: &str, outcomes: &Outcomes) -> Option<String> {
-    (!outcomes.keeps(layout)).then(|| format!("{what}: {}", outcomes.complaint(layout)))
 }
 
 /// Returns all subsets of this size, in the order of the servers.

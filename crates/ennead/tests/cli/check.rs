@@ -7,7 +7,7 @@ fn check_shows_what_a_layout_survives() {
     let place = Place::new("cli", preset("default"));
     let answer = place.ennead(&["check", "--survive"]).expect_code(0);
     for words in
-        ["SERVICE", "database writes", "any-site is not kept", "the preset any-site keeps it"]
+        ["SERVICE", "database writes", "cannot promise any-site", "The preset `any-site` can"]
     {
         assert!(answer.out.contains(words), "{words}: {answer:?}");
     }
@@ -24,7 +24,7 @@ fn a_promise_that_the_layout_breaks_is_an_error() {
     let text = preset("default").replace("\"site:hil\"", "\"site:ash\"");
     let place = Place::new("cli", &text);
     let answer = place.ennead(&["check"]).expect_code(3);
-    assert!(answer.out.contains("site:ash is not kept: without site ash"), "{answer:?}");
+    assert!(answer.out.contains("cannot promise site:ash: without site ash"), "{answer:?}");
     assert!(answer.out.contains("ennead init --preset any-site"), "{answer:?}");
 
     place.ennead(&["plan"]).expect_code(3);

@@ -64,7 +64,7 @@ fn an_address_moves_only_within_its_site() {
     assert_eq!(without(&layout, &["west-1", "east-1", "east-2"]), (Outcome::Down, reason));
 
     let kept = judge(&layout, &Promise::AnyOneServer);
-    let expected = "without west-1: entry public down: only west-1 can hold";
+    let expected = "without west-1, entry public would be down: only west-1 can hold";
     assert!(kept.counterexample.starts_with(expected), "{kept:?}");
 }
 

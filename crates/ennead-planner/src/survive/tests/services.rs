@@ -48,13 +48,12 @@ fn promises_cover_only_promised_services() {
 
     layout.services[1].promised = true;
     assert!(!without.keeps(&layout));
-    assert_eq!(
-        without.complaint(&layout),
-        "above down: 0 of 1 servers of above are left; it needs 1"
-    );
 
     let kept = judge(&layout, &ennead_spec::Promise::AnyOneServer);
-    assert!(kept.counterexample.starts_with("without n0: above down"), "{kept:?}");
+    assert_eq!(
+        kept.counterexample,
+        "without n0, above would be down: 0 of 1 servers of above are left; it needs 1"
+    );
 }
 
 #[test]

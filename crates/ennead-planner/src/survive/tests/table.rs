@@ -191,8 +191,9 @@ fn a_broken_promise_is_an_error_with_its_counterexample() {
     let [(ennead_model::Severity::Error, message)] = errors.as_slice() else {
         panic!("{errors:?}")
     };
-    let expected = "any-two-servers is not kept: without seed-1 and seed-2: database writes by \
-                    hand, up to 12 s lost: it takes 2 replicas";
+    let expected = "this layout cannot promise any-two-servers: without seed-1 and seed-2, you \
+                    would have to recover database writes by hand, and could lose 12 s of data: \
+                    it takes 2 replicas";
     assert!(message.starts_with(expected), "{message}");
     assert!(message.contains("(line "), "{message}");
 }
@@ -201,7 +202,7 @@ fn a_broken_promise_is_an_error_with_its_counterexample() {
 fn the_smallest_loss_is_reported() {
     let layout = layout(&[0; 3], &[0], &[0, 1, 2], &[0, 1, 2], 1);
     let two = judge(&layout, &Promise::AnyTwoServers);
-    assert!(two.counterexample.starts_with("without n0: database writes read-only"), "{two:?}");
+    assert_eq!(two.summary, "without n0, database writes would stop");
 }
 
 #[test]

@@ -18,12 +18,10 @@ pub(super) fn print(survival: &Survival) {
     ui::line("");
 
     for broken in survival.promises.iter().filter(|it| !it.kept) {
-        let preset = broken.preset.map(|name| format!("; the preset {name} keeps it"));
+        let preset = broken.preset.map(|name| format!(" The preset `{name}` can."));
         let name = ui::paint(&broken.promise, Tone::Bad);
         let preset = preset.unwrap_or_default();
-        // The loss and the affected service; `--json` has the reason too.
-        let example: Vec<&str> = broken.counterexample.splitn(3, ": ").take(2).collect();
-        ui::line(format!("{name} is not kept: {}{preset}", example.join(": ")));
+        ui::line(format!("This layout cannot promise {name}: {}.{preset}", broken.summary));
     }
 }
 
