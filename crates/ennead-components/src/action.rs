@@ -2,7 +2,6 @@
 
 use camino::Utf8PathBuf;
 use ennead_model::{ComponentName, Condition, NodeAction, OnChange};
-use serde::Serialize;
 
 use crate::leaf::{CA_PATH, Purpose};
 use crate::{Declaration, Endpoint, Peers, Port, Protocol};
@@ -97,12 +96,6 @@ pub(crate) fn unit_off(name: &str) -> NodeAction {
         on_change: OnChange::Nothing,
         watches: Vec::new(),
     }
-}
-
-/// A component's own action. Its arguments must not contain secrets.
-pub(crate) fn verb(verb: &str, arguments: &impl Serialize, deadline_s: u32) -> NodeAction {
-    let arguments = serde_json::to_value(arguments).expect("plain data becomes JSON");
-    NodeAction::Component { verb: verb.to_owned(), arguments, deadline_s }
 }
 
 pub(crate) fn tcp(number: u16, peers: Peers, purpose: &str) -> Port {

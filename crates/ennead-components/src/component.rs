@@ -102,12 +102,13 @@ pub enum ComponentError {
         /// What to do.
         hint: &'static str,
     },
-    /// The component has no such verb.
-    #[error("{component} has no action {verb:?}")]
-    Verb {
+    /// The component has no such action, or an argument is missing or wrong.
+    #[error("{component} cannot run the action {verb:?}: {why}")]
+    Action {
         component: &'static str,
         /// The requested action.
         verb: String,
+        why: String,
     },
 }
 
@@ -258,7 +259,7 @@ impl Component {
     /// changed.
     ///
     /// # Errors
-    /// The component has no such action, or the action failed.
+    /// The component has no such action, an argument is missing or wrong, or the action failed.
     pub async fn apply(
         &self,
         host: &dyn Host,
@@ -267,7 +268,11 @@ impl Component {
     ) -> Result<bool, ComponentError> {
         match self.apply {
             Some(apply) => apply(host, verb, arguments).await,
-            None => Err(ComponentError::Verb { component: self.name, verb: verb.to_owned() }),
+            None => Err(ComponentError::Action {
+                component: self.name,
+                verb: verb.to_owned(),
+                why: "it has no actions".to_owned(),
+            }),
         }
     }
 }

@@ -19,6 +19,9 @@ pub mod base;
 pub mod bucket;
 pub mod cache_proxy;
 pub mod component;
+mod component_action;
+#[cfg(test)]
+mod component_action_tests;
 pub mod declaration;
 pub mod disks;
 pub mod etcd;
@@ -53,6 +56,7 @@ pub mod vpn;
 pub mod wireguard;
 
 pub use component::{Component, ComponentError, Context};
+pub use component_action::{ComponentAction, Subject};
 pub use declaration::{
     Certificate, Declaration, Disruption, Endpoint, Exporter, Interface, Peers, Port, Protocol,
     Usage,

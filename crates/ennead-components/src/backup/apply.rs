@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host, HostError};
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::action::Action;
 use super::failure;
 use super::keep::keep;
 use super::prove::prove;
-use super::restore::Restore;
+use super::restore::start_database;
 use super::store::Store;
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 use crate::postgres::USER;
 
@@ -25,44 +25,36 @@ pub(super) const IO_TIMEOUT: &str = "--io-timeout=5";
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Arguments of `create-stanza`.
-#[derive(Debug, Deserialize)]
-struct Stanza {
-    /// pgBackRest's name for a database cluster: the platform's name.
-    stanza: String,
-    /// The repository to set up.
-    store: Store,
-}
-
-/// Arguments of `begin-full-backup`.
-#[derive(Debug, Deserialize)]
-struct Restored {
-    stanza: String,
-    stores: Vec<Store>,
-}
-
 pub(super) async fn apply(
     host: &dyn Host,
     verb: &str,
     arguments: &Value,
 ) -> Result<bool, ComponentError> {
-    match verb {
-        "create-stanza" => create_stanza(host, read(verb, arguments)?).await,
-        "keep" => keep(host, &read(verb, arguments)?).await.map(|()| true),
-        "prove" => prove(host, read(verb, arguments)?).await.map(|()| true),
-        "begin-full-backup" => begin_full_of_restored(host, read(verb, arguments)?).await,
-        _ => read::<Restore>(verb, arguments)?.apply(host, verb).await,
+    match Action::parse(verb, arguments)? {
+        Action::CreateStanza { stanza, store } => create_stanza(host, &stanza, store).await,
+        Action::Keep(order) => keep(host, &order).await.map(|()| true),
+        Action::Prove(order) => prove(host, order).await.map(|()| true),
+        Action::BeginRestore(restore) => {
+            restore.begin(host, &Action::Restore(restore.clone())).await
+        }
+        Action::Restore(restore) => restore.make(host).await,
+        Action::FinishRestore(restore) => restore.finish(host).await,
+        Action::StopDatabase(restore) => restore.stop(host).await,
+        Action::ReplaceDatabase(restore) => restore.replace(host).await,
+        Action::StartDatabase(_) => start_database(host).await,
+        Action::BeginFullBackup { stanza, stores } => {
+            begin_full_of_restored(host, &stanza, stores).await
+        }
+        Action::CleanUp(restore) => restore.clean_up(host).await,
     }
 }
 
-fn read<T: DeserializeOwned>(verb: &str, arguments: &Value) -> Result<T, ComponentError> {
-    serde_json::from_value(arguments.clone())
-        .map_err(|error| failure(format!("arguments of {verb:?}: {error}")))
-}
-
-async fn create_stanza(host: &dyn Host, order: Stanza) -> Result<bool, ComponentError> {
-    let Stanza { stanza, store } = order;
-    let list = pgbackrest(&stanza).args([&store.option(), IO_TIMEOUT, "repo-ls"]);
+async fn create_stanza(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+) -> Result<bool, ComponentError> {
+    let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-ls"]);
     let list = list.arg(format!("backup/{stanza}"));
     let existing = host.run_ok(&list).await?.stdout_text();
 
@@ -74,12 +66,11 @@ async fn create_stanza(host: &dyn Host, order: Stanza) -> Result<bool, Component
     if existing.trim().is_empty() {
         // `stanza-create` cannot resume an interrupted run. Without a backup, archived WAL is
         // useless.
-        let remove =
-            pgbackrest(&stanza).args([&store.option(), IO_TIMEOUT, "repo-rm", "--recurse"]);
+        let remove = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-rm", "--recurse"]);
         host.run_ok(&remove.arg(format!("archive/{stanza}"))).await?;
     }
 
-    register(host, &stanza, store, "stanza-create").await?;
+    register(host, stanza, store, "stanza-create").await?;
     // Nothing can be restored without a full backup. It may take hours, so this only starts it.
     begin_full(host, store).await?;
     Ok(true)
@@ -108,11 +99,15 @@ pub(super) async fn register(
 }
 
 /// Starts full backups of a restored database and returns at once.
-async fn begin_full_of_restored(host: &dyn Host, order: Restored) -> Result<bool, ComponentError> {
-    for store in order.stores {
+async fn begin_full_of_restored(
+    host: &dyn Host,
+    stanza: &str,
+    stores: Vec<Store>,
+) -> Result<bool, ComponentError> {
+    for store in stores {
         // The repository may belong to another database: the one that `up` created after all
         // servers were lost.
-        register(host, &order.stanza, store, "stanza-upgrade").await?;
+        register(host, stanza, store, "stanza-upgrade").await?;
         begin_full(host, store).await?;
     }
     Ok(true)
@@ -143,8 +138,7 @@ mod tests {
         for (existing, removed) in [("", true), ("20261217-010000F\n", false)] {
             let host = FakeHost::new("n1").answer("pgbackrest", 0, existing);
             let host = host.answer("systemctl", 0, "");
-            let order = Stanza { stanza: "shop".to_owned(), store: Store::Disk };
-            assert!(create_stanza(&host, order).await.unwrap());
+            assert!(create_stanza(&host, "shop", Store::Disk).await.unwrap());
             let removes = host.lines().iter().any(|line| line.contains("repo-rm"));
             assert_eq!(removes, removed, "{existing:?}");
         }

@@ -44,8 +44,8 @@ const REVERT: &str = include_str!("scripts/revert.sh");
 const MARK: &str = r#"echo "$2" > "$1""#;
 
 /// Arguments of `keep`.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Keep {
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Keep {
     /// The repository's name, which is also the name of its node.
     pub(super) repository: String,
     /// pgBackRest's name for the database: the platform's name.

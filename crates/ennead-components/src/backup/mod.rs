@@ -1,5 +1,6 @@
 //! Backups of PostgreSQL. See `README.md`.
 
+mod action;
 mod apply;
 pub mod archive;
 mod check;
@@ -19,6 +20,7 @@ mod scratch;
 mod spec;
 mod store;
 
+pub use action::Action;
 pub use place::{Repository, repositories, repository_nodes};
 pub use spec::Options;
 pub use store::Store;

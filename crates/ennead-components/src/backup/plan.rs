@@ -2,19 +2,19 @@
 
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
-use serde_json::json;
 
+use super::action::Action;
 use super::copies::add_copies;
 use super::keep::REPOSITORY_DIRECTORY;
 use super::place::{Repository, is_repository, repositories};
 use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
 use super::{NAME, Options, prove};
-use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off, verb};
+use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
 use crate::render::render;
-use crate::{Context, Declaration, SecretRequest, Usage, bucket};
+use crate::{ComponentAction as _, Context, Declaration, SecretRequest, Usage, bucket};
 
 /// The command that PostgreSQL runs for each WAL segment. pgBackRest refuses to make a backup
 /// unless this command contains `pgbackrest`.
@@ -34,9 +34,6 @@ const VOLUME: &str = "ennead-backup-volume.service";
 const VOLUME_PATH: &str = "/etc/systemd/system/ennead-backup-volume.service";
 const PORT: u16 = 8432;
 const SPOOL_DIRECTORY: &str = "/var/spool/pgbackrest";
-/// Timeout for registering the database with a repository, in seconds: all database nodes have to
-/// answer first.
-const STANZA_DEADLINE_S: u32 = 180;
 const HEALTH_DEADLINE_S: u32 = 30;
 
 /// The certificate of every server. Backup nodes also use it as clients of database nodes.
@@ -236,11 +233,8 @@ fn add_repositories(
         let settings = render(&config(context, node, vec![repository], databases.clone()));
         declaration.files.push(secret_file(store.config(), settings, "root", USER));
         add_schedule(store, stanza, hour, declaration);
-        declaration.finish.push(verb(
-            "create-stanza",
-            &json!({ "stanza": stanza, "store": store }),
-            STANZA_DEADLINE_S,
-        ));
+        let create = Action::CreateStanza { stanza: stanza.to_owned(), store };
+        declaration.finish.push(create.to_node_action());
 
         if store == Store::Disk {
             let settings =

@@ -30,8 +30,8 @@ const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 pub(super) const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1' ORDER BY datname";
 
 /// Arguments of `prove`.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Prove {
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Prove {
     /// pgBackRest's name for the database: the platform's name.
     pub(super) stanza: String,
     /// PostgreSQL's major version.

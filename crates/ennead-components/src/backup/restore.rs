@@ -37,7 +37,7 @@ use super::scratch::{LONG, Restored, Scratch};
 use super::{NAME, failure};
 use crate::component::ComponentError;
 use crate::postgres::{PATRONI, USER, data_directory, query, query_in};
-use crate::{Context, etcd};
+use crate::{ComponentAction, Context, etcd};
 
 /// The unit that creates the restored database.
 pub const UNIT: &str = "ennead-restore.service";
@@ -117,6 +117,11 @@ pub fn goal(target: Option<Target>) -> String {
 
 fn systemctl(verb: &str, unit: &str) -> Command {
     Command::new("systemctl").args([verb, unit]).deadline(SWITCHED)
+}
+
+pub(super) async fn start_database(host: &dyn Host) -> Result<bool, ComponentError> {
+    host.run_ok(&systemctl("start", PATRONI_UNIT)).await?;
+    Ok(true)
 }
 
 /// Returns the report of a node's unfinished restore.
@@ -201,25 +206,17 @@ impl Restore {
         }
     }
 
-    /// Runs one of the restore's steps on this node.
-    pub(super) async fn apply(&self, host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
-        match verb {
-            "begin-restore" => self.begin(host).await,
-            "restore" => self.make(host).await,
-            "finish-restore" => self.finish(host).await,
-            "stop-database" => self.stop(host).await,
-            "replace-database" => self.replace(host).await,
-            "start-database" => {
-                host.run_ok(&systemctl("start", PATRONI_UNIT)).await?;
-                Ok(true)
-            }
-            "clean-up" => self.clean_up(host).await,
-            _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
-        }
+    /// Describes the time that it restores to.
+    pub fn goal(&self) -> String {
+        goal(self.target)
     }
 
-    /// Starts the unit, unless it is already running or has finished this restore.
-    async fn begin(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    /// Starts the unit that runs `make`, unless it is already running or has finished this restore.
+    pub(super) async fn begin(
+        &self,
+        host: &dyn Host,
+        make: &(impl ComponentAction + Sync),
+    ) -> Result<bool, ComponentError> {
         if self.has_begun(host).await? {
             return Ok(false);
         }
@@ -229,9 +226,8 @@ impl Restore {
         self.write_report(host, None, None).await?;
 
         let binary = environment::executable().map_err(|error| failure(error.to_string()))?;
-        let order = serde_json::to_string(self).map_err(|error| failure(error.to_string()))?;
         let run = Command::new("systemd-run").args(["--quiet", "--collect", "--unit", UNIT]);
-        host.run_ok(&run.args([binary.as_str(), "node", "act", NAME, "restore", &order])).await?;
+        host.run_ok(&run.args(make.argv(binary.as_str()))).await?;
         Ok(true)
     }
 
@@ -273,7 +269,7 @@ impl Restore {
     }
 
     /// Does the work of [`UNIT`]: creates the restored database and reports the result.
-    async fn make(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(super) async fn make(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         let result = self.prepare(host).await;
         let newest = result.as_ref().map(String::clone).map_err(ToString::to_string);
         self.write_report(host, Some(newest), None).await?;
@@ -282,7 +278,7 @@ impl Restore {
 
     /// Fails if the unit did not restore the database. Otherwise, stores the restored database's
     /// system identifier for the other nodes.
-    async fn finish(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(super) async fn finish(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         let what = match report(host).await?.and_then(|report| report.newest) {
             Some(Ok(_)) => None,
             Some(Err(why)) => Some(why),
@@ -406,7 +402,7 @@ impl Restore {
     /// Stops the database of a node that will follow the restored one. Removes its data if that is
     /// from another cluster, because Patroni would refuse it. Otherwise, Patroni rewinds the data
     /// or copies it again.
-    async fn stop(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(super) async fn stop(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         host.run_ok(&systemctl("stop", PATRONI_UNIT)).await?;
 
         let get = self.etcd(&["get", "--print-value-only", &self.key(RESTORED)]);
@@ -424,7 +420,7 @@ impl Restore {
 
     /// Replaces the old database with the restored one, keeps the old data under another name, and
     /// waits until the node is the primary. Patroni must already be stopped on every other node.
-    async fn replace(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(super) async fn replace(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         host.run_ok(&systemctl("stop", PATRONI_UNIT)).await?;
         if host.facts(self.restored.dir.as_str().into()).await?.is_some() {
             let old = format!("{}.before-{}", self.data, now().strftime("%Y%m%dT%H%M%SZ"));
@@ -460,7 +456,7 @@ impl Restore {
     }
 
     /// Removes what a restore left on a node, except for the old data.
-    async fn clean_up(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(super) async fn clean_up(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         host.run(&systemctl("stop", UNIT)).await?;
         self.restored.clear(host).await?;
         Ok(host.remove(REPORT_PATH.into()).await?)

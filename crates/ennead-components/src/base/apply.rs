@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use ennead_host::{Command, Host};
 
-use super::NAME;
+use super::action::Action;
 use super::plan::UPDATES_PATH;
+use crate::ComponentAction as _;
 use crate::component::{ComponentError, Observed};
 
 /// How long `apt` may be silent while it installs updates.
@@ -19,17 +20,20 @@ const LISTS_MAX: Duration = Duration::from_mins(3);
 const REBOOT: &str = "touch /run/ennead-reboots && systemd-run --quiet --on-active=1s \
     --timer-property=AccuracySec=100ms systemctl reboot";
 
-pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
-    match verb {
-        "install-updates" => install(host).await,
-        "reboot-if-needed" => {
+pub(super) async fn apply(
+    host: &dyn Host,
+    verb: &str,
+    arguments: &serde_json::Value,
+) -> Result<bool, ComponentError> {
+    match Action::parse(verb, arguments)? {
+        Action::InstallUpdates(_) => install(host).await,
+        Action::RebootIfNeeded(_) => {
             let needs_reboot = pending(host).await?.contains_key("reboot");
             if needs_reboot {
                 host.run_ok(&Command::new("sh").args(["-c", REBOOT])).await?;
             }
             Ok(needs_reboot)
         }
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     }
 }
 

@@ -1,10 +1,12 @@
 //! The basics of every node. See `README.md`.
 
+mod action;
 mod apply;
 mod locks;
 mod plan;
 mod spec;
 
+pub use action::Action;
 pub use apply::{Updates, refresh};
 pub use spec::Options;
 
@@ -16,6 +18,6 @@ pub static COMPONENT: Component = Component {
     everywhere: |_| true,
     offers: &plan::offers,
     observe: |host| Box::pin(apply::observe(host)),
-    apply: Some(|host, verb, _| Box::pin(apply::apply(host, verb))),
+    apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &plan::declare)
 };

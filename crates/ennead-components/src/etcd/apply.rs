@@ -7,16 +7,17 @@ use ennead_host::clock::wait_until;
 use ennead_host::host::FileWrite;
 use ennead_host::{Command, Host};
 
+use super::action::{Action, Voters};
 use super::members::{JoinMode, Member, MemberList};
-use super::plan::Voters;
 use super::recover::continue_alone;
-use super::{Cluster, NAME, failure};
+use super::{Cluster, failure};
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 use crate::leaf::CA_PATH;
 
 /// Timeout for one request. A request that needs consensus may have to wait for an election.
 const REQUEST_DEADLINE: &str = "2s";
-/// How long a verb keeps trying to make one change to the member list.
+/// How long an action keeps trying to make one change to the member list.
 const SETTLE_DEADLINE: Duration = Duration::from_secs(100);
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -27,19 +28,12 @@ pub(super) async fn apply(
     verb: &str,
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
-    match verb {
-        "set-aside" => return set_aside(cluster, host).await,
-        "continue-alone" => return continue_alone(cluster, host).await,
-        _ => {}
-    }
-
-    let voters: Voters = serde_json::from_value(arguments.clone())
-        .map_err(|error| failure(format!("arguments of {verb:?}: {error}")))?;
-    match verb {
-        "join" => join(cluster, host, &voters).await,
-        "settle" => settle(cluster, host, &voters).await,
-        "leave" => leave(cluster, host, &voters).await,
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+    match Action::parse(verb, arguments)? {
+        Action::Join(voters) => join(cluster, host, &voters).await,
+        Action::Settle(voters) => settle(cluster, host, &voters).await,
+        Action::Leave(voters) => leave(cluster, host, &voters).await,
+        Action::SetAside(_) => set_aside(cluster, host).await,
+        Action::ContinueAlone(_) => continue_alone(cluster, host).await,
     }
 }
 

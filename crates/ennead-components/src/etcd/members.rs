@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::plan::Voters;
+use super::action::Voters;
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(super) struct Member {

@@ -1,5 +1,6 @@
 //! etcd, the platform's consensus store. See `README.md`.
 
+mod action;
 mod apply;
 mod check;
 mod cluster;
@@ -9,6 +10,7 @@ mod plan;
 mod recover;
 mod spec;
 
+pub use action::Action;
 pub(crate) use apply::client;
 pub use cluster::{COMPONENT, Cluster, DATABASE, KUBERNETES, KUBERNETES_COMPONENT};
 pub use spec::Options;

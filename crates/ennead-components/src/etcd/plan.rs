@@ -4,35 +4,21 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
-use serde::{Deserialize, Serialize};
 
+use super::action::{Action, Voters};
 use super::{Cluster, Options};
-use crate::action::{directory, file, metrics, metrics_port, peers, tcp, unit, unit_off, verb};
+use crate::action::{directory, file, metrics, metrics_port, peers, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Disruption, Endpoint, Priority};
+use crate::{ComponentAction as _, Context, Declaration, Disruption, Endpoint, Priority};
 
 /// The CA certificate, limited to the clients of the database's cluster. It changes together with
 /// the unrestricted one.
 const CLIENTS_CA_PATH: &str = "/etc/etcd/tls/clients.pem";
-/// Timeout of `join`, `settle` and `leave` in seconds. During `settle`, a learner must receive all
-/// data.
-const VERB_DEADLINE_S: u32 = 120;
 /// Memory of a voter in MiB. An estimate for a store with little more than Patroni's keys.
 const MEMORY_MIB: u32 = 128;
 /// How many seconds a member may take to become healthy after its start.
 const HEALTH_DEADLINE_S: u32 = 90;
-
-/// Arguments of `join`, `settle` and `leave`: the wanted cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Voters {
-    /// This member's name.
-    pub name: String,
-    /// Peer URL of every voter by name, this one included.
-    pub peer_urls: BTreeMap<String, String>,
-    /// Client URLs for requests: those of the other voters, or its own if there are no others.
-    pub endpoints: Vec<String>,
-}
 
 #[derive(Template)]
 #[template(path = "etcd/templates/etcd.env", escape = "none")]
@@ -107,10 +93,10 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
         ],
         files,
         priorities: priorities(cluster),
-        prepare: vec![verb("join", &voters, VERB_DEADLINE_S)],
+        prepare: vec![Action::Join(voters.clone()).to_node_action()],
         units,
-        finish: vec![verb("settle", &voters, VERB_DEADLINE_S)],
-        leave: vec![verb("leave", &voters, VERB_DEADLINE_S)],
+        finish: vec![Action::Settle(voters.clone()).to_node_action()],
+        leave: vec![Action::Leave(voters).to_node_action()],
         ports: vec![
             tcp(cluster.client_port, peers(cluster.clients), "clients").accepts(cluster.identities),
             tcp(cluster.peer_port(), peers(&[cluster.name]), "peers")

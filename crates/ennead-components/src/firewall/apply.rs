@@ -10,19 +10,24 @@ use ennead_host::{Command, Host};
 use ennead_model::sha256_hex;
 
 use super::NAME;
+use super::action::Action;
 use super::plan::{CONFIRMED_PATH, LISTING_PATH, TIMER_NAME, TRIAL_PATH, WANTED_PATH};
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
 /// Rules that remove the table: the confirmed state of a node that never had any rules.
 const NO_RULES: &str = "table inet ennead {}\ndelete table inet ennead\n\
     table inet ennead-limits {}\ndelete table inet ennead-limits\n";
 
-pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
-    match verb {
-        "prepare" => prepare(host).await,
-        "try" => try_wanted(host).await,
-        "confirm" => confirm(host).await,
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+pub(super) async fn apply(
+    host: &dyn Host,
+    verb: &str,
+    arguments: &serde_json::Value,
+) -> Result<bool, ComponentError> {
+    match Action::parse(verb, arguments)? {
+        Action::Prepare {} => prepare(host).await,
+        Action::Try {} => try_wanted(host).await,
+        Action::Confirm {} => confirm(host).await,
     }
 }
 

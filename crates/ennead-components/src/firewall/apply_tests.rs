@@ -50,7 +50,7 @@ impl Node {
 
     async fn apply(&self, verb: &str) -> Result<bool, ComponentError> {
         self.copy_files();
-        apply(&self.host, verb).await
+        apply(&self.host, verb, &serde_json::json!({})).await
     }
 
     fn copy_files(&self) {

@@ -1,11 +1,13 @@
 //! The node's packet filter, derived from the declarations of all components. See `README.md`.
 
+mod action;
 mod apply;
 mod check;
 mod plan;
 mod rules;
 mod spec;
 
+pub use action::Action;
 pub use spec::Options;
 
 use crate::{Component, Declaration};
@@ -19,6 +21,6 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     everywhere: |_| true,
     offers: &|_, _| Declaration::default(),
-    apply: Some(|host, verb, _| Box::pin(apply::apply(host, verb))),
+    apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &plan::declare)
 };

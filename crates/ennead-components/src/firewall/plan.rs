@@ -1,13 +1,13 @@
 //! What the firewall needs on a node.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange};
-use serde_json::json;
+use ennead_model::{Condition, Node, OnChange};
 
+use super::action::Action;
 use super::rules::rules;
-use crate::action::{directory, file, script, succeeds, unit, unit_off, verb};
+use crate::action::{directory, file, script, succeeds, unit, unit_off};
 use crate::render::render;
-use crate::{Context, Declaration};
+use crate::{ComponentAction as _, Context, Declaration};
 
 /// The wanted rules.
 pub(super) const WANTED_PATH: &str = "/etc/ennead/firewall.nft";
@@ -26,8 +26,6 @@ const ROLLBACK_PATH: &str = "/etc/systemd/system/ennead-firewall-rollback.servic
 const TIMER_PATH: &str = "/etc/systemd/system/ennead-firewall-rollback.timer";
 
 const CHECK_PATH: &str = "/etc/ennead/check-firewall";
-/// Timeout of an action in seconds. Each runs a few short commands.
-const VERB_DEADLINE_S: u32 = 30;
 const HEALTH_DEADLINE_S: u32 = 15;
 
 #[derive(Template)]
@@ -54,22 +52,18 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             script(CHECK_PATH, include_str!("templates/check-firewall")),
             file(TIMER_PATH, include_str!("templates/ennead-firewall-rollback.timer")),
         ],
-        prepare: vec![command("prepare")],
+        prepare: vec![Action::Prepare {}.to_node_action()],
         units: vec![
             // The package's own unit empties every table when it starts and when it stops.
             unit_off("nftables.service"),
             unit(UNIT_NAME, OnChange::Nothing, &[UNIT_PATH.into()]),
         ],
-        finish: vec![command("try")],
-        confirm: vec![command("confirm")],
+        finish: vec![Action::Try {}.to_node_action()],
+        confirm: vec![Action::Confirm {}.to_node_action()],
         health: Some(health()),
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()
     }
-}
-
-fn command(name: &str) -> NodeAction {
-    verb(name, &json!({}), VERB_DEADLINE_S)
 }
 
 /// Healthy if the wanted rules are confirmed, and the kernel's rules have not changed since.

@@ -17,7 +17,7 @@ pub const HOLDER_PATH: &str = "/run/ennead-change";
 pub const STAY_PATH: &str = "/var/lib/ennead-stay";
 const TAKE_OVER_MAX: Duration = Duration::from_mins(2);
 
-/// Runs the verb `take-over`, unless a drill or another change is in progress.
+/// Runs the action `take-over`, unless a drill or another change is in progress.
 const TAKE_OVER: &str = r#"stay=$1 lock=$2 holder=$3 mark=$4 component=$5
 exec 8>> "$stay" 9>> "$lock"
 flock -n 8 && [ "0$(cat "$stay")" -lt "$(date +%s)" ] && flock -n 9 || exit 0
@@ -33,9 +33,9 @@ pub fn stay(time: Duration) -> Command {
     Command::new("sh").args(["-c", script, "sh", STAY_PATH, &time.as_secs().to_string()])
 }
 
-/// Arguments of the verbs `return-home` and `take-over`.
+/// Arguments of the actions `return-home` and `take-over`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Return {
+pub struct Return {
     /// This node's name.
     pub node: String,
     /// The addresses of the instances at home.
@@ -45,18 +45,8 @@ pub(crate) struct Return {
 }
 
 impl Return {
-    pub(crate) fn read(
-        component: &'static str,
-        arguments: &serde_json::Value,
-    ) -> Result<Self, ComponentError> {
-        Self::deserialize(arguments).map_err(|error| ComponentError::Answer {
-            component,
-            what: format!("arguments of \"return-home\": {error}"),
-        })
-    }
-
-    /// Runs the component's verb `take-over` if a takeover is possible now and was also possible at
-    /// the last check. Returns whether the verb ran.
+    /// Runs the component's action `take-over` if a takeover is possible now and was also possible at
+    /// the last check. Returns whether the action ran.
     pub(crate) async fn when_settled(
         &self,
         host: &dyn Host,

@@ -7,7 +7,9 @@ use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
 
 use super::NAME;
+use super::action::Action;
 use super::observe::observe;
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
 /// While this file exists, the node does not take the address. A reboot removes it.
@@ -56,11 +58,15 @@ async fn drain(host: &dyn Host, give_up: &Command) -> Result<(), ComponentError>
     Ok(())
 }
 
-pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, ComponentError> {
+pub(super) async fn apply(
+    host: &dyn Host,
+    verb: &str,
+    arguments: &serde_json::Value,
+) -> Result<bool, ComponentError> {
     let is_out = host.read(OUT_OF_USE.into()).await?.is_some();
 
-    match verb {
-        "hand-over-address" => {
+    match Action::parse(verb, arguments)? {
+        Action::HandOverAddress(_) => {
             let give_up = Command::new("touch").arg(OUT_OF_USE);
             if observe(host).await?.role.as_deref() == Some("master") {
                 drain(host, &give_up).await?;
@@ -79,12 +85,11 @@ pub(super) async fn apply(host: &dyn Host, verb: &str) -> Result<bool, Component
             moved.await.map_err(failed)?;
             Ok(!is_out)
         }
-        "offer-address" => {
+        Action::OfferAddress(_) => {
             host.run(&Command::new("nft").args(["delete", "table", "inet", "ennead-defer"]))
                 .await?;
             host.run_ok(&Command::new("rm").args(["--force", OUT_OF_USE])).await?;
             Ok(is_out)
         }
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     }
 }

@@ -1,11 +1,13 @@
 //! Chooses the load balancers that hold the floating IPs of entries. See `README.md`.
 
+mod action;
 mod apply;
 mod check;
 mod observe;
 mod plan;
 
 pub use crate::NoOptions as Options;
+pub use action::Action;
 
 use crate::Component;
 
@@ -16,6 +18,6 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
-    apply: Some(|host, verb, _| Box::pin(apply::apply(host, verb))),
+    apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &plan::declare)
 };

@@ -6,10 +6,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_host::clock::wait_until;
 use ennead_host::{FileWrite, Host};
-use ennead_model::sha256_hex;
+use ennead_model::{NodeName, sha256_hex};
 
+use super::action::Action;
 use super::plan::{ACCESS_PATH, ACCOUNTS_PATH, ADMISSION_PATH, ENCRYPTION_PATH, SECRET_PATH};
+use super::spread::{Returned, spread};
 use super::{NAME, kubectl};
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
 /// A private P-256 key in DER, without the public key, has these bytes before and after the 32
@@ -30,15 +33,14 @@ pub(super) async fn apply(
     verb: &str,
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
-    match verb {
-        "keys" => keys(host).await,
-        "access" => access(host).await,
-        "spread" => super::spread::spread(host, None).await,
-        "spread-now" => super::spread::spread(host, Some("")).await,
-        "forget" => forget(host, arguments).await,
-        "drain" => drain(host, arguments["node"].as_str().unwrap_or_default()).await,
-        "uncordon" => uncordon(host, arguments["node"].as_str().unwrap_or_default()).await,
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+    match Action::parse(verb, arguments)? {
+        Action::Keys => keys(host).await,
+        Action::Access => access(host).await,
+        Action::Spread => spread(host, Returned::None).await,
+        Action::SpreadNow => spread(host, Returned::Unnamed).await,
+        Action::Forget(workers) => forget(host, &workers).await,
+        Action::Drain(worker) => drain(host, worker.node.as_str()).await,
+        Action::Uncordon(worker) => uncordon(host, worker.node.as_str()).await,
     }
 }
 
@@ -48,7 +50,7 @@ pub async fn uncordon(host: &dyn Host, worker: &str) -> Result<bool, ComponentEr
     let output = host.run_ok(&kubectl().args(["uncordon", worker])).await?.stdout_text();
     let changed = !output.contains("already");
     if changed {
-        super::spread::spread(host, Some(worker)).await?;
+        spread(host, Returned::Worker(worker)).await?;
     }
     Ok(changed)
 }
@@ -160,13 +162,12 @@ pub async fn drain(host: &dyn Host, worker: &str) -> Result<bool, ComponentError
 }
 
 /// Removes workers that are no longer in the spec, with their pods.
-async fn forget(host: &dyn Host, workers: &serde_json::Value) -> Result<bool, ComponentError> {
+async fn forget(host: &dyn Host, workers: &[NodeName]) -> Result<bool, ComponentError> {
     let listed = host.run_ok(&kubectl().args(["get", "nodes", "--output=name"])).await?;
     let listed = listed.stdout_text();
     let names = listed.lines().filter_map(|line| line.strip_prefix("node/"));
 
-    let is_wanted =
-        |name: &str| workers.as_array().is_some_and(|wanted| wanted.iter().any(|one| one == name));
+    let is_wanted = |name: &str| workers.iter().any(|worker| worker.as_str() == name);
     let gone: Vec<&str> = names.filter(|name| !is_wanted(name)).collect();
     if gone.is_empty() {
         return Ok(false);

@@ -1,6 +1,7 @@
 //! The control plane of Kubernetes: API server, controllers and scheduler. See `README.md`.
 
 mod access;
+mod action;
 mod apply;
 pub mod apps;
 mod check;
@@ -19,6 +20,7 @@ pub mod variables;
 
 pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
+pub use action::Action;
 pub use apply::{drain, uncordon};
 pub use observe::short_of_replicas;
 pub use plan::{API_PORT, NODE_PORTS};

@@ -6,9 +6,11 @@ use ennead_host::Command;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::access::{ADMIN, ADMIN_PATH, PUSHER, SERVER};
+use super::action::Action;
 use super::{Login, NAME, SERVICES, kubectl, program};
+use crate::ComponentAction as _;
 use crate::action::{
-    directory, file, https_ok_as, metrics, owned_file, peers, secret_file, tcp, unit, verb,
+    directory, file, https_ok_as, metrics, owned_file, peers, secret_file, tcp, unit,
 };
 use crate::artifact::KUBE;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -41,7 +43,6 @@ const APPS_METRICS_PATH: &str = "/etc/kubernetes/apps-metrics.tmpl";
 /// How many seconds an API server may take to answer after its start. Measured on a busy
 /// machine: 6.
 const HEALTH_DEADLINE_S: u32 = 90;
-const VERB_DEADLINE_S: u32 = 90;
 /// Memory of the API server, controllers and scheduler together, in MiB. Measured with a few
 /// workers: 300.
 const MEMORY_MIB: u32 = 512;
@@ -141,7 +142,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         .chain(shared.files)
         .chain(unit_files(context, node, &controllers))
         .collect(),
-        prepare: vec![verb("keys", &(), VERB_DEADLINE_S)],
+        prepare: vec![Action::Keys.to_node_action()],
         units: vec![
             service_unit(&SERVER, &[SECRET_PATH, AUTHENTICATION_PATH]),
             service_unit(&CONTROLLERS, &[&controllers, SECRET_PATH]),
@@ -153,8 +154,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
 /// Returns the parts of the declaration that do not depend on the distribution.
 fn shared(context: &Context<'_>, node: &Node) -> Declaration {
-    let workers: Vec<&str> =
-        context.fleet.running("kubelet").map(|worker| worker.name.as_str()).collect();
+    let workers = context.fleet.running("kubelet").map(|worker| worker.name.clone()).collect();
 
     Declaration {
         packages: vec!["curl".to_owned()],
@@ -182,10 +182,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             file(AUTHENTICATION_PATH, include_str!("templates/authentication.yaml")),
             file(APPS_METRICS_PATH, include_str!("templates/apps-metrics.tmpl")),
         ],
-        finish: vec![
-            verb("access", &(), VERB_DEADLINE_S),
-            verb("forget", &workers, VERB_DEADLINE_S),
-        ],
+        finish: vec![Action::Access.to_node_action(), Action::Forget(workers).to_node_action()],
         ports: vec![
             tcp(API_PORT, peers(&[NAME, "kubelet", "prometheus", "vpn"]), "the API of Kubernetes")
                 .for_containers()

@@ -44,11 +44,20 @@ pub(super) fn declare(declaration: &mut Declaration) {
     declaration.units.push(unit("ennead-spread.timer", OnChange::Restart, &[TIMER_PATH.into()]));
 }
 
-/// Evicts the pods that have to move. `returned` is a worker that was just put back into use: if it
-/// is given, pods that have just started may move too.
+/// The worker that was just put back into use. If there is one, pods that have just started may
+/// move too.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Returned<'a> {
+    None,
+    /// Some worker, which is ready for pods by now.
+    Unnamed,
+    Worker(&'a str),
+}
+
+/// Evicts the pods that have to move.
 pub(super) async fn spread(
     host: &dyn Host,
-    returned: Option<&str>,
+    returned: Returned<'_>,
 ) -> Result<bool, ComponentError> {
     let get = ["get", "nodes,pods", "--no-headers", "--output", COLUMNS];
     let table = host.run_ok(&kubectl().args(get)).await?.stdout_text();
@@ -82,7 +91,7 @@ struct Pod<'a> {
 
 /// Returns one pod of each application that has no replica on one worker or site, but several on
 /// another.
-fn crowded<'a>(table: &'a str, returned: Option<&str>, now: Timestamp) -> Vec<&'a str> {
+fn crowded<'a>(table: &'a str, returned: Returned<'_>, now: Timestamp) -> Vec<&'a str> {
     let mut nodes = BTreeMap::new();
     let mut apps: BTreeMap<&str, Vec<Pod<'_>>> = BTreeMap::new();
     for line in table.lines() {
@@ -90,7 +99,7 @@ fn crowded<'a>(table: &'a str, returned: Option<&str>, now: Timestamp) -> Vec<&'
         match words[..] {
             // Kubernetes removes the taint of a returned worker only after a moment.
             ["Node", name, "True", site, taints, ..]
-                if taints == "<none>" || returned == Some(name) =>
+                if taints == "<none>" || returned == Returned::Worker(name) =>
             {
                 nodes.insert(name, site);
             }
@@ -98,7 +107,7 @@ fn crowded<'a>(table: &'a str, returned: Option<&str>, now: Timestamp) -> Vec<&'
                 let age = begun.parse().map(|begun: Timestamp| now.duration_since(begun));
                 let is_old = age.is_ok_and(|age| age.as_secs_f64() >= SETTLED.as_secs_f64());
                 let is_settled =
-                    ready == "True" && end == "<none>" && (is_old || returned.is_some());
+                    ready == "True" && end == "<none>" && (is_old || returned != Returned::None);
                 let (home, skew_max) =
                     (Some(home).filter(|site| *site != "<none>"), skew.parse().ok());
                 apps.entry(owner).or_default().push(Pod { name, node, is_settled, home, skew_max });
@@ -183,10 +192,10 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
     }
 
     fn moved(nodes: &str, places: &[(&str, &str)]) -> Vec<String> {
-        moved_to(None, nodes, places)
+        moved_to(Returned::None, nodes, places)
     }
 
-    fn moved_to(returned: Option<&str>, nodes: &str, places: &[(&str, &str)]) -> Vec<String> {
+    fn moved_to(returned: Returned<'_>, nodes: &str, places: &[(&str, &str)]) -> Vec<String> {
         let now = "2026-01-01T12:00:00Z".parse().unwrap();
         let table = format!("{nodes}{}", pods(places, "<none> <none>"));
         crowded(&table, returned, now).into_iter().map(str::to_owned).collect()
@@ -208,7 +217,7 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
         let moved = |nodes: &str, annotations: &str, places: &[&str]| {
             let places: Vec<_> = places.iter().map(|node| (*node, OLD)).collect();
             let table = format!("{nodes}{}", pods(&places, annotations));
-            crowded(&table, None, "2026-01-01T12:00:00Z".parse().unwrap()).join(" ")
+            crowded(&table, Returned::None, "2026-01-01T12:00:00Z".parse().unwrap()).join(" ")
         };
 
         assert_eq!(moved(NODES, "ash <none>", &["a1", "a2", "a1"]), "");
@@ -239,7 +248,11 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
         let busy = NODES.replace("h1 True hil <none>", "h1 True hil NoSchedule");
         assert!(moved(&busy, &[("a1", OLD), ("a2", OLD)]).is_empty());
         let new = [("a1", "11:55:00"), ("a2", "11:55:00")];
-        assert_eq!(moved_to(Some("h1"), &busy, &new), ["web-0"], "its taint goes a moment later");
+        assert_eq!(
+            moved_to(Returned::Worker("h1"), &busy, &new),
+            ["web-0"],
+            "its taint goes a moment later"
+        );
 
         let lost = NODES.replace("h1 True", "h1 Unknown");
         assert!(moved(&lost, &[("a1", OLD), ("a2", OLD)]).is_empty());

@@ -9,16 +9,15 @@ use ennead_database::Password;
 use ennead_database::superuser::Request;
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
-use ennead_model::DatabaseName;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::action::{Action, Configure, Database};
 use super::client::{patronictl, query, request, script};
 use super::copy::while_copying;
-use super::plan::{Configure, PATRONI, USER};
+use super::plan::{PATRONI, USER};
 use super::restart::{hand_over, promote, restart_pending};
 use super::{NAME, SETTLED_ROLE};
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 use crate::etcd;
 
@@ -37,18 +36,17 @@ pub(super) async fn apply(
     verb: &str,
     arguments: &Value,
 ) -> Result<bool, ComponentError> {
-    match verb {
-        "configure" => configure(host, arguments).await,
-        "restart-pending" => restart_pending(host, arguments).await,
-        "hand-over-primary" => hand_over(host, arguments).await,
-        "await-founder" => await_founder(host, arguments).await,
-        "return-home" => super::home::return_home(host, arguments).await,
-        "take-over" => super::home::take_over(host, arguments).await,
-        "promote" => promote(host, arguments).await,
-        "discard-unstarted-copy" => super::unstarted::discard(host, arguments).await,
-        "survey" => super::survey::survey(host).await,
-        "bootstrap-database" => bootstrap_database(host, arguments).await,
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+    match Action::parse(verb, arguments)? {
+        Action::AwaitFounder(cluster) => await_founder(host, cluster).await,
+        Action::Configure(wanted) => configure(host, wanted).await,
+        Action::BootstrapDatabase(database) => bootstrap_database(host, database).await,
+        Action::RestartPending(wanted) => restart_pending(host, wanted).await,
+        Action::HandOverPrimary(wanted) => hand_over(host, &wanted).await,
+        Action::Promote(replica) => promote(host, replica.node.as_str()).await,
+        Action::ReturnHome(wanted) => super::home::return_home(host, wanted).await,
+        Action::TakeOver(wanted) => super::home::take_over(host, wanted).await,
+        Action::DiscardUnstartedCopy(data) => super::unstarted::discard(host, &data).await,
+        Action::Survey => super::survey::survey(host).await,
     }
 }
 
@@ -56,18 +54,9 @@ pub(super) fn failure(what: String) -> ComponentError {
     ComponentError::Answer { component: NAME, what }
 }
 
-/// Parses the arguments of a verb.
-pub(super) fn parse<T: DeserializeOwned>(
-    verb: &str,
-    arguments: &Value,
-) -> Result<T, ComponentError> {
-    T::deserialize(arguments).map_err(|error| failure(format!("arguments of {verb:?}: {error}")))
-}
-
 /// Merges the wanted settings into the cluster's settings. Retries while the cluster does not exist
 /// yet, and when another member changed the settings at the same time.
-async fn configure(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let wanted: Configure = parse("configure", arguments)?;
+async fn configure(host: &dyn Host, wanted: Configure) -> Result<bool, ComponentError> {
     let change = patronictl().args(["edit-config", "--force", "--apply", "-"]);
 
     wait_until(FOUNDED_DEADLINE, PAUSE, || async {
@@ -93,9 +82,7 @@ async fn configure(host: &dyn Host, arguments: &Value) -> Result<bool, Component
 
 /// Waits until the cluster exists, so that an instance in the home site creates it. A timeout is
 /// not an error: this instance then creates the cluster.
-async fn await_founder(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let cluster: Configure = parse("await-founder", arguments)?;
-
+async fn await_founder(host: &dyn Host, cluster: Configure) -> Result<bool, ComponentError> {
     if let Err(late) =
         wait_until(FOUNDER_DEADLINE, PAUSE, || current_settings(host, &cluster)).await
     {
@@ -127,31 +114,13 @@ pub(super) fn contains(whole: &Value, part: &Value) -> bool {
     }
 }
 
-/// Arguments of `bootstrap-database`.
-#[derive(Debug, Deserialize)]
-struct Database {
-    role: DatabaseName,
-    /// File with the role's password, as libpq reads it.
-    passfile: String,
-    /// Statements that create the role and the schema with which the pooler looks up passwords.
-    pooler_sql: String,
-    /// Statements for other roles, which print something only if they change something.
-    roles_sql: String,
-    /// Patroni's name of the cluster.
-    scope: String,
-    /// Patroni's name of this member.
-    member: String,
-}
-
 /// An instance's role. Only a primary can create a database.
 enum Role {
     Primary,
     Replica,
 }
 
-async fn bootstrap_database(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let database: Database = parse("bootstrap-database", arguments)?;
-
+async fn bootstrap_database(host: &dyn Host, database: Database) -> Result<bool, ComponentError> {
     let copied = AtomicBool::new(false);
     let last_error = Mutex::new(String::new());
     let attempt = || async {
@@ -287,7 +256,7 @@ mod tests {
             let file = FileWrite { path, content, owner: root(), group: root(), mode: 0o600 };
             host.write(&file).await.unwrap();
 
-            let changed = bootstrap_database(&host, &arguments).await.unwrap();
+            let changed = apply(&host, "bootstrap-database", &arguments).await.unwrap();
             assert_eq!(changed, changes);
             assert_eq!(host.lines().iter().filter(|line| line.starts_with(login)).count(), 1);
             assert_eq!(

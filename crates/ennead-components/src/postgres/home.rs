@@ -32,12 +32,7 @@ struct Member {
 }
 
 /// Asks for the primary's role if the primary is in another site, and all members are healthy.
-pub(super) async fn return_home(
-    host: &dyn Host,
-    arguments: &Value,
-) -> Result<bool, ComponentError> {
-    let wanted = Return::read(NAME, arguments)?;
-
+pub(super) async fn return_home(host: &dyn Host, wanted: Return) -> Result<bool, ComponentError> {
     // Starting `patronictl` costs much more than this query.
     let follows = host.run(&query(FOLLOWS)).await?.stdout_text();
     let is_away =
@@ -49,8 +44,7 @@ pub(super) async fn return_home(
 
 /// Moves the primary home by a switchover. It names no candidate: if the primary died at that
 /// moment, Patroni would promote the candidate even if it lacked commits.
-pub(super) async fn take_over(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let wanted = Return::read(NAME, arguments)?;
+pub(super) async fn take_over(host: &dyn Host, wanted: Return) -> Result<bool, ComponentError> {
     let members = members(host).await?;
     let primary = may_switch(&members, &wanted)
         .ok_or_else(|| failure("a member has just failed".to_owned()))?;

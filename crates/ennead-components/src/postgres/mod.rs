@@ -1,5 +1,6 @@
 //! The database: PostgreSQL under Patroni. See `README.md`.
 
+mod action;
 mod apply;
 mod check;
 mod client;
@@ -23,6 +24,7 @@ mod storage;
 mod survey;
 mod unstarted;
 
+pub use action::{Action, HandOver};
 pub use late::Late;
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;

@@ -2,13 +2,12 @@
 
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::action::{Action, Configure, Database, HandOver, Restart};
 use super::memory::{Memory, memory};
 use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::observe::SUBSCRIPTION_ERROR;
-use super::restart::Restart;
 use super::settings::{KEPT_WAL_GIB, cluster_settings, own_settings, text};
 use super::{
     APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
@@ -16,14 +15,15 @@ use super::{
 };
 use crate::action::{
     boot_script, directory, file, https_ok, metrics, metrics_port, peers, script, secret_file,
-    succeeds, tcp, unit, unit_off, verb,
+    succeeds, tcp, unit, unit_off,
 };
 use crate::kubernetes::apps::LOGIN_DIGITS;
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::pooler;
 use crate::render::render;
 use crate::{
-    Context, Declaration, Disruption, Peers, Priority, SecretRequest, Usage, etcd, guard, pgbouncer,
+    ComponentAction as _, Context, Declaration, Disruption, Peers, Priority, SecretRequest, Usage,
+    etcd, guard, pgbouncer,
 };
 
 /// Patroni's settings. The distribution's unit and `patronictl` use this path.
@@ -41,14 +41,8 @@ pub(crate) const USER: &str = "postgres";
 
 /// WAL between two checkpoints, in GiB. Source: PostgreSQL 17, `max_wal_size`.
 const WAL_GIB: u32 = 1;
-/// Timeout until the cluster has its settings, in seconds: it has to be created first.
-const CONFIGURE_DEADLINE_S: u32 = 90;
-/// Timeout for a switchover and a restart, if new settings need them, in seconds.
-const RESTART_DEADLINE_S: u32 = 200;
 /// How long the instance may take to become healthy after its order, in seconds.
 const HEALTH_DEADLINE_S: u32 = 90;
-/// Timeout for handing over the primary's role, in seconds: a replica may have to catch up first.
-const HAND_OVER_DEADLINE_S: u32 = 120;
 
 /// Patroni's certificate: for its REST API, its calls to other members, its connection to etcd, and
 /// replication.
@@ -63,16 +57,6 @@ pub(crate) const PATRONI: Purpose<'static> = Purpose {
 /// The certificate that PostgreSQL presents to clients and replicas.
 const SERVER: Purpose<'static> =
     Purpose { name: "postgres", common_name: "postgres", usage: Usage::Server, ..PATRONI };
-
-/// Arguments of `configure`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) struct Configure {
-    /// etcd's client URLs.
-    pub endpoints: Vec<String>,
-    /// The key under which Patroni keeps the cluster's settings.
-    pub key: String,
-    pub settings: Value,
-}
 
 #[derive(Template)]
 #[template(path = "postgres/templates/config.yml", escape = "none")]
@@ -192,11 +176,11 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         priorities: vec![("patroni.service".to_owned(), Priority::Query)],
         units: units(),
         finish: vec![
-            verb("configure", &configure(context), CONFIGURE_DEADLINE_S),
+            Action::Configure(configure(context)).to_node_action(),
             bootstrap(context, node),
-            verb("restart-pending", &restart(context, node), RESTART_DEADLINE_S),
+            Action::RestartPending(restart(context, node)).to_node_action(),
         ],
-        leave: vec![verb("hand-over-primary", &json!({ "node": node.name }), HAND_OVER_DEADLINE_S)],
+        leave: vec![Action::HandOverPrimary(HandOver::of(node)).to_node_action()],
         ports: vec![
             tcp(PORT, Peers::Fleet, "PostgreSQL"),
             tcp(
@@ -225,7 +209,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     super::survey::add(&mut declaration);
 
     if context.fleet.is_away(NAME, node) {
-        declaration.prepare.push(verb("await-founder", &configure(context), CONFIGURE_DEADLINE_S));
+        declaration.prepare.push(Action::AwaitFounder(configure(context)).to_node_action());
     }
 
     let watchdog = include_str!("templates/watchdog");
@@ -237,15 +221,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 fn add_data(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     to.data = vec!["/var/lib/postgresql".to_owned()];
 
-    let arguments = json!({ "node": node.name }).to_string();
-    let argv = ["/usr/local/bin/ennead", "node", "act", NAME, "hand-over-primary", &arguments];
+    let hand_over = Action::HandOverPrimary(HandOver::of(node));
     let has_others = context.fleet.running(NAME).count() > 1;
     to.before_move.extend(has_others.then(|| NodeAction::Command {
-        argv: argv.map(str::to_owned).to_vec(),
+        argv: hand_over.argv("/usr/local/bin/ennead"),
         stdin: None,
         user: "root".to_owned(),
         unless: Some(crate::disks::data_stays(&to.data)),
-        deadline_s: HAND_OVER_DEADLINE_S,
+        deadline_s: hand_over.timeout_s(),
     }));
 
     to.data.push("/var/lib/ennead-import".to_owned());
@@ -337,15 +320,15 @@ pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
     let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
     // It prints something only if it changes something.
     let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooler::USER });
-    verb(
-        "bootstrap-database",
-        &json!({
-            "role": APP, "passfile": APP_PASSFILE,
-            "pooler_sql": pooler_sql, "roles_sql": roles_sql,
-            "scope": &context.fleet.platform, "member": node.name.as_str(),
-        }),
-        crate::COPY_DEADLINE_S,
-    )
+    let database = Database {
+        role: APP.parse().expect("a valid name"),
+        passfile: APP_PASSFILE.to_owned(),
+        pooler_sql,
+        roles_sql,
+        scope: context.fleet.platform.clone(),
+        member: node.name.to_string(),
+    };
+    Action::BootstrapDatabase(database).to_node_action()
 }
 
 fn restart(context: &Context<'_>, node: &Node) -> Restart {

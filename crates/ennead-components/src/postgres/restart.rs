@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use ennead_host::Host;
 use ennead_host::clock::wait_until;
-use serde::{Deserialize, Serialize};
+use ennead_model::NodeName;
 use serde_json::Value;
 
-use super::apply::{contains, failure, parse};
+use super::action::{HandOver, Restart};
+use super::apply::{contains, failure};
 use super::client::{patronictl, query};
 use super::drill::{has_switched, patronictl_holding_clients, switchover};
 use super::plan::HOLD_PATH;
@@ -34,24 +35,11 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// lists pending settings from this node's own file.
 pub(super) const PENDING: &str = include_str!("pending-restart.sql");
 
-/// Arguments of `restart-pending`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Restart {
-    /// Patroni's name of the cluster.
-    pub scope: String,
-    /// Patroni's name of this member.
-    pub member: String,
-    /// The cluster's parameters.
-    pub parameters: Value,
-}
-
 /// Restarts PostgreSQL if settings need it. Returns true if it did.
 pub(super) async fn restart_pending(
     host: &dyn Host,
-    arguments: &Value,
+    wanted: Restart,
 ) -> Result<bool, ComponentError> {
-    let wanted: Restart = parse("restart-pending", arguments)?;
-
     // Settings that were just changed in etcd may not have reached Patroni yet.
     let sql = "SELECT pg_read_file('patroni.dynamic.json', 0, 1000000, true)";
     let read = wait_until(TAKEN_DEADLINE, PAUSE, || async {
@@ -94,8 +82,9 @@ async fn shrinks(host: &dyn Host) -> Result<bool, ComponentError> {
 
 /// Hands the primary's role over before the node is taken out of use. Returns true if the node had
 /// it. An instance that does not answer has nothing to hand over.
-pub(super) async fn hand_over(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let member = arguments["node"].as_str().unwrap_or_default();
+pub(super) async fn hand_over(host: &dyn Host, wanted: &HandOver) -> Result<bool, ComponentError> {
+    let member = wanted.node.as_str();
+    let to = wanted.to.as_ref().map(NodeName::as_str);
     let leads = async || is_primary(host).await.unwrap_or(false);
     if !leads().await {
         return Ok(false);
@@ -112,10 +101,7 @@ pub(super) async fn hand_over(host: &dyn Host, arguments: &Value) -> Result<bool
 
     // Patroni refuses while no replica has all WAL.
     let handed_over = wait_until(HAND_OVER_DEADLINE, PAUSE, || async {
-        if switch_over(host, member, arguments["to"].as_str())
-            .await
-            .map_err(|error| error.to_string())?
-            || !leads().await
+        if switch_over(host, member, to).await.map_err(|error| error.to_string())? || !leads().await
         {
             return Ok(());
         }
@@ -128,8 +114,7 @@ pub(super) async fn hand_over(host: &dyn Host, arguments: &Value) -> Result<bool
 }
 
 /// Makes this replica the primary although it may lack the last writes.
-pub(super) async fn promote(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let member = arguments["node"].as_str().unwrap_or_default();
+pub(super) async fn promote(host: &dyn Host, member: &str) -> Result<bool, ComponentError> {
     let failover = patronictl().args(["failover", "--force"]);
     let failover = failover.args(["--candidate", member]).deadline(FAILOVER_DEADLINE);
 

@@ -1,7 +1,7 @@
 //! Patroni's settings that live in etcd and are the same for all members.
 //!
 //! A new cluster gets them from Patroni's settings file, which is YAML and can contain JSON. The
-//! verb `configure` applies them to a running cluster.
+//! action `configure` applies them to a running cluster.
 
 use std::collections::BTreeMap;
 

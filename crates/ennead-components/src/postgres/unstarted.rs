@@ -7,9 +7,7 @@
 use std::time::Duration;
 
 use ennead_host::{Command, Host};
-use serde_json::Value;
 
-use super::apply::failure;
 use super::plan::USER;
 use crate::component::ComponentError;
 
@@ -17,9 +15,8 @@ use crate::component::ComponentError;
 const REWOUND: &str = "BACKUP METHOD: pg_rewind";
 const REMOVAL_DEADLINE: Duration = Duration::from_mins(10);
 
-/// Takes the data directory as a string, and returns whether it was removed.
-pub(super) async fn discard(host: &dyn Host, arguments: &Value) -> Result<bool, ComponentError> {
-    let data = arguments.as_str().ok_or_else(|| failure("no data directory given".to_owned()))?;
+/// Returns whether the data directory was removed.
+pub(super) async fn discard(host: &dyn Host, data: &str) -> Result<bool, ComponentError> {
     let aside = format!("{data}.discarded");
 
     // `pg_basebackup` writes this file first, and PostgreSQL renames it when it starts.

@@ -7,7 +7,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::NAME;
+use super::action::Action;
 use super::plan::alerts_api;
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
 /// The author of the silences that ennead creates.
@@ -37,8 +39,10 @@ pub(super) async fn apply(
     verb: &str,
     arguments: &Value,
 ) -> Result<bool, ComponentError> {
-    let node = arguments["node"].as_str().unwrap_or_default();
-    let address = arguments["address"].as_str().unwrap_or_default();
+    let action = Action::parse(verb, arguments)?;
+    let (Action::SilenceAlerts { subject, .. } | Action::HearAlerts(subject)) = &action;
+    let node = &subject.node;
+    let address = &subject.address.to_string();
 
     let filter = format!("filter=instance=\"{node}\"");
     let list = alerts_api(address, "silences").args(["--get", "--data-urlencode", &filter]);
@@ -54,18 +58,17 @@ pub(super) async fn apply(
     let ours: Vec<&Silence> = silences.iter().filter(is_ours).collect();
 
     let begin = now();
-    let (end, changed): (Timestamp, Vec<Option<&str>>) = match verb {
-        "silence-alerts" => {
-            let minutes = arguments["minutes"].as_i64().unwrap_or(HOURS_MAX * 60);
+    let (end, changed): (Timestamp, Vec<Option<&str>>) = match action {
+        Action::SilenceAlerts { minutes, .. } => {
+            let minutes = minutes.map_or(HOURS_MAX * 60, i64::from);
             // Extends an existing silence.
             let id = ours.first().map(|it| it.id.as_str());
             (begin + SignedDuration::from_mins(minutes), vec![id])
         }
-        "hear-alerts" => {
+        Action::HearAlerts(_) => {
             let longer = ours.iter().filter(|it| it.ends_at > begin + GRACE);
             (begin + GRACE, longer.map(|it| Some(it.id.as_str())).collect())
         }
-        _ => return Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
     };
 
     for id in &changed {
@@ -78,5 +81,8 @@ pub(super) async fn apply(
         host.run_ok(&alerts_api(address, "silences").args(post).stdin(silence.to_string())).await?;
     }
 
-    Ok(if verb == "hear-alerts" { !changed.is_empty() } else { ours.is_empty() })
+    Ok(match action {
+        Action::SilenceAlerts { .. } => ours.is_empty(),
+        Action::HearAlerts(_) => !changed.is_empty(),
+    })
 }

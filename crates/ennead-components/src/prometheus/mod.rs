@@ -1,5 +1,6 @@
 //! Prometheus and Alertmanager: what is wrong, and who is notified. See `README.md`.
 
+mod action;
 mod apply;
 mod check;
 mod database;
@@ -7,6 +8,7 @@ mod grafana;
 mod plan;
 mod spec;
 
+pub use action::Action;
 pub use grafana::dashboards;
 pub use plan::{TimeRange, alerts_request, queries, query};
 pub use spec::{Email, Options};

@@ -6,9 +6,10 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_host::{Command, Host};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
+use super::action::Registries;
 use super::{NAME, PORT, SERVER};
 use crate::component::ComponentError;
 use crate::leaf::CA_PATH;
@@ -16,14 +17,6 @@ use crate::leaf::CA_PATH;
 /// Where the unit links the certificates, under the names that skopeo expects.
 pub(super) const LOGIN: &str = "/run/ennead-registry";
 const COPY_MAX: Duration = Duration::from_mins(10);
-
-/// All registries of the platform.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Registries {
-    /// The one on this node.
-    pub own: Ipv4Addr,
-    pub others: Vec<Ipv4Addr>,
-}
 
 #[derive(Deserialize)]
 struct Catalog {

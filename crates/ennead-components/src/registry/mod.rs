@@ -1,13 +1,15 @@
 //! The images of applications. See `README.md`.
 
+mod action;
 mod fill;
 
 use askama::Template;
 use ennead_host::{Command, Host};
 use ennead_model::{Condition, Node, NodeAction, OnChange};
-use serde::Deserialize as _;
 
-use self::fill::{LOGIN, Registries};
+pub use self::action::Action;
+use self::action::Registries;
+use self::fill::LOGIN;
 pub use crate::NoOptions as Options;
 use crate::action::{directory, file, https_ok_as, owned_file, peers, succeeds, tcp, unit};
 use crate::component::ComponentError;
@@ -15,7 +17,7 @@ use crate::haproxy::gate;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::metrics::drop_in;
 use crate::render::render;
-use crate::{Component, Context, Declaration, Usage};
+use crate::{Component, ComponentAction as _, Context, Declaration, Usage};
 
 pub const NAME: &str = "registry";
 /// The port of registries; workers reach them through the same port on loopback.
@@ -167,8 +169,6 @@ async fn apply(
     verb: &str,
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
-    match (verb, Registries::deserialize(arguments)) {
-        ("fill", Ok(registries)) => fill::fill(host, &registries).await,
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
-    }
+    let Action::Fill(registries) = Action::parse(verb, arguments)?;
+    fill::fill(host, &registries).await
 }

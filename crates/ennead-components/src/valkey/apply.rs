@@ -8,9 +8,11 @@ use ennead_host::{Command, Host};
 use ennead_model::sha256_hex;
 use futures::future::{join_all, try_join_all};
 
+use super::action::Action;
 use super::instance::{Local, client, failure, sentinel};
 use super::plan::{NODES_PATH, SENTINEL_PATH, STATE_PATH};
 use super::{Cache, NAME};
+use crate::ComponentAction as _;
 use crate::component::ComponentError;
 use crate::home::Return;
 
@@ -24,7 +26,8 @@ pub(super) async fn apply(
     verb: &str,
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
-    let needs_nothing = ["test", "hand-over", "leave"].contains(&verb);
+    let action = Action::parse(verb, arguments)?;
+    let needs_nothing = matches!(action, Action::Test | Action::HandOver(_) | Action::Leave);
     if needs_nothing && host.read(NODES_PATH.into()).await?.is_none() {
         // The component has left.
         return Ok(false);
@@ -33,29 +36,31 @@ pub(super) async fn apply(
     let local = &Local::new(host).await?;
     let (own, caches) = (local.nodes.own, &local.nodes.caches);
     // A unit names its cache, which may have been removed since it started.
-    let named = caches.iter().find(|cache| cache.name == arguments.as_str().unwrap_or_default());
+    let named = |name: &str| caches.iter().find(|cache| cache.name == name);
 
-    match (verb, named) {
-        ("follow" | "hand-over", None) => Ok(false),
-        ("follow", Some(cache)) => local.follow(cache).await,
-        ("hand-over", Some(cache)) => Ok(local.hand_over(cache, own).await?.is_some()),
-        ("leave", _) => {
+    match action {
+        Action::Follow(name) => match named(&name) {
+            Some(cache) => local.follow(cache).await,
+            None => Ok(false),
+        },
+        Action::HandOver(name) => match named(&name) {
+            Some(cache) => Ok(local.hand_over(cache, own).await?.is_some()),
+            None => Ok(false),
+        },
+        Action::Leave => {
             any(caches, async |cache| Ok(local.hand_over(cache, own).await?.is_some())).await
         }
-        ("watch", _) => local.watch().await,
-        ("stop-unused", _) => local.stop_unused().await,
-        ("load-users", _) => any(caches, async |cache| local.load_users(cache).await).await,
-        ("return-home", _) => {
-            let wanted = Return::read(NAME, arguments)?;
+        Action::Watch => local.watch().await,
+        Action::StopUnused => local.stop_unused().await,
+        Action::LoadUsers => any(caches, async |cache| local.load_users(cache).await).await,
+        Action::ReturnHome(wanted) => {
             let away = join_all(caches.iter().map(|it| local.primary_away(it, &wanted))).await;
             wanted.when_settled(host, NAME, away.iter().any(Option::is_some)).await
         }
-        ("take-over", _) => {
-            let wanted = Return::read(NAME, arguments)?;
+        Action::TakeOver(wanted) => {
             any(caches, async |cache| local.take_over(cache, &wanted).await).await
         }
-        ("test", _) => local.test().await.map(|()| false),
-        _ => Err(ComponentError::Verb { component: NAME, verb: verb.to_owned() }),
+        Action::Test => local.test().await.map(|()| false),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The caches: for each a Valkey primary with replicas, and Sentinel for failover. See `README.md`.
 
+mod action;
 mod apply;
 mod caches;
 mod check;
@@ -8,6 +9,7 @@ mod observe;
 mod plan;
 mod spec;
 
+pub use action::Action;
 pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, SHARED_SECRETS, caches};
 pub(crate) use caches::{PROBE_SECRET, cache_secret, host, variables};
 pub use instance::console;

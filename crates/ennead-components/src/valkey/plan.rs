@@ -5,17 +5,21 @@ use std::net::Ipv4Addr;
 use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
 
+use super::action::Action;
 use super::caches::{METRICS_SECRET, PROBE_SECRET, secrets};
 use super::instance::Nodes;
 use super::{ADMIN_SECRET, Cache, NAME, Options, cache_secret, caches, memory_mib, replicas_least};
 use crate::action::{
-    directory, file, metrics, owned_file, peers, secret_file, succeeds, tcp, unit, unit_off, verb,
+    directory, file, metrics, owned_file, peers, secret_file, succeeds, tcp, unit, unit_off,
 };
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::metrics::SERVER as METRICS_SERVER;
 use crate::render::render;
-use crate::{Context, Declaration, Disruption, Endpoint, Exporter, Priority, Usage, cache_proxy};
+use crate::{
+    ComponentAction as _, Context, Declaration, Disruption, Endpoint, Exporter, Priority, Usage,
+    cache_proxy,
+};
 
 /// The nodes and caches, for the commands that run on the node.
 pub(super) const NODES_PATH: &str = "/etc/valkey/nodes.json";
@@ -45,7 +49,6 @@ const LAG_S: u32 = 5;
 /// Pause before systemd restarts the instance, in seconds: about as long as a failover usually
 /// takes.
 const RESTART_S: u32 = 6;
-const VERB_DEADLINE_S: u32 = 30;
 const HEALTH_DEADLINE_S: u32 = 60;
 
 /// The certificate of instances and Sentinels, for clients and each other.
@@ -134,15 +137,15 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         secrets: secrets(context),
         files: files(context, node, &caches),
         priorities: vec![(SENTINEL_UNIT.to_owned(), Priority::Heartbeat)],
-        prepare: vec![verb("stop-unused", &(), 300)],
+        prepare: vec![Action::StopUnused.to_node_action()],
         units: vec![restarts_for(SENTINEL_UNIT, [SENTINEL_PATH, SENTINEL_UNIT_PATH])],
         finish: vec![
-            verb("load-users", &(), VERB_DEADLINE_S),
+            Action::LoadUsers.to_node_action(),
             // The package starts this unit.
             unit_off("valkey-server.service"),
         ],
         // The units would hand over too, but Sentinel stops first.
-        leave: vec![verb("leave", &(), VERB_DEADLINE_S)],
+        leave: vec![Action::Leave.to_node_action()],
         ports: vec![
             tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels"),
             tcp(METRICS_PORT, peers(&["prometheus"]), "metrics"),

@@ -8,7 +8,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_components::kubernetes::{API_PORT, kubectl};
+use ennead_components::ComponentAction as _;
+use ennead_components::kubernetes::{self, API_PORT, kubectl};
 use ennead_guard::message::ServerStatus;
 use ennead_host::clock::pause_for;
 use ennead_host::{Command, Host as _, LocalHost};
@@ -122,7 +123,7 @@ async fn spread_soon() {
         "--on-active=30s",
         "--timer-property=AccuracySec=1s",
     ]);
-    let spread = later.args(["/usr/local/bin/ennead", "node", "act", "kubernetes", "spread-now"]);
+    let spread = later.args(kubernetes::Action::SpreadNow.argv("/usr/local/bin/ennead"));
     if let Err(error) = LocalHost::new("this node").run_ok(&spread.deadline(COMMAND_MAX)).await {
         tracing::warn!(%error, "replicas are not spread yet");
     }

@@ -6,11 +6,12 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::{ALL, Component, Context, component_name, runs_on};
-use ennead_model::{Blocked, Gate, Known, Node, NodeAction, NodeName, NodeOrder, Plan, StepAction};
+use ennead_components::{ALL, Component, Context, runs_on};
+use ennead_model::{Blocked, Gate, Known, Node, NodeAction, NodeName, Plan};
 
 use super::PlanInput;
-use super::operate::{HEALTHY_S, Steps, current_fleet};
+use super::operate::current_fleet;
+use super::sequence::{Gates, HEALTHY_S, Steps};
 
 /// Returns the instances that are no longer in the spec. `input` must have the fleet of the spec,
 /// without the components that plans add to it.
@@ -104,26 +105,26 @@ impl Steps<'_> {
         let others: Vec<&Node> = context.fleet.running(name).filter(stays).collect();
 
         let declaration = component.declare(&context, node);
-        for other in others.iter().filter(|_| !declaration.take_over.is_empty()) {
-            for action in component.declare(&context, other).take_over {
-                let what = format!("hand-over-{name}/{}", other.name);
-                self.order(node, &what, (name, &other.name), action);
+        if !declaration.take_over.is_empty() {
+            for other in &others {
+                for action in component.declare(&context, other).take_over {
+                    let order = self.one_time_order(&other.name, name, vec![action]);
+                    self.send(node, &format!("hand-over-{name}/{}", other.name), order);
+                }
             }
         }
 
         let why = format!("{name} is removed from {} only while the other members work", node.name);
-        let gates = component.gates(&context, node).into_iter();
-        let gates = gates.filter(|(other, _)| !gone.contains(other) && self.counts(name, other));
-        let gate = |(node, condition)| Gate { node, condition, why: why.clone() };
-        self.gates = (gates.map(gate).collect(), HEALTHY_S);
-
-        let mut order =
-            NodeOrder::new(&context.fleet.platform, node.name.clone(), component_name(component));
-        if !others.is_empty() {
-            order.actions = declaration.leave;
+        let mut gates = Gates { all: Vec::new(), timeout_s: HEALTHY_S };
+        for (other, condition) in component.gates(&context, node) {
+            if !gone.contains(&other) && self.counts(name, &other) {
+                gates.all.push(Gate { node: other, condition, why: why.clone() });
+            }
         }
-        order.actions.push(NodeAction::Removed);
-        (order.once, order.generation) = (true, self.generation);
-        self.push(node, &format!("remove-{name}"), StepAction::Converge { order }, 0);
+
+        let mut actions = if others.is_empty() { Vec::new() } else { declaration.leave };
+        actions.push(NodeAction::Removed);
+        let order = self.one_time_order(&node.name, name, actions);
+        self.send(node, &format!("remove-{name}"), order).after(gates);
     }
 }

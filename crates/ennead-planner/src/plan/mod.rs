@@ -16,7 +16,8 @@
 //! ```
 //!
 //! `operate.rs` plans operations that take one node after another out of use: maintenance, updates
-//! and other server types. `recover.rs` plans the recovery of lost data.
+//! and other server types. `recover.rs` plans the recovery of lost data. Both build their steps
+//! with `sequence.rs`.
 //!
 //! Pure: the same input gives the same plan. A node that does not answer gets only a step that
 //! waits until it can be reached; the next plan decides what it needs. So the response to every
@@ -29,6 +30,7 @@ mod down;
 mod dropped;
 mod entries;
 mod firewalls;
+mod gates;
 mod hold;
 mod leave;
 mod move_volumes;
@@ -42,8 +44,10 @@ mod price;
 mod recover;
 mod render;
 mod retire;
+mod sequence;
 mod steer;
 mod step;
+mod take_out;
 mod user_data;
 
 use std::collections::BTreeSet;
@@ -58,13 +62,14 @@ pub use doubt::is_only_doubt;
 pub use down::down_plan;
 pub use firewalls::{WantedFirewall, wanted_firewalls};
 pub use move_volumes::move_volume_plan;
-pub use operate::{MAINTENANCE, UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan};
+pub use operate::{UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan};
 pub use placement::GROUP_SERVERS_MAX;
 pub use recover::{
     promote_plan, recover_etcd_plan, restore_plan, restores, switchover_plan, until_it_leads,
 };
 pub use render::render_plan;
 pub use retire::{RETIREMENT, needs_stock, replace_plan, with_departing};
+pub use take_out::MAINTENANCE;
 pub use user_data::user_data;
 
 #[derive(Debug, Clone, Copy)]

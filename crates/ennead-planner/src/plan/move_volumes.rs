@@ -6,16 +6,20 @@ use std::collections::BTreeSet;
 
 use ennead_components::{ALL, volumes};
 use ennead_model::{
-    Blocked, CloudAction, Node, NodeAction, NodeName, Plan, StepAction, VolumeGroup, VolumeName,
+    Blocked, CloudAction, Node, NodeAction, NodeName, Plan, VolumeGroup, VolumeName,
 };
 
 use super::PlanInput;
 use super::objects::volume_name;
-use super::operate::{HAND_OVER_S, MAINTENANCE, RELEASE, Steps, current_fleet};
+use super::operate::current_fleet;
 use super::retire::RETIREMENT;
+use super::sequence::{Added, Steps};
+use super::take_out::MAINTENANCE;
 
 /// Timeout in seconds for mounting or unmounting. Applications have a minute to stop.
 const MOUNT_S: u32 = 300;
+/// Timeout in seconds for switching a server off, or for attaching or detaching a volume.
+const CLOUD_S: u32 = 120;
 
 /// Moves a volume and the rest of its group to the worker `to`, or else to the best other worker.
 /// The current worker is switched off first if it does not answer or if `powers_off` is set.
@@ -111,7 +115,7 @@ impl<'a> Steps<'a> {
     pub(super) fn release_remaining_volumes(&mut self, node: &Node) {
         for group in self.context.fleet.volume_groups() {
             if self.is_on(node, &group) {
-                self.on_worker(node, &node.name, RELEASE, "release", &group);
+                self.release(node, &node.name, &group);
             }
         }
     }
@@ -142,10 +146,10 @@ impl<'a> Steps<'a> {
             holders.filter(|it| **it != target.name).cloned().collect();
         for holder in holders {
             if self.answers(&holder) && !powers_off {
-                self.on_worker(node, &holder, RELEASE, "release", group);
+                self.release(node, &holder, group);
             } else {
                 let action = CloudAction::PowerOff { server: holder.to_string() };
-                self.in_cloud(node, &format!("power-off/{holder}"), action);
+                self.in_cloud(node, &format!("power-off/{holder}"), action, CLOUD_S);
             }
         }
 
@@ -158,17 +162,18 @@ impl<'a> Steps<'a> {
             if let Some(holder) = holder {
                 let action =
                     CloudAction::DetachVolume { name: name.clone(), server: holder.to_string() };
-                self.in_cloud(node, &format!("detach-volume/{volume}"), action);
+                self.in_cloud(node, &format!("detach-volume/{volume}"), action, CLOUD_S);
             }
             let action = CloudAction::AttachVolume { name, server: target.name.to_string() };
-            self.in_cloud(node, &format!("attach-volume/{volume}"), action);
+            self.in_cloud(node, &format!("attach-volume/{volume}"), action, CLOUD_S);
         }
 
         self.on_worker(node, &target.name, "mount-volumes", "mount", group);
     }
 
-    fn in_cloud(&mut self, node: &Node, what: &str, action: CloudAction) {
-        self.push(node, what, StepAction::Cloud { action }, HAND_OVER_S);
+    /// Unmounts a group on a worker, after stopping the applications that use it.
+    fn release(&mut self, node: &Node, worker: &NodeName, group: &VolumeGroup) {
+        self.on_worker(node, worker, "release-volumes", "release", group).restarts();
     }
 
     fn on_worker(
@@ -178,7 +183,7 @@ impl<'a> Steps<'a> {
         task: &str,
         verb: &str,
         group: &VolumeGroup,
-    ) {
+    ) -> Added<'_> {
         let action = NodeAction::Command {
             argv: volumes::command(verb).args(group.iter().map(VolumeName::as_str)).into_argv(),
             stdin: None,
@@ -187,7 +192,8 @@ impl<'a> Steps<'a> {
             deadline_s: MOUNT_S,
         };
         let what = format!("{task}/{worker}/{}", list(group, "+"));
-        self.order(node, &what, (volumes::NAME, worker), action);
+        let order = self.one_time_order(worker, volumes::NAME, vec![action]);
+        self.send(node, &what, order)
     }
 }
 

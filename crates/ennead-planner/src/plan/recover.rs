@@ -7,33 +7,22 @@
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO, Restore, UNIT, goal};
 use ennead_components::backup::{Store, repositories};
-use ennead_components::postgres::Late;
-use ennead_components::{ALL, Context, find, postgres};
+use ennead_components::postgres::{HandOver, Late};
+use ennead_components::{ALL, ComponentAction as _, Context, Subject, backup, etcd, postgres};
 use ennead_model::{
-    Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, ServerFacts, StepAction,
+    Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, ServerFacts, Step, StepAction,
 };
-use serde_json::json;
 
 use super::PlanInput;
-use super::operate::{Steps, current_fleet, part};
+use super::operate::{current_fleet, part};
+use super::sequence::{Gates, Steps};
 
-/// Timeout in seconds for a step on a database node. A busy database takes minutes to stop and
-/// start.
-const STEP_S: u32 = 900;
-/// Timeout in seconds for registering the restored database in a backup repository.
-const BACKUP_S: u32 = 400;
 /// Timeout in seconds for restoring a large backup.
 const RESTORE_S: u32 = ennead_components::COPY_DEADLINE_S;
 /// Timeout in seconds for copying the restored database to the replicas.
 const FOLLOW_S: u32 = ennead_components::COPY_DEADLINE_S;
-
-/// Timeout in seconds for a short task.
-const SHORT_S: u32 = 120;
-/// Timeout in seconds for promoting a replica.
-const PROMOTE_S: u32 = 200;
-
-const BEGIN: &str = "begin-restore";
-const REPLACE: &str = "replace-database";
+/// Timeout in seconds for switching a server off.
+const POWER_OFF_S: u32 = 120;
 
 /// Restores the whole database to an earlier time, or to the newest WAL in a repository.
 pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
@@ -67,38 +56,43 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     };
 
     let (is_restored, leads) = (is_restored(leader), leads(leader));
-    let others = || databases.iter().filter(|node| node.name != leader.name);
-    let restore = json!(Restore::of(&steps.context, target));
-    let step = |steps: &mut Steps<'_>, node: &Node, verb: &str| {
-        steps.task_with(node, verb, ("backup", &node.name), restore.clone(), STEP_S);
-    };
+    let others: Vec<&Node> = databases.into_iter().filter(|it| it.name != leader.name).collect();
+    let restore = Restore::of(&steps.context, target);
 
     steps.why = format!("the database goes back to {goal}");
     if !is_restored {
-        step(&mut steps, leader, BEGIN);
-        steps.gates = (vec![has_ended(leader)], RESTORE_S);
-        step(&mut steps, leader, "finish-restore");
+        steps.run(leader, &backup::Action::BeginRestore(restore.clone()));
+        steps.run(leader, &backup::Action::FinishRestore(restore.clone())).after(has_ended(leader));
     }
 
     if !is_restored || !leads {
         // Stop the primary last, or a replica would take over.
-        others().for_each(|node| step(&mut steps, node, "stop-database"));
-        step(&mut steps, leader, REPLACE);
+        for node in &others {
+            steps.run(node, &backup::Action::StopDatabase(restore.clone()));
+        }
+        steps.run(leader, &backup::Action::ReplaceDatabase(restore.clone()));
     }
 
     "the restored database may have older passwords".clone_into(&mut steps.why);
     let roles = postgres::bootstrap(&steps.context, leader);
-    steps.order(leader, "set-passwords", ("postgres", &leader.name), roles);
+    let order = steps.one_time_order(&leader.name, "postgres", vec![roles]);
+    steps.send(leader, "set-passwords", order);
 
     "it follows the restored database".clone_into(&mut steps.why);
-    others().for_each(|node| step(&mut steps, node, "start-database"));
-    steps.gates = (others().filter_map(|node| follows(&steps, node)).collect(), FOLLOW_S);
+    for node in &others {
+        steps.run(node, &backup::Action::StartDatabase(restore.clone()));
+    }
 
+    // The next step waits for the replicas: the first backup, or else the last step.
+    let mut gates = have_copied(&steps, &others);
     "the restored database needs new backups".clone_into(&mut steps.why);
-    begin_backups(&mut steps);
+    for (node, backup) in full_backups(&steps) {
+        steps.run(node, &backup).after(gates);
+        gates = Gates::default();
+    }
 
     "the restore is finished".clone_into(&mut steps.why);
-    step(&mut steps, leader, "clean-up");
+    steps.run(leader, &backup::Action::CleanUp(restore)).after(gates);
     steps.plan()
 }
 
@@ -129,7 +123,7 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
 
     if let Some(node) = survivor(&mut steps, "postgres", node) {
         steps.why = format!("it continues with the data that {} has", node.name);
-        steps.task(node, "promote", ("postgres", &node.name), PROMOTE_S);
+        steps.run(node, &postgres::Action::Promote(Subject::of(node)));
     }
     steps.plan()
 }
@@ -163,9 +157,8 @@ pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
 
     if fleet.running("postgres").any(may_lead) {
         "a switchover was requested".clone_into(&mut steps.why);
-        let arguments = json!({ "node": primary.name, "to": to });
-        let by = ("postgres", &primary.name);
-        steps.task_with(primary, "hand-over-primary", by, arguments, super::operate::HAND_OVER_S);
+        let hand_over = HandOver { to: to.cloned(), ..HandOver::of(primary) };
+        steps.run(primary, &postgres::Action::HandOverPrimary(hand_over));
     } else if let Some(late) = late {
         refuse(&mut steps, "postgres", &late.to_string(), "see `ennead status`, and try again");
     } else if let Some(to) = to {
@@ -203,11 +196,11 @@ pub fn recover_etcd_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     steps.why = format!("etcd continues with the data that {} has", node.name);
     for other in fleet.running("etcd").filter(|it| it.name != node.name) {
         if steps.answers(&other.name) {
-            steps.task(other, "set-aside", ("etcd", &other.name), SHORT_S);
+            steps.run(other, &etcd::Action::SetAside(Subject::of(other)));
         }
     }
 
-    steps.task(node, "continue-alone", ("etcd", &node.name), SHORT_S);
+    steps.run(node, &etcd::Action::ContinueAlone(Subject::of(node)));
     steps.plan()
 }
 
@@ -232,7 +225,7 @@ fn survivor<'a>(
         let server = steps.context.inventory.cloud.servers.get(other.name.as_str());
         if !steps.answers(&other.name) && server.is_some_and(|server| server.status != "off") {
             let action = CloudAction::PowerOff { server: other.name.to_string() };
-            steps.push(other, "switch-off", StepAction::Cloud { action }, SHORT_S);
+            steps.in_cloud(other, "switch-off", action, POWER_OFF_S);
         }
     }
 
@@ -245,12 +238,17 @@ fn refuse(steps: &mut Steps<'_>, what: &str, why: &str, hint: &str) {
 
 /// Returns whether a plan restores a backup. Otherwise it only finishes an interrupted restore.
 pub fn restores(plan: &Plan) -> bool {
-    plan.steps.iter().any(|step| is_task(step, BEGIN))
+    plan.steps
+        .iter()
+        .any(|step| matches!(backup_action(step), Some(backup::Action::BeginRestore(_))))
 }
 
 /// Splits the plan of a restore at the moment when the restored database becomes the primary.
 pub fn until_it_leads(plan: &Plan) -> (Plan, Plan) {
-    let leads = plan.steps.iter().position(|step| is_task(step, REPLACE));
+    let leads = plan
+        .steps
+        .iter()
+        .position(|step| matches!(backup_action(step), Some(backup::Action::ReplaceDatabase(_))));
     let (first, rest) = plan.steps.split_at(leads.map_or(0, |replace| replace + 1));
     (part(plan, first), part(plan, rest))
 }
@@ -280,34 +278,46 @@ fn databases<'a>(steps: &mut Steps<'a>) -> Vec<&'a Node> {
 }
 
 /// Returns a gate that waits until the restore's unit has ended, successfully or not.
-fn has_ended(node: &Node) -> Gate {
+fn has_ended(node: &Node) -> Gates {
     let argv = ["systemctl", "show", "--property", "ActiveState", UNIT].map(str::to_owned).to_vec();
     let stdout_contains = Some("=inactive".to_owned());
     let condition = Condition::Command { argv, user: "root".to_owned(), stdout_contains };
-    Gate { node: node.name.clone(), condition, why: "the backup is restored".to_owned() }
+    let gate =
+        Gate { node: node.name.clone(), condition, why: "the backup is restored".to_owned() };
+    Gates { all: vec![gate], timeout_s: RESTORE_S }
 }
 
-fn follows(steps: &Steps<'_>, node: &Node) -> Option<Gate> {
-    let condition = find("postgres")?.declare(&steps.context, node).health?;
-    let why = format!("{} has copied the restored database", node.name);
-    Some(Gate { node: node.name.clone(), condition, why })
+/// Returns gates that wait until the replicas have copied the restored database.
+fn have_copied(steps: &Steps<'_>, replicas: &[&Node]) -> Gates {
+    let mut all = Vec::new();
+    for node in replicas {
+        if let Some(condition) = postgres::COMPONENT.declare(&steps.context, node).health {
+            let why = format!("{} has copied the restored database", node.name);
+            all.push(Gate { node: node.name.clone(), condition, why });
+        }
+    }
+    Gates { all, timeout_s: FOLLOW_S }
 }
 
-fn begin_backups(steps: &mut Steps<'_>) {
+/// Returns the action that starts new backups for each node that answers and has a repository.
+fn full_backups<'a>(steps: &Steps<'a>) -> Vec<(&'a Node, backup::Action)> {
     let Context { fleet, options, .. } = steps.context;
     let all = repositories(fleet, &options.backup);
+
+    let mut actions = Vec::new();
     for node in fleet.running("backup") {
         let local = all.iter().filter(|repository| repository.node.name == node.name);
         let stores: Vec<Store> = local.map(|repository| repository.store).collect();
 
-        let arguments = json!({ "stanza": fleet.platform, "stores": stores });
         if !stores.is_empty() && steps.answers(&node.name) {
-            let by = ("backup", &node.name);
-            steps.task_with(node, "begin-full-backup", by, arguments, BACKUP_S);
+            let stanza = fleet.platform.clone();
+            actions.push((node, backup::Action::BeginFullBackup { stanza, stores }));
         }
     }
+    actions
 }
 
-fn is_task(step: &ennead_model::Step, name: &str) -> bool {
-    step.task.as_ref().is_some_and(|task| task.name == name)
+fn backup_action(step: &Step) -> Option<backup::Action> {
+    let StepAction::Converge { order } = &step.action else { return None };
+    backup::Action::from_node_action(&order.component, order.actions.first()?)
 }

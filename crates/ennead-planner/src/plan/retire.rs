@@ -11,18 +11,18 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::{ALL, Component, Context, find, order_for};
+use ennead_components::{ALL, Component, Context, find, kubernetes, order_for};
 use ennead_model::inventory::{LABEL_REBUILDS, with_maintenance};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, Fleet, Health, Inventory, Known, Node, NodeName, Observation,
     Plan, ServerFacts, Site, Step, StepAction,
 };
-use serde_json::json;
 
 use super::PlanInput;
 use super::objects::{floating_ip_name, is_ours, network_name, volume_name};
-use super::operate::{HEALTHY_S, SHORT_S, Steps, current_fleet};
+use super::operate::current_fleet;
 use super::price::replacement_cost;
+use super::sequence::{Gates, Steps};
 use super::user_data::user_data_for_rebuild;
 
 /// Value of the maintenance label of a node that is being retired.
@@ -193,9 +193,8 @@ pub(super) fn retire_plan(
         steps.why = why_first(&mut steps, node, &cost);
     }
 
-    steps.gates = (steps.partners_are_healthy(node, components), HEALTHY_S);
     if steps.answers(name) {
-        steps.take_out(node, RETIREMENT, Some(SILENCE_MINUTES));
+        steps.take_out(node, RETIREMENT, Some(SILENCE_MINUTES), Gates::default());
         steps.hand_over(node);
         if steps.has("kubelet", node) {
             steps.drain(node);
@@ -217,11 +216,17 @@ pub(super) fn retire_plan(
         forget_worker(&mut steps, node);
         if can_rebuild(heir, name, server) {
             let action = rebuild(input, heir, server);
-            steps.push(node, "rebuild-server", StepAction::Cloud { action }, REBUILD_S);
+            steps.in_cloud(node, "rebuild-server", action, REBUILD_S);
         } else {
             let action = CloudAction::DeleteServer { name: name.to_string() };
-            steps.push(node, "delete-server", StepAction::Cloud { action }, DELETE_S);
+            steps.in_cloud(node, "delete-server", action, DELETE_S);
         }
+    }
+
+    // Which step comes first depends on whether the node answers.
+    let gates = steps.partners_are_healthy(node, components);
+    if let Some(mut first) = steps.first() {
+        first.after(gates);
     }
 
     steps.plan()
@@ -301,15 +306,15 @@ fn forget_address(steps: &mut Steps<'_>, input: &PlanInput<'_>, node: &Node) {
         order.digest = order.digest_with(input.fingerprints).ok();
         order.generation = steps.generation;
         let what = format!("leave-host-names/{}", other.name);
-        steps.push(node, &what, StepAction::Converge { order }, 0);
+        steps.send(node, &what, order);
     }
 }
 
 /// Removes a worker from Kubernetes, where a successor of the same name would otherwise stay
 /// drained.
 fn forget_worker(steps: &mut Steps<'_>, node: &Node) {
-    let Some(at) = steps.drained_from(node).filter(|at| *at != node.name) else { return };
+    let Some(host) = steps.drained_from(node).filter(|host| host.name != node.name) else { return };
     let workers = steps.context.fleet.running("kubelet").filter(|it| it.name != node.name);
-    let workers: Vec<&NodeName> = workers.map(|it| &it.name).collect();
-    steps.task_with(node, "forget", ("kubernetes", &at), json!(workers), SHORT_S);
+    let workers = workers.map(|it| it.name.clone()).collect();
+    steps.run_on(host, node, &kubernetes::Action::Forget(workers));
 }

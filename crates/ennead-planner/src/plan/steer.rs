@@ -8,10 +8,10 @@
 use ennead_components::haproxy;
 use ennead_model::cloud::NamedAddress;
 use ennead_model::entry::DNS_DELAY_S;
-use ennead_model::{CloudAction, Entry, EntryName, Gate, Node, NodeName, StepAction};
+use ennead_model::{CloudAction, Entry, EntryName, Gate, Node, NodeName};
 
 use super::objects::floating_ip_name;
-use super::operate::{HEALTHY_S, SHORT_S, Steps};
+use super::sequence::{Gates, HEALTHY_S, SHORT_S, Steps};
 
 impl Steps<'_> {
     /// Directs users away from the addresses that the node holds when the step runs.
@@ -21,7 +21,7 @@ impl Steps<'_> {
             let wait_s = DNS_DELAY_S + ttl_s;
             let action = CloudAction::WithdrawAddress { address, server, wait_s };
             let what = format!("withdraw-address/{entry}");
-            self.push(node, &what, StepAction::Cloud { action }, wait_s + SHORT_S);
+            self.in_cloud(node, &what, action, wait_s + SHORT_S);
         }
     }
 
@@ -29,16 +29,19 @@ impl Steps<'_> {
     /// once the node serves again.
     pub(super) fn announce_addresses(&mut self, node: &Node, moved_from: Option<&NodeName>) {
         for (entry, address, _) in self.addresses(node) {
-            let health = haproxy::COMPONENT.declare(&self.context, node).health;
-            if let Some(condition) = health.filter(|_| moved_from.is_none()) {
+            let mut gates = Gates::default();
+            if moved_from.is_none()
+                && let Some(condition) = haproxy::COMPONENT.declare(&self.context, node).health
+            {
                 let why = format!("{} serves users again", node.name);
-                self.gates = (vec![Gate { node: node.name.clone(), condition, why }], HEALTHY_S);
+                let gate = Gate { node: node.name.clone(), condition, why };
+                gates = Gates { all: vec![gate], timeout_s: HEALTHY_S };
             }
 
             let moved_from = moved_from.map(ToString::to_string);
             let action = CloudAction::AnnounceAddress { address, moved_from };
             let what = format!("announce-address/{entry}");
-            self.push(node, &what, StepAction::Cloud { action }, 2 * SHORT_S);
+            self.in_cloud(node, &what, action, 2 * SHORT_S).after(gates);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Simulates one-time operations, such as updates and reboots.
 
+use ennead_components::{ComponentAction as _, backup, base, etcd, kubernetes, postgres};
 use ennead_model::{ComponentName, NodeAction, NodeName, NodeOrder, NodeReport, Outcome};
 
 use super::super::EffectError;
@@ -20,51 +21,80 @@ impl State {
 
         let mut changed = false;
         for action in &order.actions {
-            let (verb, arguments) = match action {
-                NodeAction::Component { verb, arguments, .. } => (verb, arguments),
-                NodeAction::Removed => {
-                    changed |= self.remove(&order.component, &order.node);
-                    continue;
-                }
-                _ => continue,
-            };
-
-            if order.component.as_str() == "backup" {
-                changed |= self.restore(&order.node, verb, arguments);
-                continue;
-            }
-
-            let node = arguments["node"].as_str().unwrap_or(order.node.as_str());
-            let node = NodeName::new(node).map_err(|error| EffectError::new(error.to_string()))?;
-            if verb == "reboot-if-needed" && self.nodes.get(&node).is_some_and(|it| it.needs_reboot)
-            {
-                self.note_reboot(&node);
-            }
-            if matches!(verb.as_str(), "promote" | "continue-alone") {
-                self.continue_with(&order.component, &node);
-            }
-
-            let Some(machine) = self.nodes.get_mut(&node) else { continue };
-            changed |= match verb.as_str() {
-                "install-updates" => {
-                    machine.needs_reboot |= machine.updates;
-                    std::mem::take(&mut machine.updates)
-                }
-                "reboot-if-needed" => std::mem::take(&mut machine.needs_reboot),
-                "drain" => !std::mem::replace(&mut machine.drained, true),
-                "uncordon" => std::mem::take(&mut machine.drained),
-                "hand-over-primary" => !std::mem::replace(&mut machine.handed_over, true),
-                _ => false,
-            };
-
-            if verb == "hand-over-primary" {
-                let others = self.nodes.iter_mut().filter(|(name, _)| **name != node);
-                others.for_each(|(_, machine)| machine.handed_over = false);
-            }
+            changed |= self.act(&order.component, &order.node, action);
         }
 
         let outcome = if changed { Outcome::Changed } else { Outcome::Unchanged };
         Ok(report(order, outcome))
+    }
+
+    /// Carries out an action on the node `host`. Returns whether something changed.
+    fn act(&mut self, component: &ComponentName, host: &NodeName, action: &NodeAction) -> bool {
+        if *action == NodeAction::Removed {
+            return self.remove(component, host);
+        }
+        if let Some(action) = backup::Action::from_node_action(component, action) {
+            return self.restore(host, &action);
+        }
+        if let Some(action) = base::Action::from_node_action(component, action) {
+            return self.update(host, &action);
+        }
+
+        match kubernetes::Action::from_node_action(component, action) {
+            Some(kubernetes::Action::Drain(worker)) => return self.set_drained(&worker.node, true),
+            Some(kubernetes::Action::Uncordon(worker)) => {
+                return self.set_drained(&worker.node, false);
+            }
+            _ => {}
+        }
+
+        match postgres::Action::from_node_action(component, action) {
+            Some(postgres::Action::HandOverPrimary(from)) => {
+                return self.hand_over_primary(&from.node);
+            }
+            Some(postgres::Action::Promote(replica)) => {
+                self.continue_with(component, &replica.node);
+            }
+            _ => {}
+        }
+
+        if let Some(etcd::Action::ContinueAlone(_)) =
+            etcd::Action::from_node_action(component, action)
+        {
+            self.continue_with(component, host);
+        }
+        false
+    }
+
+    fn update(&mut self, node: &NodeName, action: &base::Action) -> bool {
+        let Some(machine) = self.nodes.get_mut(node) else { return false };
+        match action {
+            base::Action::InstallUpdates(_) => {
+                machine.needs_reboot |= machine.updates;
+                std::mem::take(&mut machine.updates)
+            }
+            base::Action::RebootIfNeeded(_) => {
+                let reboots = std::mem::take(&mut machine.needs_reboot);
+                if reboots {
+                    self.note_reboot(node);
+                }
+                reboots
+            }
+        }
+    }
+
+    fn set_drained(&mut self, worker: &NodeName, drained: bool) -> bool {
+        let Some(machine) = self.nodes.get_mut(worker) else { return false };
+        std::mem::replace(&mut machine.drained, drained) != drained
+    }
+
+    fn hand_over_primary(&mut self, node: &NodeName) -> bool {
+        let Some(machine) = self.nodes.get(node) else { return false };
+        let changed = !machine.handed_over;
+        for (name, machine) in &mut self.nodes {
+            machine.handed_over = name == node;
+        }
+        changed
     }
 
     /// Makes an instance continue alone. It is a violation if another one is still running

@@ -1,0 +1,70 @@
+//! The actions that set up, protect and test repositories, and the steps of a restore.
+
+use ennead_model::Risk;
+use serde::{Deserialize, Serialize};
+
+use super::NAME;
+use super::keep::Keep;
+use super::prove::Prove;
+use super::restore::Restore;
+use super::store::Store;
+use crate::{COPY_DEADLINE_S, ComponentAction};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(tag = "verb", content = "arguments", rename_all = "kebab-case")]
+pub enum Action {
+    /// Sets up a repository. A stanza is pgBackRest's name for a database: the platform's name.
+    CreateStanza {
+        stanza: String,
+        store: Store,
+    },
+    /// Links a repository's new files into the kept states.
+    Keep(Keep),
+    /// Restores the newest backup as a test.
+    Prove(Prove),
+    /// Starts the unit that runs `Restore`.
+    BeginRestore(Restore),
+    /// Creates the restored database beside the running one.
+    Restore(Restore),
+    /// Fails unless that has succeeded.
+    FinishRestore(Restore),
+    StopDatabase(Restore),
+    /// Puts the restored database in the place of the old one, and starts it.
+    ReplaceDatabase(Restore),
+    /// Starts a replica, which then copies the restored database.
+    StartDatabase(Restore),
+    /// Registers the restored database in repositories, and starts a full backup into each.
+    BeginFullBackup {
+        stanza: String,
+        stores: Vec<Store>,
+    },
+    /// Ends the restore.
+    CleanUp(Restore),
+}
+
+impl ComponentAction for Action {
+    const COMPONENT: &'static str = NAME;
+
+    fn timeout_s(&self) -> u32 {
+        match self {
+            // All database nodes have to answer first.
+            Self::CreateStanza { .. } => 180,
+            Self::BeginFullBackup { .. } => 400,
+            Self::Keep(_) | Self::Prove(_) | Self::Restore(_) => COPY_DEADLINE_S,
+            // A busy database takes minutes to stop and start.
+            Self::BeginRestore(_)
+            | Self::FinishRestore(_)
+            | Self::StopDatabase(_)
+            | Self::ReplaceDatabase(_)
+            | Self::StartDatabase(_)
+            | Self::CleanUp(_) => 900,
+        }
+    }
+
+    fn risk(&self) -> Risk {
+        match self {
+            Self::ReplaceDatabase(_) => Risk::Restart,
+            _ => Risk::None,
+        }
+    }
+}

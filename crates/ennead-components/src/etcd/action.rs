@@ -1,0 +1,44 @@
+//! The actions that change a cluster's members.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::NAME;
+use crate::{ComponentAction, Subject};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(tag = "verb", content = "arguments", rename_all = "kebab-case")]
+pub enum Action {
+    /// Decides how a member that has no data yet enters the cluster.
+    Join(Voters),
+    /// Brings the member list in line with the spec.
+    Settle(Voters),
+    /// Removes this member from the cluster.
+    Leave(Voters),
+    /// Stops this member and moves its data aside, so that it cannot revive a lost cluster.
+    SetAside(Subject),
+    /// Starts a new cluster from this member's data.
+    ContinueAlone(Subject),
+}
+
+impl ComponentAction for Action {
+    /// Operations repair only the database's cluster. The other one's orders name their component.
+    const COMPONENT: &'static str = NAME;
+
+    fn timeout_s(&self) -> u32 {
+        // During `settle`, a learner must receive all data.
+        120
+    }
+}
+
+/// Arguments of `join`, `settle` and `leave`: the wanted cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Voters {
+    /// This member's name.
+    pub name: String,
+    /// Peer URL of every voter by name, this one included.
+    pub peer_urls: BTreeMap<String, String>,
+    /// Client URLs for requests: those of the other voters, or its own if there are no others.
+    pub endpoints: Vec<String>,
+}

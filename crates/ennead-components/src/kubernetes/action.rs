@@ -1,0 +1,46 @@
+//! The actions of the control plane.
+
+use ennead_model::{NodeName, Risk};
+use serde::{Deserialize, Serialize};
+
+use super::NAME;
+use crate::{ComponentAction, Subject};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(tag = "verb", content = "arguments", rename_all = "kebab-case")]
+pub enum Action {
+    /// Derives the keys that all API servers share.
+    Keys,
+    /// Grants permissions, and applies the admission policies.
+    Access,
+    /// Moves replicas to workers and sites that have none.
+    Spread,
+    /// Like `Spread`, but also moves replicas that have just started.
+    SpreadNow,
+    /// Removes all workers except these.
+    Forget(Vec<NodeName>),
+    /// Moves a worker's pods away, and keeps new ones off it.
+    Drain(Subject),
+    /// Lets a drained worker accept pods again.
+    Uncordon(Subject),
+}
+
+impl ComponentAction for Action {
+    const COMPONENT: &'static str = NAME;
+
+    fn timeout_s(&self) -> u32 {
+        match self {
+            Self::Keys | Self::Access | Self::Spread | Self::SpreadNow | Self::Forget(_) => 90,
+            // Disruption budgets may delay the eviction of pods.
+            Self::Drain(_) => 200,
+            Self::Uncordon(_) => 60,
+        }
+    }
+
+    fn risk(&self) -> Risk {
+        match self {
+            Self::Drain(_) => Risk::Restart,
+            _ => Risk::None,
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The actions that silence the alerts of a node.
+
+use serde::{Deserialize, Serialize};
+
+use super::NAME;
+use crate::{ComponentAction, Subject};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(tag = "verb", content = "arguments", rename_all = "kebab-case")]
+pub enum Action {
+    /// Begins or extends the silence.
+    SilenceAlerts {
+        #[serde(flatten)]
+        subject: Subject,
+        /// How long it lasts; `None` for as long as possible.
+        minutes: Option<u32>,
+    },
+    /// Ends the silence.
+    HearAlerts(Subject),
+}
+
+impl ComponentAction for Action {
+    const COMPONENT: &'static str = NAME;
+
+    fn timeout_s(&self) -> u32 {
+        60
+    }
+}

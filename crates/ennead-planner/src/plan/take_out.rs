@@ -1,0 +1,130 @@
+//! The steps that take a node out of use and put it back. `operate.rs` describes their order.
+
+use ennead_components::postgres::HandOver;
+use ennead_components::{Subject, keepalived, kubernetes, order_for, postgres, prometheus};
+use ennead_model::{CloudAction, Inventory, Node, NodeName};
+
+use super::sequence::{Added, Gates, SHORT_S, Steps};
+
+/// Value of the maintenance label of a node that the operator took out of use.
+pub const MAINTENANCE: &str = "maintenance";
+
+/// Returns the operation for which a node is out of use.
+pub(super) fn ongoing_operation<'a>(inventory: &'a Inventory, node: &NodeName) -> Option<&'a str> {
+    inventory.cloud.servers.get(node.as_str())?.maintenance()
+}
+
+impl<'a> Steps<'a> {
+    /// Labels the node as out of use once the gates hold. Then silences its alerts, for `minutes`
+    /// or else until it is put back.
+    pub(super) fn take_out(
+        &mut self,
+        node: &Node,
+        operation: &str,
+        minutes: Option<u32>,
+        gates: Gates,
+    ) {
+        self.label(node, "take-out-of-use", Some(operation)).after(gates);
+
+        if let Some(host) = self.host_of("prometheus", node) {
+            let subject = Subject::via(node, host);
+            self.run_on(host, node, &prometheus::Action::SilenceAlerts { subject, minutes });
+        }
+    }
+
+    pub(super) fn put_back(&mut self, node: &Node) {
+        if self.shares_address(node) {
+            self.run(node, &keepalived::Action::OfferAddress(Subject::of(node)));
+        } else {
+            self.announce_addresses(node, None);
+        }
+
+        if let Some(host) = self.drained_from(node) {
+            self.run_on(host, node, &kubernetes::Action::Uncordon(Subject::via(node, host)));
+        }
+        if let Some(host) = self.host_of("prometheus", node) {
+            self.run_on(host, node, &prometheus::Action::HearAlerts(Subject::via(node, host)));
+        }
+
+        self.label(node, "put-back-into-use", None);
+    }
+
+    /// Hands over the primary's role and the site's floating IP.
+    pub(super) fn hand_over(&mut self, node: &Node) {
+        self.hand_over_primary(node);
+        self.withdraw_addresses(node);
+
+        if self.shares_address(node) {
+            self.run(node, &keepalived::Action::HandOverAddress(Subject::of(node)));
+            self.announce_addresses(node, Some(&node.name));
+        }
+    }
+
+    pub(super) fn hand_over_primary(&mut self, node: &Node) {
+        let members = self.context.fleet.running("postgres").count();
+        if self.has("postgres", node) && members > 1 {
+            let hand_over = HandOver { address: Some(node.address), ..HandOver::of(node) };
+            self.run(node, &postgres::Action::HandOverPrimary(hand_over));
+        }
+    }
+
+    /// Moves a worker's volumes and pods to other workers.
+    pub(super) fn drain(&mut self, node: &Node) {
+        self.move_volumes_away(node);
+        if let Some(host) = self.drained_from(node) {
+            self.run_on(host, node, &kubernetes::Action::Drain(Subject::via(node, host)));
+        }
+    }
+
+    /// Returns the control plane node that drains a worker; `None` if its pods have nowhere to go.
+    pub(super) fn drained_from(&self, node: &Node) -> Option<&'a Node> {
+        let workers = self.context.fleet.running("kubelet").count();
+        if node.components.contains("kubelet") && workers > 1 {
+            self.host_of("kubernetes", node)
+        } else {
+            None
+        }
+    }
+
+    /// Configures whether Patroni may make the node the primary: not while `fleet.maintenance`
+    /// contains it.
+    pub(super) fn set_failover(&mut self, node: &Node) {
+        if !node.components.contains("postgres") || !self.answers(&node.name) {
+            return;
+        }
+
+        let mut order = order_for(&postgres::COMPONENT, &self.context, node);
+        order.digest = order.digest_with(self.input.fingerprints).ok();
+        order.generation = self.generation;
+
+        let instance = self.input.inventory.observation(node.name.as_str(), "postgres");
+        let is_applied =
+            instance.is_some_and(|it| it.applied == order.digest && it.drift.is_empty());
+        if !is_applied {
+            self.send(node, "set-failover", order);
+        }
+    }
+
+    fn label(&mut self, node: &Node, what: &str, operation: Option<&str>) -> Added<'_> {
+        let action = CloudAction::SetMaintenance {
+            server: node.name.to_string(),
+            operation: operation.map(str::to_owned),
+        };
+        self.in_cloud(node, what, action, SHORT_S)
+    }
+
+    /// Returns whether another load balancer in the site can take over the site's floating IP.
+    fn shares_address(&self, node: &Node) -> bool {
+        let mut balancers = self.context.fleet.running("keepalived");
+        self.has("keepalived", node)
+            && balancers.any(|other| {
+                other.site == node.site && other.name != node.name && self.answers(&other.name)
+            })
+    }
+
+    /// Returns a node that answers and runs a component; `node` itself only if there is no other.
+    fn host_of(&self, component: &'static str, node: &Node) -> Option<&'a Node> {
+        let hosts = self.context.fleet.running(component).filter(|host| self.has(component, host));
+        hosts.min_by_key(|host| host.name == node.name)
+    }
+}
