@@ -1,9 +1,11 @@
-//! SQL with checked values, and the requests that run as PostgreSQL's superuser.
+//! SQL with checked values, a lexer for scripts, and the requests that run as PostgreSQL's
+//! superuser.
 //!
 //! A value reaches PostgreSQL in one of two ways: as a bound parameter, or through [`sql!`], which
 //! takes only the checked types of this crate. Nothing here starts `psql`.
 
 mod connection;
+pub mod lexer;
 mod locale;
 mod names;
 mod sql;

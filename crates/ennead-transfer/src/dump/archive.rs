@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use ennead_database::Error;
+use ennead_database::lexer::Statements;
 use ennead_host::{Command, Output, local};
 
 use super::FILE;
-use super::statements::{Statements, Token};
 
 /// The entries for what is created before a restore, or filled after it.
 const LEFT_OUT: [&str; 2] = ["COMMENT - EXTENSION ", "MATERIALIZED VIEW DATA "];
@@ -106,8 +106,8 @@ impl Rows {
     pub(super) fn read(&mut self, line: &[u8]) {
         let was_in_rows = self.statements.is_in_rows();
         self.statements.read(line, |statement| match statement {
-            [copy, schema, Token::Sign(b'.'), table, ..] if copy.is("copy") => {
-                self.current = Some(((schema.bytes().to_vec(), table.bytes().to_vec()), 0));
+            [copy, schema, dot, table, ..] if copy.is("copy") && dot.is(".") => {
+                self.current = Some(((schema.bytes(), table.bytes()), 0));
             }
             [set, name, _, value] if set.is("set") && name.is("client_encoding") => {
                 self.encoding = value.text();

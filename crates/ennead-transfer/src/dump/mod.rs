@@ -3,16 +3,15 @@
 
 pub(crate) mod archive;
 mod outline;
-mod statements;
 
 use std::ops::ControlFlow;
 
 use ennead_database::Error;
+use ennead_database::lexer::{Kind, Statements};
 use ennead_host::{Command, files, local};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _};
 
 pub(crate) use self::outline::Outline;
-use self::statements::Statements;
 
 /// The dump's name in the job's directory.
 pub const FILE: &str = "dump";
@@ -60,11 +59,12 @@ pub(crate) async fn skim() -> Result<Outline, Error> {
         .map_err(unreadable)?
         > 0
     {
-        // A second, truncated dump may follow, so any later statement resets the flag.
+        // A second, truncated dump may follow, so any later statement resets the flag. A command
+        // of psql does not: pg_dump ends with `\unrestrict`.
         is_complete |=
             statements.is_between() && line.starts_with(b"-- PostgreSQL database dump complete");
         statements.read(&line, |statement| {
-            is_complete = false;
+            is_complete &= matches!(statement, [only] if only.kind == Kind::Command);
             outline.add(statement);
         });
         line.clear();

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use ennead_database::lexer::{Kind, Token};
 use ennead_database::superuser::Extension;
 use ennead_database::{Error, Identifier, Locale, SortOrder};
 use serde::{Deserialize, Serialize};
 
-use super::statements::Token;
 use crate::Facts;
 
 /// The dump's databases, extensions and roles.
@@ -32,15 +32,16 @@ pub(crate) struct Database {
 
 impl Outline {
     pub(super) fn add(&mut self, statement: &[Token]) {
-        let words: Vec<&str> = statement
+        let words: Vec<String> = statement
             .iter()
-            .map(|token| if let Token::Word(word) = token { word.as_str() } else { "" })
+            .map(|token| if token.kind == Kind::Word { token.text() } else { String::new() })
             .collect();
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let text = |index: usize| statement.get(index).map(Token::text).unwrap_or_default();
 
         match words[..] {
             ["create", "database", _, ..] => {
-                let pairs = statement.windows(3).filter(|it| it[1] == Token::Sign(b'='));
+                let pairs = statement.windows(3).filter(|it| it[1].is("="));
                 let options = pairs.map(|pair| (pair[0].text(), pair[2].text())).collect();
                 self.databases.push(Database { name: text(2), options });
             }
@@ -97,7 +98,8 @@ impl Database {
 
 #[cfg(test)]
 mod tests {
-    use super::super::statements::Statements;
+    use ennead_database::lexer::Statements;
+
     use super::*;
 
     #[test]

@@ -4,9 +4,9 @@
 use std::ops::Range;
 
 use ennead_components::supabase::DATABASE;
+use ennead_database::lexer::{Kind, Token, statements};
 
 use super::extensions::ExtensionStatement;
-use super::lexer::{Kind, Token, statements};
 
 /// Roles that own a project's objects on Supabase.
 const OWNERS: [&str; 2] = ["postgres", "supabase_admin"];
@@ -45,7 +45,7 @@ pub(super) fn adapt(sql: &str, made: &[String]) -> String {
     let (mut has_header, mut has_privileges) = (false, false);
     let adapted = adapt_block(sql, false, made, &mut |tokens| {
         let names = |name: &str| tokens.iter().any(|it| it.name().as_deref() == Some(name));
-        has_header |= names("set_config") && tokens.iter().any(|it| it.text == "'search_path'");
+        has_header |= names("set_config") && tokens.iter().any(|it| it.source() == "'search_path'");
         has_privileges |=
             tokens[0].is("alter") && ["privileges", "public", "grant"].into_iter().all(names);
     });
@@ -54,7 +54,7 @@ pub(super) fn adapt(sql: &str, made: &[String]) -> String {
 }
 
 /// Calls `visit` with each statement that runs when the migration does, also inside `DO`.
-pub(super) fn for_each_statement(sql: &str, mut visit: impl FnMut(&[Token<'_>])) {
+pub(super) fn for_each_statement(sql: &str, mut visit: impl FnMut(&[Token])) {
     adapt_block(sql, false, &[], &mut visit);
 }
 
@@ -62,12 +62,12 @@ fn adapt_block(
     sql: &str,
     is_block: bool,
     made: &[String],
-    visit: &mut dyn FnMut(&[Token<'_>]),
+    visit: &mut dyn FnMut(&[Token]),
 ) -> String {
     let mut edits = Vec::new();
     for tokens in statements(sql) {
         let ends_prelude =
-            |token: &Token<'_>| is_block && BEFORE_STATEMENT.iter().any(|it| token.is(it));
+            |token: &Token| is_block && BEFORE_STATEMENT.iter().any(|it| token.is(it));
         for statement in tokens.split(ends_prelude).filter(|part| !part.is_empty()) {
             visit(statement);
             edits.extend(edits_of(statement, is_block, made, visit));
@@ -85,17 +85,18 @@ fn adapt_block(
 }
 
 fn edits_of(
-    tokens: &[Token<'_>],
+    tokens: &[Token],
     is_block: bool,
     made: &[String],
-    visit: &mut dyn FnMut(&[Token<'_>]),
+    visit: &mut dyn FnMut(&[Token]),
 ) -> Vec<Edit> {
     let (first, last) = (&tokens[0], &tokens[tokens.len() - 1]);
     let whole = |text: &str| vec![(first.span.start..last.span.end, text.to_owned())];
 
     // Newer versions of pg_dump write these. The deploy restricts psql itself.
     if first.kind == Kind::Command {
-        let is_guard = ["\\restrict ", "\\unrestrict "].iter().any(|it| first.text.starts_with(it));
+        let is_guard =
+            ["\\restrict ", "\\unrestrict "].iter().any(|it| first.source().starts_with(it));
         return if is_guard { whole("") } else { Vec::new() };
     }
     // Nested `DO` blocks are not adapted: they are too rare to be worth a depth limit.
@@ -126,7 +127,7 @@ fn edits_of(
 }
 
 /// Returns whether a statement of a dump is about something that is not the project's.
-fn is_for_superuser_or_service(tokens: &[Token<'_>]) -> bool {
+fn is_for_superuser_or_service(tokens: &[Token]) -> bool {
     let names = |all: &[&str]| tokens.iter().filter_map(Token::name).any(|it| all.contains(&&*it));
     if tokens[0].is("grant") {
         return names(&["http_set_curlopt"]);
@@ -136,11 +137,7 @@ fn is_for_superuser_or_service(tokens: &[Token<'_>]) -> bool {
     is_about_trigger && names(&SERVICE_TRIGGERS) && names(&["storage", "realtime"])
 }
 
-fn adapt_quoted(
-    token: &Token<'_>,
-    made: &[String],
-    visit: &mut dyn FnMut(&[Token<'_>]),
-) -> Option<Edit> {
+fn adapt_quoted(token: &Token, made: &[String], visit: &mut dyn FnMut(&[Token])) -> Option<Edit> {
     let (content, span) = token.content()?;
     let adapted = if token.kind == Kind::Text {
         adapt_block(&content.replace("''", "'"), true, made, visit).replace('\'', "''")
@@ -151,7 +148,7 @@ fn adapt_quoted(
 }
 
 /// Returns the tokens that name one of [`OWNERS`] as a role, or `postgres` as a database.
-fn owners<'s, 't>(tokens: &'s [Token<'t>]) -> impl Iterator<Item = &'s Token<'t>> {
+fn owners(tokens: &[Token]) -> impl Iterator<Item = &Token> {
     let has = |words: &[&str]| tokens.iter().any(|token| words.iter().any(|word| token.is(word)));
     let begins = |word: &str| tokens[0].is(word);
     let before_role: &[&str] = if begins("grant") || begins("revoke") || begins("reassign") {

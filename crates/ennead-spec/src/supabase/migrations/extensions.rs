@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 
 use ennead_components::postgres::extensions;
+use ennead_database::lexer::Token;
 use ennead_database::superuser::{Extension, Request};
 use ennead_database::{Identifier, Invalid, Quote as _, RawName, Text};
 use ennead_model::DatabaseName;
 
 use super::adapt::{NOTHING, for_each_statement};
-use super::lexer::Token;
 
 /// What the superuser does before a migration runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -138,20 +138,20 @@ pub(super) fn recreated(sql: &str) -> BTreeSet<String> {
 }
 
 /// Returns the schemas in `SET search_path`; `None` for other statements.
-fn search_path(tokens: &[Token<'_>]) -> Option<Vec<String>> {
+fn search_path(tokens: &[Token]) -> Option<Vec<String>> {
     let setting = tokens.iter().take(3).position(|token| token.is("search_path"))?;
     if !tokens[0].is("set") && !tokens[0].is("reset") {
         return None;
     }
 
     let values = tokens.iter().skip(setting + 2).filter(|token| !token.is("default"));
-    let text = |token: &Token<'_>| token.content().map(|(text, _)| text.to_owned());
+    let text = |token: &Token| token.content().map(|(text, _)| text.to_owned());
     let names = values.filter_map(|token| token.name().or_else(|| text(token)));
     Some(names.filter(|name| !name.is_empty()).collect())
 }
 
 impl ExtensionStatement {
-    pub(super) fn parse(tokens: &[Token<'_>]) -> Option<Self> {
+    pub(super) fn parse(tokens: &[Token]) -> Option<Self> {
         let (action, rest) = match tokens {
             [verb, on, noun, rest @ ..]
                 if verb.is("comment") && on.is("on") && noun.is("extension") =>

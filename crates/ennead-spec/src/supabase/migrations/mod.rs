@@ -2,7 +2,6 @@
 
 mod adapt;
 mod extensions;
-mod lexer;
 mod needs;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use ennead_components::postgres::extensions;
+use ennead_database::lexer::{Kind, Token, statements};
 
 use super::adapt::for_each_statement;
 use super::extensions::{Action, ExtensionStatement, recreated};
-use super::lexer::{Kind, Token, statements};
 
 /// Extensions that the owner can create, or that exist already, although no spec can name them.
 const UNLISTED: [&str; 5] = ["plpgsql", "seg", "tcn", "tsm_system_rows", "tsm_system_time"];
@@ -61,7 +61,7 @@ pub(super) fn of(sql: &str) -> BTreeMap<Need, bool> {
     needs
 }
 
-fn of_statement(tokens: &[Token<'_>]) -> Option<Need> {
+fn of_statement(tokens: &[Token]) -> Option<Need> {
     let Some(ExtensionStatement { action: Action::Create, name, .. }) =
         ExtensionStatement::parse(tokens)
     else {
@@ -79,7 +79,7 @@ fn of_statement(tokens: &[Token<'_>]) -> Option<Need> {
     }
 }
 
-fn for_superuser(tokens: &[Token<'_>]) -> Option<&'static str> {
+fn for_superuser(tokens: &[Token]) -> Option<&'static str> {
     let begins = |words: &str| {
         let mut tokens = tokens.iter();
         words.split(' ').all(|word| tokens.next().is_some_and(|token| token.is(word)))
@@ -106,13 +106,13 @@ fn for_superuser(tokens: &[Token<'_>]) -> Option<&'static str> {
     }
 }
 
-fn is_custom_setting(token: &Token<'_>) -> bool {
-    token.is(".") || (token.kind == Kind::QuotedName && token.text.contains('.'))
+fn is_custom_setting(token: &Token) -> bool {
+    token.is(".") || (token.kind == Kind::QuotedName && token.source().contains('.'))
 }
 
 /// Returns what the names and texts in a statement refer to.
-fn uses(tokens: &[Token<'_>]) -> Vec<Need> {
-    let of_name = |name: &[Token<'_>]| match (name[0].name()?.as_str(), name[2].name()?.as_str()) {
+fn uses(tokens: &[Token]) -> Vec<Need> {
+    let of_name = |name: &[Token]| match (name[0].name()?.as_str(), name[2].name()?.as_str()) {
         ("graphql" | "graphql_public", _) => Some(Need::Functions("pg_graphql")),
         ("pgsodium", _) => Some(Need::Functions("pgsodium")),
         ("extensions", "sign" | "verify") => Some(Need::Functions("pgjwt")),
@@ -122,7 +122,7 @@ fn uses(tokens: &[Token<'_>]) -> Vec<Need> {
     let names = tokens.windows(3).filter(|name| name[1].is(".")).filter_map(of_name);
 
     let is_address =
-        |token: &Token<'_>| token.kind == Kind::Text && token.text.contains(".supabase.co");
+        |token: &Token| token.kind == Kind::Text && token.source().contains(".supabase.co");
     names.chain(tokens.iter().any(is_address).then_some(Need::CloudAddress)).collect()
 }
 
