@@ -51,7 +51,6 @@ step "placement-group update" hcloud placement-group update walk-group --name wa
 step "network create" hcloud network create --name walk-net --ip-range 10.90.0.0/16
 step "network add-subnet" hcloud network add-subnet walk-net --type cloud --network-zone us-west --ip-range 10.90.1.0/24
 refused "network add-subnet, outside" "invalid_input" hcloud network add-subnet walk-net --type cloud --network-zone us-west --ip-range 10.91.1.0/24
-step "network change-ip-range" hcloud network change-ip-range walk-net --ip-range 10.90.0.0/15
 step "network update" hcloud network update walk-net --name walk-net2
 step "network enable-protection" hcloud network enable-protection walk-net2 delete
 refused "network delete, protected" "(protected" hcloud network delete walk-net2
@@ -79,14 +78,10 @@ step "server add-label" hcloud server add-label walk-one x=y
 step "server remove-label" hcloud server remove-label walk-one x
 step "server attach-to-network" hcloud server attach-to-network walk-one --network walk-net2 --ip 10.90.1.77
 refused "server attach-to-network, again" "server_already_attached" hcloud server attach-to-network walk-one --network walk-net2
-step "server change-alias-ips" hcloud server change-alias-ips walk-one --network walk-net2 --alias-ips 10.90.1.78,10.90.1.79
-step "network add-route" hcloud network add-route walk-net2 --destination 10.200.0.0/16 --gateway 10.90.1.77
-step "network remove-route" hcloud network remove-route walk-net2 --destination 10.200.0.0/16 --gateway 10.90.1.77
 step "server detach-from-network" hcloud server detach-from-network walk-one --network walk-net2
 step "server enable-protection" hcloud server enable-protection walk-one delete rebuild
 refused "server delete, protected" "(protected" hcloud server delete walk-one
 step "server disable-protection" hcloud server disable-protection walk-one delete rebuild
-step "server set-rdns" hcloud server set-rdns walk-one --hostname walk.example.com
 step "server enable-backup" hcloud server enable-backup walk-one
 step "server disable-backup" hcloud server disable-backup walk-one
 step "server reset-password" hcloud server reset-password walk-one
@@ -129,14 +124,13 @@ step "volume delete" hcloud volume delete walk-vol
 step "floating-ip create" hcloud floating-ip create --name walk-fip --type ipv4 --home-location hil
 step "floating-ip assign" hcloud floating-ip assign walk-fip walk-one
 says "floating-ip describe" walk-fip hcloud floating-ip describe walk-fip
-step "floating-ip set-rdns" hcloud floating-ip set-rdns walk-fip --hostname fip.example.com
 step "floating-ip unassign" hcloud floating-ip unassign walk-fip
 step "floating-ip enable-protection" hcloud floating-ip enable-protection walk-fip delete
 refused "floating-ip delete, protected" "Floating IP deletion is protected (protected" hcloud floating-ip delete walk-fip
 step "floating-ip disable-protection" hcloud floating-ip disable-protection walk-fip delete
 step "floating-ip delete" hcloud floating-ip delete walk-fip
 
-says "primary-ip list" ipv4 hcloud primary-ip list
+refused "primary-ip list" unsupported_error hcloud primary-ip list
 
 step "server delete" hcloud server delete walk-one
 step "server delete, shut down" hcloud server delete walk-2

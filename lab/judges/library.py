@@ -14,7 +14,7 @@ from hcloud import APIException, Client
 from hcloud.firewalls import FirewallResource, FirewallResourceLabelSelector, FirewallRule
 from hcloud.images import Image
 from hcloud.locations import Location
-from hcloud.networks import NetworkRoute, NetworkSubnet
+from hcloud.networks import NetworkSubnet
 from hcloud.server_types import ServerType
 from hcloud.servers import ServerCreatePublicNetwork
 from hcloud.zones import ZoneRecord
@@ -145,17 +145,10 @@ def servers(key, network, wall):
     holds("servers.create gives a password", lambda: two.root_password)
     two = two.server
     step("servers.update", lambda: client.servers.update(two, name="lib-two", labels={"a": "b"}))
-    step("servers.attach_to_network", lambda: done(client.servers.attach_to_network(two, network, ip="10.80.1.50", alias_ips=["10.80.1.51"])))
+    step("servers.attach_to_network", lambda: done(client.servers.attach_to_network(two, network, ip="10.80.1.50")))
     refused("servers.attach_to_network, again", "server_already_attached", lambda: client.servers.attach_to_network(two, network))
-    step("servers.change_alias_ips", lambda: done(client.servers.change_alias_ips(two, network, ["10.80.1.52"])))
-    holds("alias IPs are replaced", lambda: client.servers.get_by_id(two.id).private_net[0].alias_ips == ["10.80.1.52"])
-    route = NetworkRoute(destination="10.99.0.0/16", gateway="10.80.1.50")
-    step("networks.add_route", lambda: done(client.networks.add_route(network, route)))
     holds("networks.get_by_id", lambda: len(client.networks.get_by_id(network.id).servers) == 2)
-    step("networks.delete_route", lambda: done(client.networks.delete_route(network, route)))
-    step("networks.change_ip_range", lambda: done(client.networks.change_ip_range(network, "10.80.0.0/12")))
     step("servers.detach_from_network", lambda: done(client.servers.detach_from_network(two, network)))
-    step("servers.change_dns_ptr", lambda: done(client.servers.change_dns_ptr(two, two.public_net.ipv4.ip, "two.example.com")))
     step("servers.change_protection", lambda: done(client.servers.change_protection(two, delete=True, rebuild=True)))
     refused("servers.delete, protected", "protected", lambda: client.servers.delete(two))
     refused("servers.rebuild, protected", "protected", lambda: client.servers.rebuild(two, DEBIAN))
@@ -176,7 +169,7 @@ def servers(key, network, wall):
     step("servers.power_on", lambda: done(client.servers.power_on(one)))
     refused("servers.request_console", "unsupported_error", lambda: client.servers.request_console(one))
     now = "2026-01-01T00:00:00+00:00"
-    step("servers.get_metrics", lambda: client.servers.get_metrics(one, "cpu", now, "2026-01-01T00:05:00+00:00"))
+    refused("servers.get_metrics", "unsupported_error", lambda: client.servers.get_metrics(one, "cpu", now, "2026-01-01T00:05:00+00:00"))
     step("images.delete", lambda: client.images.delete(image))
     refused("images.delete, system", None, lambda: client.images.delete(client.images.get_by_name_and_architecture("debian-13", "x86")))
     return one, two, group
@@ -212,30 +205,11 @@ def floating(server):
     refused("floating_ips.create, nowhere", "invalid_input", lambda: client.floating_ips.create("ipv4", name="lib-fip2"))
     step("floating_ips.assign", lambda: done(client.floating_ips.assign(made, server)))
     refused("floating_ips.delete, assigned", "must_be_unassigned", lambda: client.floating_ips.delete(made))
-    step("floating_ips.change_dns_ptr", lambda: done(client.floating_ips.change_dns_ptr(made, made.ip, "fip.example.com")))
     step("floating_ips.unassign", lambda: done(client.floating_ips.unassign(made)))
     step("floating_ips.change_protection", lambda: done(client.floating_ips.change_protection(made, delete=True)))
     refused("floating_ips.delete, protected", "protected", lambda: client.floating_ips.delete(made))
     step("floating_ips.change_protection off", lambda: done(client.floating_ips.change_protection(made, delete=False)))
     step("floating_ips.delete", lambda: client.floating_ips.delete(made))
-
-
-def primary(server):
-    make = lambda: client.primary_ips.create(type="ipv4", name="lib-pip", location=HIL, assignee_type="server", auto_delete=False)
-    made = step("primary_ips.create", lambda: created(make())).primary_ip
-    refused("primary_ips.create, taken", "uniqueness_error", make)
-    old = client.servers.get_by_id(server.id).public_net.primary_ipv4
-    refused("primary_ips.unassign, running", "server_not_stopped", lambda: client.primary_ips.unassign(old))
-    done(client.servers.power_off(server))
-    step("primary_ips.unassign", lambda: done(client.primary_ips.unassign(old)))
-    step("primary_ips.assign", lambda: done(client.primary_ips.assign(made, server.id, "server")))
-    holds("the server has the address", lambda: client.servers.get_by_id(server.id).public_net.ipv4.ip == made.ip)
-    step("primary_ips.change_dns_ptr", lambda: done(client.primary_ips.change_dns_ptr(made, made.ip, "pip.example.com")))
-    refused("primary_ips.delete, assigned", "must_be_unassigned", lambda: client.primary_ips.delete(made))
-    step("primary_ips.unassign again", lambda: done(client.primary_ips.unassign(made)))
-    step("primary_ips.update", lambda: client.primary_ips.update(made, name="lib-pip2"))
-    step("primary_ips.delete", lambda: client.primary_ips.delete(made))
-    step("primary_ips.delete, the old one", lambda: client.primary_ips.delete(old))
 
 
 def zones():
@@ -274,7 +248,6 @@ def main():
     wall_of(one, wall)
     volumes(one)
     floating(one)
-    primary(one)
     zones()
     step("actions.get_list of a server", lambda: client.servers.actions.get_all())
     for server in (one, two):
@@ -282,7 +255,7 @@ def main():
     step("placement_groups.delete", lambda: client.placement_groups.delete(group))
     step("networks.delete", lambda: client.networks.delete(network))
     step("ssh_keys.delete", lambda: client.ssh_keys.delete(key))
-    holds("nothing is left", lambda: not client.servers.get_all() and not client.primary_ips.get_all())
+    holds("nothing is left", lambda: not client.servers.get_all())
     print(f"# {time.monotonic() - started:.1f} s")
 
 

@@ -27,8 +27,6 @@
             rules:
               - { direction: in, protocol: tcp, port: "443", source_ips: ["0.0.0.0/0", "::/0"], description: web }
               - { direction: in, protocol: icmp, source_ips: ["0.0.0.0/0"] }
-        - name: primary_ip
-          hetzner.hcloud.primary_ip: { name: ans-pip, type: ipv4, location: hil, auto_delete: false }
         - name: server
           hetzner.hcloud.server:
             name: ans-1
@@ -43,9 +41,7 @@
             rebuild_protection: true
             state: started
         - name: server_network
-          hetzner.hcloud.server_network: { server: ans-1, network: ans-net, ip: 10.70.1.5, alias_ips: [10.70.1.6] }
-        - name: route
-          hetzner.hcloud.route: { network: ans-net, destination: 10.71.0.0/16, gateway: 10.70.1.5 }
+          hetzner.hcloud.server_network: { server: ans-1, network: ans-net, ip: 10.70.1.5 }
         - name: volume
           hetzner.hcloud.volume: { name: ans-vol, size: 10, location: hil, format: ext4 }
         - name: volume_attachment
@@ -56,9 +52,6 @@
           hetzner.hcloud.firewall_resource: { firewall: ans-fw, label_selectors: [role=ans] }
         - name: server_info
           hetzner.hcloud.server_info: { name: ans-1 }
-          register: seen
-        - name: rdns
-          hetzner.hcloud.rdns: { server: ans-1, ip_address: "{{ seen.hcloud_server_info[0].ipv4_address }}", dns_ptr: ans.example.com }
         - name: zone
           hetzner.hcloud.zone: { name: ans-example.com, mode: primary, ttl: 600, labels: { a: b } }
         - name: zone_rrset
@@ -103,8 +96,6 @@
           when: lookup('env', 'WALK_IS_GONE') == ''
         - name: server
           hetzner.hcloud.server: { name: ans-1, state: absent }
-        - name: primary_ip
-          hetzner.hcloud.primary_ip: { name: ans-pip, state: absent }
         - name: firewall
           hetzner.hcloud.firewall: { name: ans-fw, force: true, state: absent }
         - name: network

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ennead_host::clock::{now, pause_for};
-use jiff::Timestamp;
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -18,7 +17,6 @@ use crate::engine_faults::AppliedFaults;
 use crate::fault::Faults;
 use crate::late_zones::LateZones;
 use crate::pace::Pace;
-use crate::state::metrics::{SAMPLE_INTERVAL, Sample};
 use crate::state::{Code, Effect, Ending, Job, Moment, Refusal, Rules, State};
 use crate::store::{Store, StoreError};
 use crate::world::{World, WorldError, WorldEvent};
@@ -151,32 +149,6 @@ impl Engine {
             self.save_or_log(&inner.state);
             self.dispatch(&mut inner);
         }
-    }
-
-    /// Measures the servers' resource usage. Never returns.
-    pub(crate) async fn measure(&self) {
-        loop {
-            pause_for(SAMPLE_INTERVAL).await;
-            self.take_samples(now()).await;
-        }
-    }
-
-    /// Measures the resource usage of each running server once.
-    pub async fn take_samples(&self, at: Timestamp) {
-        let servers: Vec<_> = self.inner().state.servers.keys().copied().collect();
-        for server in servers {
-            match self.world.usage(server).await {
-                Ok(Some(usage)) => {
-                    let samples = &mut self.inner().state.samples;
-                    Arc::make_mut(samples).add(server, Sample { at, usage });
-                }
-                Ok(None) => {}
-                Err(error) => tracing::debug!(server, %error, "a server was not measured"),
-            }
-        }
-
-        let State { samples, servers, .. } = &mut self.inner().state;
-        Arc::make_mut(samples).keep(|server| servers.contains_key(&server));
     }
 
     /// Waits until all running jobs have finished, and starts no new ones. Jobs that are only
@@ -326,11 +298,6 @@ impl Engine {
                 world.set_filter(*server, filter.as_ref()).await?;
             }
             Effect::RouteFloating(ip, server) => world.route_floating(*ip, *server).await?,
-            Effect::SetPublicAddress(server, ip) => world.set_public_address(*server, *ip).await?,
-            Effect::SetAliases(server, network, aliases) => {
-                world.set_aliases(*server, *network, aliases).await?;
-            }
-            Effect::SetRoutes(network, routes) => world.set_routes(*network, routes).await?,
             Effect::PublishZone(zone) => {
                 let (world, zone) = (Arc::clone(world), zone.clone());
                 let publish = async move { world.publish_zone(&zone).await };

@@ -48,9 +48,6 @@ const TIMES: &[Row] = &[
     // 160 s on average if the disk stays the same: the Ansible collection,
     // plugins/modules/server.py.
     ("change_server_type", 120, 200),
-    // A failover with alias IPs takes 15 to 20 s, according to a report in the project
-    // kube-hetzner.
-    ("change_alias_ips", 15, 20),
 ];
 
 impl Pace {

@@ -213,8 +213,7 @@ async fn run(
         }
     };
     let listening = closed.run_until_cancelled(handler.engine.listen());
-    let measuring = closed.run_until_cancelled(handler.engine.measure());
-    tokio::join!(close, answering, servers, listening, measuring);
+    tokio::join!(close, answering, servers, listening);
 
     if tokio::time::timeout(SETTLE_DEADLINE, handler.engine.settle()).await.is_err() {
         tracing::warn!("jobs were cut off; they are carried out again at the next start");

@@ -59,7 +59,6 @@ fn kind(call: &Call<'_>) -> Result<&'static str, Refusal> {
         "floating_ips" => "floating_ip",
         "images" => "image",
         "networks" => "network",
-        "primary_ips" => "primary_ip",
         "servers" => "server",
         "volumes" => "volume",
         "zones" => "zone",
@@ -113,7 +112,6 @@ fn check_exists(kind: &str, id: u64, call: &Call<'_>) -> Result<(), Refusal> {
         "image" => call.state.image(id).is_ok(),
         "firewall" => call.state.firewalls.contains_key(&id),
         "floating_ip" => call.state.floating_ips.contains_key(&id),
-        "primary_ip" => call.state.primary_ips.contains_key(&id),
         "zone" => call.state.zones.contains_key(&id),
         _ => call.state.networks.contains_key(&id),
     };

@@ -17,7 +17,6 @@ pub const ROUTES: &[Route] = &[
     Route::new(Method::Delete, "/floating_ips/{id}", delete),
     Route::new(Method::Post, "/floating_ips/{id}/actions/assign", assign),
     Route::new(Method::Post, "/floating_ips/{id}/actions/unassign", unassign),
-    Route::new(Method::Post, "/floating_ips/{id}/actions/change_dns_ptr", change_dns_ptr),
     Route::new(Method::Post, "/floating_ips/{id}/actions/change_protection", change_protection),
 ];
 
@@ -82,12 +81,6 @@ fn assign(call: &mut Call<'_>) -> Result<Reply, Refusal> {
 fn unassign(call: &mut Call<'_>) -> Result<Reply, Refusal> {
     let id = call.id(0, KIND)?;
     Ok(Reply::begun(&call.state.unassign_floating_ip(id, call.moment)?))
-}
-
-fn change_dns_ptr(call: &mut Call<'_>) -> Result<Reply, Refusal> {
-    let id = call.id(0, KIND)?;
-    let (ip, name) = call.read(|body| (body.required_text("ip"), body.text("dns_ptr")))?;
-    Ok(Reply::begun(&call.state.set_floating_ip_ptr(id, &ip, name.as_deref(), call.moment)?))
 }
 
 fn change_protection(call: &mut Call<'_>) -> Result<Reply, Refusal> {

@@ -12,11 +12,9 @@ pub mod floating_ips;
 pub mod images;
 pub mod listing;
 pub mod locations;
-pub mod metrics;
 pub mod networks;
 pub mod placement_groups;
 pub mod pricing;
-pub mod primary_ips;
 pub mod request;
 pub mod route;
 pub mod rrsets;
@@ -25,6 +23,7 @@ pub mod server_disks;
 pub mod server_types;
 pub mod servers;
 pub mod ssh_keys;
+pub mod unsupported;
 pub mod volumes;
 pub mod zones;
 
@@ -39,18 +38,17 @@ const RESOURCES: &[&[Route]] = &[
     floating_ips::ROUTES,
     images::ROUTES,
     locations::ROUTES,
-    metrics::ROUTES,
     networks::ROUTES,
     placement_groups::ROUTES,
     pricing::ROUTES,
-    primary_ips::ROUTES,
     rrsets::ROUTES,
     server_types::ROUTES,
-    // Must come before `server_actions`, which has a route for every other action.
     server_disks::ROUTES,
     server_actions::ROUTES,
     servers::ROUTES,
     ssh_keys::ROUTES,
+    // Must come after the routes of servers: it has one for every other action.
+    unsupported::ROUTES,
     volumes::ROUTES,
     zones::ROUTES,
 ];

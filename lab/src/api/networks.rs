@@ -1,6 +1,6 @@
 //! `/networks` and their actions.
 
-use ennead_hcloud::types::{CreateNetwork, Route as NetworkRoute, Subnet};
+use ennead_hcloud::types::{CreateNetwork, Subnet};
 use serde_json::json;
 
 use super::body::Body;
@@ -18,9 +18,6 @@ pub const ROUTES: &[Route] = &[
     Route::new(Method::Post, "/networks/{id}/actions/add_subnet", add_subnet),
     Route::new(Method::Post, "/networks/{id}/actions/delete_subnet", delete_subnet),
     Route::new(Method::Post, "/networks/{id}/actions/change_protection", change_protection),
-    Route::new(Method::Post, "/networks/{id}/actions/add_route", add_route),
-    Route::new(Method::Post, "/networks/{id}/actions/delete_route", delete_route),
-    Route::new(Method::Post, "/networks/{id}/actions/change_ip_range", change_ip_range),
 ];
 
 const KIND: &str = "network";
@@ -38,11 +35,14 @@ fn list(call: &mut Call<'_>) -> Result<Reply, Refusal> {
 }
 
 fn create(call: &mut Call<'_>) -> Result<Reply, Refusal> {
+    if !call.read(|body| body.objects("routes", |_| ()))?.is_empty() {
+        return Err(Refusal::unsupported("routes"));
+    }
+
     let wanted = call.read(|body| CreateNetwork {
         name: body.required_name("name"),
         ip_range: body.required_text("ip_range"),
         subnets: body.objects("subnets", read_subnet),
-        routes: body.objects("routes", read_route),
         labels: body.labels().unwrap_or_default(),
         expose_routes_to_vswitch: body.flag("expose_routes_to_vswitch").unwrap_or(false),
     })?;
@@ -57,13 +57,6 @@ fn read_subnet(body: &mut Body) -> Subnet {
         network_zone: body.required_text("network_zone"),
         gateway: None,
         vswitch_id: body.id("vswitch_id"),
-    }
-}
-
-fn read_route(body: &mut Body) -> NetworkRoute {
-    NetworkRoute {
-        destination: body.required_text("destination"),
-        gateway: body.required_text("gateway"),
     }
 }
 
@@ -102,22 +95,4 @@ fn change_protection(call: &mut Call<'_>) -> Result<Reply, Refusal> {
     let id = call.id(0, KIND)?;
     let delete = call.read(|body| body.flag("delete"))?;
     Ok(Reply::begun(&call.state.protect_network(id, delete, call.moment)?))
-}
-
-fn add_route(call: &mut Call<'_>) -> Result<Reply, Refusal> {
-    let id = call.id(0, KIND)?;
-    let route = call.read(read_route)?;
-    Ok(Reply::begun(&call.state.add_route(id, &route, call.moment)?))
-}
-
-fn delete_route(call: &mut Call<'_>) -> Result<Reply, Refusal> {
-    let id = call.id(0, KIND)?;
-    let route = call.read(read_route)?;
-    Ok(Reply::begun(&call.state.delete_route(id, &route, call.moment)?))
-}
-
-fn change_ip_range(call: &mut Call<'_>) -> Result<Reply, Refusal> {
-    let id = call.id(0, KIND)?;
-    let range = call.read(|body| body.required_text("ip_range"))?;
-    Ok(Reply::begun(&call.state.change_ip_range(id, &range, call.moment)?))
 }

@@ -1,4 +1,4 @@
-//! `/servers/{id}/actions/...` for disks, types, backups, passwords and reverse DNS names.
+//! `/servers/{id}/actions/...` for disks, types, backups and passwords.
 
 use serde_json::json;
 
@@ -15,7 +15,6 @@ pub const ROUTES: &[Route] = &[
     Route::new(Method::Post, "/servers/{id}/actions/enable_backup", |call| backups(call, true)),
     Route::new(Method::Post, "/servers/{id}/actions/disable_backup", |call| backups(call, false)),
     Route::new(Method::Post, "/servers/{id}/actions/reset_password", reset_password),
-    Route::new(Method::Post, "/servers/{id}/actions/change_dns_ptr", change_dns_ptr),
 ];
 
 const KIND: &str = "server";
@@ -72,10 +71,4 @@ fn reset_password(call: &mut Call<'_>) -> Result<Reply, Refusal> {
     let id = call.id(0, KIND)?;
     let (password, action) = call.state.reset_password(id, call.moment)?;
     Ok(Reply::json(201, json!({ "action": action, "root_password": password })))
-}
-
-fn change_dns_ptr(call: &mut Call<'_>) -> Result<Reply, Refusal> {
-    let id = call.id(0, KIND)?;
-    let (ip, name) = call.read(|body| (body.required_text("ip"), body.text("dns_ptr")))?;
-    Ok(Reply::begun(&call.state.change_dns_ptr(id, &ip, name.as_deref(), call.moment)?))
 }

@@ -34,6 +34,10 @@ fn list(call: &mut Call<'_>) -> Result<Reply, Refusal> {
 
 fn create(call: &mut Call<'_>) -> Result<Reply, Refusal> {
     let mut body = Body::parse(&call.request.body)?;
+    if body.object("public_net", |net| net.id("ipv4").or(net.id("ipv6"))).flatten().is_some() {
+        return Err(Refusal::unsupported("managing primary IPs"));
+    }
+
     let wanted = CreateServer {
         name: body.required_name("name"),
         server_type: body.required_id_or_name("server_type"),
@@ -53,8 +57,6 @@ fn create(call: &mut Call<'_>) -> Result<Reply, Refusal> {
         public_net: body.object("public_net", |public| CreateServerPublicNet {
             enable_ipv4: public.flag("enable_ipv4").unwrap_or(true),
             enable_ipv6: public.flag("enable_ipv6").unwrap_or(true),
-            ipv4: public.id("ipv4"),
-            ipv6: public.id("ipv6"),
         }),
     };
 

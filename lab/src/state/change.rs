@@ -11,8 +11,6 @@ use super::firewall::FirewallChange;
 use super::floating_ip::FloatingIpChange;
 use super::image::ImageChange;
 use super::moment::Moment;
-use super::network_routes::NetworkChange;
-use super::primary_ip::PrimaryIpChange;
 use super::server::{DiskChange, ServerRecord, Status};
 use super::volume::VolumeChange;
 use super::zone::ZoneChange;
@@ -47,10 +45,8 @@ pub enum Change {
     AddSubnet(u64, String),
     /// The subnet is gone: network, range.
     DeleteSubnet(u64, String),
-    Network(NetworkChange),
     Firewall(FirewallChange),
     FloatingIp(FloatingIpChange),
-    PrimaryIp(PrimaryIpChange),
     /// A change of a server's disk or type.
     Disk(DiskChange),
     Volume(VolumeChange),
@@ -92,10 +88,8 @@ impl State {
             }),
             Change::Detach(server, network) => self.drop_attachment(*server, *network),
             Change::DeleteSubnet(network, range) => self.drop_subnet(*network, range),
-            Change::Network(change) => change.commit(self),
             Change::Firewall(change) => change.commit(self),
             Change::FloatingIp(change) => change.commit(self),
-            Change::PrimaryIp(change) => change.commit(self),
             Change::Volume(change) => change.commit(self),
             Change::Disk(change) => change.commit(self),
             Change::Image(change) => change.commit(self, ending),
@@ -116,22 +110,10 @@ impl State {
                 self.queue_filters();
             }
             Change::Power { server, before, .. } => self.set_status(*server, *before),
-            Change::Attach(server, network) => {
-                self.drop_attachment(*server, *network);
-                if job.effects.len() > 1 {
-                    // Attaching may have succeeded, and only setting the alias addresses failed.
-                    let effects = vec![Effect::Detach(*server, *network)];
-                    self.add_job(Lane::Server(*server), None, effects, Change::Nothing);
-                }
-            }
-            Change::Detach(server, network) if job.effects.len() > 1 => {
-                self.queue_aliases(*server, *network);
-            }
+            Change::Attach(server, network) => self.drop_attachment(*server, *network),
             Change::AddSubnet(network, range) => self.drop_subnet(*network, range),
-            Change::Network(change) => change.roll_back(self),
             Change::Firewall(change) => change.roll_back(self, job),
             Change::FloatingIp(change) => change.roll_back(self),
-            Change::PrimaryIp(change) => change.roll_back(self, job),
             Change::Volume(change) => change.roll_back(self, ending, moment),
             Change::Disk(change) => change.roll_back(self),
             Change::Image(change) => change.roll_back(self),

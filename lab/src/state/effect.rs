@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Change;
 use crate::world::{
-    Attachment, NetworkRoute, NetworkSeed, PacketFilter, Password, ServerSeed, ServerSize,
-    VolumeSeed, VolumeUse, ZoneSeed,
+    Attachment, NetworkSeed, PacketFilter, Password, ServerSeed, ServerSize, VolumeSeed, VolumeUse,
+    ZoneSeed,
 };
 
 /// A call to the world.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
-    /// [`crate::world::World::create_network`], also when its zone or range changes.
+    /// [`crate::world::World::create_network`], also when its zone changes.
     CreateNetwork(NetworkSeed),
     /// [`crate::world::World::delete_network`].
     DeleteNetwork(u64),
@@ -39,12 +39,6 @@ pub enum Effect {
     SetFilter(u64, Option<PacketFilter>),
     /// [`crate::world::PublicSide::route_floating`].
     RouteFloating(Ipv4Addr, Option<u64>),
-    /// [`crate::world::PublicSide::set_public_address`].
-    SetPublicAddress(u64, Option<Ipv4Addr>),
-    /// [`crate::world::PublicSide::set_aliases`]: server, network, addresses.
-    SetAliases(u64, u64, Vec<Ipv4Addr>),
-    /// [`crate::world::PublicSide::set_routes`].
-    SetRoutes(u64, Vec<NetworkRoute>),
     /// [`crate::world::PublicSide::publish_zone`].
     PublishZone(ZoneSeed),
     /// [`crate::world::PublicSide::withdraw_zone`].
@@ -80,9 +74,7 @@ impl Effect {
     fn changes(&self) -> Vec<Lane> {
         match self {
             Self::Detach(server, _)
-            | Self::SetAliases(server, ..)
             | Self::SetFilter(server, _)
-            | Self::SetPublicAddress(server, _)
             | Self::RouteFloating(_, Some(server)) => vec![Lane::Server(*server)],
             Self::AttachVolume(place) => {
                 vec![Lane::Volume(place.volume), Lane::Server(place.server)]
@@ -101,7 +93,6 @@ pub enum Lane {
     Network(u64),
     Firewall(u64),
     FloatingIp(u64),
-    PrimaryIp(u64),
     Volume(u64),
     Image(u64),
     Zone(u64),
@@ -157,9 +148,7 @@ impl Job {
             .iter()
             .filter_map(|effect| match effect {
                 Effect::Attach(_, attachment) => Some(Lane::Network(attachment.network)),
-                Effect::Detach(_, network) | Effect::SetAliases(_, network, _) => {
-                    Some(Lane::Network(*network))
-                }
+                Effect::Detach(_, network) => Some(Lane::Network(*network)),
                 Effect::CreateServer(seed) | Effect::Rebuild(seed) => {
                     seed.snapshot.map(Lane::Image)
                 }

@@ -11,13 +11,10 @@ pub mod firewall;
 pub mod floating_ip;
 pub mod image;
 pub mod labels;
-pub mod metrics;
 pub mod moment;
 pub mod network;
-pub mod network_routes;
 pub mod placement_group;
 pub mod prefix;
-pub mod primary_ip;
 pub mod public_ip;
 pub mod refusal;
 pub mod restart;
@@ -29,7 +26,6 @@ pub mod volume;
 pub mod zone;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use ennead_hcloud::types::{Action, Network, PlacementGroup, SshKey};
 use serde::{Deserialize, Serialize};
@@ -60,9 +56,6 @@ pub struct State {
     /// Floating IPs, by id.
     #[serde(default)]
     pub floating_ips: BTreeMap<u64, floating_ip::FloatingIpRecord>,
-    /// Primary IPs, by id.
-    #[serde(default)]
-    pub primary_ips: BTreeMap<u64, primary_ip::PrimaryIpRecord>,
     /// Volumes, by id.
     #[serde(default)]
     pub volumes: BTreeMap<u64, volume::VolumeRecord>,
@@ -76,9 +69,6 @@ pub struct State {
     pub actions: BTreeMap<u64, Action>,
     /// Pending jobs, oldest first.
     pub jobs: Vec<Job>,
-    /// Recent resource usage of servers; not stored.
-    #[serde(skip)]
-    pub samples: Arc<metrics::Samples>,
     /// The servers that a fault is migrating; not stored.
     #[serde(skip)]
     pub migrating: BTreeSet<u64>,

@@ -6,7 +6,6 @@ use ennead_hcloud::types::{Action, CreateNetwork, Labels, Network, NetworkProtec
 
 use super::effect::{Effect, Lane};
 use super::moment::{Moment, rfc3339};
-use super::network_routes::{set_routes, validate_route};
 use super::subnet::validate_subnet;
 use super::{Change, Code, Prefix, PrefixExt as _, Refusal, State, check_name_free};
 use crate::world::NetworkSeed;
@@ -45,15 +44,8 @@ impl State {
             let valid = validate_subnet(&network, subnet)?;
             network.subnets.push(valid);
         }
-        for route in &wanted.routes {
-            let valid = validate_route(&network, route)?;
-            network.routes.push(valid);
-        }
 
-        let mut effects = vec![Effect::CreateNetwork(seed(&network))];
-        if !network.routes.is_empty() {
-            effects.push(set_routes(&network, &network.routes));
-        }
+        let effects = vec![Effect::CreateNetwork(seed(&network))];
         self.add_job(Lane::Network(network.id), None, effects, Change::Nothing);
         self.networks.insert(network.id, network.clone());
         Ok(network)
@@ -88,7 +80,7 @@ impl State {
             .values()
             .flat_map(|server| &server.attachments)
             .filter(move |place| place.network == network)
-            .flat_map(|place| std::iter::once(place.ip).chain(place.alias_ips.iter().copied()))
+            .map(|place| place.ip)
     }
 
     /// Changes name, labels or the exposure of routes.
@@ -139,7 +131,7 @@ impl State {
         let mut effects = Vec::new();
         for server in self.servers.values_mut() {
             let places = server.attachments.iter().filter(|place| place.network == id);
-            effects.extend(places.flat_map(|place| place.leave(server.id)));
+            effects.extend(places.map(|_| Effect::Detach(server.id, id)));
             server.attachments.retain(|place| place.network != id);
         }
         effects.push(Effect::DeleteNetwork(id));
@@ -177,7 +169,7 @@ pub(crate) fn seed(network: &Network) -> NetworkSeed {
     }
 }
 
-pub(super) fn check_range(text: &str) -> Result<Prefix, Refusal> {
+fn check_range(text: &str) -> Result<Prefix, Refusal> {
     let range =
         Prefix::parse(text).ok_or_else(|| Refusal::invalid("ip_range", "is not an IPv4 range"))?;
     if !range.is_private() {

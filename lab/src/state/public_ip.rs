@@ -1,13 +1,11 @@
 //! Public addresses, primary and floating: allocation and reverse names.
 
-use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use ennead_hcloud::types::DnsPointer;
 use serde::{Deserialize, Serialize};
 
 use super::effect::Effect;
-use super::labels::is_subdomain;
 use super::moment::Moment;
 use super::server::create::find_location;
 use super::{Refusal, State};
@@ -57,58 +55,17 @@ impl PublicIp {
         }
     }
 
-    fn contains(self, address: IpAddr) -> bool {
-        match (self, address) {
-            (Self::Ipv4(own), IpAddr::V4(address)) => own == address,
-            (Self::Ipv6(own), IpAddr::V6(address)) => {
-                own.segments()[..4] == address.segments()[..4]
-            }
-            _ => false,
-        }
+    /// Returns its reverse DNS names. An IPv6 network has none.
+    pub fn reverse_names(self) -> Vec<DnsPointer> {
+        let pointer = |ip: Ipv4Addr| DnsPointer { ip: ip.to_string(), dns_ptr: reverse_name(ip) };
+        self.ipv4().map(pointer).into_iter().collect()
     }
 }
 
-/// The reverse names that were set. Other IPv4 addresses have the cloud's default name.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReverseNames(BTreeMap<IpAddr, String>);
-
-impl ReverseNames {
-    /// Returns a copy with one address's name set or reset.
-    ///
-    /// # Errors
-    /// `invalid_input`.
-    pub fn with(&self, public: PublicIp, ip: &str, name: Option<&str>) -> Result<Self, Refusal> {
-        let wrong = || Refusal::invalid("ip", format!("does not belong to {}", public.show()));
-        let address: IpAddr = ip.parse().map_err(|_| wrong())?;
-        if !public.contains(address) {
-            return Err(wrong());
-        }
-
-        let mut names = self.clone();
-        match name.map(|name| name.strip_suffix('.').unwrap_or(name)) {
-            Some(name) if !is_subdomain(name) => {
-                return Err(Refusal::invalid("dns_ptr", "is not a valid domain name"));
-            }
-            Some(name) => names.0.insert(address, name.to_owned()),
-            None => names.0.remove(&address),
-        };
-        Ok(names)
-    }
-
-    /// Returns all names of an address or of a /64.
-    pub fn of(&self, public: PublicIp) -> Vec<DnsPointer> {
-        if let PublicIp::Ipv4(address) = public {
-            return vec![DnsPointer { ip: address.to_string(), dns_ptr: self.of_ipv4(address) }];
-        }
-        let names = self.0.iter();
-        names.map(|(ip, name)| DnsPointer { ip: ip.to_string(), dns_ptr: name.clone() }).collect()
-    }
-
-    pub fn of_ipv4(&self, address: Ipv4Addr) -> String {
-        let [a, b, c, d] = address.octets();
-        let default = || format!("static.{d}.{c}.{b}.{a}.clients.lab.internal");
-        self.0.get(&IpAddr::V4(address)).cloned().unwrap_or_else(default)
-    }
+/// Returns the reverse DNS name of an address, in the form of Hetzner's default names.
+pub(crate) fn reverse_name(address: Ipv4Addr) -> String {
+    let [a, b, c, d] = address.octets();
+    format!("static.{d}.{c}.{b}.{a}.clients.lab.internal")
 }
 
 impl State {
@@ -172,7 +129,6 @@ impl State {
             .map(|(_, address)| address)
             .chain(routed)
             .map(PublicIp::Ipv4)
-            .chain(self.primary_ips.values().map(|primary| primary.ip))
             .chain(self.floating_ips.values().map(|floating| floating.ip))
     }
 }

@@ -51,12 +51,6 @@ pub enum Code {
     PrivateNetOnlyServer,
     MustBeUnassigned,
     FloatingIpAssigned,
-    PrimaryIpAssigned,
-    PrimaryIpAlreadyAssigned,
-    PrimaryIpDatacenterMismatch,
-    PrimaryIpVersionMismatch,
-    ServerHasIpv4,
-    ServerHasIpv6,
     ServerIsLoadBalancerTarget,
     Locked,
     Protected,
@@ -78,7 +72,7 @@ impl Code {
             Self::MethodNotAllowed => 405,
             Self::UniquenessError | Self::Conflict => 409,
             Self::DeprecatedApiEndpoint => 410,
-            Self::ResourceUnavailable | Self::PrimaryIpVersionMismatch => 412,
+            Self::ResourceUnavailable => 412,
             Self::Locked | Self::Protected => 423,
             Self::RateLimitExceeded => 429,
             Self::ServerError => 500,
@@ -152,6 +146,11 @@ impl Refusal {
             message: "API functionality was removed".into(),
             details: Some(json!({ "announcement": announcement })),
         }
+    }
+
+    /// Hetzner has this feature, but the lab does not.
+    pub fn unsupported(what: &str) -> Self {
+        Self::new(Code::UnsupportedError, format!("the lab does not support {what}"))
     }
 
     /// An action is running on the object.

@@ -9,9 +9,9 @@ use super::{Change, State};
 
 impl State {
     /// Updates the state to match the servers that are running. Queues everything that restores the
-    /// world after a crash of the machine: all networks with their routes, the servers that are off
-    /// with their attachments to networks, and all filters, alias addresses, floating IPs, volumes
-    /// and zones. These calls change nothing that is already in place.
+    /// world after a crash of the machine: all networks, the servers that are off with their
+    /// attachments to networks, and all filters, floating IPs, volumes and zones. These calls
+    /// change nothing that is already in place.
     pub fn adopt(&mut self, running: &[u64]) {
         let running: BTreeSet<_> = running.iter().copied().collect();
         let busy: BTreeSet<_> = self.jobs.iter().map(|job| job.lane).collect();
@@ -47,7 +47,7 @@ impl State {
             .filter_map(|server| {
                 let create = Effect::CreateServer(Box::new(server.seed()?));
                 let places = server.attachments.iter().filter(|place| place.attached);
-                let enter = places.flat_map(|place| place.enter(server.id));
+                let enter = places.map(|place| Effect::Attach(server.id, place.attachment()));
                 Some((server.id, std::iter::once(create).chain(enter).collect::<Vec<_>>()))
             })
             .collect();
@@ -66,16 +66,11 @@ impl State {
         }
 
         self.restore_volumes();
-        self.restore_aliases(running);
         self.queue_known_filters();
 
         let floating = self.floating_ips.values().filter(|record| record.server.is_some());
         for id in floating.map(|record| record.id).collect::<Vec<_>>() {
             self.queue_floating_route(id);
-        }
-        let routed = self.networks.values().filter(|network| !network.routes.is_empty());
-        for network in routed.map(|network| network.id).collect::<Vec<_>>() {
-            self.queue_routes(network);
         }
     }
 
@@ -92,25 +87,6 @@ impl State {
                 let effects = vec![Effect::AttachVolume(usage)];
                 self.add_job(Lane::Server(usage.server), None, effects, Change::Nothing);
             }
-        }
-    }
-
-    /// Queues the alias addresses of running servers; the others get theirs with their attachments
-    /// to networks.
-    fn restore_aliases(&mut self, running: &BTreeSet<u64>) {
-        let servers = self.servers.values();
-        let to_set: Vec<_> = servers
-            .filter(|server| running.contains(&server.id) && is_made(server.status))
-            .flat_map(|server| {
-                let places = server.attachments.iter();
-                let places = places.filter(|place| place.attached && !place.alias_ips.is_empty());
-                places.map(|place| (server.id, place.network, place.alias_ips.clone()))
-            })
-            .collect();
-
-        for (server, network, aliases) in to_set {
-            let effects = vec![Effect::SetAliases(server, network, aliases)];
-            self.add_job(Lane::Server(server), None, effects, Change::Nothing);
         }
     }
 

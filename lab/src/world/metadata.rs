@@ -122,10 +122,8 @@ fn render_private_networks(place: &LabPlace, record: &ServerRecord) -> String {
             let range = load_network(place, attachment.network).ok()?.ip_range;
             let gateway = Prefix::parse(&range)?.gateway();
 
-            let aliases: Vec<String> = attached.aliases.iter().map(Ipv4Addr::to_string).collect();
-            let aliases = aliases.join(", ");
             Some(format!(
-                "- ip: {}\n  alias_ips: [{aliases}]\n  interface_num: {}\n  mac_address: {}\n  \
+                "- ip: {}\n  alias_ips: []\n  interface_num: {}\n  mac_address: {}\n  \
                  network_id: {}\n  network: {range}\n  gateway: {gateway}\n",
                 attachment.ip,
                 attached.slot + 1,

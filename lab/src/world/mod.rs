@@ -5,7 +5,6 @@
 pub(crate) mod cause;
 pub(crate) mod cgroup;
 mod copy;
-mod counters;
 pub mod disks;
 pub(crate) mod egress;
 mod filter;
@@ -34,7 +33,6 @@ mod routes;
 mod ruleset;
 pub(crate) mod run;
 mod throttle;
-pub mod usage;
 mod user_data;
 mod volume;
 mod wires;
@@ -43,10 +41,9 @@ pub use disks::{Disks, Password, ServerSize, VolumeSeed, VolumeUse};
 pub use harm::{Harm, Harmful};
 pub use place::LabPlace;
 pub use public_side::{
-    Direction, NetworkRoute, PacketFilter, PacketRule, Protocol, PublicSide, RecordSet, ZoneSeed,
+    Direction, PacketFilter, PacketRule, Protocol, PublicSide, RecordSet, ZoneSeed,
 };
 pub use real::RealWorld;
-pub use usage::{Measured, Usage};
 
 use std::net::Ipv4Addr;
 
@@ -136,7 +133,7 @@ pub enum WorldEvent {
 
 /// Executes effects.
 #[async_trait]
-pub trait World: PublicSide + Disks + Harmful + Measured {
+pub trait World: PublicSide + Disks + Harmful {
     /// Creates a network's router.
     async fn create_network(&self, network: &NetworkSeed) -> Result<(), WorldError>;
 

@@ -21,7 +21,7 @@ use futures::future::try_join_all;
 use super::cause::Cause;
 use super::names::{LabNames, private_interface, router_link};
 use super::place::LabPlace;
-use super::record::{Attached, NetworkRecord, ServerRecord, find_network, load_network};
+use super::record::{Attached, ServerRecord, load_network};
 use super::{namespace, routes};
 use crate::state::{Prefix, PrefixExt as _};
 
@@ -152,8 +152,7 @@ pub(crate) async fn connect(place: &LabPlace, record: &ServerRecord) -> Result<V
         namespace::script_in(&names.internet(), &lines).await?;
     }
     for attached in &record.attached {
-        let network = find_network(place, attached.attachment.network)?;
-        let lines = private_router_lines(record.seed.id, attached, network.as_ref());
+        let lines = router_lines(&link, attached.attachment.ip);
         namespace::script_in(&names.network(attached.attachment.network), &lines).await?;
     }
 
@@ -170,22 +169,8 @@ pub(crate) async fn plug(place: &LabPlace, server: u64, attached: &Attached) -> 
     unplug(place, server, network).await?;
     namespace::script(&[private_link_line(&names, server, attached)]).await?;
     namespace::script_in(&names.server(server), &private_lines(attached, range)).await?;
-    let lines = private_router_lines(server, attached, find_network(place, network)?.as_ref());
+    let lines = router_lines(&router_link(server), attached.attachment.ip);
     namespace::script_in(&router, &lines).await
-}
-
-/// Returns a network router's configuration for a server: its address, its aliases, and the routes
-/// through it.
-fn private_router_lines(
-    server: u64,
-    attached: &Attached,
-    network: Option<&NetworkRecord>,
-) -> Vec<String> {
-    let mut lines = router_lines(&router_link(server), attached.attachment.ip).to_vec();
-    lines.extend(attached.aliases.iter().map(|alias| routes::alias_line(*alias, server)));
-    let all = network.map(|network| network.routes.as_slice()).unwrap_or_default();
-    lines.extend(routes::lines_through(all, server, attached));
-    lines
 }
 
 /// Removes a server's interface to a private network; no-op if there is none.

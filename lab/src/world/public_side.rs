@@ -1,4 +1,4 @@
-//! A server's public addresses, routes, filters and DNS names, which the cloud provides.
+//! A server's floating addresses, filters and DNS names, which the cloud provides.
 
 use std::net::Ipv4Addr;
 
@@ -48,14 +48,6 @@ pub struct PacketFilter {
     pub rules: Vec<PacketRule>,
 }
 
-/// An additional route in a private network's router. Servers do not get it by themselves.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NetworkRoute {
-    pub destination: Prefix,
-    /// The address of the server that forwards the packets.
-    pub gateway: Ipv4Addr,
-}
-
 /// Records with the same name and type.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordSet {
@@ -78,7 +70,7 @@ pub struct ZoneSeed {
     pub records: Vec<RecordSet>,
 }
 
-/// Operations on a server's public addresses and networks. Idempotent, like all operations of the
+/// Operations on a server's public side. Idempotent, like all operations of the
 /// world.
 #[async_trait]
 pub trait PublicSide: Send + Sync {
@@ -93,22 +85,6 @@ pub trait PublicSide: Send + Sync {
     /// Routes a floating address to a server's public interface, or nowhere. The server's system
     /// must configure the address itself.
     async fn route_floating(&self, ip: Ipv4Addr, server: Option<u64>) -> Result<(), WorldError>;
-
-    /// Changes or removes the public address of a server that is off.
-    async fn set_public_address(&self, server: u64, ip: Option<Ipv4Addr>)
-    -> Result<(), WorldError>;
-
-    /// Routes exactly these alias addresses of a network to a server, whose system must configure
-    /// them itself.
-    async fn set_aliases(
-        &self,
-        server: u64,
-        network: u64,
-        aliases: &[Ipv4Addr],
-    ) -> Result<(), WorldError>;
-
-    /// Replaces all additional routes in a network's router.
-    async fn set_routes(&self, network: u64, routes: &[NetworkRoute]) -> Result<(), WorldError>;
 
     /// Publishes a zone, or replaces the published one.
     async fn publish_zone(&self, zone: &ZoneSeed) -> Result<(), WorldError>;

@@ -9,7 +9,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 
 use super::cause::Cause;
 use super::place::{DiskPlace, LabPlace, ids};
-use super::{Attachment, NetworkRoute, NetworkSeed, PacketFilter, ServerSeed};
+use super::{Attachment, NetworkSeed, PacketFilter, ServerSeed};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ServerRecord {
@@ -37,20 +37,6 @@ pub(crate) struct Attached {
     pub(crate) slot: u8,
     /// The network and the server's address in it.
     pub(crate) attachment: Attachment,
-    /// Alias addresses that are routed to it.
-    #[serde(default)]
-    pub(crate) aliases: Vec<Ipv4Addr>,
-}
-
-/// A private network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NetworkRecord {
-    /// The data that it was created from, with later changes.
-    #[serde(flatten)]
-    pub(crate) seed: NetworkSeed,
-    /// Additional routes in the network's router.
-    #[serde(default)]
-    pub(crate) routes: Vec<NetworkRoute>,
 }
 
 impl ServerRecord {
@@ -71,7 +57,7 @@ impl ServerRecord {
 
         let used = |slot: &u8| self.attached.iter().any(|attached| attached.slot == *slot);
         let slot = (0..u8::MAX).find(|slot| !used(slot)).unwrap_or(u8::MAX);
-        let attached = Attached { slot, attachment: attachment.clone(), aliases: Vec::new() };
+        let attached = Attached { slot, attachment: attachment.clone() };
         self.attached.push(attached.clone());
         attached
     }
@@ -108,24 +94,13 @@ pub(crate) fn save_server(place: &LabPlace, record: &ServerRecord) -> Result<(),
 
 /// Reads the data that a network was created from, with later changes.
 pub(crate) fn load_network(place: &LabPlace, network: u64) -> Result<NetworkSeed, Cause> {
-    let record = find_network(place, network)?;
-    record.map(|it| it.seed).ok_or_else(|| Cause(format!("there is no network {network}")))
-}
-
-/// Reads a network's record; `None` if it does not exist.
-pub(crate) fn find_network(place: &LabPlace, id: u64) -> Result<Option<NetworkRecord>, Cause> {
-    load(&network_path(place, id))
-}
-
-/// Writes a network's record, and keeps its routes.
-pub(crate) fn save_network(place: &LabPlace, seed: &NetworkSeed) -> Result<(), Cause> {
-    let routes = find_network(place, seed.id)?.map(|it| it.routes).unwrap_or_default();
-    save_network_record(place, &NetworkRecord { seed: seed.clone(), routes })
+    load(&network_path(place, network))?
+        .ok_or_else(|| Cause(format!("there is no network {network}")))
 }
 
 /// Writes a network's record.
-pub(crate) fn save_network_record(place: &LabPlace, network: &NetworkRecord) -> Result<(), Cause> {
-    save(&network_path(place, network.seed.id), network)
+pub(crate) fn save_network(place: &LabPlace, seed: &NetworkSeed) -> Result<(), Cause> {
+    save(&network_path(place, seed.id), seed)
 }
 
 /// Removes a network's record.

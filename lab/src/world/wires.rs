@@ -1,7 +1,7 @@
 //! A router's rules for distances and faults between servers, as one nftables table.
 //!
 //! Packets are matched by the router's links on both sides. That covers every path between two
-//! servers, including those through floating addresses, aliases, and tunnels between public
+//! servers, including those through floating addresses and tunnels between public
 //! addresses.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -11,16 +11,13 @@ static ALL: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(ANSWERS).unw
 
 /// Refusals by the lab that the description does not document for the operation, each with the
 /// reason.
-const ELSEWHERE: [(&str, u16, &str, &str); 12] = [
+const ELSEWHERE: [(&str, u16, &str, &str); 9] = [
     ("POST /servers", 422, "server_already_added", APPLIES),
     ("POST /servers", 422, "private_net_only_server", APPLIES),
     ("POST /firewalls", 422, "private_net_only_server", APPLIES),
     ("POST /servers", 422, "no_subnet_available", ATTACHES),
-    ("POST /servers/{id}/actions/change_alias_ips", 422, "ip_not_available", ATTACHES),
-    ("POST /networks/{id}/actions/change_ip_range", 422, "networks_overlap", ATTACHES),
     ("POST /servers", 422, "volume_already_attached", LIBRARY),
     ("POST /volumes/{id}/actions/attach", 422, "volume_already_attached", LIBRARY),
-    ("POST /primary_ips/{id}/actions/assign", 422, "primary_ip_datacenter_mismatch", ASSIGNS),
     ("POST /servers", 422, "placement_group_member_limit_reached", REPORT),
     (
         "POST /servers/{id}/actions/add_to_placement_group",
@@ -33,7 +30,6 @@ const ELSEWHERE: [(&str, u16, &str, &str); 12] = [
 
 const APPLIES: &str = "documented for applying a firewall, or similar to a code that is";
 const ATTACHES: &str = "documented for attaching a server to a network";
-const ASSIGNS: &str = "documented for `POST /servers`, with the same addresses";
 const LIBRARY: &str = "a code for volumes in the official Go library";
 const REPORT: &str = "seen in the cloud: issue 1170 of the official Terraform provider";
 

@@ -10,7 +10,6 @@ mod faults;
 mod firewalls;
 mod floating_ips;
 mod keys_and_groups;
-mod metrics;
 mod names;
 mod networks;
 mod power;

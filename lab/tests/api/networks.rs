@@ -114,7 +114,7 @@ async fn a_fixed_address_is_assigned_before_the_first_start() {
     let id = lab.network("n", "10.0.0.0/16").await;
     let server = lab.make("s", json!({ "start_after_create": false })).await;
 
-    let attach = json!({ "network": id, "ip": "10.0.0.11", "alias_ips": ["10.0.0.12"] });
+    let attach = json!({ "network": id, "ip": "10.0.0.11" });
     let action = lab.act(server, "attach_to_network", attach).await;
     assert_eq!(action["resources"][1], json!({ "id": id, "type": "network" }));
     lab.act(server, "poweron", json!({})).await;
@@ -122,7 +122,6 @@ async fn a_fixed_address_is_assigned_before_the_first_start() {
     let shown = lab.server(server).await;
     assert_eq!(shown["status"], "running");
     assert_eq!(shown["private_net"][0]["ip"], "10.0.0.11");
-    assert_eq!(shown["private_net"][0]["alias_ips"], json!(["10.0.0.12"]));
     assert!(shown["private_net"][0]["mac_address"].as_str().unwrap().starts_with("86:00:"));
 
     let simulated = lab.lab.world.server(server).unwrap();
@@ -143,8 +142,6 @@ async fn an_address_must_be_free_and_in_the_network() {
         assert_eq!(refused.message(), "IP not available");
     }
 
-    let twice = json!({ "network": id, "ip": "10.0.0.9", "alias_ips": ["10.0.0.9"] });
-    lab.post(&path, twice).await.refused(422, "ip_not_available");
     lab.post(&path, json!({ "network": id, "ip": "x" })).await.refused(422, "invalid_input");
     let range = json!({ "network": id, "ip_range": "10.0.1.0/24" });
     lab.post(&path, range).await.refused(422, "invalid_input");

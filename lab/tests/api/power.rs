@@ -150,6 +150,20 @@ async fn unsupported_actions_are_refused() {
         refused.refused(422, "unsupported_error");
     }
 
+    lab.get("/primary_ips").await.refused(422, "unsupported_error");
+    lab.get(&format!("/servers/{id}/metrics")).await.refused(422, "unsupported_error");
+
+    // These fields must not be ignored.
+    let attach = format!("/servers/{id}/actions/attach_to_network");
+    let route = json!({ "destination": "10.3.0.0/16", "gateway": "10.0.0.2" });
+    for (path, body) in [
+        (attach.as_str(), json!({ "network": 1, "alias_ips": ["10.0.0.9"] })),
+        ("/networks", json!({ "name": "n", "ip_range": "10.0.0.0/16", "routes": [route] })),
+        ("/servers", crate::client::server_body("p", json!({ "public_net": { "ipv4": 1 } }))),
+    ] {
+        lab.post(path, body).await.refused(422, "unsupported_error");
+    }
+
     lab.post(&format!("/servers/{id}/actions/nonsense"), json!({})).await.refused(404, "not_found");
     lab.post("/servers/999/actions/poweron", json!({})).await.refused(404, "not_found");
     lab.post("/servers/999/actions/rebuild", json!({})).await.refused(404, "not_found");

@@ -142,7 +142,7 @@ async fn only_loopback_is_served() {
 }
 
 #[tokio::test]
-async fn after_a_crash_addresses_filters_and_routes_come_back() {
+async fn after_a_crash_addresses_and_filters_come_back() {
     let dir = state_dir();
     let lab = dir.lab(&Arc::new(MemoryWorld::new())).await;
     let network = lab.network("n", "10.0.0.0/16").await;
@@ -156,11 +156,7 @@ async fn after_a_crash_addresses_filters_and_routes_come_back() {
     let floating = lab.post("/floating_ips", floating).await.ok()["floating_ip"]["ip"].clone();
     let floating = floating.as_str().unwrap().parse().unwrap();
 
-    let route = json!({ "destination": "10.3.0.0/16", "gateway": "10.0.0.2" });
-    lab.post(&format!("/networks/{network}/actions/add_route"), route).await.ok();
-    let aliases = json!({ "network": network, "alias_ips": ["10.0.0.9"] });
     lab.lab.quiet().await.unwrap();
-    lab.act(server, "change_alias_ips", aliases).await;
     lab.lab.end().await;
 
     // The first round restores everything in a new world. In the second, the server is still
@@ -173,9 +169,7 @@ async fn after_a_crash_addresses_filters_and_routes_come_back() {
         let simulated = world.server(server).unwrap();
         assert_eq!(simulated.is_running, is_running);
         assert!(simulated.filter.is_some());
-        assert_eq!(simulated.aliases[&network].len(), 1);
         assert_eq!(world.floating(floating), Some(server));
-        assert_eq!(world.routes(network).len(), 1);
 
         if !is_running {
             lab.act(server, "poweron", json!({})).await;

@@ -111,7 +111,6 @@ async fn unavailable_servers_are_refused() {
         (json!({ "networks": [9] }), 404, "not_found", ""),
         (json!({ "volumes": [9] }), 404, "not_found", ""),
         (json!({ "firewalls": [{ "firewall": 9 }] }), 404, "not_found", ""),
-        (json!({ "public_net": { "ipv4": 9 } }), 404, "not_found", ""),
         (
             json!({ "public_net": { "enable_ipv4": false, "enable_ipv6": false } }),
             422,

@@ -29,7 +29,6 @@ async fn send(lab: &Lab, line: &str, values: &mut BTreeMap<String, String>) {
         let (name, value) =
             if name == "actions" { ("action", &value[0]) } else { (&**name, value) };
         values.extend(value["id"].as_u64().map(|id| (name.to_owned(), id.to_string())));
-        values.extend(value["ip"].as_str().map(|ip| ("ip".to_owned(), ip.to_owned())));
     }
 }
 

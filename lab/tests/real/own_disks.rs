@@ -10,7 +10,7 @@ use crate::support::{TestLab, count};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_lab::lifecycle::census;
 use ennead_lab::world::{
-    Disks as _, Harm, Harmful as _, Measured as _, RealWorld, ServerSeed, ServerSize, World as _,
+    Disks as _, Harm, Harmful as _, RealWorld, ServerSeed, ServerSize, World as _,
 };
 
 async fn own_disks(lab: &TestLab) -> RealWorld {
@@ -57,12 +57,6 @@ async fn a_disk_has_the_size_of_its_type_and_exists_as_long_as_its_server() {
 
         let write = "echo kept > /root/file && echo pods > /var/lib/kubelet/file && rm /etc/motd && sync -f /";
         lab.ssh_ok(&one, write).await;
-
-        let before = world.usage(1).await.unwrap().unwrap();
-        lab.ssh_ok(&one, "dd if=/dev/zero of=/root/x bs=1M count=8 oflag=direct").await;
-        let after = world.usage(1).await.unwrap().unwrap();
-        let written = after.disk_write_bytes - before.disk_write_bytes;
-        assert!((8 << 20..12 << 20).contains(&written), "{written} bytes");
 
         // A daemon without the option finds the disk too, and a power cut keeps what was synced.
         drop(world);

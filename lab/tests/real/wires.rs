@@ -1,4 +1,4 @@
-//! Filters, floating addresses, aliases, routes and internet access of real servers.
+//! Filters, floating addresses and internet access of real servers.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot continue fails")]
 
@@ -6,8 +6,8 @@ use crate::support::TestLab;
 use ennead_host::{Command, Host as _, LocalHost};
 use ennead_lab::lifecycle::census;
 use ennead_lab::world::{
-    Attachment, Direction, NetworkRoute, NetworkSeed, PacketFilter, PacketRule, Protocol,
-    PublicSide as _, RealWorld, ServerSeed, World as _,
+    Attachment, Direction, NetworkSeed, PacketFilter, PacketRule, Protocol, PublicSide as _,
+    RealWorld, ServerSeed, World as _,
 };
 
 pub(crate) const PING: &str = "ping -n -c 1 -W 1";
@@ -111,7 +111,7 @@ async fn filters_apply_to_public_interfaces_and_allow_replies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn floating_addresses_aliases_and_routes_reach_their_servers() {
+async fn floating_addresses_reach_their_servers() {
     TestLab::run("test-routes", 221, |lab| async move {
         let world = lab.open().await;
         let seeds = start(&lab, &world, &["ash", "ash"]).await;
@@ -146,47 +146,9 @@ async fn floating_addresses_aliases_and_routes_reach_their_servers() {
         lab.ssh_ok(two, SERVE).await;
         assert_eq!(local(&ask_hostname).await, "ash-2\n");
 
-        let alias = [10, 0, 0, 50].into();
-        lab.ssh_ok(one, "ip address add 10.0.0.50/32 dev enp7s0").await;
-        let ping_alias = format!("{PING} 10.0.0.50");
-        assert!(!lab.ssh(two, &ping_alias).await.success());
-        world.set_aliases(1, 1, &[alias]).await.unwrap();
-        lab.ssh_ok(two, &ping_alias).await;
-
-        let destination = "172.20.0.0/16".parse().unwrap();
-        let route = NetworkRoute { destination, gateway: [10, 0, 0, 11].into() };
-        world.set_routes(1, std::slice::from_ref(&route)).await.unwrap();
-        let far = "ip address add 172.20.0.1/32 dev lo";
-        lab.ssh_ok(one, far).await;
-        lab.ssh_ok(two, "ip route add 172.20.0.0/16 via 10.0.0.1 dev enp7s0").await;
-        let ping_far = format!("{PING} 172.20.0.1");
-        lab.ssh_ok(two, &ping_far).await;
-
-        world.power_off(1).await.unwrap();
-        assert!(!lab.ssh(two, &ping_far).await.success());
-        world.start(1).await.unwrap();
-        lab.wait_for_ssh(1).await;
-        lab.ssh_ok(one, &format!("{far}; ip address add 10.0.0.50/32 dev enp7s0")).await;
-        lab.ssh_ok(two, &format!("{ping_far} && {ping_alias}")).await;
-
-        world.set_routes(1, &[]).await.unwrap();
-        world.set_aliases(1, 1, &[]).await.unwrap();
         world.route_floating(floating, None).await.unwrap();
-        assert!(!lab.ssh(two, &ping_far).await.success());
-        assert!(!lab.ssh(two, &ping_alias).await.success());
         assert_eq!(local(&ask_hostname).await, "");
         assert_eq!(routers(&lab).await, before);
-
-        let other = lab.address(77);
-        world.set_public_address(1, Some(other)).await.unwrap_err();
-        world.power_off(1).await.unwrap();
-        world.set_public_address(1, Some(other)).await.unwrap();
-        world.start(1).await.unwrap();
-        lab.ssh_ok(
-            two,
-            &format!("for i in $(seq 300); do {PING} {other} && exit; sleep 0.1; done; exit 1"),
-        )
-        .await;
     })
     .await;
 }

@@ -18,18 +18,17 @@ use proptest::prelude::*;
 use crate::model::Model;
 
 /// Method, path and body of each request. `{s}` is a server, `{i}` another server, `{f}` a
-/// firewall, `{l}` a floating IP, `{p}` a primary IP, `{n}` a network, `{v}` a volume, `{m}` an
-/// image, `{g}` a placement group and `{c}` a small number.
+/// firewall, `{l}` a floating IP, `{n}` a network, `{v}` a volume, `{m}` an image, `{g}` a
+/// placement group and `{c}` a small number.
 const REQUESTS: &str = include_str!("../fixtures/sequence.txt");
 
 /// Objects that exist from the start, so that most requests affect something.
-const INITIAL_OBJECTS: [&str; 6] = [
+const INITIAL_OBJECTS: [&str; 5] = [
     r#"POST /networks {"name":"n","ip_range":"10.0.0.0/16","subnets":[
         {"type":"cloud","network_zone":"us-west","ip_range":"10.0.0.0/24"}]}"#,
     r#"POST /servers {"name":"bare","server_type":"ccx13","image":"debian-13","location":"hil",
         "networks":[1],"public_net":{"enable_ipv4":false},"start_after_create":false}"#,
     r#"POST /servers {"name":"full","server_type":"ccx13","image":"debian-13","location":"hil"}"#,
-    r#"POST /primary_ips {"type":"ipv4","location":"hil","name":"p"}"#,
     r#"POST /floating_ips {"type":"ipv4","home_location":"hil","name":"l"}"#,
     r#"POST /firewalls {"name":"f"}"#,
 ];
@@ -99,7 +98,6 @@ impl Simulation {
             ("{i}", pick(state.servers.keys(), choice + 1)),
             ("{f}", pick(state.firewalls.keys(), choice / 2)),
             ("{l}", pick(state.floating_ips.keys(), choice)),
-            ("{p}", pick(state.primary_ips.keys(), choice)),
             ("{n}", pick(state.networks.keys(), choice)),
             ("{v}", pick(state.volumes.keys(), choice)),
             ("{m}", pick(state.images.keys(), choice)),
@@ -185,23 +183,17 @@ impl Simulation {
         let state = &self.state;
         unique("firewall name", state.firewalls.values().map(|record| record.name.clone()));
         unique("floating name", state.floating_ips.values().map(|record| record.name.clone()));
-        unique("primary name", state.primary_ips.values().map(|record| record.name.clone()));
 
-        let primary = state.primary_ips.values().map(|record| record.ip);
-        unique("address", primary.chain(state.floating_ips.values().map(|record| record.ip)));
+        let primary = state.servers.values().filter_map(|server| Some(server.ipv4?.1));
+        unique(
+            "address",
+            primary.chain(state.floating_ips.values().filter_map(|record| record.ip.ipv4())),
+        );
         let owned = state
             .servers
             .values()
             .flat_map(|server| server.ipv4.map(|(id, _)| id).into_iter().chain(server.ipv6));
         unique("owned primary IP", owned);
-
-        for server in state.servers.values() {
-            if let Some((id, ip)) = server.ipv4 {
-                let record = &state.primary_ips[&id];
-                assert_eq!((record.ip.ipv4(), &record.location), (Some(ip), &server.location));
-            }
-            assert!(server.ipv6.is_none_or(|id| state.primary_ips.contains_key(&id)));
-        }
 
         for record in state.floating_ips.values() {
             assert!(record.server.is_none_or(|id| state.servers.contains_key(&id)));

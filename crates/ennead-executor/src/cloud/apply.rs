@@ -244,7 +244,6 @@ fn network_body(name: &str, ip_range: &str, zone: &str, labels: &Labels) -> Crea
             gateway: None,
             vswitch_id: None,
         }],
-        routes: Vec::new(),
         labels: labels.clone(),
         expose_routes_to_vswitch: false,
     }

@@ -123,12 +123,7 @@ impl Client {
         ip: Ipv4Addr,
     ) -> Result<Ensured<Server>, CloudError> {
         let mut attempts = Attempts::new(self.policy());
-        let body = AttachToNetwork {
-            network,
-            ip: Some(ip.to_string()),
-            alias_ips: Vec::new(),
-            ip_range: None,
-        };
+        let body = AttachToNetwork { network, ip: Some(ip.to_string()), ip_range: None };
 
         let mut changed = false;
         loop {

@@ -3,8 +3,22 @@
 use serde::{Deserialize, Serialize};
 
 use super::catalogue::Location;
-use super::primary_ip::{DnsPointer, IpProtection};
 use super::small::Labels;
+
+/// The reverse DNS name of an address.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DnsPointer {
+    /// The address.
+    pub ip: String,
+    pub dns_ptr: String,
+}
+
+/// Whether an address can be deleted.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IpProtection {
+    /// Whether deletion is forbidden.
+    pub delete: bool,
+}
 
 /// An address that moves between servers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -9,7 +9,6 @@ mod firewall;
 mod floating_ip;
 mod network;
 mod pricing;
-mod primary_ip;
 mod server;
 mod small;
 mod volume;
@@ -24,10 +23,9 @@ pub use firewall::{
     CreateFirewall, CreateServerFirewall, Firewall, FirewallResource, FirewallRule,
     FirewallSelector, FirewallServer,
 };
-pub use floating_ip::{CreateFloatingIp, FloatingIp};
-pub use network::{AttachToNetwork, CreateNetwork, Network, NetworkProtection, Route, Subnet};
+pub use floating_ip::{CreateFloatingIp, DnsPointer, FloatingIp, IpProtection};
+pub use network::{AttachToNetwork, CreateNetwork, Network, NetworkProtection, Subnet};
 pub use pricing::{AddressPrices, BackupPrice, GbPrice, LocationRate, NamedPrices, Pricing};
-pub use primary_ip::{CreatePrimaryIp, DnsPointer, IpProtection, PrimaryIp};
 pub use server::{
     CreateServer, CreateServerPublicNet, PrivateNet, PublicIpv4, PublicIpv6, PublicNet, Server,
     ServerCreated, ServerProtection,

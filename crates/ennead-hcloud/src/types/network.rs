@@ -21,15 +21,6 @@ pub struct Subnet {
     pub vswitch_id: Option<u64>,
 }
 
-/// A route in the network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Route {
-    /// Prefix.
-    pub destination: String,
-    /// Address of an attached server.
-    pub gateway: String,
-}
-
 /// Whether a network can be deleted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkProtection {
@@ -46,7 +37,7 @@ pub struct Network {
     pub ip_range: String,
     pub subnets: Vec<Subnet>,
     #[serde(default)]
-    pub routes: Vec<Route>,
+    pub routes: Vec<serde_json::Value>,
     /// IDs of attached servers.
     pub servers: Vec<u64>,
     /// IDs of attached load balancers.
@@ -72,8 +63,6 @@ pub struct CreateNetwork {
     #[serde(default, serialize_with = "super::without_nulls")]
     pub subnets: Vec<Subnet>,
     #[serde(default)]
-    pub routes: Vec<Route>,
-    #[serde(default)]
     pub labels: Labels,
     /// Whether its routes reach the vswitch.
     #[serde(default)]
@@ -88,9 +77,6 @@ pub struct AttachToNetwork {
     /// Address; chosen by the cloud if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip: Option<String>,
-    /// Additional addresses.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub alias_ips: Vec<String>,
     /// Subnet to choose the address from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip_range: Option<String>,

@@ -136,12 +136,6 @@ pub struct CreateServerPublicNet {
     /// Whether it has an IPv6 network.
     #[serde(default = "yes")]
     pub enable_ipv6: bool,
-    /// ID of a primary IPv4.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ipv4: Option<u64>,
-    /// ID of a primary IPv6.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ipv6: Option<u64>,
 }
 
 fn yes() -> bool {

@@ -6,16 +6,8 @@ use serde_json::{Value, json};
 
 use crate::support::{Place, command_output, preset};
 
-const KINDS: [&str; 8] = [
-    "servers",
-    "primary_ips",
-    "floating_ips",
-    "networks",
-    "firewalls",
-    "placement_groups",
-    "ssh_keys",
-    "zones",
-];
+const KINDS: [&str; 7] =
+    ["servers", "floating_ips", "networks", "firewalls", "placement_groups", "ssh_keys", "zones"];
 
 /// Returns a project that is in use: it has a server, and a zone with a record.
 fn project(name: &str) -> Place {

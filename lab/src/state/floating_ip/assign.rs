@@ -1,4 +1,4 @@
-//! Assignment, reverse DNS names and protection of floating IPs.
+//! Assignment and protection of floating IPs.
 
 use ennead_hcloud::types::{Action, IpProtection};
 
@@ -62,23 +62,6 @@ impl State {
         let route = record.ip.ipv4().map(|ip| Effect::RouteFloating(ip, None));
         let change = Change::FloatingIp(FloatingIpChange::Unassign(id));
         Ok(self.begin_floating("unassign_floating_ip", id, Some(server), route, change, moment))
-    }
-
-    /// Sets or resets the reverse DNS name of an address.
-    ///
-    /// # Errors
-    /// `not_found`, `locked`, `invalid_input`.
-    pub fn set_floating_ip_ptr(
-        &mut self,
-        id: u64,
-        ip: &str,
-        name: Option<&str>,
-        moment: &Moment<'_>,
-    ) -> Result<Action, Refusal> {
-        let record = self.unlocked_floating_ip(id)?;
-        let names = record.names.with(record.ip, ip, name)?;
-        self.with_floating_ip(id, |record| record.names = names);
-        Ok(self.begin_floating("change_dns_ptr", id, None, None, Change::Nothing, moment))
     }
 
     /// Sets whether a floating IP can be deleted.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::effect::{Effect, Lane};
 use super::moment::{Moment, rfc3339};
-use super::public_ip::{PublicIp, ReverseNames};
+use super::public_ip::PublicIp;
 use super::{Change, Code, Refusal, State, check_name_free};
 use crate::catalogue;
 
@@ -22,7 +22,6 @@ pub struct FloatingIpRecord {
     /// The server that it is assigned to.
     pub server: Option<u64>,
     pub home_location: String,
-    pub names: ReverseNames,
     /// Protection against deletion.
     pub protection: IpProtection,
     pub labels: Labels,
@@ -84,7 +83,6 @@ impl State {
             ip,
             server: None,
             home_location,
-            names: ReverseNames::default(),
             protection: IpProtection::default(),
             labels: wanted.labels,
             created: rfc3339(moment.now),
@@ -111,7 +109,7 @@ impl State {
             ip: record.ip.show(),
             kind: record.ip.kind().into(),
             server: record.server,
-            dns_ptr: record.names.of(record.ip),
+            dns_ptr: record.ip.reverse_names(),
             home_location: catalogue::location(&record.home_location).ok_or_else(missing)?,
             blocked: false,
             protection: record.protection,

@@ -5,13 +5,13 @@ use ennead_model::Catalogue;
 use ennead_model::catalogue::{CatalogueLocation, CatalogueServerType};
 use ennead_model::digest::sha256_hex;
 
+use super::addresses::Addresses;
 use super::networks::Wish;
 use super::{ServerDisk, ServerRecord, Status};
 use crate::state::effect::{Effect, Lane};
 use crate::state::firewall::filter::SentFilter;
 use crate::state::labels::is_subdomain;
 use crate::state::moment::{Moment, rfc3339};
-use crate::state::primary_ip::of_server::Addresses;
 use crate::state::{Change, Code, Refusal, State, check_name_free};
 use crate::world::{Password, ServerSeed};
 
@@ -32,7 +32,7 @@ impl State {
     /// # Errors
     /// `invalid_input`, `uniqueness_error`, `not_found`, `resource_unavailable`,
     /// `resource_limit_exceeded`, `placement_group_member_limit_reached`, and the errors of
-    /// attaching networks and volumes, applying a firewall and choosing primary IPs.
+    /// attaching networks and volumes, and of applying a firewall.
     pub fn create_server(
         &mut self,
         wanted: CreateServer,
@@ -57,8 +57,7 @@ impl State {
 
         let has_network = !wanted.networks.is_empty();
         let public = wanted.public_net.as_ref();
-        let Addresses { ipv4, ipv6 } =
-            self.choose_addresses(public, has_network, &location.name, moment)?;
+        let Addresses { ipv4, ipv6 } = self.choose_addresses(public, has_network, moment)?;
         let next_steps = NextSteps {
             networks: wanted.networks.clone(),
             volumes: wanted.volumes.clone(),

@@ -1,10 +1,9 @@
 //! Servers: their records, their representation in the API, and what the world needs to create one.
 
-pub mod aliases;
+mod addresses;
 pub mod create;
 pub mod disk;
 pub mod group;
-pub mod names;
 pub mod networks;
 pub mod power;
 pub mod release;
@@ -59,8 +58,6 @@ pub struct Place {
     pub network: u64,
     /// The server's address in the network.
     pub ip: Ipv4Addr,
-    /// Alias addresses. The server's system has to configure them.
-    pub alias_ips: Vec<Ipv4Addr>,
     /// The MAC address of its interface.
     pub mac: String,
     /// Whether the server is really attached.
@@ -248,11 +245,6 @@ impl ServerRecord {
         self.ipv4.is_some() || self.ipv6.is_some()
     }
 
-    /// Returns the ids of its primary IPs.
-    pub(crate) fn primary_ips(&self) -> impl Iterator<Item = u64> {
-        self.ipv4.map(|(id, _)| id).into_iter().chain(self.ipv6)
-    }
-
     /// Returns the data for creating the server in the world. `None` if the catalogue no longer has
     /// its type or location.
     pub(crate) fn seed(&self) -> Option<ServerSeed> {
@@ -296,7 +288,7 @@ fn private_net(place: &Place) -> PrivateNet {
     PrivateNet {
         network: place.network,
         ip: place.ip.to_string(),
-        alias_ips: place.alias_ips.iter().map(ToString::to_string).collect(),
+        alias_ips: Vec::new(),
         mac_address: place.mac.clone(),
     }
 }

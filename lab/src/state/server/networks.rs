@@ -6,7 +6,7 @@ use ennead_hcloud::types::{Action, Network, Subnet};
 use ennead_model::Catalogue;
 
 use super::{Place, ServerRecord, mac};
-use crate::state::effect::Lane;
+use crate::state::effect::{Effect, Lane};
 use crate::state::moment::Moment;
 use crate::state::subnet::range_of;
 use crate::state::{Change, Code, Prefix, PrefixExt as _, Refusal, State};
@@ -17,12 +17,8 @@ pub const NETWORKS_MAX: usize = 3;
 /// Maximum number of servers per network. Source: the official FAQ on networks.
 pub const SERVERS_MAX: usize = 100;
 
-/// Maximum number of alias addresses per server and network. Source: users' reports; the cloud
-/// documents no limit.
-pub const ALIASES_MAX: usize = 5;
-
 /// The gateway of every public interface; no server can have this address.
-pub(crate) const PUBLIC_GATEWAY: Ipv4Addr = Ipv4Addr::new(172, 31, 1, 1);
+const PUBLIC_GATEWAY: Ipv4Addr = Ipv4Addr::new(172, 31, 1, 1);
 
 /// A requested attachment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +26,6 @@ pub struct Wish {
     pub network: u64,
     /// The address; chosen if absent.
     pub ip: Option<Ipv4Addr>,
-    pub alias_ips: Vec<Ipv4Addr>,
     /// The subnet to choose the address from.
     pub ip_range: Option<Prefix>,
 }
@@ -38,7 +33,7 @@ pub struct Wish {
 impl Wish {
     /// Any address in the network.
     pub fn any(network: u64) -> Self {
-        Self { network, ip: None, alias_ips: Vec::new(), ip_range: None }
+        Self { network, ip: None, ip_range: None }
     }
 }
 
@@ -71,15 +66,10 @@ impl State {
 
         let subnets = usable_subnets(record, network, wish)?;
         let ip = self.choose_address(network, &subnets, wish)?;
-        let place = Place {
-            network: wish.network,
-            ip,
-            alias_ips: wish.alias_ips.clone(),
-            mac: mac(0x86, self.fresh_id()),
-            attached: false,
-        };
+        let place =
+            Place { network: wish.network, ip, mac: mac(0x86, self.fresh_id()), attached: false };
 
-        let effects = place.enter(server);
+        let effects = vec![Effect::Attach(server, place.attachment())];
         self.with_server(server, |record| record.attachments.push(place));
 
         let resources = [("server", server), ("network", wish.network)];
@@ -100,12 +90,11 @@ impl State {
     ) -> Result<Action, Refusal> {
         let record = self.unlocked_server(server)?;
         self.network_at_rest(network)?;
-        let place = record.attachments.iter().find(|place| place.network == network);
-        let Some(place) = place else {
+        if !record.attachments.iter().any(|place| place.network == network) {
             return Err(Refusal::invalid("network", "server is not attached to the network"));
-        };
+        }
 
-        let effects = place.leave(server);
+        let effects = vec![Effect::Detach(server, network)];
         let resources = [("server", server), ("network", network)];
         let (lane, change) = (Lane::Server(server), Change::Detach(server, network));
         Ok(self.begin("detach_from_network", &resources, lane, effects, change, moment))
@@ -148,38 +137,18 @@ impl State {
         subnets: &[Prefix],
         wish: &Wish,
     ) -> Result<Ipv4Addr, Refusal> {
-        if wish.alias_ips.len() > ALIASES_MAX {
-            return Err(Refusal::limit_exceeded("alias_ip_limit", "alias IP limit exceeded"));
-        }
+        let Some(ip) = wish.ip else {
+            let free = |ip: &Ipv4Addr| self.is_free(network, *ip);
+            return subnets.iter().find_map(|it| it.hosts().find(free)).ok_or_else(no_subnet);
+        };
 
-        let mut requested = wish.alias_ips.clone();
-        requested.extend(wish.ip);
-        requested.sort_unstable();
-        let has_repeat = requested.windows(2).any(|pair| pair.first() == pair.last());
-        if has_repeat || !requested.iter().all(|ip| self.is_usable(network, subnets, *ip, false)) {
+        let is_inside = |subnet: &Prefix| {
+            subnet.contains(&ip) && ip != subnet.network() && ip != subnet.broadcast()
+        };
+        if !self.is_free(network, ip) || !subnets.iter().any(is_inside) {
             return Err(Refusal::new(Code::IpNotAvailable, "IP not available"));
         }
-
-        if let Some(ip) = wish.ip {
-            return Ok(ip);
-        }
-        let free = |ip: &Ipv4Addr| self.is_free(network, *ip) && !wish.alias_ips.contains(ip);
-        subnets.iter().find_map(|subnet| subnet.hosts().find(free)).ok_or_else(no_subnet)
-    }
-
-    /// Returns whether a server can use the address. `is_own` means that the server already has it.
-    pub(super) fn is_usable(
-        &self,
-        network: &Network,
-        subnets: &[Prefix],
-        address: Ipv4Addr,
-        is_own: bool,
-    ) -> bool {
-        let inside = |subnet: &Prefix| {
-            let ends = [subnet.network(), subnet.broadcast()];
-            subnet.contains(&address) && !ends.contains(&address)
-        };
-        (is_own || self.is_free(network, address)) && subnets.iter().any(inside)
+        Ok(ip)
     }
 
     fn is_free(&self, network: &Network, address: Ipv4Addr) -> bool {
@@ -191,7 +160,7 @@ impl State {
 }
 
 /// Returns the subnets in the server's network zone, from which it can get an address.
-pub(super) fn usable_subnets(
+fn usable_subnets(
     record: &ServerRecord,
     network: &Network,
     wish: &Wish,

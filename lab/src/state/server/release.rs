@@ -4,9 +4,8 @@ use crate::state::State;
 use crate::state::effect::Effect;
 
 impl State {
-    /// Removes a server and the primary IPs that are deleted with it. Its floating IPs become
-    /// unassigned, and firewalls no longer apply to it. Drops effects that were queued for it
-    /// during its deletion.
+    /// Removes a server. Its floating IPs become unassigned, and firewalls no longer apply to it.
+    /// Drops effects that were queued for it during its deletion.
     pub(crate) fn remove_server(&mut self, server: u64) {
         for job in &mut self.jobs {
             job.effects.retain(|effect| configured_server(effect) != Some(server));
@@ -21,7 +20,6 @@ impl State {
         }
 
         self.forget_filter_of(server);
-        self.delete_addresses_of(server);
         self.servers.remove(&server);
     }
 }
@@ -29,10 +27,7 @@ impl State {
 /// Returns the server that an effect configures.
 fn configured_server(effect: &Effect) -> Option<u64> {
     match effect {
-        Effect::SetFilter(server, _)
-        | Effect::SetPublicAddress(server, _)
-        | Effect::SetAliases(server, ..)
-        | Effect::RouteFloating(_, Some(server)) => Some(*server),
+        Effect::SetFilter(server, _) | Effect::RouteFloating(_, Some(server)) => Some(*server),
         _ => None,
     }
 }

@@ -5,7 +5,6 @@
 mod disks;
 mod harm;
 mod public_side;
-mod usage;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -17,8 +16,8 @@ use ennead_host::clock::pause_for;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::{
-    Attachment, Harm, NetworkRoute, NetworkSeed, PacketFilter, ServerSeed, Usage, VolumeSeed,
-    VolumeUse, World, WorldError, WorldEvent, ZoneSeed,
+    Attachment, Harm, NetworkSeed, PacketFilter, ServerSeed, VolumeSeed, VolumeUse, World,
+    WorldError, WorldEvent, ZoneSeed,
 };
 use crate::names::NameServer;
 
@@ -33,8 +32,6 @@ pub struct MemoryServer {
     pub attachments: Vec<Attachment>,
     /// The packet filter of its public interface; `None` allows everything.
     pub filter: Option<PacketFilter>,
-    /// Alias addresses by network.
-    pub aliases: BTreeMap<u64, Vec<Ipv4Addr>>,
     /// How often its disk was rebuilt.
     pub rebuilt: usize,
 }
@@ -60,13 +57,11 @@ struct Memory {
     networks: BTreeMap<u64, NetworkSeed>,
     servers: BTreeMap<u64, MemoryServer>,
     floating: BTreeMap<Ipv4Addr, u64>,
-    routes: BTreeMap<u64, Vec<NetworkRoute>>,
     zones: BTreeMap<String, ZoneSeed>,
     /// Images by id, with the server that each was created from.
     images: BTreeMap<u64, u64>,
     volumes: BTreeMap<u64, MemoryVolume>,
     harm: Vec<Harm>,
-    usages: BTreeMap<u64, Usage>,
     calls: Vec<String>,
     /// Injected faults: method, number of its calls to skip, fault.
     injected: Vec<(String, usize, InjectedFault)>,
@@ -227,7 +222,6 @@ impl World for MemoryWorld {
             is_running: false,
             attachments: Vec::new(),
             filter: None,
-            aliases: BTreeMap::new(),
             rebuilt: 0,
         };
         self.memory().servers.entry(server.id).or_insert_with(fresh);

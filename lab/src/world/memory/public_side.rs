@@ -1,4 +1,4 @@
-//! Simulated addresses, routes, filters and names.
+//! Simulated floating addresses, filters and names.
 
 use std::net::Ipv4Addr;
 
@@ -6,28 +6,21 @@ use async_trait::async_trait;
 
 use super::{MemoryWorld, error};
 use crate::names::NameServer;
-use crate::world::{NetworkRoute, PacketFilter, PublicSide, WorldError, ZoneSeed};
+use crate::world::{PacketFilter, PublicSide, WorldError, ZoneSeed};
 
 impl MemoryWorld {
     /// Drops all routes and filters, like a reboot of the machine.
     pub fn forget_public_side(&self) {
         let mut memory = self.memory();
         memory.floating.clear();
-        memory.routes.clear();
         for server in memory.servers.values_mut() {
             server.filter = None;
-            server.aliases.clear();
         }
     }
 
     /// Returns the server that a floating address is routed to.
     pub fn floating(&self, ip: Ipv4Addr) -> Option<u64> {
         self.memory().floating.get(&ip).copied()
-    }
-
-    /// Returns the routes that were added to a network's router.
-    pub fn routes(&self, network: u64) -> Vec<NetworkRoute> {
-        self.memory().routes.get(&network).cloned().unwrap_or_default()
     }
 
     /// Returns a published zone.
@@ -59,33 +52,6 @@ impl PublicSide for MemoryWorld {
             Some(server) => memory.floating.insert(ip, server),
             None => memory.floating.remove(&ip),
         };
-        Ok(())
-    }
-
-    async fn set_public_address(
-        &self,
-        server: u64,
-        ip: Option<Ipv4Addr>,
-    ) -> Result<(), WorldError> {
-        self.call("set_public_address", "server", server).await?;
-        self.with_server(server, "set the public address", |server| server.seed.public_ip = ip)
-    }
-
-    async fn set_aliases(
-        &self,
-        server: u64,
-        network: u64,
-        aliases: &[Ipv4Addr],
-    ) -> Result<(), WorldError> {
-        self.call("set_aliases", "server", server).await?;
-        self.with_server(server, "set alias addresses", |server| {
-            server.aliases.insert(network, aliases.to_vec());
-        })
-    }
-
-    async fn set_routes(&self, network: u64, routes: &[NetworkRoute]) -> Result<(), WorldError> {
-        self.call("set_routes", "network", network).await?;
-        self.memory().routes.insert(network, routes.to_vec());
         Ok(())
     }
 

@@ -109,8 +109,8 @@ impl Inner {
             return self.throttle(server, Some(*bytes));
         }
 
-        // Newer kernels count a group's disk usage only after a limit was written, even an infinite
-        // one. Servers work without the counters too.
+        // The disk's device may still have the limit of an earlier fault. Where this fails, the
+        // kernel has no such limits.
         let _ = self.throttle(server, None);
         Ok(())
     }

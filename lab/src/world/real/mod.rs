@@ -15,7 +15,6 @@ mod disks;
 mod ending;
 mod harm;
 mod public_side;
-mod usage;
 mod wiring;
 
 use wiring::Wiring;

@@ -1,20 +1,16 @@
-//! Addresses, routes, filters and names.
+//! Floating addresses, filters and names.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use async_trait::async_trait;
 
-use super::{Inner, RealWorld, network_error, server_error};
+use super::{Inner, RealWorld, server_error};
 use crate::mirror;
 use crate::names::{NameServer, Sockets};
 use crate::world::cause::Cause;
-use crate::world::record::{
-    ServerRecord, all_servers, find_network, find_server, load_server, save_network_record,
-    save_server,
-};
+use crate::world::record::{all_servers, find_server, load_server, save_server};
 use crate::world::{
-    LabPlace, NetworkRoute, PacketFilter, PublicSide, WorldError, ZoneSeed, filter, namespace,
-    routes,
+    LabPlace, PacketFilter, PublicSide, WorldError, ZoneSeed, filter, namespace, routes,
 };
 
 /// Name of the lock for moving floating addresses.
@@ -111,52 +107,6 @@ impl Inner {
         };
         namespace::script_in(&internet, &[line]).await
     }
-
-    fn set_public_address(&self, id: u64, ip: Option<Ipv4Addr>) -> Result<(), Cause> {
-        let mut record = load_server(&self.place, id)?;
-        if record.seed.public_ip == ip {
-            return Ok(());
-        }
-        if self.running(id)?.is_some() {
-            return Err(Cause("it is running".to_owned()));
-        }
-
-        ip.map_or(Ok(()), |ip| self.check_public(ip))?;
-        record.seed.public_ip = ip;
-        save_server(&self.place, &record)
-    }
-
-    async fn set_aliases(&self, id: u64, network: u64, all: &[Ipv4Addr]) -> Result<(), Cause> {
-        let mut record = load_server(&self.place, id)?;
-        let mut attached = record.attached.iter_mut();
-        let missing = || Cause(format!("it is not attached to network {network}"));
-        let attached = attached.find(|it| it.attachment.network == network).ok_or_else(missing)?;
-        attached.aliases = all.to_vec();
-        let attached = attached.clone();
-        save_server(&self.place, &record)?;
-
-        if self.running(id)?.is_none() {
-            return Ok(());
-        }
-
-        let mut lines = vec![routes::no_aliases_line(id)];
-        lines.extend(all.iter().map(|alias| routes::alias_line(*alias, id)));
-        let added = find_network(&self.place, network)?.map(|it| it.routes).unwrap_or_default();
-        lines.extend(routes::lines_through(&added, id, &attached));
-        namespace::script_in(&self.place.names().network(network), &lines).await
-    }
-
-    async fn set_routes(&self, network: u64, all: &[NetworkRoute]) -> Result<(), Cause> {
-        let Some(mut record) = find_network(&self.place, network)? else {
-            let missing = || Cause("there is no such network".to_owned());
-            return if all.is_empty() { Ok(()) } else { Err(missing()) };
-        };
-
-        record.routes = all.to_vec();
-        save_network_record(&self.place, &record)?;
-        let is_running = |record: &ServerRecord| Ok(self.running(record.seed.id)?.is_some());
-        routes::set_added(&self.place, network, all, is_running).await
-    }
 }
 
 #[async_trait]
@@ -174,33 +124,6 @@ impl PublicSide for RealWorld {
         let _lock = self.inner.lock(FLOATING.to_owned()).await;
         let route = self.inner.route_floating(ip, server);
         route.await.map_err(|why| why.about(format!("floating IP {ip}"), "route"))
-    }
-
-    async fn set_public_address(
-        &self,
-        server: u64,
-        ip: Option<Ipv4Addr>,
-    ) -> Result<(), WorldError> {
-        let _lock = self.inner.lock_server(server).await;
-        let set = self.inner.set_public_address(server, ip);
-        set.map_err(server_error(server, "set the public address"))
-    }
-
-    async fn set_aliases(
-        &self,
-        server: u64,
-        network: u64,
-        aliases: &[Ipv4Addr],
-    ) -> Result<(), WorldError> {
-        let _lock = self.inner.lock_server(server).await;
-        let set = self.inner.set_aliases(server, network, aliases);
-        set.await.map_err(server_error(server, "set alias addresses"))
-    }
-
-    async fn set_routes(&self, network: u64, routes: &[NetworkRoute]) -> Result<(), WorldError> {
-        let _lock = self.inner.lock(format!("network {network}")).await;
-        let set = self.inner.set_routes(network, routes);
-        set.await.map_err(network_error(network, "set routes"))
     }
 
     async fn publish_zone(&self, zone: &ZoneSeed) -> Result<(), WorldError> {
