@@ -1,6 +1,16 @@
 //! Moves the volumes of applications to another worker.
 //!
 //! A volume is detached only after its worker has unmounted it, or has been switched off.
+//!
+//! 1. **Release:** the worker stops the volume's applications and unmounts it, or else is switched
+//!    off. A crash leaves the volume attached, and its applications stopped.
+//! 2. **Detach** it. A crash leaves it on no worker.
+//! 3. **Attach** it to the target, whose daemon mounts it and gets its pods.
+//! 4. **Wait** until it is mounted.
+//!
+//! Each plan starts from where the cloud shows the volume, so running the same command again
+//! completes an interrupted move. Without a target, a move that was interrupted after step 3 is
+//! followed by another.
 
 use std::collections::BTreeSet;
 
@@ -36,23 +46,28 @@ pub fn move_volume_plan(
         return steps.plan();
     };
 
-    let current = steps.volumes.servers.get(volume).cloned();
-    let is_wanted = |name: &NodeName| to.map_or(Some(name) != current.as_ref(), |to| to == name);
-    let target = steps.candidates(group).into_iter().find(|node| is_wanted(&node.name));
-    let is_missing = group.iter().any(|volume| steps.volumes.facts(volume).is_none());
+    if group.iter().any(|volume| steps.volumes.facts(volume).is_none()) {
+        let why = "it does not exist yet";
+        steps.blocked.push(Blocked::new(format!("volume/{volume}"), why, "run `ennead up`"));
+        return steps.plan();
+    }
 
-    if let Some(target) = target.filter(|_| !is_missing) {
+    let current = steps.volumes.servers.get(volume);
+    let target = steps.candidates(group).into_iter().find(|node| match to {
+        Some(to) => node.name == *to,
+        None => Some(&node.name) != current,
+    });
+
+    if let Some(target) = target {
         steps.why = format!("the volume {volume} moves to {}", target.name);
         steps.move_group(target, group, target, powers_off);
     } else {
         let location = steps.volumes.location(group);
         let why = match to {
-            _ if is_missing => "it does not exist yet".to_owned(),
             Some(to) => format!("{to} is not a worker in {location} that answers and is in use"),
             None => format!("no other worker in {location} answers and is in use"),
         };
-        let hint = if is_missing { "run `ennead up`" } else { "see `ennead status`" };
-        steps.blocked.push(Blocked::new(format!("volume/{volume}"), why, hint));
+        steps.blocked.push(Blocked::new(format!("volume/{volume}"), why, "see `ennead status`"));
     }
     steps.plan()
 }
@@ -71,9 +86,10 @@ pub(super) fn gather_plan(input: &PlanInput<'_>) -> Plan {
         }
 
         let location = steps.volumes.location(&group);
-        let is_elsewhere =
-            |it: &&VolumeName| steps.volumes.facts(it).is_some_and(|it| it.location != location);
-        if let Some(volume) = group.iter().find(is_elsewhere) {
+        let elsewhere = group.iter().find(|volume| {
+            steps.volumes.facts(volume).is_some_and(|facts| facts.location != location)
+        });
+        if let Some(volume) = elsewhere {
             let why = format!(
                 "it is mounted together with a volume in {location}, and cannot move there"
             );
@@ -92,11 +108,11 @@ impl<'a> Steps<'a> {
     pub(super) fn move_volumes_away(&mut self, node: &Node) {
         for group in self.context.fleet.volume_groups() {
             // An interrupted run may have detached a volume without attaching it again.
-            let is_detached = |volume: &VolumeName| {
+            let has_detached = group.iter().any(|volume| {
                 !self.volumes.servers.contains_key(volume)
                     && self.volumes.facts(volume).is_some_and(|facts| facts.server.is_none())
-            };
-            if !self.is_on(node, &group) && !group.iter().any(is_detached) {
+            });
+            if !self.is_on(node, &group) && !has_detached {
                 continue;
             }
 
@@ -104,9 +120,11 @@ impl<'a> Steps<'a> {
             if let Some(target) = target {
                 self.move_group(node, &group, target, false);
             } else {
-                let (why, names) = (&self.why, list(&group, ", "));
-                self.why =
-                    format!("{why}; no other worker can take {names}, so its applications pause");
+                let names = list(&group, ", ");
+                self.why = format!(
+                    "{}; no other worker can take {names}, so its applications pause",
+                    self.why
+                );
             }
         }
     }
@@ -122,8 +140,8 @@ impl<'a> Steps<'a> {
 
     /// Returns whether a node answers, and has a volume of a group.
     fn is_on(&self, node: &Node, group: &VolumeGroup) -> bool {
-        let is_there = |volume: &VolumeName| self.volumes.servers.get(volume) == Some(&node.name);
-        self.answers(&node.name) && group.iter().any(is_there)
+        self.answers(&node.name)
+            && group.iter().any(|volume| self.volumes.servers.get(volume) == Some(&node.name))
     }
 
     /// Returns the workers that can take a group now, the best first.

@@ -2,7 +2,8 @@
 //!
 //! A restored database is built beside the running one and replaces it only when it is complete.
 //! The node reports the progress, so running the same command again continues an interrupted
-//! restore.
+//! restore. [`ennead_components::backup::restore`] lists the steps, and what a crash leaves at
+//! each.
 
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO, Restore, UNIT, goal};
@@ -31,31 +32,12 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     let databases = databases(&mut steps);
     let goal = goal(target);
 
-    let leads = |node: &Node| steps.leads("postgres", node);
-    let has_primary = databases.iter().any(|node| leads(node));
-    let matches_goal = |fact: &str, node: &Node| {
-        let instance = input.inventory.observation(node.name.as_str(), "backup");
-        instance.and_then(|it| it.facts.get(fact)) == Some(&goal)
-    };
-    // If another node is the primary, it may have continued with the old data.
-    let is_restored =
-        |node: &Node| matches_goal(RESTORED_TO, node) && (leads(node) || !has_primary);
-
-    let rank = |node: &&&Node| {
-        let may_lead = !fleet.maintenance.contains(&node.name);
-        (
-            is_restored(node),
-            leads(node),
-            matches_goal(RESTORING_TO, node),
-            may_lead,
-            fleet.is_at_home("postgres", node),
-        )
-    };
-    let Some(leader) = databases.iter().rev().max_by_key(rank).copied() else {
+    let Some(Leader { node: leader, is_restored, leads }) =
+        choose_leader(&steps, &databases, &goal)
+    else {
         return steps.plan();
     };
 
-    let (is_restored, leads) = (is_restored(leader), leads(leader));
     let others: Vec<&Node> = databases.into_iter().filter(|it| it.name != leader.name).collect();
     let restore = Restore::of(&steps.context, target);
 
@@ -94,6 +76,41 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     "the restore is finished".clone_into(&mut steps.why);
     steps.run(leader, &backup::Action::CleanUp(restore)).after(gates);
     steps.plan()
+}
+
+/// The node on which the database is restored.
+struct Leader<'a> {
+    node: &'a Node,
+    /// Whether an interrupted run has already put the restored database in place.
+    is_restored: bool,
+    /// Whether it is the primary now.
+    leads: bool,
+}
+
+/// Chooses the node on which the database is restored; `None` if there are no nodes.
+fn choose_leader<'a>(steps: &Steps<'_>, databases: &[&'a Node], goal: &str) -> Option<Leader<'a>> {
+    let Context { fleet, inventory, .. } = steps.context;
+    let has_primary = databases.iter().any(|node| steps.leads("postgres", node));
+
+    let mut candidates = Vec::new();
+    for &node in databases {
+        let facts = inventory.observation(node.name.as_str(), "backup").map(|it| &it.facts);
+        let has_replaced =
+            facts.and_then(|facts| facts.get(RESTORED_TO)).is_some_and(|to| to == goal);
+        let is_restoring =
+            facts.and_then(|facts| facts.get(RESTORING_TO)).is_some_and(|to| to == goal);
+        let leads = steps.leads("postgres", node);
+        // If another node is the primary, it may have continued with the old data.
+        let is_restored = has_replaced && (leads || !has_primary);
+        let may_lead = !fleet.maintenance.contains(&node.name);
+
+        let rank = (is_restored, leads, is_restoring, may_lead, fleet.is_at_home("postgres", node));
+        candidates.push((rank, Leader { node, is_restored, leads }));
+    }
+
+    // Of equals, `max_by_key` returns the last, and the first is wanted.
+    let (_, leader) = candidates.into_iter().rev().max_by_key(|(rank, _)| *rank)?;
+    Some(leader)
 }
 
 /// Promotes a replica although it may lack the last writes, because the other instances cannot be
