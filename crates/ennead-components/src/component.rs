@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::LazyLock;
 
 use ennead_host::{Host, HostError};
-use ennead_model::{ComponentName, Condition, Finding, Fleet, Inventory, Node, NodeName};
+use ennead_model::{ComponentName, Condition, Finding, Fleet, Inventory, Node, NodeName, Role};
 use thiserror::Error;
 
 use crate::Options;
@@ -115,8 +115,8 @@ pub enum ComponentError {
 /// What a component reports about its instance on a node, besides its health.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observed {
-    /// The instance's current role, for example `primary`, `replica` or `leader`.
-    pub role: Option<String>,
+    /// The instance's current role.
+    pub role: Option<Role>,
     /// Further facts for the operator, such as `lag_bytes`.
     pub facts: BTreeMap<String, String>,
     /// Settings that were written but are not active, one line each. Sending the order again makes

@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::short_of_replicas;
 use ennead_components::postgres::Late;
-use ennead_model::{ComponentName, Fleet, Health, Inventory, Known, Node, NodeName};
+use ennead_model::{ComponentName, Fleet, Health, Inventory, Known, Node, NodeName, Role};
 
 pub(crate) const POSTGRES: &str = "postgres";
 /// The node of the probe must run none of these, because their faults would affect the probe.
 const DATABASE_TIER: [&str; 4] = ["postgres", "pgbouncer", "haproxy", "etcd"];
 /// The component that watches the primary and fences it.
 pub(crate) const GUARD: &str = "guard";
-const PRIMARY: &str = "primary";
-const LEADER: &str = "leader";
 
 /// A platform in its steady state.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,7 +91,7 @@ fn leaders(fleet: &Fleet, inventory: &Inventory) -> BTreeMap<String, NodeName> {
     let of_node = |node: &NodeName| {
         let facts = inventory.nodes.get(node).and_then(|facts| facts.known());
         let instances = facts.into_iter().flat_map(|facts| &facts.components);
-        let leads = instances.filter(|(_, instance)| instance.role.as_deref() == Some(LEADER));
+        let leads = instances.filter(|(_, instance)| instance.role == Some(Role::Leader));
         leads.map(|(component, _)| (component.to_string(), node.clone())).collect::<Vec<_>>()
     };
     fleet.nodes.keys().flat_map(of_node).collect()
@@ -144,7 +142,7 @@ pub(crate) fn problems(node: &Node, inventory: &Inventory) -> Vec<String> {
 pub fn primaries(fleet: &Fleet, inventory: &Inventory) -> Vec<NodeName> {
     let is_primary = |node: &&Node| {
         let postgres = inventory.observation(node.name.as_str(), POSTGRES);
-        postgres.is_some_and(|postgres| postgres.role.as_deref() == Some(PRIMARY))
+        postgres.is_some_and(|postgres| postgres.role == Some(Role::Primary))
     };
     fleet.running(POSTGRES).filter(is_primary).map(|node| node.name.clone()).collect()
 }
@@ -153,7 +151,7 @@ pub fn primaries(fleet: &Fleet, inventory: &Inventory) -> Vec<NodeName> {
 pub fn is_streaming(inventory: &Inventory, node: &NodeName) -> bool {
     inventory.observation(node.as_str(), POSTGRES).is_some_and(|postgres| {
         postgres.is_healthy()
-            && postgres.role.as_deref() == Some("replica")
+            && postgres.role == Some(Role::Replica)
             && postgres.facts.get("streaming").is_some_and(|streaming| streaming == "true")
     })
 }

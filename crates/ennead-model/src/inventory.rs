@@ -9,6 +9,7 @@ use crate::cloud::CloudRule;
 use crate::digest::Digest;
 use crate::known::Known;
 use crate::names::{ComponentName, NodeName};
+use crate::role::Role;
 
 /// Version of the inventory's JSON.
 pub const INVENTORY_FORMAT_VERSION: u32 = 1;
@@ -191,8 +192,8 @@ pub struct Observation {
     pub drift: Vec<String>,
     /// Whether its health condition holds.
     pub health: Known<Health>,
-    /// Its current role, for example `primary`, `replica` or `leader`.
-    pub role: Option<String>,
+    /// Its current role, if it has one and has reported it.
+    pub role: Option<Role>,
     /// Additional facts, for example `lag_bytes`.
     pub facts: BTreeMap<String, String>,
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use ennead_host::Host;
 use ennead_host::clock::now;
+use ennead_model::Role;
 
 use super::prove::{doubt, last_proof};
 use super::repository::all_backups;
@@ -24,7 +25,7 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
 
     if host.facts(FULL_TIMER_PATH.into()).await?.is_none() {
         facts.extend(restore::observe(host).await?);
-        return Ok(Observed { role: Some("source".to_owned()), facts, ..Observed::default() });
+        return Ok(Observed { role: Some(Role::Source), facts, ..Observed::default() });
     }
 
     let backups = all_backups(host).await?;
@@ -35,7 +36,7 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
     let newest = newest.map_or_else(|| "none yet".to_owned(), |time| time.to_string());
     facts.insert("newest_backup".to_owned(), newest);
     facts.extend(doubt.map(|why| ("unproved".to_owned(), why)));
-    Ok(Observed { role: Some("repository".to_owned()), facts, ..Observed::default() })
+    Ok(Observed { role: Some(Role::Repository), facts, ..Observed::default() })
 }
 
 pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {

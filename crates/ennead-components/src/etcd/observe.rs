@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_host::Host;
+use ennead_model::Role;
 use serde::Deserialize;
 
 use super::apply::etcdctl;
@@ -53,16 +54,16 @@ fn parse_status(json: &[u8]) -> Result<Observed, ComponentError> {
     let status = answer.ok_or_else(|| failure("`endpoint status` is empty".to_owned()))?.status;
 
     let role = if status.is_learner {
-        "learner"
+        Role::Learner
     } else if status.leader == 0 {
-        "no leader"
+        Role::NoLeader
     } else if status.leader == status.header.member_id {
-        "leader"
+        Role::Leader
     } else {
-        "follower"
+        Role::Follower
     };
     Ok(Observed {
-        role: Some(role.to_owned()),
+        role: Some(role),
         facts: BTreeMap::from([("version".to_owned(), status.version)]),
         ..Observed::default()
     })
@@ -82,10 +83,10 @@ mod tests {
         };
 
         let role = |json: String| parse_status(json.as_bytes()).unwrap().role.unwrap();
-        assert_eq!(role(status(7, "")), "leader");
-        assert_eq!(role(status(8, "")), "follower");
-        assert_eq!(role(status(0, "")), "no leader");
-        assert_eq!(role(status(8, r#","isLearner":true"#)), "learner");
+        assert_eq!(role(status(7, "")), Role::Leader);
+        assert_eq!(role(status(8, "")), Role::Follower);
+        assert_eq!(role(status(0, "")), Role::NoLeader);
+        assert_eq!(role(status(8, r#","isLearner":true"#)), Role::Learner);
         assert!(parse_status(b"[]").is_err());
     }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
+use ennead_model::Role;
 
 use super::observe::observe;
 use super::{Cluster, failure};
@@ -26,9 +27,9 @@ pub(super) async fn continue_alone(
 
     let leads = wait_until(ALONE_DEADLINE, PAUSE, || async {
         let observed = observe(cluster, host).await.map_err(|error| error.to_string())?;
-        match observed.role.as_deref() {
-            Some("leader") => Ok(()),
-            role => Err(role.unwrap_or_default().to_owned()),
+        match observed.role {
+            Some(Role::Leader) => Ok(()),
+            role => Err(role.map(|role| role.to_string()).unwrap_or_default()),
         }
     });
     leads.await.map_err(|late| {

@@ -2,6 +2,7 @@
 
 use camino::Utf8Path;
 use ennead_host::Host;
+use ennead_model::Role;
 use serde_json::Value;
 
 use super::NAME;
@@ -21,14 +22,10 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
 
 fn summary(status: &Value) -> Observed {
     let leads = status["leads"] == Value::Bool(true);
-    let role = if leads { "leader" } else { "watcher" };
+    let role = if leads { Role::Leader } else { Role::Watcher };
     let held_back = status["held_back"].as_str();
     let facts = held_back.map(|why| ("held_back".to_owned(), why.to_owned()));
-    Observed {
-        role: Some(role.to_owned()),
-        facts: facts.into_iter().collect(),
-        ..Observed::default()
-    }
+    Observed { role: Some(role), facts: facts.into_iter().collect(), ..Observed::default() }
 }
 
 pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
@@ -38,14 +35,16 @@ pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use ennead_model::Role;
+
     #[test]
     fn the_role_follows_from_the_status() {
         let summary = |json| super::summary(&json);
         let leader =
             summary(serde_json::json!({ "leads": true, "held_back": "Patroni is paused" }));
         assert_eq!(leader.facts["held_back"], "Patroni is paused");
-        assert_eq!(leader.role.as_deref(), Some("leader"));
+        assert_eq!(leader.role, Some(Role::Leader));
 
-        assert_eq!(summary(serde_json::json!({})).role.as_deref(), Some("watcher"));
+        assert_eq!(summary(serde_json::json!({})).role, Some(Role::Watcher));
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
+use ennead_model::Role;
 
 use super::NAME;
 use super::action::Action;
@@ -68,15 +69,17 @@ pub(super) async fn apply(
     match Action::parse(verb, arguments)? {
         Action::HandOverAddress(_) => {
             let give_up = Command::new("touch").arg(OUT_OF_USE);
-            if observe(host).await?.role.as_deref() == Some("master") {
+            if observe(host).await?.role == Some(Role::Master) {
                 drain(host, &give_up).await?;
             } else {
                 host.run_ok(&give_up).await?;
             }
 
             let moved = wait_until(MOVE_MAX, PAUSE, || async {
-                match observe(host).await.map_err(|error| error.to_string())?.role.as_deref() {
-                    Some("master") => Err("no other load balancer takes the address".to_owned()),
+                match observe(host).await.map_err(|error| error.to_string())?.role {
+                    Some(Role::Master) => {
+                        Err("no other load balancer takes the address".to_owned())
+                    }
                     _ => Ok(()),
                 }
             });

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use camino::Utf8Path;
 use ennead_host::Host;
+use ennead_model::Role;
 use serde_json::Value;
 
 use crate::component::{ComponentError, Facts, Observed};
@@ -15,8 +16,9 @@ const STATUS_PATH: &str = "/run/ennead/entry.json";
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     let bytes = host.read(Utf8Path::new(STATUS_PATH)).await?.unwrap_or_default();
     let status: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-    let role =
-        status["is_master"].as_bool().map(|is_master| if is_master { "master" } else { "backup" });
+    let role = status["is_master"]
+        .as_bool()
+        .map(|is_master| if is_master { Role::Master } else { Role::Backup });
 
     let failed = status["failed_orders"].as_object().into_iter().flatten();
     let failed: Vec<String> =
@@ -26,7 +28,7 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
         facts.insert("without_certificate".to_owned(), failed.join("; "));
     }
 
-    Ok(Observed { role: role.map(str::to_owned), facts, ..Observed::default() })
+    Ok(Observed { role, facts, ..Observed::default() })
 }
 
 pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {

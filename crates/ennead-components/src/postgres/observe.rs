@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_host::{Command, Host};
+use ennead_model::Role;
 use serde::Deserialize;
 
 use super::client::query;
@@ -86,8 +87,8 @@ fn observed(row: Row) -> Observed {
         facts.extend(row.following.map(|text| ("following".to_owned(), text)));
     }
 
-    let role = if row.in_recovery { "replica" } else { "primary" };
-    Observed { role: Some(role.to_owned()), facts, ..Observed::default() }
+    let role = if row.in_recovery { Role::Replica } else { Role::Primary };
+    Observed { role: Some(role), facts, ..Observed::default() }
 }
 
 pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
@@ -108,7 +109,7 @@ mod tests {
         let replica = r#"{"in_recovery":true,"timeline":1,"version":"17.11","streaming":true,
             "received_timeline":2,"lag_bytes":-8,"replicas":0,"synchronous":null,"connections":1}"#;
         let instance = observed(serde_json::from_str(replica).unwrap());
-        assert_eq!(instance.role.as_deref(), Some("replica"));
+        assert_eq!(instance.role, Some(Role::Replica));
         assert_eq!(instance.facts["timeline"], "2");
         assert_eq!(instance.facts["lag_bytes"], "0");
 
@@ -116,7 +117,7 @@ mod tests {
             "received_timeline":null,"lag_bytes":null,"replicas":2,"synchronous":"n1,n2",
             "connections":9}"#;
         let instance = observed(serde_json::from_str(primary).unwrap());
-        assert_eq!(instance.role.as_deref(), Some("primary"));
+        assert_eq!(instance.role, Some(Role::Primary));
         assert_eq!(instance.facts["synchronous"], "n1,n2");
     }
 }

@@ -1,7 +1,7 @@
 //! Observes which caches have their primary on this node.
 
 use ennead_host::Host;
-use ennead_model::Observation;
+use ennead_model::{Observation, Role};
 use futures::future::try_join_all;
 
 use super::Cache;
@@ -31,9 +31,9 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
     ];
     let facts = facts.into_iter().filter(|(_, value)| !value.is_empty());
 
-    let role = if replicas.is_some() { "primary" } else { "replica" };
+    let role = if replicas.is_some() { Role::Primary } else { Role::Replica };
     Ok(Observed {
-        role: (!caches.is_empty()).then(|| role.to_owned()),
+        role: (!caches.is_empty()).then_some(role),
         facts: facts.map(|(name, value)| (name.to_owned(), value)).collect(),
         ..Observed::default()
     })

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_model::{
-    Fleet, Health, Inventory, Known, Node, NodeFacts, NodeName, Observation, Site, SiteName,
+    Fleet, Health, Inventory, Known, Node, NodeFacts, NodeName, Observation, Role, Site, SiteName,
     TierName,
 };
 
@@ -64,7 +64,7 @@ pub(crate) fn healthy(primary: &str) -> Inventory {
             };
             if component.as_str() == "postgres" {
                 let is_primary = node.name.as_str() == primary;
-                instance.role = Some(if is_primary { "primary" } else { "replica" }.to_owned());
+                instance.role = Some(if is_primary { Role::Primary } else { Role::Replica });
                 let others = ["db-1", "db-2", "db-3"].into_iter().filter(|it| *it != primary);
                 let others = others.collect::<Vec<_>>().join(",");
                 let facts: &[(&str, &str)] = if is_primary {

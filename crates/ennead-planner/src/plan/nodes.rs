@@ -9,14 +9,11 @@ use ennead_components::declaration::Disruption;
 use ennead_components::{Component, Context, order_for, runs_on};
 use ennead_model::{
     Blocked, Health, Known, Node, NodeFacts, NodeName, NodeOrder, Observation, Ref, RefKind,
-    ResolveError, Risk, ServerFacts,
+    ResolveError, Risk, Role, ServerFacts,
 };
 
 use super::PlanInput;
 use super::retire::{RETIREMENT, has_a_role};
-
-/// The leading roles. Their instances are changed last, so that a cluster fails over only once.
-pub(super) const LEADING_ROLES: [&str; 2] = ["leader", "primary"];
 
 /// The observed state of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -146,8 +143,8 @@ pub(super) fn plan_nodes(
             part.quorate.insert(component.name);
         }
 
-        let mut roles = observations(input, component.name).filter_map(|it| it.role.as_deref());
-        if component.has_leader && !roles.any(|role| LEADING_ROLES.contains(&role)) {
+        let mut roles = observations(input, component.name).filter_map(|it| it.role.as_ref());
+        if component.has_leader && !roles.any(Role::leads) {
             part.leaderless.insert(component.name);
         }
     }
@@ -226,7 +223,7 @@ fn plan_node(
         }
 
         if let Some((why, risk)) = observed.need(&order) {
-            let leads = observed.role().is_some_and(|role| LEADING_ROLES.contains(&role));
+            let leads = observed.role().is_some_and(Role::leads);
             let only_health = observed.is_as_ordered(&order);
             part.needs.push(Need { component, order, standing, leads, only_health, risk, why });
         }
@@ -263,9 +260,9 @@ impl<'a> Observed<'a> {
         }
     }
 
-    fn role(self) -> Option<&'a str> {
+    fn role(self) -> Option<&'a Role> {
         match self {
-            Self::Instance(observation) => observation.role.as_deref(),
+            Self::Instance(observation) => observation.role.as_ref(),
             Self::NoServer | Self::Nothing => None,
         }
     }

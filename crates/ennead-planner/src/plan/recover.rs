@@ -11,7 +11,8 @@ use ennead_components::backup::{Store, repositories};
 use ennead_components::postgres::{HandOver, Late};
 use ennead_components::{ALL, ComponentAction as _, Context, Subject, backup, etcd, postgres};
 use ennead_model::{
-    Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, ServerFacts, Step, StepAction,
+    Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, Role, ServerFacts, Step,
+    StepAction,
 };
 
 use super::PlanInput;
@@ -196,9 +197,8 @@ pub fn recover_etcd_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let fleet = current_fleet(input, ALL);
     let mut steps = Steps::new(input, &fleet);
 
-    let role =
-        |node: &Node| input.inventory.observation(node.name.as_str(), "etcd")?.role.as_deref();
-    let has_leader = |node: &Node| matches!(role(node), Some("leader" | "follower"));
+    let role = |node: &Node| input.inventory.observation(node.name.as_str(), "etcd")?.role.as_ref();
+    let has_leader = |node: &Node| matches!(role(node), Some(Role::Leader | Role::Follower));
     if fleet.running("etcd").any(has_leader) {
         return steps.plan();
     }

@@ -7,11 +7,10 @@ use ennead_components::{ComponentAction, Context};
 use ennead_model::plan::PLAN_FORMAT_VERSION;
 use ennead_model::{
     Blocked, CloudAction, Fleet, Gate, Node, NodeAction, NodeName, NodeOrder, Observation, Plan,
-    Risk, Step, StepAction, StepId, Task,
+    Risk, Role, Step, StepAction, StepId, Task,
 };
 
 use super::PlanInput;
-use super::nodes::LEADING_ROLES;
 use super::placed_volumes::Placement;
 
 /// Timeout in seconds for a small change in the cloud.
@@ -165,8 +164,8 @@ impl<'a> Steps<'a> {
 
     pub(super) fn leads(&self, component: &str, node: &Node) -> bool {
         let instance = self.input.inventory.observation(node.name.as_str(), component);
-        let role = instance.and_then(|it| it.role.as_deref());
-        role.is_some_and(|role| LEADING_ROLES.contains(&role))
+        let role = instance.and_then(|it| it.role.as_ref());
+        role.is_some_and(Role::leads)
     }
 
     /// Returns whether other steps should wait for an instance. They skip one that does not work

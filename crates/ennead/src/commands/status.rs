@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_host::clock;
-use ennead_model::{Inventory, NodeFacts, NodeName};
+use ennead_model::{Inventory, NodeFacts, NodeName, Role};
 use ennead_planner::plan::{MAINTENANCE, RETIREMENT};
 
 use crate::cli::{Global, StatusArgs};
@@ -74,7 +74,7 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
 fn primary(inventory: &Inventory) -> Option<&NodeName> {
     let leads = |facts: &NodeFacts| {
         let database = facts.components.get("postgres");
-        database.is_some_and(|it| it.role.as_deref() == Some("primary"))
+        database.is_some_and(|it| it.role == Some(Role::Primary))
     };
     let mut nodes = inventory.nodes.iter();
     nodes.find_map(|(name, facts)| facts.known().is_some_and(leads).then_some(name))
@@ -211,11 +211,11 @@ fn print_updates(nodes: &[NodeStatus]) {
 /// Returns a component with its role; `None` if it only supports others and is healthy.
 fn component_text(component: &ComponentStatus) -> Option<Cell> {
     let name = &component.name;
-    Some(match (component.healthy, component.role.as_deref()) {
+    Some(match (component.healthy, &component.role) {
         (Some(false), _) => Cell(format!("{name}!"), Tone::Bad),
         (None, _) => Cell(format!("{name}?"), Tone::Bad),
         _ if SUPPORT.split(' ').any(|it| it == name) => return None,
-        (_, Some(role @ ("primary" | "leader" | "master"))) => {
+        (_, Some(role @ (Role::Primary | Role::Leader | Role::Master))) => {
             Cell(format!("{name}:{role}"), Tone::Good)
         }
         _ => name.as_str().into(),

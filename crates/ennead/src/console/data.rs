@@ -6,6 +6,7 @@ use std::time::Duration;
 use ennead_components::backup::prove::Outcome;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
+use ennead_model::Role;
 use ennead_terminal::units::{ago, minute, size};
 use jiff::Timestamp;
 
@@ -111,13 +112,13 @@ pub(super) fn databases(status: &Status) -> Vec<Database> {
 
         databases.push(Database {
             server: node.name.clone(),
-            role: db.role.clone().unwrap_or_else(|| "unknown".to_owned()),
+            role: db.role.as_ref().map_or("unknown", Role::as_str).to_owned(),
             replication,
             connections: fact("connections").unwrap_or("-").to_owned(),
         });
     }
 
-    databases.sort_by_key(|it| it.role != "primary");
+    databases.sort_by_key(|it| it.role != Role::Primary.as_str());
     databases
 }
 

@@ -1,6 +1,7 @@
 //! Describes what servers do, for people who do not know the components by name.
 
 use ennead_console::view::Duty;
+use ennead_model::Role;
 
 use crate::platform::status::ComponentStatus;
 
@@ -23,7 +24,7 @@ const DUTIES: [(&str, &str); 9] = [
 pub(super) fn duties(components: &[ComponentStatus], address: Option<String>) -> Vec<Duty> {
     let duty = |(name, text): &(&str, &str)| {
         let component = components.iter().find(|it| it.name == *name)?;
-        let leads = component.role.clone().filter(|role| role == "primary");
+        let leads = (component.role == Some(Role::Primary)).then(|| Role::Primary.to_string());
         Some(Duty { text: (*text).to_owned(), leads })
     };
     let mut duties: Vec<Duty> = DUTIES.iter().filter_map(duty).collect();

@@ -6,7 +6,7 @@ use ennead_audit::{Tally, Verdict};
 use ennead_components::{postgres, valkey};
 use ennead_drill::Drill;
 use ennead_drill::waiting::observe_until;
-use ennead_model::{Inventory, Node};
+use ennead_model::{Inventory, Node, Role};
 
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -63,7 +63,7 @@ pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
 
         // An old primary that has just come back also reports that it is healthy.
         let roles = roles(inventory, postgres::COMPONENT.name);
-        let primaries = roles.iter().filter(|(_, role)| role == "primary").count();
+        let primaries = roles.iter().filter(|(_, role)| *role == Role::Primary).count();
         if !roles.is_empty() && primaries != 1 {
             return Err(format!("postgres has {primaries} primaries"));
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ennead_components::etcd::DATABASE;
 use ennead_components::postgres::Late;
 use ennead_host::clock::wait_sparingly;
-use ennead_model::{Inventory, Node, NodeName};
+use ennead_model::{Inventory, Node, NodeName, Role};
 
 use crate::error::CommandError;
 use crate::session::Session;
@@ -33,7 +33,7 @@ async fn stays_without_leader(
 }
 
 /// Returns the role that each answering instance of a component reports.
-pub(crate) fn roles(state: &Inventory, component: &str) -> Vec<(NodeName, String)> {
+pub(crate) fn roles(state: &Inventory, component: &str) -> Vec<(NodeName, Role)> {
     let instances = state.nodes.keys().filter_map(|node| {
         Some((node.clone(), state.observation(node.as_str(), component)?.role.clone()?))
     });
@@ -68,7 +68,7 @@ fn orphaned(session: &Session, state: &Inventory) -> Option<NodeName> {
     fleet.running("postgres").find(is_gone)?;
 
     let roles = roles(state, "postgres");
-    if roles.iter().any(|(_, role)| role == "primary") {
+    if roles.iter().any(|(_, role)| *role == Role::Primary) {
         return None;
     }
     roles.into_iter().next().map(|(node, _)| node)
@@ -96,7 +96,7 @@ fn surviving_member(session: &Session, state: &Inventory) -> Option<NodeName> {
     let surviving = members.iter().filter(|node| has_server(&node.name)).count();
 
     let roles = roles(state, DATABASE.name);
-    let is_led = roles.iter().any(|(_, role)| matches!(role.as_str(), "leader" | "follower"));
+    let is_led = roles.iter().any(|(_, role)| matches!(role, Role::Leader | Role::Follower));
     if surviving > members.len() / 2 || is_led {
         return None;
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ennead_components::base::Updates;
 use ennead_components::kubernetes;
-use ennead_model::{Finding, Health, Inventory, Known, NodeFacts, Observation, ServerFacts};
+use ennead_model::{Finding, Health, Inventory, Known, NodeFacts, Observation, Role, ServerFacts};
 use ennead_spec::Spec;
 use serde::Serialize;
 
@@ -66,7 +66,7 @@ pub(crate) struct ComponentStatus {
     /// Null if unknown.
     pub(crate) healthy: Option<bool>,
     pub(crate) why: Option<String>,
-    pub(crate) role: Option<String>,
+    pub(crate) role: Option<Role>,
     pub(crate) drift: Vec<String>,
     pub(crate) facts: BTreeMap<String, String>,
 }
@@ -125,9 +125,9 @@ pub(crate) fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> S
 fn away_from_home(spec: &Spec, inventory: &Inventory) -> Vec<String> {
     let sentence = |component: &str| {
         let home = &spec.fleet.home_of(component)?.site;
-        let role = |node: &str| inventory.observation(node, component)?.role.as_deref();
+        let role = |node: &str| inventory.observation(node, component)?.role.as_ref();
         let mut away = spec.fleet.running(component).filter(|node| node.site != *home);
-        let primary = &away.find(|node| role(node.name.as_str()) == Some("primary"))?.name;
+        let primary = &away.find(|node| role(node.name.as_str()) == Some(&Role::Primary))?.name;
         Some(format!(
             "the primary of {component} is on {primary}, outside the home site {home}; it returns about a minute after all of its \
              nodes are healthy and in use"

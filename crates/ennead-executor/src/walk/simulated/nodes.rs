@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{
     ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeAction,
-    NodeFacts, NodeName, NodeOrder, NodeReport, Observation, Outcome, ServerFacts,
+    NodeFacts, NodeName, NodeOrder, NodeReport, Observation, Outcome, Role, ServerFacts,
 };
 
 use super::super::EffectError;
@@ -267,12 +267,12 @@ impl State {
 
     /// The leader is the first working member, preferably an old one that has not handed over
     /// leadership.
-    pub(super) fn role(&self, component: &ComponentName, node: &NodeName) -> Option<String> {
+    pub(super) fn role(&self, component: &ComponentName, node: &NodeName) -> Option<Role> {
         if self.members.contains_key(component)
             && self.works(component, node)
             && !self.is_healthy(component, node)
         {
-            return Some("no leader".to_owned());
+            return Some(Role::NoLeader);
         }
 
         let members = self.members.get(component)?.iter();
@@ -281,7 +281,7 @@ impl State {
         let working = members.filter(|member| self.works(component, member));
         let joined = |member: &NodeName| self.nodes.get(member).map(|it| it.joined);
         let leader = working.min_by_key(|member| (handed_over(member), joined(member), *member))?;
-        Some(if leader == node { "leader" } else { "follower" }.to_owned())
+        Some(if leader == node { Role::Leader } else { Role::Follower })
     }
 }
 

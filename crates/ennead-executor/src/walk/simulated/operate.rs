@@ -1,7 +1,7 @@
 //! Simulates one-time operations, such as updates and reboots.
 
 use ennead_components::{ComponentAction as _, backup, base, etcd, kubernetes, postgres};
-use ennead_model::{ComponentName, NodeAction, NodeName, NodeOrder, NodeReport, Outcome};
+use ennead_model::{ComponentName, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, Role};
 
 use super::super::EffectError;
 use super::nodes::report;
@@ -129,7 +129,7 @@ impl State {
     }
 
     fn note_primary(&mut self, component: &ComponentName, node: &NodeName, what: &str) {
-        let leads = self.role(component, node).is_some_and(|role| role == "leader");
+        let leads = self.role(component, node) == Some(Role::Leader);
         if component.as_str() == "postgres" && leads {
             self.violations.push(format!("{node} was {what} as the primary"));
         }

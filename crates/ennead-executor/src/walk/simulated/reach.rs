@@ -1,6 +1,6 @@
 //! The invariant that every leader can be reached by all of its clients.
 
-use ennead_model::{ComponentName, NodeName};
+use ennead_model::{ComponentName, NodeName, Role};
 
 use super::State;
 
@@ -18,7 +18,7 @@ impl State {
         let mut cut_off = Vec::new();
         for (cluster, clients) in CLIENTS {
             let Ok(cluster) = ComponentName::new(cluster) else { continue };
-            let leads = |node: &&NodeName| self.role(&cluster, node).as_deref() == Some("leader");
+            let leads = |node: &&NodeName| self.role(&cluster, node) == Some(Role::Leader);
             let Some(leader) = self.nodes.keys().find(leads) else { continue };
 
             for (node, machine) in self.nodes.iter().filter(|(node, _)| *node != leader) {

@@ -4,7 +4,7 @@
 use ennead_components::leaf::CA_PATH;
 use ennead_components::{kubelet, kubernetes};
 use ennead_drill::Drill;
-use ennead_model::{Condition, Node, NodeName};
+use ennead_model::{Condition, Node, NodeName, Role};
 
 use crate::cli::Global;
 use crate::drills::client::Client;
@@ -37,7 +37,7 @@ pub(crate) async fn run(
     let fleet = &session.spec().fleet;
     let leads = |node: &&Node| {
         let store = inventory.observation(node.name.as_str(), "kubernetes-etcd");
-        store.and_then(|it| it.role.as_deref()) == Some("leader")
+        store.is_some_and(|it| it.role == Some(Role::Leader))
     };
     let servers = || fleet.running(kubernetes::NAME);
     let lost = match target {
