@@ -1,7 +1,7 @@
 //! Helpers that build the actions and conditions of declarations.
 
 use camino::Utf8PathBuf;
-use ennead_model::{ComponentName, Condition, NodeAction, OnChange};
+use ennead_model::{ComponentName, Condition, NodeAction, OnChange, components};
 
 use crate::leaf::{CA_PATH, Purpose};
 use crate::{Declaration, Endpoint, Peers, Port, Protocol};
@@ -146,7 +146,7 @@ pub(crate) fn https_ok_as(client: &Purpose<'_>, url: String) -> Condition {
 
 /// The port of an exporter, for Prometheus and the node's health check.
 pub(crate) fn metrics_port(number: u16) -> Port {
-    tcp(number, peers(&["prometheus"]), "metrics").accepts(METRICS_CLIENTS)
+    tcp(number, peers(&[components::PROMETHEUS]), "metrics").accepts(METRICS_CLIENTS)
 }
 
 /// An endpoint with metrics that requires a client certificate, but no login.

@@ -4,14 +4,14 @@
 #[cfg(test)]
 mod tests;
 
-use ennead_model::{Fleet, Node, NodeName, SiteName};
+use ennead_model::{Fleet, Node, NodeName, SiteName, components};
 
 use crate::fault::{Fault, LabFault, Process, Target};
 use crate::rehearsal::DrillError;
 use crate::steady::{POSTGRES, Steady, probe_node};
 
-const ETCD: &str = "etcd";
-pub(crate) const POOLER: &str = "pooler";
+const ETCD: &str = components::ETCD;
+pub(crate) const POOLER: &str = components::POOLER;
 
 /// How to break something.
 #[derive(Debug, Clone, PartialEq, Eq)]

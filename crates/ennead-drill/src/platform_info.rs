@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use ennead_model::Fleet;
+use ennead_model::{Fleet, components};
 use ennead_node::probe::{Endpoint, Login, ProbeConfig};
 
 use crate::drill::drill_of;
@@ -42,7 +42,7 @@ impl PlatformInfo {
                 node: balancer.name.to_string(),
                 address: (balancer.address, port).into(),
             };
-            self.fleet.running("haproxy").map(endpoint).collect()
+            self.fleet.running(components::HAPROXY).map(endpoint).collect()
         };
 
         ProbeConfig::load(

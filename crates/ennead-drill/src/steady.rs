@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::short_of_replicas;
 use ennead_components::postgres::Late;
-use ennead_model::{ComponentName, Fleet, Health, Inventory, Known, Node, NodeName, Role};
+use ennead_model::{
+    ComponentName, Fleet, Health, Inventory, Known, Node, NodeName, Role, components,
+};
 
-pub(crate) const POSTGRES: &str = "postgres";
+pub(crate) const POSTGRES: &str = components::POSTGRES;
 /// The node of the probe must run none of these, because their faults would affect the probe.
-const DATABASE_TIER: [&str; 4] = ["postgres", "pgbouncer", "haproxy", "etcd"];
+const DATABASE_TIER: [&str; 4] =
+    [components::POSTGRES, components::PGBOUNCER, components::HAPROXY, components::ETCD];
 /// The component that watches the primary and fences it.
-pub(crate) const GUARD: &str = "guard";
+pub(crate) const GUARD: &str = components::GUARD;
 
 /// A platform in its steady state.
 #[derive(Debug, Clone, PartialEq, Eq)]

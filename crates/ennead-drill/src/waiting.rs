@@ -10,14 +10,14 @@ use std::time::Duration;
 use ennead_components::kubernetes;
 use ennead_host::clock::{DeadlineError, wait_closely};
 use ennead_model::inventory::Scope;
-use ennead_model::{ComponentName, Inventory, Known, Node, NodeName, Observation};
+use ennead_model::{ComponentName, Inventory, Known, Node, NodeName, Observation, components};
 use tokio::sync::Mutex;
 
 use crate::platform::Platform;
 use crate::steady::{GUARD, POSTGRES, held_back};
 
 /// Components whose healthy instances may still have to agree on their roles.
-const WITH_ROLES: [&str; 3] = [POSTGRES, GUARD, "valkey"];
+const WITH_ROLES: [&str; 3] = [POSTGRES, GUARD, components::VALKEY];
 
 /// Observes nodes until `judge` accepts a complete, fresh observation of them. `judge` must refuse
 /// as long as a node does not answer or a component is unhealthy.

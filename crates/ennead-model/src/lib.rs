@@ -1,13 +1,14 @@
 //! The data types that all crates share, without input or output.
 //!
-//! Nothing here reads files, the clock or a random source, and nothing is specific to one
-//! component, site or node. For definitions, see `docs/glossary.md`; for the data flow,
-//! `ARCHITECTURE.md`.
+//! Nothing here reads files, the clock or a random source, and nothing is specific to one site or
+//! node. Of components, it knows only the names and roles. For definitions, see `docs/glossary.md`;
+//! for the data flow, `ARCHITECTURE.md`.
 
 pub mod app;
 pub mod bucket;
 pub mod catalogue;
 pub mod cloud;
+pub mod components;
 pub mod digest;
 pub mod entry;
 pub mod finding;

@@ -9,7 +9,7 @@ use ennead_components::vpn::gateways;
 use ennead_model::reference::references;
 use ennead_model::{
     App, AppName, AppSource, Backends, Build, DatabaseName, Finding, Fleet, Pooling, Ref, RefKind,
-    Route, RouteName,
+    Route, RouteName, components,
 };
 use rust_decimal::Decimal;
 use rust_decimal::prelude::ToPrimitive as _;
@@ -41,7 +41,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
     let mut apps: BTreeMap<AppName, App> = BTreeMap::new();
     let mut taken: BTreeSet<u16> = fleet.routes.values().filter_map(node_port).collect();
 
-    for component in ["registry", "kubernetes", "kubelet"] {
+    for component in [components::REGISTRY, components::KUBERNETES, components::KUBELET] {
         if !section.is_empty() && fleet.running(component).next().is_none() {
             let message = format!("applications need the component {component}");
             let hint = "add it to the components of a tier; see docs/guide/deploy.md";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ennead_model::{Bucket, Finding};
+use ennead_model::{Bucket, Finding, components};
 
 use super::plan::volumes;
 use super::{NAME, repository_nodes};
@@ -21,7 +21,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         let message = "retention_days and queue_gib must be at least 1";
         findings.push(Finding::error("backup-options", place, message));
     }
-    if context.fleet.running("postgres").next().is_none() {
+    if context.fleet.running(components::POSTGRES).next().is_none() {
         let message = "there is no database to back up";
         findings.push(
             Finding::error("backup-without-postgres", place, message)

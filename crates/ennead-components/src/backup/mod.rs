@@ -25,19 +25,21 @@ pub use place::{Repository, repositories, repository_nodes};
 pub use spec::Options;
 pub use store::Store;
 
+use ennead_model::components;
+
 use crate::Component;
 use crate::component::ComponentError;
 
 pub(crate) use plan::{ARCHIVE_COMMAND, PASSPHRASE, is_on_volume};
 
-pub(crate) const NAME: &str = "backup";
+pub(crate) const NAME: &str = components::BACKUP;
 
 fn failure(what: String) -> ComponentError {
     ComponentError::Answer { component: NAME, what }
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks", "postgres"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],
     check: check::check,
     place: |options, nodes| place::place_beside_databases(&options.backup, nodes),
     holds_data: true,

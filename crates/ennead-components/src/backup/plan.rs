@@ -1,7 +1,7 @@
 //! The configuration of backups on repository nodes and on database nodes.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume, components};
 
 use super::action::Action;
 use super::copies::add_copies;
@@ -220,7 +220,7 @@ fn add_repositories(
     repositories: &[Repository<'_>],
     declaration: &mut Declaration,
 ) {
-    let mut databases: Vec<&Node> = context.fleet.running("postgres").collect();
+    let mut databases: Vec<&Node> = context.fleet.running(components::POSTGRES).collect();
     databases.sort_by_key(|database| database.site != node.site);
     let databases: Vec<&str> = databases.iter().map(|database| database.name.as_str()).collect();
 

@@ -10,9 +10,11 @@ pub use action::Action;
 pub use apply::{Updates, refresh};
 pub use spec::Options;
 
+use ennead_model::components;
+
 use crate::Component;
 
-const NAME: &str = "base";
+const NAME: &str = components::BASE;
 
 pub static COMPONENT: Component = Component {
     everywhere: |_| true,

@@ -2,16 +2,16 @@
 
 mod plan;
 
-use ennead_model::Node;
+use ennead_model::{Node, components};
 
 pub use crate::NoOptions as Options;
 use crate::component::place_on;
 use crate::{Component, kubelet, valkey};
 
-pub const NAME: &str = "cache-proxy";
+pub const NAME: &str = components::CACHE_PROXY;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS],
     place: |_, nodes| {
         let has_valkey = nodes.values().any(|node| node.components.contains(valkey::NAME));
         let needs = |node: &&Node| has_valkey && node.components.contains(kubelet::NAME);

@@ -1,7 +1,7 @@
 //! What the proxy needs on a worker.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use crate::action::{directory, file, secret_file, tcp, unit, unit_off};
 use crate::haproxy::CUT_SESSIONS;
@@ -54,7 +54,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
     let watches = [CONFIG_PATH, CUT_PATH, CA_PATH].map(Into::into);
     let mut units = vec![unit(UNIT, OnChange::Reload, &watches)];
-    if !node.components.contains("haproxy") {
+    if !node.components.contains(components::HAPROXY) {
         // The package starts this unit.
         units.insert(0, unit_off("haproxy.service"));
     }

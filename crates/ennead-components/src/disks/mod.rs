@@ -6,7 +6,7 @@ mod node;
 mod plan;
 
 use ennead_host::{Command, Host};
-use ennead_model::Inventory;
+use ennead_model::{Inventory, components};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use moves::{Moves, data_stays, moves};
@@ -15,7 +15,7 @@ pub use node::{BACKINGS_PATH, Helper, PROBLEM_PATH, SETTINGS_PATH, Seen, Setting
 use crate::Component;
 use crate::component::{ComponentError, Facts, Observed};
 
-const NAME: &str = "disks";
+const NAME: &str = components::DISKS;
 const UNIT: &str = "ennead-disks.service";
 /// Usage of the volume in percent from which `status` warns.
 const VOLUME_WARNING: u32 = 85;
@@ -30,7 +30,7 @@ pub struct Options {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "tang"],
+    after: &[components::BASE, components::WIREGUARD, components::TANG],
     everywhere: |context| context.options.disks.encrypted || context.options.postgres.volume_gb > 0,
     check: check::check,
     can_leave: |inventory| all_report(inventory, NO_DIRS),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::{Node, NodeName};
+use ennead_model::{Node, NodeName, components};
 
 use super::{Options, apply, check, observe, plan};
 use crate::component::{Declare, place_on};
@@ -45,10 +45,10 @@ pub struct Cluster {
 
 /// The database's cluster. The guard and the daemon of `keepalived` use it too.
 pub static DATABASE: Cluster = Cluster {
-    name: "etcd",
+    name: components::ETCD,
     data_directory: "/var/lib/etcd/ennead",
     client_port: 2379,
-    clients: &["etcd", "postgres", "guard", "keepalived"],
+    clients: &[components::ETCD, components::POSTGRES, components::GUARD, components::KEEPALIVED],
     identities: ETCD_CLIENTS,
     peer_identities: &["etcd-peer"],
     client: SERVER,
@@ -58,10 +58,10 @@ pub static DATABASE: Cluster = Cluster {
 
 /// The cluster of the Kubernetes API servers. By default, it runs on the same nodes.
 pub static KUBERNETES: Cluster = Cluster {
-    name: "kubernetes-etcd",
+    name: components::KUBERNETES_ETCD,
     data_directory: "/var/lib/etcd/kubernetes",
     client_port: 3379,
-    clients: &["kubernetes-etcd", "kubernetes"],
+    clients: &[components::KUBERNETES_ETCD, components::KUBERNETES],
     identities: &["kubernetes-etcd", "kube-apiserver"],
     peer_identities: &["kubernetes-etcd-peer"],
     client: Purpose { name: "kubernetes-etcd", common_name: "kubernetes-etcd", ..SERVER },
@@ -88,7 +88,7 @@ pub static KUBERNETES_COMPONENT: Component = Component {
 
 const fn member(name: &'static str, declare: &'static Declare) -> Component {
     Component {
-        after: &["base", "wireguard", "disks"],
+        after: &[components::BASE, components::WIREGUARD, components::DISKS],
         has_quorum: true,
         has_leader: true,
         holds_data: true,

@@ -15,10 +15,12 @@ pub(crate) use apply::client;
 pub use cluster::{COMPONENT, Cluster, DATABASE, KUBERNETES, KUBERNETES_COMPONENT};
 pub use spec::Options;
 
+use ennead_model::components;
+
 use crate::component::ComponentError;
 
 /// The service's name, in errors.
-const NAME: &str = "etcd";
+const NAME: &str = components::ETCD;
 
 fn failure(what: String) -> ComponentError {
     ComponentError::Answer { component: NAME, what }

@@ -10,14 +10,16 @@ mod spec;
 pub use action::Action;
 pub use spec::Options;
 
+use ennead_model::components;
+
 use crate::{Component, Declaration};
 
-const NAME: &str = "firewall";
+const NAME: &str = components::FIREWALL;
 /// Where a spec lists the operator's addresses.
 pub const OPERATOR_PLACE: &str = "components.firewall.ssh_from";
 
 pub static COMPONENT: Component = Component {
-    after: &["base"],
+    after: &[components::BASE],
     check: check::check,
     everywhere: |_| true,
     offers: &|_, _| Declaration::default(),

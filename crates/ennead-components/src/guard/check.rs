@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ennead_model::{Finding, Node};
+use ennead_model::{Finding, Node, components};
 
 use super::{NAME, holds_token};
 use crate::Context;
@@ -82,7 +82,7 @@ fn placement(context: &Context<'_>, guards: &[&Node]) -> Vec<Finding> {
     let place = "components.guard";
     let mut findings = Vec::new();
 
-    for needed in ["postgres", "etcd"] {
+    for needed in [components::POSTGRES, components::ETCD] {
         if context.fleet.running(needed).next().is_none() {
             let what = format!("a guard without {needed} has nothing to guard");
             findings.push(Finding::error("guard-without", place, what));
@@ -99,7 +99,7 @@ fn placement(context: &Context<'_>, guards: &[&Node]) -> Vec<Finding> {
         findings.push(Finding::warning("guard-too-few", place, what).hint(hint));
     }
 
-    let has_database = |guard: &&Node| guard.components.contains("postgres");
+    let has_database = |guard: &&Node| guard.components.contains(components::POSTGRES);
     if guards.len() >= GUARDS_MIN && guards.iter().all(has_database) {
         let what = "every guard runs beside a database, so a guard is always lost with the primary";
         let hint = "name a node without a database in witnesses";

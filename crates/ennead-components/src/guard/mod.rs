@@ -9,17 +9,22 @@ mod spec;
 pub(crate) use plan::{endpoints, holds_token, token_file};
 pub use spec::Options;
 
-use ennead_model::ComponentName;
+use ennead_model::{ComponentName, components};
 
 use crate::Component;
 
-pub(crate) const NAME: &str = "guard";
+pub(crate) const NAME: &str = components::GUARD;
 
 pub static COMPONENT: Component = Component {
     // After everything else that runs on its nodes: a node that is busy starting other services may
     // answer too late, and would be switched off. Not after backups and monitoring, which may fail
     // for reasons outside the platform.
-    after: &["postgres", "haproxy", "keepalived", "metrics"],
+    after: &[
+        components::POSTGRES,
+        components::HAPROXY,
+        components::KEEPALIVED,
+        components::METRICS,
+    ],
     check: check::check,
     place: |options, nodes| {
         let Ok(guard) = ComponentName::new(NAME) else { return };

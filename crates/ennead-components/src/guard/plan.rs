@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing, VolumeGroup};
+use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing, VolumeGroup, components};
 
 use super::NAME;
 use crate::action::{directory, file, peers, secret_file, succeeds, udp, unit};
@@ -127,7 +127,7 @@ pub(crate) fn token_file(node: &Node, path: &str) -> NodeAction {
 
 fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
     let (fleet, options) = (context.fleet, &context.options.guard);
-    let databases = fleet.running("postgres").map(|database| Database {
+    let databases = fleet.running(components::POSTGRES).map(|database| Database {
         name: database.name.as_str(),
         server: Ref::new(RefKind::ServerId, &database.name),
         site: database.site.as_str(),
@@ -147,12 +147,15 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         leaders: leaders.map(|guard| guard.name.as_str()).collect(),
         databases: databases.collect(),
         vantages: vantages.collect(),
-        balancers: fleet.running("haproxy").map(|balancer| balancer.name.as_str()).collect(),
+        balancers: fleet
+            .running(components::HAPROXY)
+            .map(|balancer| balancer.name.as_str())
+            .collect(),
         workers: workers(context, node),
         volume_groups: if is_watcher { fleet.volume_groups() } else { Vec::new() },
         volumes_port: volumes::PORT,
         watchers,
-        socket: node.components.contains("haproxy").then_some(haproxy::SOCKET),
+        socket: node.components.contains(components::HAPROXY).then_some(haproxy::SOCKET),
         endpoints: endpoints(context, node),
         heirs: heirs(context, node),
         ca: CA_PATH,
@@ -180,7 +183,7 @@ fn workers<'a>(context: &'a Context<'_>, node: &Node) -> Vec<Worker<'a>> {
 
 /// Returns etcd's client URLs: this node's own, then those of its site, then the others.
 pub(crate) fn endpoints(context: &Context<'_>, node: &Node) -> Vec<String> {
-    let mut voters: Vec<&Node> = context.fleet.running("etcd").collect();
+    let mut voters: Vec<&Node> = context.fleet.running(components::ETCD).collect();
     voters.sort_by_key(|voter| (voter.name != node.name, voter.site != node.site));
     voters.into_iter().map(|voter| etcd::DATABASE.client_url(voter)).collect()
 }
@@ -189,7 +192,7 @@ pub(crate) fn endpoints(context: &Context<'_>, node: &Node) -> Vec<String> {
 /// without a database come first. Among equals, those in the site with the most voters come first,
 /// because they reach a majority fastest.
 fn heirs(context: &Context<'_>, node: &Node) -> Vec<String> {
-    let voters: Vec<&Node> = context.fleet.running("etcd").collect();
+    let voters: Vec<&Node> = context.fleet.running(components::ETCD).collect();
     if !voters.iter().any(|voter| voter.name == node.name) {
         return Vec::new();
     }

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use ennead_model::Finding;
+use ennead_model::{Finding, components};
 
 use super::{NAME, Options};
 use crate::Context;
@@ -31,7 +31,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         return findings;
     }
 
-    if context.fleet.running("pgbouncer").next().is_none() {
+    if context.fleet.running(components::PGBOUNCER).next().is_none() {
         findings.push(
             Finding::error(
                 "haproxy-without-pgbouncer",

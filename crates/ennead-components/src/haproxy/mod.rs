@@ -13,16 +13,24 @@ pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
 pub use spec::Options;
 pub use web::{PUBLIC_PATH, THUMBPRINT_PATH, backends, entries, public_names, route_ports};
 
+use ennead_model::components;
+
 use crate::Component;
 
-pub(crate) const NAME: &str = "haproxy";
+pub(crate) const NAME: &str = components::HAPROXY;
 /// Its runtime socket.
 pub const SOCKET: &str = "/run/haproxy/admin.sock";
 /// A Lua script for other instances of HAProxy, in place of `on-marked-down shutdown-sessions`.
 pub(crate) const CUT_SESSIONS: &str = include_str!("templates/cut-sessions.lua");
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks", "postgres", "pgbouncer"],
+    after: &[
+        components::BASE,
+        components::WIREGUARD,
+        components::DISKS,
+        components::POSTGRES,
+        components::PGBOUNCER,
+    ],
     check: check::check,
     host_name: |context| Some(crate::leaf::database_name(context)),
     without: "the database and the public address cannot be reached",

@@ -1,7 +1,7 @@
 //! What HAProxy needs on a node.
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::{NAME, Options, SOCKET, web};
 use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
@@ -196,7 +196,7 @@ fn whole_config(context: &Context<'_>, node: &Node) -> String {
 }
 
 fn config<'a>(context: &'a Context<'_>, node: &Node) -> Config<'a> {
-    let poolers = context.fleet.running("pgbouncer");
+    let poolers = context.fleet.running(components::PGBOUNCER);
     Config {
         users: USERS_PATH,
         socket: SOCKET,

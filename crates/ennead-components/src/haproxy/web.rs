@@ -5,7 +5,7 @@ use std::iter;
 use std::net::SocketAddrV4;
 
 use askama::Template;
-use ennead_model::{Backends, Entry, Fleet, Node, NodeAction, Route, SiteName};
+use ennead_model::{Backends, Entry, Fleet, Node, NodeAction, Route, SiteName, components};
 
 use super::{NAME, Options, hosts};
 use crate::access::members;
@@ -29,7 +29,7 @@ pub(super) const KEYS_PATH: &str = "/etc/haproxy/supabase-keys";
 const KEY_PATH: &str = "/etc/haproxy/tls/web.pem.key";
 
 /// The component whose nodes run applications.
-const WORKERS: &str = "kubelet";
+const WORKERS: &str = components::KUBELET;
 
 /// The certificate that users see until there is one from a public CA.
 const SERVER: Purpose<'static> = Purpose {

@@ -45,8 +45,8 @@ pub struct Return {
 }
 
 impl Return {
-    /// Runs the component's action `take-over` if a takeover is possible now and was also possible at
-    /// the last check. Returns whether the action ran.
+    /// Runs the component's action `take-over` if a takeover is possible now and was also possible
+    /// at the last check. Returns whether the action ran.
     pub(crate) async fn when_settled(
         &self,
         host: &dyn Host,

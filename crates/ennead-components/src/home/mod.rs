@@ -5,14 +5,14 @@ mod plan;
 
 pub(crate) use apply::Return;
 pub use apply::{HOLDER_PATH, LOCK_PATH, STAY_PATH, stay};
-use ennead_model::{Fleet, Node};
+use ennead_model::{Fleet, Node, components};
 
 use crate::component::place_on;
 use crate::{Component, postgres, valkey};
 
 pub use crate::NoOptions as Options;
 
-const NAME: &str = "home";
+const NAME: &str = components::HOME;
 /// The components that have a primary.
 const WITH_PRIMARY: [&str; 2] = [postgres::NAME, valkey::NAME];
 
@@ -24,7 +24,13 @@ pub fn may_take_over(fleet: &Fleet, node: &Node) -> bool {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["postgres", "haproxy", "valkey", "pooler", "kubelet"],
+    after: &[
+        components::POSTGRES,
+        components::HAPROXY,
+        components::VALKEY,
+        components::POOLER,
+        components::KUBELET,
+    ],
     place: |_, nodes| {
         let has_peer_elsewhere = |node: &&Node| {
             let is_peer = |other: &Node| {

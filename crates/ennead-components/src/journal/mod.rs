@@ -2,7 +2,7 @@
 
 use askama::Template;
 use camino::Utf8PathBuf;
-use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, OnChange, Ref, RefKind, components};
 
 pub use crate::NoOptions as Options;
 use crate::action::{directory, file, script, unit, unit_off};
@@ -10,7 +10,7 @@ use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{Component, Context, Declaration, Usage, kubelet, logs};
 
-const NAME: &str = "journal";
+const NAME: &str = components::JOURNAL;
 const PACKAGE: &str = "systemd-journal-remote";
 /// The system user that the package creates.
 const USER: &str = "systemd-journal-remote";
@@ -61,7 +61,7 @@ struct Containers<'a> {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks", "logs"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS, components::LOGS],
     // Only if there is a node that stores logs.
     everywhere: |context| context.fleet.running(logs::NAME).next().is_some(),
     ..Component::new(NAME, &declare)

@@ -9,12 +9,14 @@ mod plan;
 pub use crate::NoOptions as Options;
 pub use action::Action;
 
+use ennead_model::components;
+
 use crate::Component;
 
-const NAME: &str = "keepalived";
+const NAME: &str = components::KEEPALIVED;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "firewall", "etcd", "haproxy"],
+    after: &[components::BASE, components::FIREWALL, components::ETCD, components::HAPROXY],
     check: check::check,
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::Finding;
+use ennead_model::{Finding, components};
 
 use super::network::subnet;
 use super::{NAME, plan};
@@ -16,7 +16,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut subnets = BTreeMap::new();
 
     for node in context.fleet.running(NAME) {
-        if context.fleet.running("kubernetes").next().is_none() {
+        if context.fleet.running(components::KUBERNETES).next().is_none() {
             let message = "it runs kubelet, but no node runs kubernetes, the control plane";
             findings.push(
                 Finding::error("kubelet-without-api", format!("nodes.{}", node.name), message)

@@ -12,15 +12,22 @@ pub use plan::PODS_ADDRESS;
 pub(crate) use plan::{KUBELET, METRICS_PORT};
 pub use spec::Options;
 
-use ennead_model::Node;
+use ennead_model::{Node, components};
 
 use crate::{Component, Context, Declaration};
 
-pub const NAME: &str = "kubelet";
+pub const NAME: &str = components::KUBELET;
 
 pub static COMPONENT: Component = Component {
     // Pods reach the database through the pooler.
-    after: &["wireguard", "disks", "kubernetes", "pooler", "cache-proxy", "valkey"],
+    after: &[
+        components::WIREGUARD,
+        components::DISKS,
+        components::KUBERNETES,
+        components::POOLER,
+        components::CACHE_PROXY,
+        components::VALKEY,
+    ],
     check: check::check,
     // If the component left a node, the pods' containers and networks would stay behind.
     can_leave: |_| false,

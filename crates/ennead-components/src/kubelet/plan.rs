@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_model::fleet::Prefix;
-use ennead_model::{Condition, Fleet, Node, NodeAction, OnChange};
+use ennead_model::{Condition, Fleet, Node, NodeAction, OnChange, components};
 
 use super::name_servers;
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
@@ -194,7 +194,7 @@ pub(super) fn pods_memory_mib(context: &Context<'_>, node: &Node) -> u32 {
 pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Declaration {
     let is_k3s = kubernetes::is_k3s(context);
     let mut units = units(is_k3s);
-    if !node.components.contains("haproxy") {
+    if !node.components.contains(components::HAPROXY) {
         // Switches off the unit that the package starts. On load balancers, the component `haproxy`
         // uses that unit.
         units.push(unit_off("haproxy.service"));
@@ -238,12 +238,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         units,
         finish: vec![name_servers::catch_up()],
         ports: vec![
-            tcp(KUBELET_PORT, peers(&[kubernetes::NAME, "prometheus"]), "kubelet").accepts(&[
-                "kube-apiserver",
-                "kubernetes-admin",
-                "prometheus",
-            ]),
-            tcp(METRICS_PORT, peers(&["prometheus"]), "metrics of pods").accepts(&["prometheus"]),
+            tcp(KUBELET_PORT, peers(&[kubernetes::NAME, components::PROMETHEUS]), "kubelet")
+                .accepts(&["kube-apiserver", "kubernetes-admin", "prometheus"]),
+            tcp(METRICS_PORT, peers(&[components::PROMETHEUS]), "metrics of pods")
+                .accepts(&["prometheus"]),
             tcp(PROXY_PORT, peers(&[kubernetes::NAME]), "health of the services' proxy"),
             udp(PORT, peers(&[NAME]), "the network of the pods"),
             udp(53, Peers::Own, "names for pods").for_containers(),

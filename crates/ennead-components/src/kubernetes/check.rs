@@ -1,6 +1,6 @@
 //! Checks the control plane's options and placement.
 
-use ennead_model::{Finding, Node};
+use ennead_model::{Finding, Node, components};
 
 use super::{NAME, is_k3s};
 use crate::Context;
@@ -11,13 +11,13 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings.extend(apps.flat_map(|app| super::variables::check(context, app)));
 
     let has = |component: &str| context.fleet.running(component).next().is_some();
-    if has(NAME) && !has("kubelet") {
+    if has(NAME) && !has(components::KUBELET) {
         let message = "no node runs kubelet, so no pod can run";
         let finding = Finding::warning("kubernetes-without-workers", "tiers", message);
         findings.push(finding.hint("add \"kubelet\" to the components of a tier"));
     }
 
-    let runs_both = |node: &&Node| is_k3s(context) && node.components.contains("kubelet");
+    let runs_both = |node: &&Node| is_k3s(context) && node.components.contains(components::KUBELET);
     for node in context.fleet.running(NAME).filter(runs_both) {
         let message = "it runs kubernetes and kubelet, but K3s needs a separate node for each";
         findings.push(

@@ -5,7 +5,7 @@
 
 use askama::Template;
 use camino::Utf8PathBuf;
-use ennead_model::{Node, NodeAction, Ref, RefKind};
+use ennead_model::{Node, NodeAction, Ref, RefKind, components};
 
 use super::access::SERVER;
 use super::plan::{
@@ -115,6 +115,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, mut shared: Declaratio
     shared.units.push(service_unit(&SERVER, &files));
 
     let purpose = "K3s: workers join, and pods use the API";
-    shared.ports.push(tcp(JOIN_PORT, peers(&["kubelet"]), purpose));
+    shared.ports.push(tcp(JOIN_PORT, peers(&[components::KUBELET]), purpose));
     shared
 }

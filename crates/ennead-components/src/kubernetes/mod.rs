@@ -26,12 +26,12 @@ pub use observe::short_of_replicas;
 pub use plan::{API_PORT, NODE_PORTS};
 pub use spec::{Distribution, Options};
 
-use ennead_model::Node;
 use ennead_model::fleet::Prefix;
+use ennead_model::{Node, components};
 
 use crate::{Component, Context, Declaration};
 
-pub const NAME: &str = "kubernetes";
+pub const NAME: &str = components::KUBERNETES;
 
 /// Addresses of services inside the cluster. Like the addresses of pods, they are in the shared
 /// address space of RFC 6598, which no private network of the cloud can use.
@@ -48,7 +48,7 @@ pub(crate) fn is_k3s(context: &Context<'_>) -> bool {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["wireguard", "disks", "kubernetes-etcd"],
+    after: &[components::WIREGUARD, components::DISKS, components::KUBERNETES_ETCD],
     check: check::check,
     // If the component left a node, workers would still use the node's address, and the cluster
     // would still list the node.

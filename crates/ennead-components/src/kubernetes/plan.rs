@@ -3,7 +3,7 @@
 use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_host::Command;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::access::{ADMIN, ADMIN_PATH, PUSHER, SERVER};
 use super::action::Action;
@@ -154,7 +154,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
 /// Returns the parts of the declaration that do not depend on the distribution.
 fn shared(context: &Context<'_>, node: &Node) -> Declaration {
-    let workers = context.fleet.running("kubelet").map(|worker| worker.name.clone()).collect();
+    let workers =
+        context.fleet.running(components::KUBELET).map(|worker| worker.name.clone()).collect();
 
     Declaration {
         packages: vec!["curl".to_owned()],
@@ -184,9 +185,13 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         finish: vec![Action::Access.to_node_action(), Action::Forget(workers).to_node_action()],
         ports: vec![
-            tcp(API_PORT, peers(&[NAME, "kubelet", "prometheus", "vpn"]), "the API of Kubernetes")
-                .for_containers()
-                .accepts(CLIENTS),
+            tcp(
+                API_PORT,
+                peers(&[NAME, components::KUBELET, components::PROMETHEUS, components::VPN]),
+                "the API of Kubernetes",
+            )
+            .for_containers()
+            .accepts(CLIENTS),
         ],
         // Each API server has 12,000 series. Three have as many as the rest of a platform with nine
         // servers.

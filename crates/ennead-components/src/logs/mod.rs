@@ -7,14 +7,16 @@ mod spec;
 pub use search::{Line, SOCKET, Search};
 pub use spec::Options;
 
+use ennead_model::components;
+
 use crate::Component;
 
-pub const NAME: &str = "logs";
+pub const NAME: &str = components::LOGS;
 /// The default port of systemd's tools for sending journals.
 pub(crate) const PORT: u16 = 19532;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS],
     check: |context| {
         context.warn_if_single(NAME, "only one node stores the logs: if it is lost, so are they")
     },

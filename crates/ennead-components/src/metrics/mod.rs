@@ -7,14 +7,22 @@ pub use crate::NoOptions as Options;
 pub(crate) use exporter::web_argument;
 pub(crate) use plan::{SERVER, drop_in, restart_always};
 
+use ennead_model::components;
+
 use crate::{Component, prometheus};
 
-const NAME: &str = "metrics";
+const NAME: &str = components::METRICS;
 
 pub static COMPONENT: Component = Component {
     // After all components with exporters: the pooler's exporter starts the pooler, which must
     // already be configured.
-    after: &["base", "postgres", "pgbouncer", "valkey", "kubernetes-etcd"],
+    after: &[
+        components::BASE,
+        components::POSTGRES,
+        components::PGBOUNCER,
+        components::VALKEY,
+        components::KUBERNETES_ETCD,
+    ],
     // Only if there is a Prometheus that reads them.
     everywhere: |context| context.fleet.running(prometheus::NAME).next().is_some(),
     offers: &|_, _| plan::offers(),

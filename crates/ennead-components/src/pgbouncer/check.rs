@@ -1,13 +1,15 @@
 //! Checks PgBouncer's options and placement.
 
-use ennead_model::Finding;
+use ennead_model::{Finding, components};
 
 use super::NAME;
 use crate::Context;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for node in context.fleet.running(NAME).filter(|node| !node.components.contains("postgres")) {
+    for node in
+        context.fleet.running(NAME).filter(|node| !node.components.contains(components::POSTGRES))
+    {
         let place = format!("nodes.{}.components", node.name);
         let message = format!("{} runs pgbouncer without postgres", node.name);
         let finding = Finding::error("pgbouncer-without-postgres", place, message);

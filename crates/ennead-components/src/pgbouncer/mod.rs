@@ -10,14 +10,16 @@ pub(crate) use plan::memory_mib;
 pub(crate) use renew::Renewal;
 pub use spec::Options;
 
+use ennead_model::components;
+
 use crate::Component;
 
-pub const NAME: &str = "pgbouncer";
+pub const NAME: &str = components::PGBOUNCER;
 /// The port for clients.
 pub(crate) const PORT: u16 = 6432;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks", "postgres"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],
     check: check::check,
     without: "the database cannot be reached",
     ..Component::new(NAME, &plan::declare)

@@ -2,14 +2,14 @@
 
 mod plan;
 
-use ennead_model::Node;
+use ennead_model::{Node, components};
 
 pub use crate::NoOptions as Options;
 use crate::component::place_on;
 use crate::leaf::internal_name;
 use crate::{Component, Context, kubelet, postgres};
 
-pub const NAME: &str = "pooler";
+pub const NAME: &str = components::POOLER;
 /// The port for pods, on [`kubelet::PODS_ADDRESS`].
 pub const PORT: u16 = 5003;
 /// The ports for pods' sessions, on the same address: with the primary, and with the nearest
@@ -29,7 +29,7 @@ pub fn host(context: &Context<'_>) -> String {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks", "postgres"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],
     place: |_, nodes| {
         let has_database = nodes.values().any(|node| node.components.contains(postgres::NAME));
         let needs = |node: &&Node| has_database && node.components.contains(kubelet::NAME);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::{HOLD_PORT, NAME, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, USER, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
@@ -120,7 +120,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
 
     // The packages start these units.
-    let unused = ["haproxy", "pgbouncer"].into_iter().filter(|it| !node.components.contains(*it));
+    let unused = [components::HAPROXY, components::PGBOUNCER]
+        .into_iter()
+        .filter(|it| !node.components.contains(*it));
     let mut units: Vec<_> = unused.map(|it| unit_off(&format!("{it}.service"))).collect();
     units.extend([
         unit("ennead-pooler-hold.socket", OnChange::Nothing, &[]),

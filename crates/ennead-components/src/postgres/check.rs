@@ -1,6 +1,6 @@
 //! Checks PostgreSQL's options and placement.
 
-use ennead_model::Finding;
+use ennead_model::{Finding, components};
 
 use super::{NAME, extensions};
 use crate::Context;
@@ -170,7 +170,7 @@ fn instances(context: &Context<'_>) -> Vec<Finding> {
         return findings;
     }
 
-    if context.fleet.running("etcd").next().is_none() {
+    if context.fleet.running(components::ETCD).next().is_none() {
         findings.push(
             Finding::error(
                 "postgres-without-etcd",

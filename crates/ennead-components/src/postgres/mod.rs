@@ -36,6 +36,8 @@ pub use spec::Options;
 pub(crate) use storage::volume_of;
 pub use storage::volumes;
 
+use ennead_model::components;
+
 use crate::Component;
 use crate::kubernetes::apps::LOGIN_DIGITS;
 
@@ -43,7 +45,7 @@ pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, relay_to};
 pub use client::{interactive_psql, log_in, query, query_in, relay, request};
 pub(crate) use plan::{PATRONI, USER, add_software, data_directory};
 
-pub(crate) const NAME: &str = "postgres";
+pub(crate) const NAME: &str = components::POSTGRES;
 pub const PORT: u16 = 5432;
 /// The port of Patroni's REST API.
 pub(crate) const REST_PORT: u16 = 8008;
@@ -91,7 +93,7 @@ pub fn is_platforms_role(role: &str) -> bool {
 pub(crate) const APP_SECRET: &str = "postgres-app";
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "wireguard", "disks", "etcd"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS, components::ETCD],
     check: check::check,
     has_leader: true,
     holds_data: true,

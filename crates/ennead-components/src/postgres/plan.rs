@@ -1,7 +1,7 @@
 //! What PostgreSQL and Patroni need on a node.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 use serde_json::Value;
 
 use super::action::{Action, Configure, Database, HandOver, Restart};
@@ -185,7 +185,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(PORT, Peers::Fleet, "PostgreSQL"),
             tcp(
                 REST_PORT,
-                peers(&[NAME, "haproxy", pooler::NAME, "guard", "prometheus"]),
+                peers(&[
+                    NAME,
+                    components::HAPROXY,
+                    pooler::NAME,
+                    components::GUARD,
+                    components::PROMETHEUS,
+                ]),
                 "Patroni's REST API",
             ),
             metrics_port(EXPORTER_PORT),

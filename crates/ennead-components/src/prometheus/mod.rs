@@ -13,9 +13,11 @@ pub use grafana::dashboards;
 pub use plan::{TimeRange, alerts_request, queries, query};
 pub use spec::{Email, Options};
 
+use ennead_model::components;
+
 use crate::Component;
 
-pub const NAME: &str = "prometheus";
+pub const NAME: &str = components::PROMETHEUS;
 /// The system user and group of all of Prometheus' daemons; their packages create them.
 pub(crate) const USER: &str = "prometheus";
 
@@ -23,15 +25,15 @@ pub static COMPONENT: Component = Component {
     // After most components that it watches: otherwise, each new instance of them would cause an
     // alert until it runs.
     after: &[
-        "wireguard",
-        "disks",
-        "etcd",
-        "postgres",
-        "keepalived",
-        "valkey",
-        "kubelet",
-        "logs",
-        "metrics",
+        components::WIREGUARD,
+        components::DISKS,
+        components::ETCD,
+        components::POSTGRES,
+        components::KEEPALIVED,
+        components::VALKEY,
+        components::KUBELET,
+        components::LOGS,
+        components::METRICS,
     ],
     check: check::check,
     offers: &plan::offers,

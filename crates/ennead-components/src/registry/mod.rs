@@ -5,7 +5,7 @@ mod fill;
 
 use askama::Template;
 use ennead_host::{Command, Host};
-use ennead_model::{Condition, Node, NodeAction, OnChange};
+use ennead_model::{Condition, Node, NodeAction, OnChange, components};
 
 pub use self::action::Action;
 use self::action::Registries;
@@ -19,7 +19,7 @@ use crate::metrics::drop_in;
 use crate::render::render;
 use crate::{Component, ComponentAction as _, Context, Declaration, Usage};
 
-pub const NAME: &str = "registry";
+pub const NAME: &str = components::REGISTRY;
 /// The port of registries; workers reach them through the same port on loopback.
 pub const PORT: u16 = 5050;
 /// The registry's name in image names.
@@ -92,7 +92,7 @@ pub fn delete_except(kept: &str) -> Command {
 }
 
 pub static COMPONENT: Component = Component {
-    after: &["wireguard", "disks"],
+    after: &[components::WIREGUARD, components::DISKS],
     check: |context| {
         context.warn_if_single(
             NAME,
@@ -148,8 +148,12 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             deadline_s: FILL_DEADLINE_S,
         }],
         ports: vec![
-            tcp(PORT, peers(&[NAME, "kubelet", "kubernetes"]), "images of applications")
-                .accepts(CLIENTS),
+            tcp(
+                PORT,
+                peers(&[NAME, components::KUBELET, components::KUBERNETES]),
+                "images of applications",
+            )
+            .accepts(CLIENTS),
         ],
         health: Some(Condition::All {
             of: vec![https_ok_as(&SERVER, url), succeeds(&["sh", "-c", FILLS])],

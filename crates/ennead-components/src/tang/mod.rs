@@ -1,12 +1,12 @@
 //! Helps other nodes to unlock their disks. See `README.md`.
 
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 pub use crate::NoOptions as Options;
 use crate::action::{file, script, succeeds, tcp, unit, unit_off};
 use crate::{Component, Context, Declaration, Peers, disks};
 
-const NAME: &str = "tang";
+const NAME: &str = components::TANG;
 pub(crate) const PORT: u16 = 7500;
 const SOCKET: &str = "ennead-tang.socket";
 const SOCKET_PATH: &str = "/etc/systemd/system/ennead-tang.socket";
@@ -18,7 +18,7 @@ const RENEWED_PATH: &str = "/var/lib/tang/generation";
 const DEADLINE_S: u32 = 30;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "firewall", "wireguard"],
+    after: &[components::BASE, components::FIREWALL, components::WIREGUARD],
     everywhere: |context| context.options.disks.encrypted,
     can_leave: disks::encrypts_nothing,
     ..Component::new(NAME, &declare)

@@ -16,9 +16,11 @@ pub use instance::console;
 pub use observe::leads;
 pub use spec::Options;
 
+use ennead_model::components;
+
 use crate::{Component, Context};
 
-pub const NAME: &str = "valkey";
+pub const NAME: &str = components::VALKEY;
 /// Minimum number of nodes for failover: after the loss of one, a majority is left.
 const QUORUM_NODES: usize = 3;
 /// Why the [`SHARED_SECRETS`] cannot change by themselves.
@@ -41,7 +43,7 @@ fn memory_mib(context: &Context<'_>) -> u32 {
 pub static COMPONENT: Component = Component {
     // The proxies must know an instance before it can become the primary, and have a password
     // before the instances ask for it.
-    after: &["base", "wireguard", "disks", "cache-proxy"],
+    after: &[components::BASE, components::WIREGUARD, components::DISKS, components::CACHE_PROXY],
     check: check::check,
     has_leader: true,
     kept_secrets: &[(ADMIN_SECRET, WITH_THE_CA), (PROBE_SECRET, WITH_THE_CA)],

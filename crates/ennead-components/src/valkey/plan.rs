@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::action::Action;
 use super::caches::{METRICS_SECRET, PROBE_SECRET, secrets};
@@ -148,7 +148,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         leave: vec![Action::Leave.to_node_action()],
         ports: vec![
             tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels"),
-            tcp(METRICS_PORT, peers(&["prometheus"]), "metrics"),
+            tcp(METRICS_PORT, peers(&[components::PROMETHEUS]), "metrics"),
         ],
         metrics: caches.iter().map(endpoint).collect(),
         exporters: vec![exporter()],

@@ -6,7 +6,7 @@ mod plan;
 use std::collections::BTreeSet;
 
 use ennead_host::Host;
-use ennead_model::{Catalogue, Fleet, Node, VolumeName, sha256_hex};
+use ennead_model::{Catalogue, Fleet, Node, VolumeName, components, sha256_hex};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ pub use crate::NoOptions as Options;
 use crate::component::{ComponentError, Facts, Observed, place_on};
 use crate::{Component, backup};
 
-pub const NAME: &str = "volume-backup";
+pub const NAME: &str = components::VOLUME_BACKUP;
 /// The port of restic's REST server.
 pub const PORT: u16 = 8433;
 /// Contains the [`Settings`], as JSON.
@@ -34,7 +34,7 @@ const DIRECTORY: &str = "/var/lib/pgbackrest/.volumes";
 const UNKNOWN_DISK_GB: u64 = 160;
 
 pub static COMPONENT: Component = Component {
-    after: &["wireguard", "disks", "backup"],
+    after: &[components::WIREGUARD, components::DISKS, components::BACKUP],
     observe: |host| Box::pin(observe(host)),
     warnings,
     ..Component::new(NAME, &plan::declare)

@@ -1,7 +1,7 @@
 //! What a node needs to keep the backups of volumes.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::{
     BUCKET_SECRET_PATH, BackupKey, Bucket, DIRECTORY, NAME, PASSPHRASE_PATH, PORT, REPOSITORIES,
@@ -99,7 +99,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             unit_off("restic-rest-server.service"),
             unit(SERVER, OnChange::Restart, &watched),
         ],
-        ports: vec![tcp(PORT, peers(&["volumes"]), "backups of volumes")],
+        ports: vec![tcp(PORT, peers(&[components::VOLUMES]), "backups of volumes")],
         health: Some(answers(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: MEMORY_MIB,

@@ -6,7 +6,7 @@ mod plan;
 pub mod pods;
 
 use ennead_host::{Command, Host};
-use ennead_model::{Fleet, Node, Ref, RefKind, Site, Volume};
+use ennead_model::{Fleet, Node, Ref, RefKind, Site, Volume, components};
 
 pub use node::{
     KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, State, Status, VolumeSettings, backup_unit,
@@ -17,14 +17,14 @@ use crate::component::{ComponentError, Facts, Observed, place_on};
 use crate::limits::limited;
 use crate::{Component, guard, kubelet, kubernetes};
 
-pub const NAME: &str = "volumes";
+pub const NAME: &str = components::VOLUMES;
 /// Usage of a volume in percent from which `status` warns.
 const USED_WARNING: u64 = 85;
 /// restic's share of the node's memory, as in its units. It holds a whole directory at once.
 const RESTIC_PERCENT: u8 = 50;
 
 pub static COMPONENT: Component = Component {
-    after: &["disks", "kubelet", "volume-backup"],
+    after: &[components::DISKS, components::KUBELET, components::VOLUME_BACKUP],
     check: check::check,
     kept_secrets: &[(
         plan::KEY,

@@ -7,13 +7,15 @@ mod spec;
 pub use plan::gateways;
 pub use spec::{Options, Person};
 
+use ennead_model::components;
+
 use crate::Component;
 use crate::component::place_on;
 
-const NAME: &str = "vpn";
+const NAME: &str = components::VPN;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "firewall", "wireguard"],
+    after: &[components::BASE, components::FIREWALL, components::WIREGUARD],
     check: check::check,
     place: |options, nodes| {
         if let Some(gateways) = &options.vpn.gateways {

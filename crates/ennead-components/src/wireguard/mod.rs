@@ -6,10 +6,12 @@ pub(crate) use plan::PORT;
 
 pub use crate::NoOptions as Options;
 
+use ennead_model::components;
+
 use crate::Component;
 
 pub static COMPONENT: Component = Component {
-    after: &["base", "firewall"],
+    after: &[components::BASE, components::FIREWALL],
     everywhere: plan::has_several_sites,
-    ..Component::new("wireguard", &plan::declare)
+    ..Component::new(components::WIREGUARD, &plan::declare)
 };

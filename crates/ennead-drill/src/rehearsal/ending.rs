@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_model::{Fleet, Inventory, Node, NodeName, Role};
+use ennead_model::{Fleet, Inventory, Node, NodeName, Role, components};
 use ennead_node::probe::{IdRanges, ProbeConfig};
 use tokio_util::sync::CancellationToken;
 
@@ -213,7 +213,7 @@ fn why_not_rejoined(fleet: &Fleet, target: &NodeName, inventory: &Inventory) -> 
         return summary(&reasons);
     }
 
-    let role = inventory.observation(target.as_str(), "postgres").map(|postgres| {
+    let role = inventory.observation(target.as_str(), components::POSTGRES).map(|postgres| {
         let role = postgres.role.as_ref().map_or("of unknown role", Role::as_str);
         let streaming = postgres.facts.get("streaming").map_or("unknown", String::as_str);
         format!("{target} is {role}, streaming: {streaming}")

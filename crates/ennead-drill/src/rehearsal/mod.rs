@@ -10,7 +10,7 @@ mod ending;
 mod tests;
 
 use ennead_host::clock::{DeadlineError, now};
-use ennead_model::{NodeName, SiteName};
+use ennead_model::{NodeName, SiteName, components};
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
@@ -193,7 +193,7 @@ pub fn may_begin(
             return Err(DrillError::OnlyInLab { what: "--without-api", why });
         }
     }
-    if fleet.running("haproxy").next().is_none() {
+    if fleet.running(components::HAPROXY).next().is_none() {
         return Err(DrillError::NoBalancer);
     }
 

@@ -12,7 +12,7 @@ use ennead_guard::words::domains;
 use ennead_guard::{Guard, Settings, Watched};
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_host::files;
-use ennead_model::ComponentName;
+use ennead_model::{ComponentName, components};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -33,11 +33,11 @@ use crate::notify;
 use sd_notify::NotifyState;
 
 /// The component that reacts to a fence by marking the dead node's servers as down.
-const BALANCER: &str = "haproxy";
+const BALANCER: &str = components::HAPROXY;
 
 /// The component that reacts to a fence by making kernels refuse connections to the dead node: the
 /// guard itself.
-const GUARD: &str = "guard";
+const GUARD: &str = components::GUARD;
 
 /// Interval between updates of the status file, and between notifications to systemd.
 const STATUS_EVERY: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use ennead_components::component::Observed;
 use ennead_host::Host;
 use ennead_host::clock::wait_sparingly;
 use ennead_model::inventory::Scope;
-use ennead_model::{ComponentName, Health, Known, NodeFacts, Observation};
+use ennead_model::{ComponentName, Health, Known, NodeFacts, Observation, components};
 use futures::future::join_all;
 
 use crate::action::Units;
@@ -117,7 +117,9 @@ async fn observe_component(
     // Under load, a health check can fail because of its own timeout. A slow database must not be
     // reported as stopped, because that invites a promotion.
     let health = match (health, &observed) {
-        (Known::Known(Health::Unhealthy { why }), None) if name.as_str() == "postgres" => {
+        (Known::Known(Health::Unhealthy { why }), None)
+            if name.as_str() == components::POSTGRES =>
+        {
             Known::unknown(format!("it did not answer within {} s; {why}", LIMIT.as_secs()))
         }
         (health, _) => health,

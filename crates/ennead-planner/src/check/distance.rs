@@ -1,13 +1,14 @@
 //! Reports the latency that the distance between sites adds.
 
 use ennead_components::Context;
-use ennead_model::{Catalogue, Finding, Fleet, SiteName};
+use ennead_model::{Catalogue, Finding, Fleet, SiteName, components};
 
 /// Returns a note for each site with the time that a query and a commit take from there, without
 /// the work itself.
 pub(super) fn check_distance(context: &Context<'_>) -> Vec<Finding> {
     let fleet = context.fleet;
-    let Some(home) = fleet.home.as_ref().filter(|_| fleet.running("postgres").next().is_some())
+    let Some(home) =
+        fleet.home.as_ref().filter(|_| fleet.running(components::POSTGRES).next().is_some())
     else {
         return Vec::new();
     };
@@ -36,8 +37,10 @@ pub(super) fn check_distance(context: &Context<'_>) -> Vec<Finding> {
 /// Returns how long a primary in the home site waits for the replicas that must confirm a commit.
 fn commit_ms(context: &Context<'_>, home: &SiteName) -> Option<u32> {
     let fleet = context.fleet;
-    let mut times: Vec<Option<u32>> =
-        fleet.running("postgres").map(|node| round_trip_ms(fleet, &node.site, home)).collect();
+    let mut times: Vec<Option<u32>> = fleet
+        .running(components::POSTGRES)
+        .map(|node| round_trip_ms(fleet, &node.site, home))
+        .collect();
     // The primary itself comes first, and unknown distances are the longest.
     times.sort_by_key(|ms| ms.unwrap_or(u32::MAX));
 

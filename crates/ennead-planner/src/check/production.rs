@@ -1,8 +1,8 @@
 //! Checks for settings that are fine in a lab, but are mistakes on the real cloud.
 
 use ennead_components::backup::repositories;
-use ennead_model::Finding;
 use ennead_model::entry::relative;
+use ennead_model::{Finding, components};
 use ennead_spec::Spec;
 
 /// Domains that nobody can register. Source: RFC 2606.
@@ -36,7 +36,7 @@ pub(super) fn check_production(spec: &Spec) -> Vec<Finding> {
 
 /// Returns a warning if the database has no backups; in a lab, a note.
 fn no_backups(spec: &Spec) -> Option<Finding> {
-    spec.fleet.running("postgres").next()?;
+    spec.fleet.running(components::POSTGRES).next()?;
 
     let finding = if spec.cloud.is_real() { Finding::warning } else { Finding::note };
     let message = "the database has no backups: replicas cannot restore deleted data";

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::{Component, Context, base, components_of, order_for};
-use ennead_model::{Blocked, Condition, Gate, Known, Node, NodeName};
+use ennead_model::{Blocked, Condition, Gate, Known, Node, NodeName, components};
 
 use super::sequence::{Gates, HEALTHY_S, Steps};
 use super::take_out::{MAINTENANCE, ongoing_operation};
@@ -93,7 +93,7 @@ impl Steps<'_> {
     /// load balancer, or every other worker is missing.
     pub(super) fn require_partners(&mut self, node: &Node) {
         let fleet = self.context.fleet;
-        let has_other_worker = fleet.running("kubelet").any(|worker| {
+        let has_other_worker = fleet.running(components::KUBELET).any(|worker| {
             worker.name != node.name
                 && self.answers(&worker.name)
                 && !self.is_in_maintenance(worker)
@@ -101,7 +101,7 @@ impl Steps<'_> {
 
         let mut partners = BTreeSet::new();
         for component in components_of(&self.context, node) {
-            if component.name == "kubelet" && has_other_worker {
+            if component.name == components::KUBELET && has_other_worker {
                 continue;
             }
             for (member, _) in component.gates(&self.context, node) {
@@ -109,8 +109,8 @@ impl Steps<'_> {
             }
         }
 
-        if node.components.contains("keepalived") {
-            for other in fleet.running("keepalived") {
+        if node.components.contains(components::KEEPALIVED) {
+            for other in fleet.running(components::KEEPALIVED) {
                 if other.site == node.site && other.name != node.name {
                     partners.insert(other.name.clone());
                 }
@@ -161,7 +161,7 @@ impl Steps<'_> {
         let order = order_for(&base::COMPONENT, &self.context, node);
         let Ok(wanted) = order.digest_with(self.input.fingerprints) else { return false };
 
-        let instance = self.input.inventory.observation(node.name.as_str(), "base");
+        let instance = self.input.inventory.observation(node.name.as_str(), components::BASE);
         instance.is_some_and(|it| it.applied != Some(wanted))
     }
 

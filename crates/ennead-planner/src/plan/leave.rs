@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use ennead_components::{ALL, Component, Context, runs_on};
-use ennead_model::{Blocked, Gate, Known, Node, NodeAction, NodeName, Plan};
+use ennead_model::{Blocked, Gate, Known, Node, NodeAction, NodeName, Plan, components};
 
 use super::PlanInput;
 use super::operate::current_fleet;
@@ -67,9 +67,10 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
     "the spec no longer lists every component that runs there".clone_into(&mut steps.why);
 
     // Load balancers find the primary through its pooler, which is removed before PostgreSQL.
-    let loses_postgres = |node: &&Node| leaving.contains(&("postgres", node.name.clone()));
+    let loses_postgres =
+        |node: &&Node| leaving.contains(&(components::POSTGRES, node.name.clone()));
     for node in fleet.nodes.values().filter(loses_postgres) {
-        if steps.leads("postgres", node) {
+        if steps.leads(components::POSTGRES, node) {
             steps.hand_over_primary(node);
         }
     }

@@ -35,7 +35,8 @@ pub(super) struct Need {
     pub(super) order: NodeOrder,
     /// What is known about the instance.
     pub(super) standing: Standing,
-    /// Whether it is its cluster's leader or primary.
+    /// Whether it is its cluster's leader or primary. That is changed last, so that the cluster
+    /// fails over only once.
     pub(super) leads: bool,
     /// Whether health is the only reason: sending the order again changes nothing that works.
     pub(super) only_health: bool,

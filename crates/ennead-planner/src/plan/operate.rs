@@ -23,7 +23,7 @@ use ennead_components::base::{self, Updates};
 use ennead_components::{ALL, Component, Subject};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, ComponentName, Fleet, Inventory, Node, NodeAction, NodeName,
-    Observation, Plan, Step,
+    Observation, Plan, Step, components,
 };
 
 use super::PlanInput;
@@ -187,7 +187,7 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
 
     // An interrupted node comes first, and the primary's last, so that there is one switchover.
     nodes.sort_by_key(|(node, _)| {
-        (!operation.has_begun(inventory, node), steps.leads("postgres", node))
+        (!operation.has_begun(inventory, node), steps.leads(components::POSTGRES, node))
     });
 
     let health = HealthChecks::of(&steps.context);
@@ -205,7 +205,7 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
         // Another node may have failed in the meantime.
         restart(&mut steps, node, operation, health.others_are_healthy(node));
 
-        let check = steps.one_time_order(&node.name, "base", vec![NodeAction::NoDrift]);
+        let check = steps.one_time_order(&node.name, components::BASE, vec![NodeAction::NoDrift]);
         steps.send(node, "check-drift", check).after(health.is_back(node));
         steps.put_back(node);
     }
@@ -231,7 +231,7 @@ fn restart(steps: &mut Steps<'_>, node: &Node, operation: Operation, gates: Gate
 }
 
 fn why_update(inventory: &Inventory, node: &Node) -> Option<String> {
-    let pending = Updates::of(inventory.observation(node.name.as_str(), "base")?);
+    let pending = Updates::of(inventory.observation(node.name.as_str(), components::BASE)?);
     match pending.count.as_deref() {
         None => Some("it is not known whether updates are available".to_owned()),
         Some("0") => pending.reboot.map(|why| format!("it needs a reboot: {why}")),

@@ -16,7 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::{Component, Context};
-use ennead_model::{Gate, NodeName, Ref, RefKind, Step, StepAction, StepId};
+use ennead_model::{Gate, NodeName, Ref, RefKind, Step, StepAction, StepId, components};
 
 use super::cloud::CloudPart;
 use super::dropped::DroppedPart;
@@ -179,7 +179,7 @@ impl Arrangement<'_> {
 
         // Once a new load balancer is in the host names, clients would wait for it, so reach new
         // servers first.
-        if need.component.name == "base" && need.standing != Standing::Absent {
+        if need.component.name == components::BASE && need.standing != Standing::Absent {
             let is_reached =
                 |new: &&NodeName| self.nodes.needs.iter().any(|it| it.order.node == **new);
             after.extend(self.created.keys().filter(is_reached).map(reach_id));

@@ -12,7 +12,7 @@ use ennead_components::postgres::{HandOver, Late};
 use ennead_components::{ALL, ComponentAction as _, Context, Subject, backup, etcd, postgres};
 use ennead_model::{
     Blocked, CloudAction, Condition, Gate, Node, NodeName, Plan, Role, ServerFacts, Step,
-    StepAction,
+    StepAction, components,
 };
 
 use super::PlanInput;
@@ -58,7 +58,7 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
 
     "the restored database may have older passwords".clone_into(&mut steps.why);
     let roles = postgres::bootstrap(&steps.context, leader);
-    let order = steps.one_time_order(&leader.name, "postgres", vec![roles]);
+    let order = steps.one_time_order(&leader.name, components::POSTGRES, vec![roles]);
     steps.send(leader, "set-passwords", order);
 
     "it follows the restored database".clone_into(&mut steps.why);
@@ -91,21 +91,28 @@ struct Leader<'a> {
 /// Chooses the node on which the database is restored; `None` if there are no nodes.
 fn choose_leader<'a>(steps: &Steps<'_>, databases: &[&'a Node], goal: &str) -> Option<Leader<'a>> {
     let Context { fleet, inventory, .. } = steps.context;
-    let has_primary = databases.iter().any(|node| steps.leads("postgres", node));
+    let has_primary = databases.iter().any(|node| steps.leads(components::POSTGRES, node));
 
     let mut candidates = Vec::new();
     for &node in databases {
-        let facts = inventory.observation(node.name.as_str(), "backup").map(|it| &it.facts);
+        let facts =
+            inventory.observation(node.name.as_str(), components::BACKUP).map(|it| &it.facts);
         let has_replaced =
             facts.and_then(|facts| facts.get(RESTORED_TO)).is_some_and(|to| to == goal);
         let is_restoring =
             facts.and_then(|facts| facts.get(RESTORING_TO)).is_some_and(|to| to == goal);
-        let leads = steps.leads("postgres", node);
+        let leads = steps.leads(components::POSTGRES, node);
         // If another node is the primary, it may have continued with the old data.
         let is_restored = has_replaced && (leads || !has_primary);
         let may_lead = !fleet.maintenance.contains(&node.name);
 
-        let rank = (is_restored, leads, is_restoring, may_lead, fleet.is_at_home("postgres", node));
+        let rank = (
+            is_restored,
+            leads,
+            is_restoring,
+            may_lead,
+            fleet.is_at_home(components::POSTGRES, node),
+        );
         candidates.push((rank, Leader { node, is_restored, leads }));
     }
 
@@ -120,8 +127,8 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let fleet = current_fleet(input, ALL);
     let mut steps = Steps::new(input, &fleet);
     let primary = fleet
-        .running("postgres")
-        .find(|node| steps.answers(&node.name) && steps.leads("postgres", node));
+        .running(components::POSTGRES)
+        .find(|node| steps.answers(&node.name) && steps.leads(components::POSTGRES, node));
     if let Some(primary) = primary {
         if primary.name != *node {
             refuse(&mut steps, primary.name.as_str(), "it is the primary", "see `ennead status`");
@@ -131,15 +138,17 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
 
     // Only nodes that do not answer at all are switched off. One that answers but has not reported
     // its role could be a second primary.
-    let others = fleet.running("postgres").map(|it| it.name.clone()).filter(|it| it != node);
-    let late = others.filter(|it| steps.answers(it) && input.inventory.is_late(it, "postgres"));
+    let others =
+        fleet.running(components::POSTGRES).map(|it| it.name.clone()).filter(|it| it != node);
+    let late =
+        others.filter(|it| steps.answers(it) && input.inventory.is_late(it, components::POSTGRES));
     if let Some(late) = Late::of(late) {
         let hint = format!("{}; if it stays unresponsive, switch its server off first", Late::HINT);
         refuse(&mut steps, "postgres", &late.to_string(), &hint);
         return steps.plan();
     }
 
-    if let Some(node) = survivor(&mut steps, "postgres", node) {
+    if let Some(node) = survivor(&mut steps, components::POSTGRES, node) {
         steps.why = format!("it continues with the data that {} has", node.name);
         steps.run(node, &postgres::Action::Promote(Subject::of(node)));
     }
@@ -150,7 +159,9 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
 pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
     let fleet = current_fleet(input, ALL);
     let mut steps = Steps::new(input, &fleet);
-    let Some(primary) = fleet.running("postgres").find(|it| steps.leads("postgres", it)) else {
+    let Some(primary) =
+        fleet.running(components::POSTGRES).find(|it| steps.leads(components::POSTGRES, it))
+    else {
         match Late::find(&fleet, input.inventory) {
             Some(late) => refuse(&mut steps, "postgres", &late.to_string(), Late::HINT),
             None => refuse(&mut steps, "postgres", "it has no primary", "see `ennead status`"),
@@ -163,17 +174,17 @@ pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
     }
 
     let may_lead = |node: &Node| {
-        let instance = input.inventory.observation(node.name.as_str(), "postgres");
+        let instance = input.inventory.observation(node.name.as_str(), components::POSTGRES);
         node.name != primary.name
             && to.is_none_or(|to| *to == node.name)
             && !fleet.maintenance.contains(&node.name)
             && instance.is_some_and(ennead_model::Observation::is_healthy)
     };
-    let wanted = fleet.running("postgres").map(|it| it.name.clone());
+    let wanted = fleet.running(components::POSTGRES).map(|it| it.name.clone());
     let wanted = wanted.filter(|it| to.is_none_or(|to| to == it));
-    let late = Late::of(wanted.filter(|it| input.inventory.is_late(it, "postgres")));
+    let late = Late::of(wanted.filter(|it| input.inventory.is_late(it, components::POSTGRES)));
 
-    if fleet.running("postgres").any(may_lead) {
+    if fleet.running(components::POSTGRES).any(may_lead) {
         "a switchover was requested".clone_into(&mut steps.why);
         let hand_over = HandOver { to: to.cloned(), ..HandOver::of(primary) };
         steps.run(primary, &postgres::Action::HandOverPrimary(hand_over));
@@ -197,13 +208,15 @@ pub fn recover_etcd_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let fleet = current_fleet(input, ALL);
     let mut steps = Steps::new(input, &fleet);
 
-    let role = |node: &Node| input.inventory.observation(node.name.as_str(), "etcd")?.role.as_ref();
+    let role = |node: &Node| {
+        input.inventory.observation(node.name.as_str(), components::ETCD)?.role.as_ref()
+    };
     let has_leader = |node: &Node| matches!(role(node), Some(Role::Leader | Role::Follower));
-    if fleet.running("etcd").any(has_leader) {
+    if fleet.running(components::ETCD).any(has_leader) {
         return steps.plan();
     }
 
-    let Some(node) = survivor(&mut steps, "etcd", node) else { return steps.plan() };
+    let Some(node) = survivor(&mut steps, components::ETCD, node) else { return steps.plan() };
     if role(node).is_none() {
         refuse(&mut steps, node.name.as_str(), "etcd does not answer there", "see `ennead status`");
     }
@@ -211,7 +224,7 @@ pub fn recover_etcd_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     // Stop the other members: together with recreated ones, they could otherwise form the old
     // cluster again.
     steps.why = format!("etcd continues with the data that {} has", node.name);
-    for other in fleet.running("etcd").filter(|it| it.name != node.name) {
+    for other in fleet.running(components::ETCD).filter(|it| it.name != node.name) {
         if steps.answers(&other.name) {
             steps.run(other, &etcd::Action::SetAside(Subject::of(other)));
         }
@@ -275,7 +288,7 @@ pub fn until_it_leads(plan: &Plan) -> (Plan, Plan) {
 fn databases<'a>(steps: &mut Steps<'a>) -> Vec<&'a Node> {
     let Context { fleet, inventory, .. } = steps.context;
     let (answering, silent): (Vec<&Node>, Vec<&Node>) =
-        fleet.running("postgres").partition(|node| steps.answers(&node.name));
+        fleet.running(components::POSTGRES).partition(|node| steps.answers(&node.name));
 
     for node in silent {
         let server = inventory.cloud.servers.get(node.name.as_str());
@@ -322,7 +335,7 @@ fn full_backups<'a>(steps: &Steps<'a>) -> Vec<(&'a Node, backup::Action)> {
     let all = repositories(fleet, &options.backup);
 
     let mut actions = Vec::new();
-    for node in fleet.running("backup") {
+    for node in fleet.running(components::BACKUP) {
         let local = all.iter().filter(|repository| repository.node.name == node.name);
         let stores: Vec<Store> = local.map(|repository| repository.store).collect();
 

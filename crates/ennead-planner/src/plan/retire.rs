@@ -11,11 +11,11 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::{ALL, Component, Context, find, kubernetes, order_for};
+use ennead_components::{ALL, Component, Context, base, find, kubernetes, order_for};
 use ennead_model::inventory::{LABEL_REBUILDS, with_maintenance};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, Fleet, Health, Inventory, Known, Node, NodeName, Observation,
-    Plan, ServerFacts, Site, Step, StepAction,
+    Plan, ServerFacts, Site, Step, StepAction, components,
 };
 
 use super::PlanInput;
@@ -28,7 +28,7 @@ use super::user_data::user_data_for_rebuild;
 /// Value of the maintenance label of a node that is being retired.
 pub const RETIREMENT: &str = "retirement";
 /// Components that cannot start again without their data.
-const IRREPLACEABLE: [&str; 2] = ["etcd", "postgres"];
+const IRREPLACEABLE: [&str; 2] = [components::ETCD, components::POSTGRES];
 /// Timeout in seconds for deleting a server.
 const DELETE_S: u32 = 120;
 /// Timeout in seconds for rebuilding a server.
@@ -126,7 +126,14 @@ fn departing(
 /// Returns whether a component serves other nodes. The rest serve only their own node, and
 /// disappear with its server.
 pub(super) fn has_a_role(component: &str) -> bool {
-    !["base", "firewall", "wireguard", "journal", "metrics"].contains(&component)
+    ![
+        components::BASE,
+        components::FIREWALL,
+        components::WIREGUARD,
+        components::JOURNAL,
+        components::METRICS,
+    ]
+    .contains(&component)
 }
 
 /// Returns whether a server runs but does not answer. It may hold any role.
@@ -196,7 +203,7 @@ pub(super) fn retire_plan(
     if steps.answers(name) {
         steps.take_out(node, RETIREMENT, Some(SILENCE_MINUTES), Gates::default());
         steps.hand_over(node);
-        if steps.has("kubelet", node) {
+        if steps.has(components::KUBELET, node) {
             steps.drain(node);
             steps.release_remaining_volumes(node);
         }
@@ -274,7 +281,8 @@ fn why_first(steps: &mut Steps<'_>, node: &Node, price: &str) -> String {
     let is_only = |component: &&&Component| {
         let peers = |other: &&Node| {
             other.name != node.name
-                && (component.name != "backup" || !other.components.contains("postgres"))
+                && (component.name != components::BACKUP
+                    || !other.components.contains(components::POSTGRES))
         };
         node.components.contains(component.name)
             && fleet.running(component.name).find(peers).is_none()
@@ -297,12 +305,16 @@ fn why_first(steps: &mut Steps<'_>, node: &Node, price: &str) -> String {
 /// Removes the node from the other nodes' host names. Otherwise, clients would wait for an address
 /// that has no server.
 fn forget_address(steps: &mut Steps<'_>, input: &PlanInput<'_>, node: &Node) {
-    let Some(base) = find("base").filter(|_| node.components.contains("haproxy")) else { return };
+    if !node.components.contains(components::HAPROXY) {
+        return;
+    }
+
     let mut fleet = steps.context.fleet.clone();
     fleet.nodes.remove(&node.name);
 
     for other in fleet.nodes.values() {
-        let mut order = order_for(base, &Context { fleet: &fleet, ..steps.context }, other);
+        let mut order =
+            order_for(&base::COMPONENT, &Context { fleet: &fleet, ..steps.context }, other);
         order.digest = order.digest_with(input.fingerprints).ok();
         order.generation = steps.generation;
         let what = format!("leave-host-names/{}", other.name);
@@ -314,7 +326,8 @@ fn forget_address(steps: &mut Steps<'_>, input: &PlanInput<'_>, node: &Node) {
 /// drained.
 fn forget_worker(steps: &mut Steps<'_>, node: &Node) {
     let Some(host) = steps.drained_from(node).filter(|host| host.name != node.name) else { return };
-    let workers = steps.context.fleet.running("kubelet").filter(|it| it.name != node.name);
+    let workers =
+        steps.context.fleet.running(components::KUBELET).filter(|it| it.name != node.name);
     let workers = workers.map(|it| it.name.clone()).collect();
     steps.run_on(host, node, &kubernetes::Action::Forget(workers));
 }

@@ -8,7 +8,7 @@
 use ennead_components::haproxy;
 use ennead_model::cloud::NamedAddress;
 use ennead_model::entry::DNS_DELAY_S;
-use ennead_model::{CloudAction, Entry, EntryName, Gate, Node, NodeName};
+use ennead_model::{CloudAction, Entry, EntryName, Gate, Node, NodeName, components};
 
 use super::objects::floating_ip_name;
 use super::sequence::{Gates, HEALTHY_S, SHORT_S, Steps};
@@ -65,8 +65,8 @@ impl Steps<'_> {
 
         // Only the daemon of `keepalived` moves addresses, and adds them to a name again after a
         // replacement.
-        let entries =
-            haproxy::entries(fleet, node).filter(|_| node.components.contains("keepalived"));
+        let entries = haproxy::entries(fleet, node)
+            .filter(|_| node.components.contains(components::KEEPALIVED));
         entries.filter_map(address).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use ennead_components::postgres::HandOver;
 use ennead_components::{Subject, keepalived, kubernetes, order_for, postgres, prometheus};
-use ennead_model::{CloudAction, Inventory, Node, NodeName};
+use ennead_model::{CloudAction, Inventory, Node, NodeName, components};
 
 use super::sequence::{Added, Gates, SHORT_S, Steps};
 
@@ -26,7 +26,7 @@ impl<'a> Steps<'a> {
     ) {
         self.label(node, "take-out-of-use", Some(operation)).after(gates);
 
-        if let Some(host) = self.host_of("prometheus", node) {
+        if let Some(host) = self.host_of(components::PROMETHEUS, node) {
             let subject = Subject::via(node, host);
             self.run_on(host, node, &prometheus::Action::SilenceAlerts { subject, minutes });
         }
@@ -42,7 +42,7 @@ impl<'a> Steps<'a> {
         if let Some(host) = self.drained_from(node) {
             self.run_on(host, node, &kubernetes::Action::Uncordon(Subject::via(node, host)));
         }
-        if let Some(host) = self.host_of("prometheus", node) {
+        if let Some(host) = self.host_of(components::PROMETHEUS, node) {
             self.run_on(host, node, &prometheus::Action::HearAlerts(Subject::via(node, host)));
         }
 
@@ -61,8 +61,8 @@ impl<'a> Steps<'a> {
     }
 
     pub(super) fn hand_over_primary(&mut self, node: &Node) {
-        let members = self.context.fleet.running("postgres").count();
-        if self.has("postgres", node) && members > 1 {
+        let members = self.context.fleet.running(components::POSTGRES).count();
+        if self.has(components::POSTGRES, node) && members > 1 {
             let hand_over = HandOver { address: Some(node.address), ..HandOver::of(node) };
             self.run(node, &postgres::Action::HandOverPrimary(hand_over));
         }
@@ -78,9 +78,9 @@ impl<'a> Steps<'a> {
 
     /// Returns the control plane node that drains a worker; `None` if its pods have nowhere to go.
     pub(super) fn drained_from(&self, node: &Node) -> Option<&'a Node> {
-        let workers = self.context.fleet.running("kubelet").count();
-        if node.components.contains("kubelet") && workers > 1 {
-            self.host_of("kubernetes", node)
+        let workers = self.context.fleet.running(components::KUBELET).count();
+        if node.components.contains(components::KUBELET) && workers > 1 {
+            self.host_of(components::KUBERNETES, node)
         } else {
             None
         }
@@ -89,7 +89,7 @@ impl<'a> Steps<'a> {
     /// Configures whether Patroni may make the node the primary: not while `fleet.maintenance`
     /// contains it.
     pub(super) fn set_failover(&mut self, node: &Node) {
-        if !node.components.contains("postgres") || !self.answers(&node.name) {
+        if !node.components.contains(components::POSTGRES) || !self.answers(&node.name) {
             return;
         }
 
@@ -97,7 +97,7 @@ impl<'a> Steps<'a> {
         order.digest = order.digest_with(self.input.fingerprints).ok();
         order.generation = self.generation;
 
-        let instance = self.input.inventory.observation(node.name.as_str(), "postgres");
+        let instance = self.input.inventory.observation(node.name.as_str(), components::POSTGRES);
         let is_applied =
             instance.is_some_and(|it| it.applied == order.digest && it.drift.is_empty());
         if !is_applied {
@@ -115,8 +115,8 @@ impl<'a> Steps<'a> {
 
     /// Returns whether another load balancer in the site can take over the site's floating IP.
     fn shares_address(&self, node: &Node) -> bool {
-        let mut balancers = self.context.fleet.running("keepalived");
-        self.has("keepalived", node)
+        let mut balancers = self.context.fleet.running(components::KEEPALIVED);
+        self.has(components::KEEPALIVED, node)
             && balancers.any(|other| {
                 other.site == node.site && other.name != node.name && self.answers(&other.name)
             })

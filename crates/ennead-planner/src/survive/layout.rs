@@ -2,7 +2,7 @@
 //! have the data, and where clients connect.
 
 use ennead_components::Options;
-use ennead_model::{Fleet, NodeName, SiteName, Timing};
+use ennead_model::{Fleet, NodeName, SiteName, Timing, components};
 
 use super::entries::{self, PlacedEntry};
 use super::services::{self, PlacedService};
@@ -98,11 +98,11 @@ impl Layout {
             names: fleet.nodes.keys().cloned().collect(),
             sites: sites.filter(|(_, servers)| !servers.is_empty()).collect(),
             all: (0..fleet.nodes.len()).collect(),
-            voters: running("etcd"),
-            members: running("postgres"),
-            poolers: running("pgbouncer"),
-            balancers: running("haproxy"),
-            guards: running("guard"),
+            voters: running(components::ETCD),
+            members: running(components::POSTGRES),
+            poolers: running(components::PGBOUNCER),
+            balancers: running(components::HAPROXY),
+            guards: running(components::GUARD),
             synchronous: synchronous.unwrap_or(usize::MAX),
             settings: Settings::of(options),
             services: services::place(fleet, options),

@@ -5,6 +5,8 @@
 //! needs at least that many; with fewer, the last commit could be lost. The set consists of the
 //! primary and these `s` replicas. It is updated once the cluster has settled.
 
+use ennead_model::components;
+
 use super::entries;
 use super::layout::Layout;
 use super::outcome::{Outcome, Outcomes, Reason, Verdict};
@@ -104,7 +106,7 @@ fn judge_etcd(layout: &Layout, situation: Situation<'_>) -> Verdict {
     let all = layout.voters.len();
     let left = layout.voters.and(situation.alive).len();
     if all == 0 {
-        return Verdict::new(Outcome::Down, Reason::NoneRuns("etcd"));
+        return Verdict::new(Outcome::Down, Reason::NoneRuns(components::ETCD));
     }
 
     match situation.sides.iter().find(|side| layout.decides(**side)) {

@@ -2,7 +2,7 @@
 //! loss.
 
 use ennead_components::{Options, backup, kubelet, valkey, volumes};
-use ennead_model::{Fleet, Node};
+use ennead_model::{Fleet, Node, components};
 
 use super::layout::Layout;
 use super::outcome::{Outcome, Reason, Verdict};
@@ -63,7 +63,7 @@ pub(super) fn place(fleet: &Fleet, options: &Options) -> Vec<PlacedService> {
         service("applications", kubelet::NAME, Needs::One, 3, true),
         place_volumes(fleet, options),
         service("cache", valkey::NAME, Needs::Majority, 13, false),
-        service("kubernetes", "kubernetes-etcd", Needs::Majority, 3, false),
+        service("kubernetes", components::KUBERNETES_ETCD, Needs::Majority, 3, false),
     ];
     all.into_iter().flatten().collect()
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use ennead_components::{kubelet, valkey};
 use ennead_model::suggest::did_you_mean;
-use ennead_model::{Finding, Fleet, Home, SiteName};
+use ennead_model::{Finding, Fleet, Home, SiteName, components};
 
 use crate::Promise;
 use crate::text::Section;
@@ -19,7 +19,11 @@ pub(crate) fn choose_home(
 ) -> Option<Home> {
     let count =
         |name, site: &SiteName| fleet.running(name).filter(|node| node.site == *site).count();
-    let store = if fleet.running("postgres").next().is_some() { "postgres" } else { valkey::NAME };
+    let store = if fleet.running(components::POSTGRES).next().is_some() {
+        components::POSTGRES
+    } else {
+        valkey::NAME
+    };
 
     let site = if let Some(name) = named {
         named_site(root, name, fleet, store)?
@@ -36,7 +40,9 @@ pub(crate) fn choose_home(
         Promise::AnySite => true,
         Promise::Site(lost) => lost == site,
         // The other sites continue without it only if they have the majority.
-        Promise::Partition => count("etcd", site) * 2 < fleet.running("etcd").count(),
+        Promise::Partition => {
+            count(components::ETCD, site) * 2 < fleet.running(components::ETCD).count()
+        }
         // Replicas move before the work begins.
         Promise::Maintenance => false,
     };

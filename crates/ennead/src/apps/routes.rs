@@ -13,7 +13,7 @@ use ennead_components::{
 use ennead_host::clock;
 use ennead_model::{
     App, CloudAction, Fleet, Inventory, Node, NodeName, NodeOrder, Plan, RunningApp, Step,
-    StepAction, StepId,
+    StepAction, StepId, components,
 };
 use ennead_planner::plan::{PlanInput, plan};
 use ennead_spec::Spec;
@@ -32,14 +32,21 @@ use crate::progress::say_with_time;
 use crate::session::{AuditRun, Session};
 use crate::ui;
 
-pub(super) const BALANCER: &str = "haproxy";
+pub(super) const BALANCER: &str = components::HAPROXY;
 /// These depend on the applications' extensions or volumes, but changing them may restart the
 /// database, or needs a volume that only `up` buys.
-const ONLY_BY_UP: [&str; 5] = ["postgres", "backup", "guard", volumes::NAME, volume_backup::NAME];
+const ONLY_BY_UP: [&str; 5] = [
+    components::POSTGRES,
+    components::BACKUP,
+    components::GUARD,
+    volumes::NAME,
+    volume_backup::NAME,
+];
 const KNOW_APPS: [&str; 5] =
     [BALANCER, valkey::NAME, cache_proxy::NAME, pgbouncer::NAME, pooler::NAME];
 /// These list the caches of their nodes, and change only together with them.
-const FOLLOW_CACHES: [&str; 3] = ["firewall", "metrics", "prometheus"];
+const FOLLOW_CACHES: [&str; 3] =
+    [components::FIREWALL, components::METRICS, components::PROMETHEUS];
 /// Timeout for a load balancer to find a new application's replicas.
 const NOTICED_MAX: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -252,7 +259,7 @@ fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
 pub(crate) async fn wait_for_requests(session: &Session, app: &App) -> Result<(), CommandError> {
     let Some(route) = app.route.as_ref().filter(|_| app.replicas > 0) else { return Ok(()) };
     let fleet = &session.spec().fleet;
-    let balancers = session.running("haproxy").await?.into_iter();
+    let balancers = session.running(components::HAPROXY).await?.into_iter();
     let balancers = balancers.filter(|node| haproxy::entries(fleet, node).next().is_some());
 
     let serves = async |node: &Node| {

@@ -1,7 +1,7 @@
 //! `ennead init`: writes a commented example spec, and its JSON Schema.
 
 use ennead_host::files;
-use ennead_model::{Catalogue, Node};
+use ennead_model::{Catalogue, Node, components};
 use ennead_planner::cost::{PriceList, bill};
 use ennead_spec::{PRESETS, Preset, parse_spec, preset};
 
@@ -59,7 +59,7 @@ fn row(preset: &Preset) -> Option<Vec<Cell>> {
     };
     let cpus = if fleet.nodes.values().any(is_dedicated) { "dedicated" } else { "shared" };
     let locations: Vec<&str> = fleet.sites.values().map(|site| site.location.as_str()).collect();
-    let can_deploy = fleet.running("kubelet").next().is_some();
+    let can_deploy = fleet.running(components::KUBELET).next().is_some();
     let promises: Vec<String> = spec.promises.iter().map(ToString::to_string).collect();
 
     Some(vec![

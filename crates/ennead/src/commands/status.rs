@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_host::clock;
-use ennead_model::{Inventory, NodeFacts, NodeName, Role};
+use ennead_model::{Inventory, NodeFacts, NodeName, Role, components};
 use ennead_planner::plan::{MAINTENANCE, RETIREMENT};
 
 use crate::cli::{Global, StatusArgs};
@@ -26,8 +26,21 @@ const API_LOW_PART: u64 = 4;
 const WIDTH: usize = 100;
 
 /// Components that are shown only if something is wrong with them. `--json` has all.
-const SUPPORT: &str = "base cache-proxy disks firewall guard home journal kubernetes-etcd metrics \
-    pgbouncer pooler tang wireguard";
+const SUPPORT: &[&str] = &[
+    components::BASE,
+    components::CACHE_PROXY,
+    components::DISKS,
+    components::FIREWALL,
+    components::GUARD,
+    components::HOME,
+    components::JOURNAL,
+    components::KUBERNETES_ETCD,
+    components::METRICS,
+    components::PGBOUNCER,
+    components::POOLER,
+    components::TANG,
+    components::WIREGUARD,
+];
 
 /// Pause between two checks with `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(2);
@@ -73,7 +86,7 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
 
 fn primary(inventory: &Inventory) -> Option<&NodeName> {
     let leads = |facts: &NodeFacts| {
-        let database = facts.components.get("postgres");
+        let database = facts.components.get(components::POSTGRES);
         database.is_some_and(|it| it.role == Some(Role::Primary))
     };
     let mut nodes = inventory.nodes.iter();
@@ -214,7 +227,7 @@ fn component_text(component: &ComponentStatus) -> Option<Cell> {
     Some(match (component.healthy, &component.role) {
         (Some(false), _) => Cell(format!("{name}!"), Tone::Bad),
         (None, _) => Cell(format!("{name}?"), Tone::Bad),
-        _ if SUPPORT.split(' ').any(|it| it == name) => return None,
+        _ if SUPPORT.contains(&name.as_str()) => return None,
         (_, Some(role @ (Role::Primary | Role::Leader | Role::Master))) => {
             Cell(format!("{name}:{role}"), Tone::Good)
         }

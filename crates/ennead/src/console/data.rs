@@ -6,7 +6,7 @@ use std::time::Duration;
 use ennead_components::backup::prove::Outcome;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
-use ennead_model::Role;
+use ennead_model::{Role, components};
 use ennead_terminal::units::{ago, minute, size};
 use jiff::Timestamp;
 
@@ -96,7 +96,7 @@ fn repository(listed: &Listed<'_>) -> Repository {
 pub(super) fn databases(status: &Status) -> Vec<Database> {
     let mut databases: Vec<Database> = Vec::new();
     for node in &status.nodes {
-        let Some(db) = node.components.iter().find(|it| it.name == "postgres") else {
+        let Some(db) = node.components.iter().find(|it| it.name == components::POSTGRES) else {
             continue;
         };
         let fact = |name| db.facts.get(name).map(String::as_str);

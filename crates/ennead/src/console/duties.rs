@@ -1,22 +1,22 @@
 //! Describes what servers do, for people who do not know the components by name.
 
 use ennead_console::view::Duty;
-use ennead_model::Role;
+use ennead_model::{Role, components};
 
 use crate::platform::status::ComponentStatus;
 
 /// The components' duties, the most important first. Other components only support these, and are
 /// shown only if they are unhealthy.
 const DUTIES: [(&str, &str); 9] = [
-    ("postgres", "Database"),
-    ("valkey", "Cache"),
-    ("haproxy", "Load balancer"),
-    ("kubernetes", "Kubernetes"),
-    ("kubelet", "Applications"),
-    ("prometheus", "Monitoring"),
-    ("backup", "Backups"),
-    ("logs", "Logs"),
-    ("registry", "Images"),
+    (components::POSTGRES, "Database"),
+    (components::VALKEY, "Cache"),
+    (components::HAPROXY, "Load balancer"),
+    (components::KUBERNETES, "Kubernetes"),
+    (components::KUBELET, "Applications"),
+    (components::PROMETHEUS, "Monitoring"),
+    (components::BACKUP, "Backups"),
+    (components::LOGS, "Logs"),
+    (components::REGISTRY, "Images"),
 ];
 
 /// Returns the duties of a server that runs these components. Those for which it is the primary

@@ -7,6 +7,7 @@ use ennead_console::view::{Platform, Reserve, Server, Site, Tier, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::{
     Inventory, Known, Node, NodeName, Role, ServerFacts, Site as SpecSite, SiteName, TierName,
+    components,
 };
 use ennead_spec::Spec;
 use futures::StreamExt as _;
@@ -126,8 +127,9 @@ fn show(session: &Session, shown: &Shown, inventory: &Inventory) {
 fn elected<'s>(status: &'s Status, site: &str) -> Option<&'s str> {
     let is_master = |node: &&NodeStatus| {
         let mut components = node.components.iter();
-        components
-            .any(|component| component.name == "keepalived" && component.role == Some(Role::Master))
+        components.any(|component| {
+            component.name == components::KEEPALIVED && component.role == Some(Role::Master)
+        })
     };
     let mut here = status.nodes.iter().filter(|node| node.site == site);
     here.find(is_master).map(|node| node.name.as_str())

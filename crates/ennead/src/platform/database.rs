@@ -8,7 +8,7 @@ use ennead_components::{postgres, supabase};
 use ennead_database::superuser::{Application, Blueprint, Extension, OldPassword, Request, Shares};
 use ennead_database::{Identifier, Password, SortOrder, Text};
 use ennead_host::Command;
-use ennead_model::{DatabaseName, NodeName};
+use ennead_model::{DatabaseName, NodeName, components};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use serde::de::DeserializeOwned;
@@ -30,7 +30,8 @@ const SILENT: Duration = Duration::from_secs(5);
 pub(crate) async fn primary(session: &Session) -> Result<NodeName, CommandError> {
     session.find_nodes().await?;
     let (fleet, servers) = (&session.spec().fleet, session.pool().names());
-    let mut nodes: Vec<&NodeName> = fleet.running("postgres").map(|node| &node.name).collect();
+    let mut nodes: Vec<&NodeName> =
+        fleet.running(components::POSTGRES).map(|node| &node.name).collect();
     if nodes.is_empty() {
         return Err(CommandError::usage("the spec has no postgres")
             .hint("add it to the components of a tier"));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ennead_components::etcd::DATABASE;
 use ennead_components::postgres::Late;
 use ennead_host::clock::wait_sparingly;
-use ennead_model::{Inventory, Node, NodeName, Role};
+use ennead_model::{Inventory, Node, NodeName, Role, components};
 
 use crate::error::CommandError;
 use crate::session::Session;
@@ -65,9 +65,9 @@ pub(crate) async fn require_a_primary(
 fn orphaned(session: &Session, state: &Inventory) -> Option<NodeName> {
     let fleet = &session.spec().fleet;
     let is_gone = |node: &&Node| !state.cloud.servers.contains_key(node.name.as_str());
-    fleet.running("postgres").find(is_gone)?;
+    fleet.running(components::POSTGRES).find(is_gone)?;
 
-    let roles = roles(state, "postgres");
+    let roles = roles(state, components::POSTGRES);
     if roles.iter().any(|(_, role)| *role == Role::Primary) {
         return None;
     }

@@ -3,6 +3,7 @@
 use ennead_components::backup::archive::Timelines;
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::archive_last_changes;
+use ennead_model::components;
 use futures::future::join_all;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -26,7 +27,8 @@ pub(crate) async fn target(
     repositories(spec)?;
 
     // If the bucket is the only repository, every database node has its settings.
-    let databases = || spec.fleet.running("postgres").map(|node| node.name.clone()).collect();
+    let databases =
+        || spec.fleet.running(components::POSTGRES).map(|node| node.name.clone()).collect();
     let names = repository_names(spec).unwrap_or_else(|_| databases());
     let Some(time) = time else { return Ok(None) };
 

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use ennead_components::base::Updates;
 use ennead_components::kubernetes;
-use ennead_model::{Finding, Health, Inventory, Known, NodeFacts, Observation, Role, ServerFacts};
+use ennead_model::{
+    Finding, Health, Inventory, Known, NodeFacts, Observation, Role, ServerFacts, components,
+};
 use ennead_spec::Spec;
 use serde::Serialize;
 
@@ -81,7 +83,7 @@ pub(crate) fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> S
         let components = node.components.iter().map(|name| {
             component_status(name.as_str(), facts.and_then(|facts| facts.components.get(name)))
         });
-        let base = facts.and_then(|facts| facts.components.get("base"));
+        let base = facts.and_then(|facts| facts.components.get(components::BASE));
         let updates = base.map(Updates::of).unwrap_or_default();
 
         nodes.push(NodeStatus {
@@ -133,7 +135,7 @@ fn away_from_home(spec: &Spec, inventory: &Inventory) -> Vec<String> {
              nodes are healthy and in use"
         ))
     };
-    ["postgres", "valkey"].into_iter().filter_map(sentence).collect()
+    [components::POSTGRES, components::VALKEY].into_iter().filter_map(sentence).collect()
 }
 
 fn disk_used_percent(facts: &NodeFacts) -> Option<u64> {

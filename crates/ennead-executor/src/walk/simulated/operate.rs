@@ -1,7 +1,9 @@
 //! Simulates one-time operations, such as updates and reboots.
 
 use ennead_components::{ComponentAction as _, backup, base, etcd, kubernetes, postgres};
-use ennead_model::{ComponentName, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, Role};
+use ennead_model::{
+    ComponentName, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, Role, components,
+};
 
 use super::super::EffectError;
 use super::nodes::report;
@@ -130,7 +132,7 @@ impl State {
 
     fn note_primary(&mut self, component: &ComponentName, node: &NodeName, what: &str) {
         let leads = self.role(component, node) == Some(Role::Leader);
-        if component.as_str() == "postgres" && leads {
+        if component.as_str() == components::POSTGRES && leads {
             self.violations.push(format!("{node} was {what} as the primary"));
         }
     }
@@ -141,7 +143,7 @@ impl State {
         let Some(machine) = self.nodes.get(node) else { return };
         let components: Vec<ComponentName> = machine.instances.keys().cloned().collect();
 
-        if !machine.drained && components.iter().any(|it| it.as_str() == "kubelet") {
+        if !machine.drained && components.iter().any(|it| it.as_str() == components::KUBELET) {
             self.violations.push(format!("{node} was rebooted with its pods"));
         }
         for component in &components {

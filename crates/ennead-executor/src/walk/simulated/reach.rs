@@ -1,15 +1,15 @@
 //! The invariant that every leader can be reached by all of its clients.
 
-use ennead_model::{ComponentName, NodeName, Role};
+use ennead_model::{ComponentName, NodeName, Role, components};
 
 use super::State;
 
 /// Clusters, and the components on other nodes that need their leaders.
 const CLIENTS: [(&str, &[&str]); 4] = [
-    ("etcd", &["etcd", "postgres"]),
-    ("postgres", &["postgres", "haproxy"]),
-    ("valkey", &["valkey", "cache-proxy"]),
-    ("kubernetes", &["kubelet"]),
+    (components::ETCD, &[components::ETCD, components::POSTGRES]),
+    (components::POSTGRES, &[components::POSTGRES, components::HAPROXY]),
+    (components::VALKEY, &[components::VALKEY, components::CACHE_PROXY]),
+    (components::KUBERNETES, &[components::KUBELET]),
 ];
 
 impl State {
@@ -30,8 +30,8 @@ impl State {
                         self.cloud.servers.get(node.as_str()).map(|it| &it.location)
                     };
                     let has_tunnel = location(node) == location(leader)
-                        || self.knows(node, "wireguard", leader)
-                            && self.knows(leader, "wireguard", node);
+                        || self.knows(node, components::WIREGUARD, leader)
+                            && self.knows(leader, components::WIREGUARD, node);
 
                     // Members of a cluster find each other by themselves.
                     if !has_tunnel

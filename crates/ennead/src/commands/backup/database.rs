@@ -8,7 +8,7 @@ use ennead_components::postgres;
 use ennead_database::superuser::{Blueprint, Request, Swap};
 use ennead_database::{Identifier, Text};
 use ennead_host::{Command, FileWrite, Host as _, clock};
-use ennead_model::{DatabaseName, NodeName};
+use ennead_model::{DatabaseName, NodeName, components};
 use ennead_transfer::restore::database::{Verdict, check, choose};
 use futures::future::join_all;
 
@@ -140,7 +140,7 @@ impl<'a> Restore<'a> {
     async fn disconnect_replicas(&self, primary: &NodeName, replaced: &DatabaseName) -> Vec<Text> {
         let (session, request) = (self.session, &Request::Disconnect(replaced.clone()));
         let replicas =
-            session.spec().fleet.running("postgres").filter(|node| node.name != *primary);
+            session.spec().fleet.running(components::POSTGRES).filter(|node| node.name != *primary);
         let failures = join_all(replicas.map(async |node| {
             let why = ask::<()>(session, &node.name, request).await.err()?.message;
             Some(Text::lossy(format!(

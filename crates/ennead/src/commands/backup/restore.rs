@@ -2,6 +2,7 @@
 
 use ennead_components::backup::restore::goal;
 use ennead_host::clock;
+use ennead_model::components;
 use ennead_planner::plan::restores;
 use ennead_terminal::units::ago;
 use jiff::Timestamp;
@@ -37,7 +38,7 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
     }
 
     announce(&plan);
-    for node in session.spec().fleet.running("backup") {
+    for node in session.spec().fleet.running(components::BACKUP) {
         if plan.steps.iter().all(|step| step.node() != Some(&node.name)) {
             ui::say(format!("{} does not answer; run `ennead up` when it does", node.name));
         }

@@ -10,7 +10,7 @@ use ennead_components::leaf;
 use ennead_components::postgres::{self, interactive_psql};
 use ennead_database::superuser::Request;
 use ennead_database::{Identifier, Password};
-use ennead_model::{DatabaseName, NodeName};
+use ennead_model::{DatabaseName, NodeName, components};
 use ennead_planner::plan::{promote_plan, switchover_plan};
 use ennead_vault::random_password;
 
@@ -105,7 +105,7 @@ async fn switch_over(global: &Global, to: Option<&NodeName>) -> Result<Exit, Com
 
     let (primary, fleet) = (primary(&session).await?, &session.spec().fleet);
     ui::say(format!("{primary} is the primary."));
-    if fleet.nodes.get(&primary).is_some_and(|node| fleet.is_away("postgres", node)) {
+    if fleet.nodes.get(&primary).is_some_and(|node| fleet.is_away(components::POSTGRES, node)) {
         ui::say(
             "It is outside the home site, so the primary will move back in about a minute. To \
              prevent that, set `home_site` in [platform].",

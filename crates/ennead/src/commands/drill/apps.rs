@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ennead_drill::Drill;
 use ennead_host::clock::wait_until;
-use ennead_model::{App, AppName, NodeName};
+use ennead_model::{App, AppName, NodeName, components};
 
 use crate::apps::cluster::{Cluster, Failure};
 use crate::apps::objects::Kind;
@@ -92,7 +92,7 @@ pub(super) fn app_with_users<'s>(
 /// Waits until an application's replicas are spread over several workers. After the loss of a
 /// worker, they may all be on one for a while.
 async fn wait_for_spread(session: &Session, app: &App) -> Result<(), CommandError> {
-    if app.replicas < 2 || session.spec().fleet.running("kubelet").count() < 2 {
+    if app.replicas < 2 || session.spec().fleet.running(components::KUBELET).count() < 2 {
         return Ok(());
     }
 
@@ -226,7 +226,7 @@ async fn change(
     cluster.kubectl(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;
     settled().await?;
 
-    for node in session.spec().fleet.running("kubelet") {
+    for node in session.spec().fleet.running(components::KUBELET) {
         let drained = cluster.drain(&node.name).await;
         let moved = settled().await;
         cluster.uncordon(&node.name).await?;

@@ -4,7 +4,7 @@
 use ennead_components::leaf::CA_PATH;
 use ennead_components::{kubelet, kubernetes};
 use ennead_drill::Drill;
-use ennead_model::{Condition, Node, NodeName, Role};
+use ennead_model::{Condition, Node, NodeName, Role, components};
 
 use crate::cli::Global;
 use crate::drills::client::Client;
@@ -36,7 +36,7 @@ pub(crate) async fn run(
     let inventory = session.observe().await?;
     let fleet = &session.spec().fleet;
     let leads = |node: &&Node| {
-        let store = inventory.observation(node.name.as_str(), "kubernetes-etcd");
+        let store = inventory.observation(node.name.as_str(), components::KUBERNETES_ETCD);
         store.is_some_and(|it| it.role == Some(Role::Leader))
     };
     let servers = || fleet.running(kubernetes::NAME);

@@ -4,8 +4,8 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::kubernetes::shell::IN_CONTAINER;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{environment, files};
-use ennead_model::Catalogue;
 use ennead_model::entry::relative;
+use ennead_model::{Catalogue, components};
 use ennead_spec::{Spec, parse_spec, preset};
 use secrecy::SecretString;
 use toml::{Table, Value, toml};
@@ -75,7 +75,8 @@ impl Platform {
         write_application(&directory.join(APP), &name)?;
         files::write(&path, document.to_string()).or_exit(Exit::Usage)?;
 
-        let database_node = spec.fleet.running("postgres").next().map(|it| it.name.to_string());
+        let database_node =
+            spec.fleet.running(components::POSTGRES).next().map(|it| it.name.to_string());
         Ok(Self {
             host: format!("{name}.{}", args.domain),
             name,

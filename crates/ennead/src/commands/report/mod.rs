@@ -9,7 +9,7 @@ use ennead_components::backup::prove::Outcome;
 use ennead_components::kubernetes;
 use ennead_console::report::{Report, Section};
 use ennead_host::{clock, files};
-use ennead_model::{AppName, Inventory};
+use ennead_model::{AppName, Inventory, components};
 use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
@@ -174,8 +174,9 @@ async fn access(session: &Session) -> Section {
 fn encryption(session: &Session, inventory: &Inventory) -> Section {
     let about = "As each server reports it now. Backups and the secrets file are always encrypted. Images and metrics are not.";
     let row = |node: &ennead_model::NodeName| {
-        let dirs =
-            inventory.observation(node.as_str(), "disks").and_then(|it| it.facts.get("encrypted"));
+        let dirs = inventory
+            .observation(node.as_str(), components::DISKS)
+            .and_then(|it| it.facts.get("encrypted"));
         let text = match dirs.filter(|it| !it.is_empty()) {
             Some(dirs) => dirs.replace(' ', ", "),
             None if inventory.answers(node) => "none".to_owned(),

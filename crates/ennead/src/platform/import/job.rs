@@ -5,7 +5,7 @@ use std::time::Duration;
 use camino::Utf8Path;
 use ennead_host::ssh::Conversation;
 use ennead_host::{Command, FileWrite, Host as _, SshHost, files};
-use ennead_model::{DatabaseName, NodeName, sha256_hex};
+use ennead_model::{DatabaseName, NodeName, components, sha256_hex};
 use ennead_transfer::job::DUMP;
 use futures::future::{join_all, try_join_all};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -81,7 +81,7 @@ impl Job<'_> {
 
     /// Returns the same import on each database node.
     fn on_all_nodes(&self) -> Vec<Self> {
-        let nodes = self.session.spec().fleet.running("postgres");
+        let nodes = self.session.spec().fleet.running(components::POSTGRES);
         nodes.map(|node| Self { node: &node.name, ..*self }).collect()
     }
 

@@ -11,7 +11,7 @@ use ennead_drill::verdict::{judge, seconds};
 use ennead_drill::watch::{Watch, read_back};
 use ennead_drill::{Measured, Platform as _, SOAK, check_history};
 use ennead_host::clock::now;
-use ennead_model::{App, NodeName};
+use ennead_model::{App, NodeName, components};
 use ennead_node::probe::ProbeConfig;
 use ennead_planner::survive::{Layout, Servers, lose};
 use tokio_util::sync::CancellationToken;
@@ -128,7 +128,7 @@ impl Soak<'_> {
         let is_possible = |kind: &Kind| match kind {
             Kind::Freeze | Kind::Partition => self.session.is_lab(),
             Kind::Switchover => layout.members.len() > 1,
-            Kind::Backup | Kind::CutInBackup => fleet.running("backup").next().is_some(),
+            Kind::Backup | Kind::CutInBackup => fleet.running(components::BACKUP).next().is_some(),
             Kind::PowerLoss | Kind::Maintenance | Kind::Deploy | Kind::CutInDeploy => true,
         };
         let kinds: Vec<Kind> = act::KINDS.into_iter().filter(is_possible).collect();
@@ -164,7 +164,7 @@ impl Soak<'_> {
         self.heal(watch).await?;
         // Guards fence only a few servers in a row. Reset their count, so that a drill does not
         // hold up a real fence.
-        if let Some(node) = fleet.running("guard").next() {
+        if let Some(node) = fleet.running(components::GUARD).next() {
             self.session.forget_acts(&node.name).await.or_exit(Exit::DrillFailed)?;
         }
         if self.cancel.is_cancelled() { Err(failed("the drill was stopped")) } else { Ok(()) }
