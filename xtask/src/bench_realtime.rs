@@ -9,9 +9,9 @@ use crate::machine::machine;
 const CLIENT: &str = "target/supabase-js";
 const FILES: [&str; 6] = [
     CLIENT,
-    "crates/ennead/src/platform/supabase/net.sql",
-    "crates/ennead/src/platform/supabase/realtime.sql",
-    "crates/ennead/src/platform/supabase/vault.sql",
+    "crates/ennead-platform/src/supabase/net.sql",
+    "crates/ennead-platform/src/supabase/realtime.sql",
+    "crates/ennead-platform/src/supabase/vault.sql",
     "crates/ennead-components/src/postgres/templates/extension.control",
     "crates/ennead-components/src/postgres/templates/extension.sql",
 ];

@@ -17,7 +17,7 @@ const MAY_START_PSQL: [(&str, &str); 14] = [
     ("ennead-components/src/postgres/templates/role-changed", "PgBouncer's console"),
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
-    ("ennead/src/platform/supabase/project/migrate.sh", "as a stand-in, in the sandbox"),
+    ("ennead-platform/src/supabase/project/migrate.sh", "as a stand-in, in the sandbox"),
     ("ennead-transfer/src/job/scratch.rs", "a scratch instance, in the sandbox"),
     ("ennead/src/commands/first_run/steps.rs", "ennead's own command"),
 ];
@@ -80,7 +80,7 @@ fn no_value_passes_for_fixed_sql() {
         }
 
         // psql reads the value of a variable as a part of its script.
-        let is_sandboxed = path == "ennead/src/platform/supabase/project/migrate.sh";
+        let is_sandboxed = path == "ennead-platform/src/supabase/project/migrate.sh";
         let code = code.replace("\\set ON_ERROR_STOP on", "").replace("\\set QUIET off", "");
         for way in ["\\set ", "\\gset", "--variable"] {
             assert!(is_sandboxed || !code.contains(way), "{path} has {way}");

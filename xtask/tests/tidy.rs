@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 const FILE_LINES_MAX: usize = 600;
 /// Maximum length of a comment's line. Source: rustfmt.toml.
 const COLUMNS_MAX: usize = 100;
+/// The binary, and the libraries that carry out its commands on the operator's machine.
+const OPERATORS_CRATES: [&str; 2] = ["ennead", "ennead-platform"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -150,9 +152,9 @@ fn only_commands_print_results() {
         let is_command = may_print.iter().any(|allowed| path.starts_with(allowed));
         assert!(is_command || !prints, "{} prints a result", path.display());
 
-        let may_say = ["crates/ennead", "crates/ennead-terminal"].map(|name| root().join(name));
-        let is_library = !may_say.iter().any(|allowed| path.starts_with(allowed));
-        assert!(!(is_library && uses(&["ui::say"])), "{} prints", path.display());
+        let is_in = |name: &str| path.starts_with(root().join("crates").join(name));
+        let may_say = is_in("ennead-terminal") || OPERATORS_CRATES.into_iter().any(is_in);
+        assert!(may_say || !uses(&["ui::say"]), "{} prints", path.display());
     }
 }
 
@@ -211,9 +213,15 @@ fn paths(code: &str) -> Vec<Vec<&str>> {
 /// parent.
 #[test]
 fn the_programs_modules_form_no_circle() {
-    let program = root().join("crates/ennead/src");
+    for name in OPERATORS_CRATES {
+        assert_no_circle(&format!("crates/{name}/src"));
+    }
+}
+
+fn assert_no_circle(source: &str) {
+    let program = root().join(source);
     let mut uses = BTreeSet::new();
-    for file in files("crates/ennead/src", "rs") {
+    for file in files(source, "rs") {
         let name = file.strip_prefix(&program).unwrap().to_str().unwrap();
         let module: Vec<&str> =
             name.trim_end_matches(".rs").split('/').filter(|it| *it != "mod").collect();
@@ -228,7 +236,8 @@ fn the_programs_modules_form_no_circle() {
             }
         }
     }
-    assert!(uses.contains(&("apps".to_owned(), "session".to_owned())));
+    assert!(!uses.is_empty(), "no imports were found in {source}");
+
     // What is left without the ends of chains belongs to a circle.
     loop {
         let before = uses.clone();

@@ -5,22 +5,15 @@
 )]
 
 mod apps;
-mod artifacts;
 mod cli;
 mod commands;
 mod console;
 mod deploy_keys;
 mod drills;
-mod findings;
-mod node_binary;
 mod output;
-mod paths;
-mod platform;
 mod profile;
-mod progress;
 #[cfg(test)]
 mod reference;
-mod session;
 #[cfg(test)]
 mod testing;
 
@@ -28,6 +21,7 @@ use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _};
+use ennead_platform::{Global, artifacts};
 use ennead_terminal::{error, exit_code, ui};
 
 use crate::cli::{Cli, Command};
@@ -94,7 +88,7 @@ fn run(cli: Cli) -> Result<ExitCode, CommandError> {
 }
 
 async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
-    let global = cli.global;
+    let global = Global::from(cli.global);
     if let Some(code) = Box::pin(deploy_keys::client::run(&global, &cli.command)).await? {
         return Ok(code);
     }
@@ -151,7 +145,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Completions(args) => commands::completions::run(&args),
         Command::Manual { dir } => commands::completions::write_manual(&dir)?,
         Command::Artifacts { directory } => {
-            artifacts::collect(&directory).await.map(|()| Exit::Done)?
+            artifacts::collect(global.build, &directory).await.map(|()| Exit::Done)?
         }
         #[cfg(target_os = "linux")]
         Command::Node(command) => return commands::node::run(&command).await,
@@ -160,7 +154,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
 }
 
 /// Rebuilds or deletes a node's server, and lets `up` set it up again.
-async fn replace(global: &cli::Global, args: &cli::ReplaceArgs) -> Result<Exit, CommandError> {
+async fn replace(global: &Global, args: &cli::ReplaceArgs) -> Result<Exit, CommandError> {
     if !commands::operate::clear_for_replacement(global, args).await? {
         return Ok(Exit::Done);
     }

@@ -3,14 +3,14 @@
 use ennead_drill::Drill;
 use ennead_model::{Finding, Plan, Severity, StepAction};
 use ennead_planner::plan::render_plan;
+use ennead_platform::findings;
+use ennead_platform::operation::refuse_blocked;
 
 use crate::apps::listing::Listed;
 use crate::apps::versions::KeptVersion;
 use crate::drills::client::Impact;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::findings;
-use crate::platform::operation::refuse_blocked;
 use crate::ui::{self, Cell, Tone};
 
 /// Prints a plan. Returns an error if it is blocked.

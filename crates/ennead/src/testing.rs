@@ -1,9 +1,7 @@
 //! Helpers that this crate's unit tests share.
 
-use camino::Utf8PathBuf;
 use ennead_model::{Catalogue, CloudInventory, ServerFacts};
 use ennead_spec::{Spec, parse_spec};
-use tempfile::TempDir;
 
 /// Returns the preset `compact` with more tables.
 pub(crate) fn spec(tables: &str) -> Spec {
@@ -16,11 +14,4 @@ pub(crate) fn running(spec: &Spec) -> CloudInventory {
     let server = ServerFacts { status: "running".to_owned(), ..ServerFacts::default() };
     let servers = spec.fleet.nodes.keys().map(|node| (node.to_string(), server.clone()));
     CloudInventory { servers: servers.collect(), ..CloudInventory::default() }
-}
-
-/// Returns an empty directory, which exists until the first value is dropped.
-pub(crate) fn dir() -> (TempDir, Utf8PathBuf) {
-    let guard = tempfile::tempdir().unwrap();
-    let path = Utf8PathBuf::try_from(guard.path().canonicalize().unwrap()).unwrap();
-    (guard, path)
 }

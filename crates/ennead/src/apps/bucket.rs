@@ -6,12 +6,12 @@ use std::time::Duration;
 use ennead_components::leaf::CA_PATH;
 use ennead_host::{Command, Host, clock, one_line};
 use ennead_model::{App, Bucket, sha256_hex};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 
 use super::cluster::Cluster;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::say_with_time;
-use crate::session::Session;
 
 /// Timeout of one request, in seconds.
 const REQUEST_MAX_S: u64 = 25;

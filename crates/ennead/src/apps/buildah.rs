@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, PrivateDirectory, environment, files};
 use ennead_model::App;
+use ennead_platform::progress::{say_with_time, tell_while};
 use serde_json::Value;
 
 use super::builder::{BUILD_MAX, BuildJob, Facts, PLATFORM, PULL_MAX};
 use super::dockerfile::{FILES, bases, rewrite};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
 
 /// The shell's exit status for a command that is not found.
 const MISSING: i32 = 127;

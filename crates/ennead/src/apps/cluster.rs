@@ -9,6 +9,8 @@ use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
 use ennead_host::clock::{Stopwatch, wait_sparingly, wait_until};
 use ennead_host::{Command, Host, LocalHost, one_line};
 use ennead_model::{AppName, Node, NodeName};
+use ennead_platform::progress::{TELL_EVERY, say_with_time};
+use ennead_platform::session::Session;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use serde_json::Value;
@@ -17,8 +19,6 @@ use super::objects::{Kind, Objects};
 use super::rollout::{PodState, Rollout, Wait, of_deployment};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{TELL_EVERY, say_with_time};
-use crate::session::Session;
 use crate::ui;
 
 /// Timeout for each replica of a new version to become ready: some applications take minutes to

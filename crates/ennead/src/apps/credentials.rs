@@ -3,11 +3,11 @@
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_model::App;
+use ennead_platform::paths;
 use ennead_spec::{CloudSpec, TokenSource};
 use ennead_vault::VaultFiles;
 
 use crate::error::CommandError;
-use crate::paths;
 
 /// The real paths of the files with the operator's credentials.
 pub(crate) struct Credentials {

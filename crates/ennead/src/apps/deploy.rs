@@ -8,6 +8,9 @@ use ennead_components::kubernetes::variables::{self, Piece};
 use ennead_database::superuser::OldPassword;
 use ennead_model::reference::resolve_text;
 use ennead_model::{App, Ref, RefKind, RefResolver as _, sha256_hex};
+use ennead_platform::database;
+use ennead_platform::import::refuse_unfinished;
+use ennead_platform::session::Session;
 use futures::{StreamExt as _, stream};
 use tokio_util::sync::CancellationToken;
 
@@ -16,9 +19,6 @@ use super::release::IfUnchanged;
 use super::settings::Settings;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database;
-use crate::platform::import::refuse_unfinished;
-use crate::session::Session;
 use crate::ui;
 
 /// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, Output, PrivateDirectory, files};
+use ennead_platform::progress::{say_with_time, tell_while};
 use serde::Deserialize;
 
 use super::builder::{BUILD_MAX, BuildJob, Facts, PLATFORM, PULL_MAX};
 use super::oci::{self, Blob, Manifest};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
 
 const EXPORT_MAX: Duration = Duration::from_mins(30);
 /// The first bytes of compressed layers. Source: RFC 1952 and RFC 8878.

@@ -2,6 +2,8 @@
 
 use camino::Utf8Path;
 use ennead_model::{App, AppSource, Build};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::{Global, paths};
 use ennead_spec::Spec;
 use ennead_vault::Vault;
 
@@ -9,10 +11,8 @@ use super::build_paths::read_dockerfile;
 use super::build_secrets::BuildSecrets;
 use super::builder::{BuildJob, Builder, Facts, PLATFORM};
 use super::{buildah, built_in, docker};
-use crate::cli::Global;
 use crate::error::CommandError;
-use crate::progress::say_with_time;
-use crate::{paths, ui};
+use crate::ui;
 
 /// Directories whose files may be lost when a replica ends.
 const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
@@ -86,7 +86,7 @@ fn job<'a>(
     let (context, dockerfile_path, dockerfile) = if source.dir == built_in::SOURCE {
         say_with_time(&format!("{}: building", app.name));
         let source = Build { dir: ".".to_owned(), ..source.clone() };
-        read_dockerfile(spec, app, &source, &built_in::unpack()?)?
+        read_dockerfile(spec, app, &source, &built_in::unpack(global.build)?)?
     } else {
         let project = global.spec.parent().unwrap_or(".".into());
         say_with_time(&format!("{}: building {}", app.name, project.join(&source.dir)));

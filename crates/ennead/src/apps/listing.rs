@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use ennead_components::kubernetes::apps::Origin;
 use ennead_model::App;
+use ennead_platform::session::Session;
 use ennead_spec::Spec;
 use serde::Serialize;
 
 use super::objects::{Objects, Phase, Workload};
 use super::traffic::{Traffic, traffic};
-use crate::session::Session;
 
 /// An application in the output of `--json`.
 #[derive(Debug, Serialize)]

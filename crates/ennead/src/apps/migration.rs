@@ -9,6 +9,7 @@ use ennead_components::kubernetes::apps::{self, Release};
 use ennead_host::{Command, clock, one_line};
 use ennead_model::App;
 use ennead_node::migration::{Request, Task};
+use ennead_platform::progress::{say_with_time, tell_while};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Failure};
@@ -16,7 +17,6 @@ use super::objects::Kind;
 use super::rollout::of_job;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
 
 const MIGRATION_MAX: Duration = Duration::from_mins(30);
 /// Annotation that marks a job as cancelled, so that the next deploy knows even if this one is

@@ -5,13 +5,13 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
 use ennead_model::sha256_hex;
+use ennead_platform::paths;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::paths;
 
 /// Age at which a layout is removed. No command needs one for this long.
 const ABANDONED_AFTER: Duration = Duration::from_hours(3);

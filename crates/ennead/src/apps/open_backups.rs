@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use ennead_host::{Host, one_line};
 use ennead_model::{App, Bucket, sha256_hex};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 
 use super::bucket::{error_code, signed};
 use crate::error::{CommandError, chain};
-use crate::progress::say_with_time;
-use crate::session::Session;
 
 /// The S3 errors that prove that a key has no access. Others, such as a wrong signature or a wrong
 /// clock, prove nothing.

@@ -1,10 +1,10 @@
 //! The plan of a deploy. `ennead deploy` carries it out, and `preview.rs` shows it.
 
 use ennead_model::App;
+use ennead_platform::session::Session;
+use ennead_platform::{supabase, volumes};
 
 use crate::error::CommandError;
-use crate::platform::{supabase, volumes};
-use crate::session::Session;
 
 /// What a deploy builds, migrates, rolls out and prunes.
 pub(crate) struct DeployPlan<'s> {

@@ -5,6 +5,7 @@
 
 use ennead_components::kubernetes::apps::Origin;
 use ennead_model::{App, AppSource, RunningApp, Step};
+use ennead_platform::session::Session;
 use ennead_spec::Spec;
 use serde_json::Value;
 
@@ -14,7 +15,6 @@ use super::plan::{DeployPlan, comes_first};
 use super::settings::Settings;
 use super::{deploy, prune, release, routes};
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// A plan, and the state of the platform that it would apply to.
 pub(crate) struct Preview<'a> {

@@ -5,12 +5,12 @@ use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::migration_name;
 use ennead_components::{SecretKind, valkey};
 use ennead_model::{Backends, Route, RunningApp};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 
 use super::cluster::Cluster;
 use super::objects::{Kind, Objects};
 use crate::error::CommandError;
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui;
 
 /// Finds out the port, the cache and the database of running applications.

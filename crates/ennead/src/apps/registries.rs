@@ -5,6 +5,8 @@ use std::time::Duration;
 use ennead_components::registry;
 use ennead_host::clock;
 use ennead_model::{App, Node};
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
 use ennead_terminal::units::size;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
@@ -16,8 +18,6 @@ use super::export::Export;
 use super::upload::{self, Repository};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 
 const PUSH_MAX: Duration = Duration::from_mins(30);
 /// Timeout for the other registries once one has the image.

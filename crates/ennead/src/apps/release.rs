@@ -3,6 +3,7 @@
 
 use ennead_components::kubernetes::apps::{self, Origin, Release};
 use ennead_model::{App, sha256_hex};
+use ennead_platform::progress::say_with_time;
 
 use super::cluster::Cluster;
 use super::migration::migrate;
@@ -10,7 +11,6 @@ use super::objects::{Objects, Workload};
 use super::rollout::{Rollout, of_deployment};
 use super::versions::Versions;
 use crate::error::CommandError;
-use crate::progress::say_with_time;
 
 /// Annotation of a deployment with its [`fingerprint`].
 const FINGERPRINT: &str = "ennead/fingerprint";

@@ -16,6 +16,9 @@ use ennead_model::{
     StepAction, StepId, components,
 };
 use ennead_planner::plan::{PlanInput, plan};
+use ennead_platform::operation::failed;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::{AuditRun, Session};
 use ennead_spec::Spec;
 use futures::future::join_all;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -27,9 +30,6 @@ use super::cluster::Cluster;
 use super::listing::unknown;
 use super::objects::{Kind, Metadata};
 use crate::error::CommandError;
-use crate::platform::operation::failed;
-use crate::progress::say_with_time;
-use crate::session::{AuditRun, Session};
 use crate::ui;
 
 pub(super) const BALANCER: &str = components::HAPROXY;

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use ennead_model::App;
+use ennead_platform::metrics::{named, query};
+use ennead_platform::session::Session;
 use serde::Serialize;
-
-use crate::platform::metrics::{named, query};
-use crate::session::Session;
 
 /// An application's requests in the last five minutes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ennead_components::kubernetes::{self, PUSHER};
 use ennead_host::files;
 use ennead_model::{AppName, Ref, RefKind, RefResolver as _};
+use ennead_platform::session::Session;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use reqwest::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use reqwest::redirect::Policy;
@@ -16,7 +17,6 @@ use super::export::Export;
 use super::oci::{Blob, MANIFEST_TYPE};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::Session;
 
 /// Bytes of a blob in one request.
 const CHUNK: u64 = 16 << 20;

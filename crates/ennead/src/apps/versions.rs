@@ -3,6 +3,7 @@
 use ennead_components::kubernetes::apps::Origin;
 use ennead_host::clock;
 use ennead_model::AppName;
+use ennead_platform::session::Session;
 use serde::Serialize;
 use serde_json::json;
 
@@ -11,7 +12,6 @@ use super::find;
 use super::objects::{Kind, Objects, Workload};
 use super::rollout::TEMPLATE_HASH;
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// Annotation with the time when a version was last known to serve requests.
 const SERVED: &str = "ennead/served";

@@ -20,6 +20,8 @@ use camino::Utf8PathBuf;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, Parser, Subcommand};
 use ennead_model::NodeName;
+use ennead_platform::operation::Survivor;
+use ennead_platform::{Build, Global};
 
 use crate::cli::apps::{AppsArgs, DeployArgs, ExecArgs, RollbackArgs, ScaleArgs, SupabaseCommand};
 use crate::cli::audit::AuditCommand;
@@ -32,8 +34,7 @@ use crate::cli::vpn::VpnCommand;
 use crate::exit_code::Exit;
 
 /// The version, with a digest of the code. Every build of this code contains this text.
-pub(crate) const VERSION: &str =
-    concat!(env!("CARGO_PKG_VERSION"), " (source ", env!("ENNEAD_SOURCE"), ")");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (source ", env!("ENNEAD_SOURCE"), ")");
 
 /// Build, run and test a business platform on Hetzner Cloud
 ///
@@ -43,7 +44,7 @@ pub(crate) const VERSION: &str =
 pub(crate) struct Cli {
     /// Options of every command.
     #[command(flatten)]
-    pub(crate) global: Global,
+    pub(crate) global: GlobalArgs,
     /// What to do.
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -69,8 +70,8 @@ fn hide_options(command: &mut clap::Command, global: &[clap::Id]) {
 }
 
 /// Options of every command.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Global {
+#[derive(Debug, Args)]
+pub(crate) struct GlobalArgs {
     /// Spec file that describes the platform
     #[arg(long, short, global = true, env = "ENNEAD_SPEC", default_value = "ennead.toml")]
     pub(crate) spec: Utf8PathBuf,
@@ -86,6 +87,13 @@ pub(crate) struct Global {
     /// Print more to standard error; repeat for even more
     #[arg(long, short, global = true, action = clap::ArgAction::Count)]
     pub(crate) verbose: u8,
+}
+
+impl From<GlobalArgs> for Global {
+    fn from(GlobalArgs { spec, endpoint, lab, lab_state, verbose }: GlobalArgs) -> Self {
+        let build = Build { version: VERSION, source: env!("ENNEAD_SOURCE") };
+        Self { spec, endpoint, lab, lab_state, verbose, build }
+    }
 }
 
 /// What to do.
@@ -387,6 +395,12 @@ pub(crate) struct SurvivorArgs {
     /// Do not ask for confirmation
     #[arg(long)]
     pub(crate) yes: bool,
+}
+
+impl SurvivorArgs {
+    pub(crate) fn survivor(&self) -> Survivor<'_> {
+        Survivor { node: &self.node, yes: self.yes, dry_run: self.dry_run }
+    }
 }
 
 /// Arguments of `replace`.

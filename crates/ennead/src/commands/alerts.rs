@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use ennead_components::logs;
 use ennead_host::clock;
+use ennead_platform::Global;
+use ennead_platform::alerts::{Alert, firing};
+use ennead_platform::session::Session;
 use ennead_terminal::units::ago;
 
-use crate::cli::{AlertsArgs, Global};
+use crate::cli::AlertsArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::alerts::{Alert, firing};
-use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
 /// How long before an alert its cause may have been logged, in minutes.

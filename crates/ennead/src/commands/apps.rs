@@ -4,19 +4,19 @@ use std::process::ExitCode;
 
 use ennead_components::kubernetes::shell;
 use ennead_host::terminal;
+use ennead_platform::Global;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 
 use crate::apps::cluster::{Cluster, kubectl_on_terminal};
 use crate::apps::listing::{all, unknown};
 use crate::apps::objects::Kind;
 use crate::apps::versions::{self, Versions};
 use crate::apps::{find, one_off};
-use crate::cli::Global;
 use crate::cli::apps::{AppsArgs, ExecArgs, RollbackArgs, RunArgs, ScaleArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::{print_apps, print_versions};
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui;
 
 /// Lists the spec's applications and their state.

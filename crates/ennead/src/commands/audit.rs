@@ -6,15 +6,15 @@ use ennead_audit::{
 use ennead_executor::audit::fetch;
 use ennead_host::environment;
 use ennead_model::{Finding, NodeName, Severity};
+use ennead_platform::session::{Session, check_spec};
+use ennead_platform::{Global, paths};
 
-use crate::cli::Global;
 use crate::cli::audit::{AuditCommand, AuditShowArgs, AuditVerifyArgs};
+use crate::deploy_keys;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::output::print_findings;
-use crate::session::{Session, check_spec};
 use crate::ui::{self, Cell, Tone};
-use crate::{deploy_keys, paths};
 
 /// Number of digits shown of a digest.
 const DIGEST_DIGITS: usize = 12;

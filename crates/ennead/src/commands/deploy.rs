@@ -6,6 +6,8 @@
 use ennead_components::haproxy::entries;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Node, NodeName, RunningApp};
+use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
+use ennead_platform::{Global, supabase};
 use ennead_spec::Spec;
 use ennead_vault::Vault;
 use jiff::Timestamp;
@@ -18,13 +20,10 @@ use crate::apps::routes::{self, Stages};
 use crate::apps::{
     bucket, build_secrets, deploy, find, image, listing, open_backups, prune, registries,
 };
-use crate::cli::Global;
 use crate::cli::apps::DeployArgs;
 use crate::deploy_keys::Grant;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::supabase;
-use crate::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
 use crate::ui;
 
 /// Builds and runs applications.

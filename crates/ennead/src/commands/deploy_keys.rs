@@ -3,18 +3,18 @@
 use ennead_components::kubernetes;
 use ennead_host::{clock, environment};
 use ennead_model::{AppName, PersonName};
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 use ennead_spec::people::parse_expires;
 use ennead_terminal::units::minute;
 use ennead_vault::new_ssh_key;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::{find, one_off};
-use crate::cli::Global;
 use crate::cli::apps::DeployKeysCommand;
 use crate::deploy_keys::{Grant, TOKEN, Token, VARIABLE, encode, id, uses};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
 pub(crate) async fn run(

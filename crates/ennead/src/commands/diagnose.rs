@@ -2,14 +2,14 @@
 
 use ennead_host::Command;
 use ennead_host::redaction::Redaction;
+use ennead_platform::Global;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::{self, Session};
 use futures::future::join_all;
 use secrecy::ExposeSecret as _;
 
-use crate::cli::Global;
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
-use crate::progress::tell_while;
-use crate::session::{self, Session};
 use crate::ui;
 
 /// Prints the version, findings about the cloud, and what each node looks like. It reads no logs of

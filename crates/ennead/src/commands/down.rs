@@ -4,12 +4,13 @@ use ennead_audit::Verdict;
 use ennead_executor::walk::StepResult;
 use ennead_model::{CloudAction, StepAction};
 use ennead_planner::plan::down_plan;
+use ennead_platform::Global;
+use ennead_platform::operation::failed;
+use ennead_platform::session::{Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 
-use crate::cli::{DownArgs, Global};
+use crate::cli::DownArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::operation::failed;
-use crate::session::{Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui;
 
 /// Deletes the platform after the operator has typed its name, or passed it with `--yes`.

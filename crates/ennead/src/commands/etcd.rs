@@ -1,17 +1,19 @@
 //! `ennead etcd recover`: rebuilds etcd after a majority of its members is permanently lost.
 
 use ennead_planner::plan::recover_etcd_plan;
+use ennead_platform::Global;
+use ennead_platform::operation::continue_with;
 
-use crate::cli::{EtcdCommand, Global};
+use crate::cli::EtcdCommand;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::platform::operation::continue_with;
 
 /// Recovers etcd.
 pub(crate) async fn run(global: &Global, command: &EtcdCommand) -> Result<Exit, CommandError> {
     let EtcdCommand::Recover(args) = command;
     let done =
         format!("etcd runs on {} alone. `ennead up` adds the other members again.", args.node);
-    continue_with(global, "etcd recover", args, recover_etcd_plan, print_plan, &done).await
+    continue_with(global, "etcd recover", args.survivor(), recover_etcd_plan, print_plan, &done)
+        .await
 }

@@ -3,9 +3,10 @@
 use ennead_host::files;
 use ennead_model::{Catalogue, Node, components};
 use ennead_planner::cost::{PriceList, bill};
+use ennead_platform::Global;
 use ennead_spec::{PRESETS, Preset, parse_spec, preset};
 
-use crate::cli::{Global, InitArgs};
+use crate::cli::InitArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell};

@@ -6,12 +6,13 @@ use camino::Utf8Path;
 use ennead_components::kubernetes::{ADMIN, API_PORT, administrator, kubectl};
 use ennead_host::files;
 use ennead_model::{Ref, RefKind, RefResolver as _};
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 
 use crate::apps::cluster::server;
-use crate::cli::{Global, KubectlArgs};
+use crate::cli::KubectlArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::Session;
 use crate::ui;
 
 /// The `kubectl` commands whose option `-f` names a manifest. In others, `-f` has another meaning.

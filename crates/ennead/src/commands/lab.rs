@@ -3,9 +3,8 @@
 use ennead_components::{artifact, image_packages};
 use ennead_lab::commands::{self, LabCommand};
 use ennead_lab::daemon::Lab;
+use ennead_platform::{Global, artifacts};
 
-use crate::artifacts;
-use crate::cli::Global;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 

@@ -3,13 +3,14 @@
 
 use ennead_host::clock::Stopwatch;
 use ennead_planner::net::{NetReport, judge, pairs, targets};
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 use serde::Serialize;
 
-use crate::cli::{Global, NetCommand};
+use crate::cli::NetCommand;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_findings;
-use crate::session::Session;
 use crate::ui;
 
 /// The output of `--json`.

@@ -7,17 +7,17 @@ use ennead_host::clock::wait_until;
 use ennead_model::{Inventory, Known, NodeName};
 use ennead_planner::cost::buys;
 use ennead_planner::plan::{PlanInput, UPDATE, maintenance_plan, replace_plan, update_plan};
+use ennead_platform::operation::{announce, confirm, execute, update_nodes};
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::Session;
+use ennead_platform::{Global, purchase};
 use futures::StreamExt as _;
 
 use crate::apps::routes;
-use crate::cli::{Global, MaintenanceArgs, ReplaceArgs, UpdateArgs};
+use crate::cli::{MaintenanceArgs, ReplaceArgs, UpdateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::platform::operation::{announce, confirm, execute, update_nodes};
-use crate::platform::purchase;
-use crate::progress::tell_while;
-use crate::session::Session;
 use crate::ui;
 
 /// Timeout for a node whose update was interrupted: it may be rebooting.

@@ -1,12 +1,13 @@
 //! `ennead plan`: shows what `up` would do now.
 
 use ennead_planner::plan::whole_plan;
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 
-use crate::cli::{Global, PlanArgs};
+use crate::cli::PlanArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::session::Session;
 
 /// Prints the plan. Changes nothing.
 pub(crate) async fn run(global: &Global, args: &PlanArgs) -> Result<Exit, CommandError> {

@@ -3,10 +3,11 @@
 use std::process::ExitCode;
 
 use ennead_components::valkey::{self, Cache};
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 
-use crate::cli::{Global, RedisCliArgs};
+use crate::cli::RedisCliArgs;
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// Runs `valkey-cli` as the administrator, and returns its exit status.
 pub(crate) async fn run(global: &Global, args: &RedisCliArgs) -> Result<ExitCode, CommandError> {

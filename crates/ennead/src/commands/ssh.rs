@@ -2,9 +2,11 @@
 
 use std::process::ExitCode;
 
-use crate::cli::{Global, SshArgs};
+use ennead_platform::Global;
+use ennead_platform::session::Session;
+
+use crate::cli::SshArgs;
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// Connects with the platform's key, checks the node's host key, and returns the command's exit
 /// status.

@@ -6,14 +6,14 @@ use std::time::Duration;
 use ennead_host::clock;
 use ennead_model::{Inventory, NodeFacts, NodeName, Role, components};
 use ennead_planner::plan::{MAINTENANCE, RETIREMENT};
+use ennead_platform::session::Session;
+use ennead_platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
+use ennead_platform::{Global, supabase, unlogged};
 
-use crate::cli::{Global, StatusArgs};
+use crate::cli::StatusArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_findings;
-use crate::platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
-use crate::platform::{supabase, unlogged};
-use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
 /// Disk usage in percent from which a warning is shown.

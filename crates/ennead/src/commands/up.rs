@@ -13,18 +13,20 @@ use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_planner::plan::{
     PlanInput, next_plan, node_by_node, render_plan, resize_plan, rounds_max, whole_plan,
 };
+use ennead_platform::operation::failed;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{
+    AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet,
+};
+use ennead_platform::{Global, leaders, new_volumes, purchase, restore, status, supabase};
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
 use crate::apps::{open_backups, routes};
-use crate::cli::{Global, UpArgs};
+use crate::cli::UpArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::platform::operation::failed;
-use crate::platform::{leaders, new_volumes, purchase, restore, status, supabase};
-use crate::progress::{say_with_time, tell_while};
-use crate::session::{AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
 use crate::ui::{self, Tone};
 
 /// How long to keep observing unhealthy instances before sending their orders again: two

@@ -6,19 +6,19 @@ use ennead_components::volumes::{State, backup_unit};
 use ennead_host::{Command, clock};
 use ennead_model::{CloudAction, Fleet, StepAction, VolumeName};
 use ennead_planner::plan::{PlanInput, move_volume_plan};
+use ennead_platform::Global;
+use ennead_platform::operation::{announce, confirm, execute};
+use ennead_platform::restore_target::parse_time;
+use ennead_platform::session::Session;
+use ennead_platform::volumes::{self, Found};
 use ennead_terminal::units::{ago, size};
 
 use crate::apps::cluster::Cluster;
 use crate::apps::versions::Versions;
-use crate::cli::Global;
 use crate::cli::volume::{MoveArgs, RestoreArgs, VolumeCommand};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::platform::operation::{announce, confirm, execute};
-use crate::platform::restore_target::parse_time;
-use crate::platform::volumes::{self, Found};
-use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
 /// Runs one of the commands for volumes.

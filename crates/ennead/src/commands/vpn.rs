@@ -4,6 +4,8 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::vpn::{Person, gateways};
 use ennead_host::{clock, files};
 use ennead_model::{Node, PersonName, SiteName};
+use ennead_platform::Global;
+use ennead_platform::session::{Session, check_spec};
 use ennead_spec::Spec;
 use ennead_spec::people::{People, PeopleError, parse_expires};
 use ennead_terminal::units::ago;
@@ -11,12 +13,10 @@ use ennead_vault::new_wireguard_key;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::cli::Global;
 use crate::cli::vpn::{VpnAddArgs, VpnCommand};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::profile::{Gateway, Profile};
-use crate::session::{Session, check_spec};
 use crate::ui::{self, Cell, Tone};
 
 /// Adds, lists or removes people.

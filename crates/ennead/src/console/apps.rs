@@ -2,13 +2,13 @@
 
 use ennead_components::kubernetes;
 use ennead_console::view::{App, Apps, Tone, Version};
+use ennead_platform::session::Session;
 
 use crate::apps::cluster::Cluster;
 use crate::apps::listing::{Listed, all};
 use crate::apps::objects::Kind;
 use crate::apps::versions::{KeptVersion, kept};
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// The objects that show which versions exist and where they run.
 pub(super) const OBJECTS: &[Kind] = &[Kind::Deployment, Kind::ReplicaSet, Kind::CronJob, Kind::Pod];

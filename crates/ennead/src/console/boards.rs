@@ -5,6 +5,8 @@ use ennead_console::Question;
 use ennead_console::board::{Board, Subject};
 use ennead_console::view::Tone;
 use ennead_model::{App, NodeName};
+use ennead_platform::logs::newest;
+use ennead_platform::session::Session;
 use futures::StreamExt as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -19,8 +21,6 @@ use crate::apps::traffic::slowest;
 use crate::apps::versions::kept;
 use crate::cli::logs::Level;
 use crate::error::CommandError;
-use crate::platform::logs::newest;
-use crate::session::Session;
 
 /// How many pages are fetched at a time. A node allows ten SSH sessions.
 const PARALLEL: usize = 2;

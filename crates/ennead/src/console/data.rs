@@ -7,15 +7,15 @@ use ennead_components::backup::prove::Outcome;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::{Role, components};
+use ennead_platform::backups::{Listed, look, repositories};
+use ennead_platform::database::{primary, query};
+use ennead_platform::metrics::{self, named};
+use ennead_platform::session::Session;
+use ennead_platform::status::Status;
 use ennead_terminal::units::{ago, minute, size};
 use jiff::Timestamp;
 
 use super::{Shown, change, in_words, wait_for_visitors};
-use crate::platform::backups::{Listed, look, repositories};
-use crate::platform::database::{primary, query};
-use crate::platform::metrics::{self, named};
-use crate::platform::status::Status;
-use crate::session::Session;
 
 /// Pause between two updates. It is long, because listing a repository's backups keeps its node
 /// busy for a second or two.

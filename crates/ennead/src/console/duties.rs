@@ -2,8 +2,7 @@
 
 use ennead_console::view::Duty;
 use ennead_model::{Role, components};
-
-use crate::platform::status::ComponentStatus;
+use ennead_platform::status::ComponentStatus;
 
 /// The components' duties, the most important first. Other components only support these, and are
 /// shown only if they are unhealthy.

@@ -8,15 +8,15 @@ use ennead_components::components_of;
 use ennead_components::prometheus::TimeRange;
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_host::clock::{self, pause_for};
+use ennead_platform::alerts::{Alert as Firing, firing};
+use ennead_platform::metrics::{named, query, query_ranges};
+use ennead_platform::session::Session;
 use ennead_spec::Spec;
 use ennead_terminal::units::ago;
 use serde_json::Value;
 
 use super::{Shown, change, sentence, wait_for_visitors};
 use crate::apps::traffic::slowest;
-use crate::platform::alerts::{Alert as Firing, firing};
-use crate::platform::metrics::{named, query, query_ranges};
-use crate::session::Session;
 
 /// Pause between two updates. Prometheus scrapes its targets every 15 seconds.
 const PAUSE: Duration = Duration::from_secs(15);

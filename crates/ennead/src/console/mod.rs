@@ -22,13 +22,13 @@ use ennead_console::{Access, Console, Order, Question, router};
 use ennead_host::store;
 use ennead_host::{Command, Host as _, LocalHost, clock, environment, files};
 use ennead_model::sha256_hex;
+use ennead_platform::Global;
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
-use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
 /// Pause between two checks whether a page is open.

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use ennead_console::Order;
 use ennead_console::view::{Action, Model, Run, Tone};
 use ennead_model::AppName;
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio_util::sync::CancellationToken;
 
 use super::{Shown, change, in_words, trial};
 use crate::apps::versions::roll_back;
-use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::Session;
 
 /// Shows on the page that an action has started. Fails if another one is in progress.
 pub(super) fn begin(shown: &Shown, order: &Order) -> Result<(), String> {

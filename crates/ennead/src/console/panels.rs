@@ -6,10 +6,9 @@ use ennead_console::board::{Board, Panel, Series};
 use ennead_console::view::Tone;
 use ennead_host::{clock, files};
 use ennead_model::AppSource;
+use ennead_platform::metrics::{self, Answer, query_ranges};
+use ennead_platform::session::Session;
 use serde_json::Value;
-
-use crate::platform::metrics::{self, Answer, query_ranges};
-use crate::session::Session;
 
 /// Points of a chart, at most.
 const POINTS: i64 = 240;

@@ -9,6 +9,9 @@ use ennead_model::{
     Inventory, Known, Node, NodeName, Role, ServerFacts, Site as SpecSite, SiteName, TierName,
     components,
 };
+use ennead_platform::session::Session;
+use ennead_platform::status::{ComponentStatus, NodeStatus, Status, status_of};
+use ennead_platform::survival::needed;
 use ennead_spec::Spec;
 use futures::StreamExt as _;
 
@@ -16,9 +19,6 @@ use super::data::databases;
 use super::duties::duties;
 use super::{POLL_PAUSE, Shown, change, is_watched};
 use crate::error::CommandError;
-use crate::platform::status::{ComponentStatus, NodeStatus, Status, status_of};
-use crate::platform::survival::needed;
-use crate::session::Session;
 
 /// Pause between two checks.
 const PAUSE: Duration = Duration::from_secs(10);

@@ -10,10 +10,12 @@ use ennead_drill::{DrillReport, Fault, Mark, MarkKind, Progress, Target};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::files;
 use ennead_model::NodeName;
+use ennead_platform::Global;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 use tokio_util::sync::CancellationToken;
 
 use super::{Shown, change, in_words, sentence};
-use crate::cli::Global;
 use crate::cli::drill::{Asked, RunOptions};
 use crate::drills::addresses::Addresses;
 use crate::drills::client::Client;
@@ -21,8 +23,6 @@ use crate::drills::database;
 use crate::drills::users::{OUTAGE, Users, can_browse};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::say_with_time;
-use crate::session::Session;
 
 /// Interval between updates of the page.
 const UPDATE_EVERY: Duration = Duration::from_millis(500);

@@ -6,18 +6,18 @@ use camino::Utf8Path;
 use ennead_host::ssh::{control_directory, open_shell};
 use ennead_host::{Command, Host as _, Identity, SshHost, SshTarget, environment, files};
 use ennead_model::{App, AppName};
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::check_spec;
 use tokio::io::AsyncReadExt as _;
 
 use super::{REQUEST, Request, TOKEN, Token, VARIABLE, decode, encode};
 use crate::apps::{export, find, image, oci, origin};
 use crate::cli::apps::DeployArgs;
 use crate::cli::logs::LogsArgs;
-use crate::cli::{self, Global};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::check_spec;
-use crate::ui;
+use crate::{cli, ui};
 
 const LINES: u32 = 50;
 

@@ -11,6 +11,7 @@ use ennead_components::registry;
 use ennead_host::clock::{self, pause_for, wait_until};
 use ennead_host::{Command, Host as _, LocalHost, environment, files, terminal};
 use ennead_model::App;
+use ennead_platform::progress::tell_while;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::uses::Use;
@@ -24,7 +25,6 @@ use crate::apps::{listing, oci, one_off};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::output::{print_apps, print_versions};
-use crate::progress::tell_while;
 use crate::ui;
 
 /// How often a running request checks that its key is still valid.

@@ -6,10 +6,10 @@ use std::time::Duration;
 use ennead_host::clock::pause_for;
 use ennead_model::EntryDns;
 use ennead_model::entry::DNS_DELAY_S;
+use ennead_platform::session::Session;
 use tokio::sync::watch;
 
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// Fixed addresses, or what a resolver has cached for a name.
 pub(crate) struct Addresses(watch::Sender<Vec<Ipv4Addr>>);

@@ -6,13 +6,13 @@ use std::time::Duration;
 use ennead_drill::{Drill, Platform as _};
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_model::NodeName;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use futures::future::{join_all, try_join_all};
 
 use super::frame::stopped;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::{Session, cancelled_by_ctrl_c};
 
 /// How long requests may fail before the drill gives up.
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(2);

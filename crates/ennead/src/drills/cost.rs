@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use ennead_host::Command;
 use ennead_host::clock::Stopwatch;
 use ennead_model::{Fleet, NodeName};
+use ennead_platform::session::Session;
 use futures::future::try_join_all;
 use serde::Serialize;
 
 use crate::error::CommandError;
-use crate::session::Session;
 
 /// In a lab on a machine with both cgroup versions, version 2 is in `unified`.
 const READ: &str = "cd /sys/fs/cgroup; cd unified 2> /dev/null; grep -s usage_usec system.slice/*.service/cpu.stat kubepods*/cpu.stat; true";

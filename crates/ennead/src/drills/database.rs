@@ -16,13 +16,13 @@ use ennead_drill::{
 };
 use ennead_model::{Ref, RefKind, RefResolver};
 use ennead_node::probe::{Login, Password};
+use ennead_platform::Global;
+use ennead_platform::session::{Session, nothing_yet};
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::Global;
 use crate::cli::drill::Asked;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::session::{Session, nothing_yet};
 
 /// Runs a drill of the database and records it in the audit log. Returns the report, and the
 /// directory with the evidence. `written` counts acknowledged writes meanwhile.

@@ -7,13 +7,13 @@ use ennead_components::{postgres, valkey};
 use ennead_drill::Drill;
 use ennead_drill::waiting::observe_until;
 use ennead_model::{Inventory, Node, Role};
+use ennead_platform::leaders::roles;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::{Session, nothing_yet};
+use ennead_platform::status::status_of;
 
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::leaders::roles;
-use crate::platform::status::status_of;
-use crate::progress::tell_while;
-use crate::session::{Session, nothing_yet};
 
 /// How long the platform may take to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_mins(5);

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use ennead_host::{Command, Host as _, LocalHost, Output, environment};
-
-use crate::cli::Global;
-use crate::progress::tell_while;
+use ennead_platform::Global;
+use ennead_platform::progress::tell_while;
 
 /// Timeout for a command. The first `up` on a machine also compiles Kubernetes.
 const COMMAND_MAX: Duration = Duration::from_hours(1);

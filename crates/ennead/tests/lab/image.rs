@@ -15,9 +15,9 @@ pub(super) fn image() -> Utf8PathBuf {
 
 /// The files that `supabase_database.py` needs.
 const SUPABASE: [&str; 5] = [
-    "src/platform/supabase/net.sql",
-    "src/platform/supabase/realtime.sql",
-    "src/platform/supabase/vault.sql",
+    "../ennead-platform/src/supabase/net.sql",
+    "../ennead-platform/src/supabase/realtime.sql",
+    "../ennead-platform/src/supabase/vault.sql",
     "../ennead-components/src/postgres/templates/extension.control",
     "../ennead-components/src/postgres/templates/extension.sql",
 ];
@@ -115,8 +115,8 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     }
 
     let files = [
-        "src/platform/supabase/project/history.sql",
-        "src/platform/supabase/project/migrate.sh",
+        "../ennead-platform/src/supabase/project/history.sql",
+        "../ennead-platform/src/supabase/project/migrate.sh",
         "tests/lab/migrations",
         adapted.to_str().unwrap(),
     ];

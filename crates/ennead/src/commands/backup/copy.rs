@@ -3,18 +3,18 @@
 use ennead_components::backup::repository::TRIES;
 use ennead_host::SshHost;
 use ennead_model::NodeName;
+use ennead_platform::Global;
+use ennead_platform::backups::repository_names;
+use ennead_platform::copy::{copy_of, find};
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::restore_target::target;
+use ennead_platform::session::Session;
 use jiff::Timestamp;
 
 use super::{database, table};
-use crate::cli::Global;
 use crate::cli::backup::RestoreArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::platform::backups::repository_names;
-use crate::platform::copy::{copy_of, find};
-use crate::platform::restore_target::target;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 use crate::ui;
 
 /// Creates a copy, restores a database or a table from it, or removes it.

@@ -9,6 +9,12 @@ use ennead_database::superuser::{Blueprint, Request, Swap};
 use ennead_database::{Identifier, Text};
 use ennead_host::{Command, FileWrite, Host as _, clock};
 use ennead_model::{DatabaseName, NodeName, components};
+use ennead_platform::copy::copy_of;
+use ennead_platform::database::{answer, ask, exists, primary};
+use ennead_platform::import::refuse_unfinished;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
+use ennead_platform::{relay, restore, supabase};
 use ennead_transfer::restore::database::{Verdict, check, choose};
 use futures::future::join_all;
 
@@ -16,12 +22,6 @@ use super::confirm::{confirm, loader, report_gaps};
 use crate::cli::backup::RestoreArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::copy::copy_of;
-use crate::platform::database::{answer, ask, exists, primary};
-use crate::platform::import::refuse_unfinished;
-use crate::platform::{relay, restore, supabase};
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 use crate::ui;
 
 /// The list of the dump's entries to restore. It contains no secrets.

@@ -16,19 +16,18 @@ use ennead_components::backup::{Repository, Store};
 use ennead_components::volume_backup;
 use ennead_host::clock;
 use ennead_model::NodeName;
+use ennead_platform::backups::{Listed, back_up, host, look, repositories, repository_names};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::restore_target::parse_time;
+use ennead_platform::session::Session;
+use ennead_platform::{Global, volumes};
 use ennead_terminal::units::{ago, size};
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use crate::cli::Global;
 use crate::cli::backup::{BackupArgs, BackupCommand};
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
-use crate::platform::backups::{Listed, back_up, host, look, repositories, repository_names};
-use crate::platform::restore_target::parse_time;
-use crate::platform::volumes;
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
 /// Timeout for a node to answer.

@@ -4,19 +4,19 @@ use ennead_components::backup::restore::goal;
 use ennead_host::clock;
 use ennead_model::components;
 use ennead_planner::plan::restores;
+use ennead_platform::Global;
+use ennead_platform::operation::announce;
+use ennead_platform::restore::{decide, execute};
+use ennead_platform::restore_target::{parse_time, target};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use ennead_terminal::units::ago;
 use jiff::Timestamp;
 
 use super::{confirm, copy};
-use crate::cli::Global;
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::platform::operation::announce;
-use crate::platform::restore::{decide, execute};
-use crate::platform::restore_target::{parse_time, target};
-use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
 /// Restores the database after the operator has typed the platform's name.

@@ -3,13 +3,13 @@
 
 use ennead_components::backup::keep::revert;
 use ennead_components::backup::{Repository, Store};
+use ennead_platform::backups::host;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 use jiff::Timestamp;
 
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
-use crate::platform::backups::host;
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui;
 
 /// Reverts one repository after another, so that the others remain available for a restore.

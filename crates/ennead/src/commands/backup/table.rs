@@ -6,17 +6,17 @@ use ennead_database::Identifier;
 use ennead_database::superuser::Request;
 use ennead_host::clock;
 use ennead_model::{DatabaseName, NodeName};
+use ennead_platform::copy::copy_of;
+use ennead_platform::database::{answer, ask, identifier, primary};
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::relay;
+use ennead_platform::session::Session;
 use ennead_transfer::restore::table::{self, Restored};
 
 use super::confirm::{confirm, loader, report_gaps};
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::copy::copy_of;
-use crate::platform::database::{answer, ask, identifier, primary};
-use crate::platform::relay;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 use crate::ui;
 
 const PRIVILEGE: &str =

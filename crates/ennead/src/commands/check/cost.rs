@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 
 use ennead_model::{Catalogue, Fleet};
 use ennead_planner::cost::{self, Bill, Elsewhere, PriceList, cents};
+use ennead_platform::{Global, prices};
 use ennead_spec::Spec;
 use serde::Serialize;
 
-use crate::cli::Global;
 use crate::error::CommandError;
-use crate::platform::prices;
 use crate::ui::{self, Cell, Tone};
 
 /// The output of `--json`.

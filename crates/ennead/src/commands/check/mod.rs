@@ -5,15 +5,14 @@ mod cost;
 mod survive;
 
 use ennead_model::Severity;
+use ennead_platform::progress::tell_while;
+use ennead_platform::{Global, findings, session};
 use ennead_spec::Spec;
 
-use crate::cli::{CheckArgs, Global};
+use crate::cli::CheckArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::findings;
 use crate::output::print_findings;
-use crate::progress::tell_while;
-use crate::session;
 use crate::ui;
 
 /// Prints the findings, or the requested report. Errors among the findings determine the exit code.

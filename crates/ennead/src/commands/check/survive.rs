@@ -1,10 +1,10 @@
 //! `ennead check --survive`: shows which failures the layout survives.
 
 use ennead_planner::survive::{Matrix, Outcome, Survival, survive};
+use ennead_platform::survival::layout;
 use ennead_spec::Spec;
 
 use crate::error::CommandError;
-use crate::platform::survival::layout;
 use crate::ui::{self, Cell, Tone};
 
 /// Computes which failures the platform survives.

@@ -6,6 +6,12 @@ use ennead_database::superuser::{
     Comparison, Followed, ImportState, Preparation, Request, Room, Subscription,
 };
 use ennead_host::terminal;
+use ennead_platform::backups::{back_up, repositories};
+use ennead_platform::database::{ask, create_extension, primary, shares};
+use ennead_platform::import::{self, Job};
+use ennead_platform::operation::confirm;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::Session;
 use ennead_terminal::units::size;
 use ennead_transfer::job::{Order, Task};
 use ennead_transfer::{Facts, OPEN_SOURCE, Source};
@@ -14,12 +20,6 @@ use secrecy::ExposeSecret as _;
 use crate::cli::database::ImportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::backups::{back_up, repositories};
-use crate::platform::database::{ask, create_extension, primary, shares};
-use crate::platform::import::{self, Job};
-use crate::platform::operation::confirm;
-use crate::progress::tell_while;
-use crate::session::Session;
 use crate::ui;
 
 /// What the command does next.

@@ -5,15 +5,15 @@ use ennead_database::SlotName;
 use ennead_database::superuser::{Request, TUNNEL_LIFE};
 use ennead_host::{Command, terminal};
 use ennead_model::{DatabaseName, NodeName};
+use ennead_platform::database::{ask, exists, owner, primary, query, shares};
+use ennead_platform::import::Job;
+use ennead_platform::operation::confirm;
+use ennead_platform::session::Session;
+use ennead_platform::tunnel::Tunnel;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::{ask, exists, owner, primary, query, shares};
-use crate::platform::import::Job;
-use crate::platform::operation::confirm;
-use crate::platform::tunnel::Tunnel;
-use crate::session::Session;
 use crate::ui;
 
 pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
@@ -46,7 +46,7 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
 
     let node = find(session, name).await?;
     let role = owner(session, &node, name).await?;
-    if *name == crate::platform::supabase::database() {
+    if *name == ennead_platform::supabase::database() {
         ui::say(
             "Only this platform and its backups have the key of the secrets in `vault.secrets`.",
         );
@@ -68,7 +68,9 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
 
     let command = dump.into_argv();
     let run = async {
-        match crate::progress::tell_while("exporting", session.shell(&node, &command)).await? {
+        match ennead_platform::progress::tell_while("exporting", session.shell(&node, &command))
+            .await?
+        {
             0 => Ok(()),
             _ => Err(CommandError::failed(format!(
                 "the dump of {name} is incomplete; do not use it"

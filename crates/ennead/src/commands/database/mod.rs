@@ -12,17 +12,17 @@ use ennead_database::superuser::Request;
 use ennead_database::{Identifier, Password};
 use ennead_model::{DatabaseName, NodeName, components};
 use ennead_planner::plan::{promote_plan, switchover_plan};
+use ennead_platform::database::{answer, ask, exists, identifier, primary, shares};
+use ennead_platform::operation::{announce, continue_with, execute};
+use ennead_platform::session::Session;
+use ennead_platform::{Global, copy};
 use ennead_vault::random_password;
 
+use crate::cli::PsqlArgs;
 use crate::cli::database::DatabaseCommand;
-use crate::cli::{Global, PsqlArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::platform::copy;
-use crate::platform::database::{answer, ask, exists, identifier, primary, shares};
-use crate::platform::operation::{announce, continue_with, execute};
-use crate::session::Session;
 use crate::ui;
 
 /// Opens `psql` as the owner of a database, on the primary or in the copy of the database, and
@@ -69,7 +69,15 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
             let done =
                 format!("{} is the primary. `ennead up` brings the lost servers back.", args.node);
             let command = "database promote";
-            return continue_with(global, command, args, promote_plan, print_plan, &done).await;
+            return continue_with(
+                global,
+                command,
+                args.survivor(),
+                promote_plan,
+                print_plan,
+                &done,
+            )
+            .await;
         }
         DatabaseCommand::Switchover { to } => return switch_over(global, to.as_ref()).await,
         DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,

@@ -8,13 +8,15 @@ use std::time::Duration;
 use ennead_drill::Drill;
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName, components};
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
 
 use crate::apps::cluster::{Cluster, Failure};
 use crate::apps::objects::Kind;
 use crate::apps::release::IfUnchanged;
 use crate::apps::routes::require_routes;
 use crate::apps::{deploy, find, image};
-use crate::cli::Global;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, Impact, SERVED_MAX};
 use crate::drills::frame::{audited, healthy, require_permission};
@@ -22,8 +24,6 @@ use crate::drills::users::{CHANGES, OUTAGE, Users, can_browse};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::output::print_impact;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 use crate::ui;
 
 /// First pause between two checks of the pods while their times are measured. It grows to 0.4 s.

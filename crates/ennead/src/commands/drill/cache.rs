@@ -9,15 +9,15 @@ use ennead_drill::Drill;
 use ennead_host::clock::now;
 use ennead_host::{Command, Host};
 use ennead_model::{Node, NodeName, Ref, RefKind, RefResolver as _};
+use ennead_platform::Global;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 
-use crate::cli::Global;
 use crate::drills::client::Client;
 use crate::drills::frame::{audited, healthy, require_permission};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::output::print_impact;
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui;
 
 /// How long the client waits for an answer.

@@ -5,15 +5,15 @@ use ennead_components::leaf::CA_PATH;
 use ennead_components::{kubelet, kubernetes};
 use ennead_drill::Drill;
 use ennead_model::{Condition, Node, NodeName, Role, components};
+use ennead_platform::Global;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 
-use crate::cli::Global;
 use crate::drills::client::Client;
 use crate::drills::frame::{audited, healthy, require_permission};
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
 use crate::output::print_impact;
-use crate::progress::say_with_time;
-use crate::session::Session;
 
 /// Cuts power to the leader of Kubernetes' etcd, or to another control plane node.
 pub(crate) async fn run(

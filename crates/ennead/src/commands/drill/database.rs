@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use ennead_drill::{DrillReport, MarkKind, Progress};
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use serde::Serialize;
 use tokio::sync::watch;
 
-use crate::cli::Global;
 use crate::cli::drill::Asked;
 use crate::drills::database::execute;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui::{self, Tone};
 
 /// The output of `--json` for a finished drill.

@@ -10,8 +10,10 @@ use ennead_host::clock::wait_until;
 use ennead_model::entry::DNS_DELAY_S;
 use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
 use ennead_planner::plan::objects::floating_ip_name;
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
 
-use crate::cli::Global;
 use crate::drills::addresses::{Addresses, resolve};
 use crate::drills::client::{Client, Impact, SERVED_MAX};
 use crate::drills::frame::{audited, healthy, require_permission};
@@ -19,8 +21,6 @@ use crate::drills::users::{OUTAGE, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::output::print_impact;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 use crate::ui;
 
 /// How often the DNS record is read. The cloud limits the number of requests.

@@ -5,18 +5,18 @@ use std::time::Duration;
 use ennead_components::kubernetes::apps::host;
 use ennead_drill::LOAD;
 use ennead_host::clock::{Stopwatch, pause_for};
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use serde_json::json;
 
 use super::apps::app_with_users;
-use crate::cli::Global;
 use crate::cli::drill::LoadArgs;
 use crate::drills::cost::{Cost, Reading, cost};
 use crate::drills::frame::{audited, require_permission, stopped};
 use crate::drills::load::{Answers, Load};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
 /// How long the platform is measured without the drill's requests.

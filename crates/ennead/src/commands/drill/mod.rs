@@ -13,9 +13,9 @@ use ennead_drill::{
     APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
     SITE_ENTRY_LOSS, list,
 };
+use ennead_platform::Global;
 
 use self::apps::Scenario;
-use crate::cli::Global;
 use crate::cli::drill::DrillCommand;
 use crate::error::CommandError;
 use crate::exit_code::Exit;

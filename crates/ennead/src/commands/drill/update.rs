@@ -6,10 +6,12 @@ use std::time::Duration;
 use ennead_drill::UPDATE_UNDER_LOAD;
 use ennead_host::Command;
 use ennead_model::{App, AppName, Entry};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
+use ennead_platform::{Global, operation};
 
 use super::apps::app_with_users;
 use crate::apps::routes::require_routes;
-use crate::cli::Global;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::Client;
 use crate::drills::frame::{audited, healthy, require_permission};
@@ -17,9 +19,6 @@ use crate::drills::users::{CHANGES, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::output::print_impact;
-use crate::platform::operation;
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui;
 
 /// The longest span of failed requests that one move of an address may cause, between their start

@@ -14,6 +14,10 @@ use ennead_model::Severity;
 use ennead_planner::check::has_errors;
 use ennead_planner::cost::{bill, cents};
 use ennead_planner::plan::down_plan;
+use ennead_platform::operation::confirm;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{Session, check_cloud, check_spec_live};
+use ennead_platform::{Global, findings, prices};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -21,15 +25,10 @@ use tokio_util::sync::CancellationToken;
 use self::platform::Platform;
 use self::report::{Ending, Report};
 use self::steps::{STEPS, Step};
-use crate::cli::Global;
 use crate::cli::first_run::FirstRunArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::operation::confirm;
-use crate::platform::prices;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::{Session, check_cloud, check_spec_live};
-use crate::{findings, ui};
+use crate::ui;
 
 /// How long `down` is retried before the operator is told what remains. The cause of a failed run,
 /// such as this machine's network, may need time to recover.

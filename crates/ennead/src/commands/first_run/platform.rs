@@ -6,15 +6,15 @@ use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{environment, files};
 use ennead_model::entry::relative;
 use ennead_model::{Catalogue, components};
+use ennead_platform::Global;
+use ennead_platform::session::cloud_access;
 use ennead_spec::{Spec, parse_spec, preset};
 use secrecy::SecretString;
 use toml::{Table, Value, toml};
 
-use crate::cli::Global;
 use crate::cli::first_run::FirstRunArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::cloud_access;
 
 const PRESET: &str = "starter";
 /// The name of the application, of its directory, and of its database.

@@ -5,14 +5,14 @@ use std::time::Duration;
 use camino::Utf8PathBuf;
 use ennead_host::redaction::Redaction;
 use ennead_host::{Output, clock, files};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::platform::Platform;
 use crate::drills::operator;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::ui::{self, Cell, Tone};
 
 /// How a step ended, with what it found or why.

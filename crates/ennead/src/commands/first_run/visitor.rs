@@ -4,6 +4,8 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::Session;
 use reqwest::tls::TlsInfo;
 use reqwest::{Client, Response};
 use x509_parser::extensions::GeneralName;
@@ -11,8 +13,6 @@ use x509_parser::extensions::GeneralName;
 use super::platform::{Authority, Platform};
 use super::report::Report;
 use crate::error::chain;
-use crate::progress::tell_while;
-use crate::session::Session;
 
 /// Long enough for a second order, which comes 15 minutes after one that the CA has refused.
 const ISSUE_MAX: Duration = Duration::from_mins(20);

@@ -10,16 +10,16 @@ use std::time::Duration;
 use ennead_components::logs::{self, Line, Search};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::{AppName, NodeName};
+use ennead_platform::Global;
+use ennead_platform::logs::{newest, query, warn};
+use ennead_platform::session::Session;
 use futures::future::join_all;
 use jiff::Timestamp;
 
 use crate::apps::cluster::{logs_command, server};
-use crate::cli::Global;
 use crate::cli::logs::LogsArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::platform::logs::{newest, query, warn};
-use crate::session::Session;
 use crate::ui;
 
 /// Default number of lines.

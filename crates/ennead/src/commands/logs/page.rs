@@ -16,13 +16,13 @@ use ennead_host::Command;
 use ennead_host::clock::{self, pause_for};
 use ennead_host::ssh::SshHost;
 use ennead_model::NodeName;
+use ennead_platform::session::Session;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::Session;
 use crate::{console, ui};
 
 /// Pause between checks of the SSH connection.

@@ -4,11 +4,10 @@ use ennead_components::prometheus::{self, TimeRange};
 use ennead_console::report::Section;
 use ennead_host::clock;
 use ennead_model::Node;
+use ennead_platform::metrics::{Answer, Series, query_ranges_on};
+use ennead_platform::session::Session;
 use ennead_terminal::units::ago;
 use futures::future::join_all;
-
-use crate::platform::metrics::{Answer, Series, query_ranges_on};
-use crate::session::Session;
 
 /// The share of time in which the platform is meant to answer.
 const GOAL: f64 = 0.9999;

@@ -10,17 +10,17 @@ use ennead_components::kubernetes;
 use ennead_console::report::{Report, Section};
 use ennead_host::{clock, files};
 use ennead_model::{AppName, Inventory, components};
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::Session;
+use ennead_platform::{Global, backups};
 use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
 use crate::apps::cluster::Cluster;
-use crate::cli::{Global, ReportArgs};
+use crate::cli::ReportArgs;
 use crate::deploy_keys::{Grant, uses};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::backups;
-use crate::progress::tell_while;
-use crate::session::Session;
 use crate::ui;
 
 pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, CommandError> {

@@ -2,15 +2,15 @@
 
 use ennead_components::Usage;
 use ennead_host::clock;
+use ennead_platform::Global;
+use ennead_platform::session::{OperatorVault, Session};
 use ennead_vault::{CertificateFacts, TrustPhase, Vault};
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::cli::Global;
 use crate::cli::secrets::{CertsCommand, CertsRotateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::session::{OperatorVault, Session};
 use crate::ui::{self, Cell, Tone};
 
 /// The output of `list --json`.

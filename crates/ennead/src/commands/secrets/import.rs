@@ -3,13 +3,13 @@
 use ennead_compose::{read_env, shared_secret};
 use ennead_host::{clock, terminal};
 use ennead_model::AppName;
+use ennead_platform::Global;
+use ennead_platform::session::{OperatorVault, check_spec};
 use secrecy::ExposeSecret as _;
 
 use crate::apps::find;
-use crate::cli::Global;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::session::{OperatorVault, check_spec};
 use crate::ui;
 
 pub(super) fn run(

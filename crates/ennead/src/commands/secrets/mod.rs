@@ -6,16 +6,16 @@ mod recipients;
 mod rotate;
 
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
+use ennead_platform::Global;
+use ennead_platform::session::{OperatorVault, vault_error};
 use ennead_vault::{SecretFacts, Vault};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Serialize;
 
 use self::rotate::why_immutable;
-use crate::cli::Global;
 use crate::cli::secrets::SecretsCommand;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::session::{OperatorVault, vault_error};
 use crate::ui::{self, Cell, Tone};
 
 /// The default editor, which every Debian system has.

@@ -1,11 +1,11 @@
 //! `ennead secrets recipients`: manages who can read the secrets.
 
+use ennead_platform::session::{OperatorVault, vault_error};
 use ennead_vault::Vault;
 use serde::Serialize;
 
 use crate::cli::secrets::RecipientsCommand;
 use crate::error::CommandError;
-use crate::session::{OperatorVault, vault_error};
 use crate::ui::{self, Cell, Tone};
 
 /// A recipient in the output of `list --json`.

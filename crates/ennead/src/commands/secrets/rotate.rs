@@ -3,10 +3,10 @@
 
 use ennead_components::{ALL, SecretKind, supabase};
 use ennead_host::clock;
+use ennead_platform::session::OperatorVault;
 use ennead_vault::{SecretFacts, TrustPhase, Vault};
 
 use crate::error::CommandError;
-use crate::session::OperatorVault;
 use crate::ui;
 
 /// Renews the secrets, and prints what is left to do.

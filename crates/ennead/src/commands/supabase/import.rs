@@ -7,18 +7,18 @@ use ennead_components::supabase::{DATABASE, REST, SERVICE_ROLE, key};
 use ennead_database::Password;
 use ennead_host::environment;
 use ennead_model::{Ref, RefKind, RefResolver as _};
+use ennead_platform::database::primary;
+use ennead_platform::operation::confirm;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
+use ennead_platform::supabase::database;
+use ennead_platform::tunnel::Tunnel;
 use ennead_transfer::Source;
 use ennead_transfer::supabase::{Copied, Project, Storage, import};
 use reqwest::{Certificate, Client};
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::database::primary;
-use crate::platform::operation::confirm;
-use crate::platform::supabase::database;
-use crate::platform::tunnel::Tunnel;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::Session;
 use crate::ui;
 
 pub(super) async fn run(session: &Session, yes: bool) -> Result<Exit, CommandError> {

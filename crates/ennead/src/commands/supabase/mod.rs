@@ -9,13 +9,13 @@ use ennead_components::supabase::{KEY_ROLES, REST, key};
 use ennead_host::environment::state_directory;
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_model::{Ref, RefKind, RefResolver as _};
+use ennead_platform::Global;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::Session;
 
-use crate::cli::Global;
 use crate::cli::apps::SupabaseCommand;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::tell_while;
-use crate::session::Session;
 use crate::ui;
 
 /// The tests of `ennead supabase test`.

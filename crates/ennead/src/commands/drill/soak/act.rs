@@ -7,6 +7,7 @@ use ennead_drill::{LabFault, Platform as _};
 use ennead_host::clock::{pause_for, wait_until};
 use ennead_model::NodeName;
 use ennead_planner::survive::Servers;
+use ennead_platform::progress::{say_with_time, tell_while};
 
 use super::draw::{Kind, Step};
 use super::{Soak, failed};
@@ -14,7 +15,6 @@ use crate::drills::frame::healthy;
 use crate::drills::operator;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::progress::{say_with_time, tell_while};
 
 /// What to draw from. Power fails twice as often as the rest.
 pub(super) const KINDS: [Kind; 10] = [

@@ -82,7 +82,7 @@ mod tests {
     fn a_seed_repeats_its_steps_and_they_stay_within_the_promises() {
         let text = ennead_spec::preset("compact").unwrap().text;
         let spec = ennead_spec::parse_spec(text, ennead_model::Catalogue::embedded()).spec.unwrap();
-        let layout = crate::platform::survival::layout(&spec).unwrap();
+        let layout = ennead_platform::survival::layout(&spec).unwrap();
         let (kinds, spared) = ([Kind::PowerLoss, Kind::Partition, Kind::Deploy], Servers::one(0));
         let drawn = |seed| steps(seed, &layout, &kinds, spared).take(200).collect::<Vec<_>>();
 

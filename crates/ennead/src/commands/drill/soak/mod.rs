@@ -14,11 +14,14 @@ use ennead_host::clock::now;
 use ennead_model::{App, NodeName, components};
 use ennead_node::probe::ProbeConfig;
 use ennead_planner::survive::{Layout, Servers, lose};
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_platform::survival::layout;
 use tokio_util::sync::CancellationToken;
 
 use self::draw::{Kind, steps};
 use crate::apps::routes::require_routes;
-use crate::cli::Global;
 use crate::cli::drill::SoakArgs;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, SERVED_MAX};
@@ -27,9 +30,6 @@ use crate::drills::frame::{audited, healthy, require_permission};
 use crate::drills::users::{CHANGES, Users};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::platform::survival::layout;
-use crate::progress::{say_with_time, tell_while};
-use crate::session::{Session, cancelled_by_ctrl_c};
 use crate::ui;
 
 /// How long the last step and its healing may outlast the soak. After that, the writer stops by

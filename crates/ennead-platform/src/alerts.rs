@@ -1,0 +1,107 @@
+//! The alerts that are firing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ennead_components::prometheus;
+use ennead_terminal::error::CommandError;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::session::Session;
+
+/// An alert in Alertmanager's format.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ActiveAlert {
+    starts_at: Timestamp,
+    labels: BTreeMap<String, String>,
+    annotations: BTreeMap<String, String>,
+}
+
+/// An alert in the output of `--json`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Alert {
+    /// `critical` or `warning`; sorts in this order.
+    pub severity: String,
+    pub since: Timestamp,
+    pub name: String,
+    pub summary: String,
+    pub runbook: String,
+    /// The affected node; empty for the whole platform.
+    pub node: String,
+    /// The affected application, if any.
+    pub app: String,
+}
+
+impl From<ActiveAlert> for Alert {
+    fn from(mut alert: ActiveAlert) -> Self {
+        let mut label = |name| alert.labels.remove(name).unwrap_or_default();
+        let (severity, name, node) = (label("severity"), label("alertname"), label("instance"));
+        let app = label("app");
+        let mut annotation = |name| alert.annotations.remove(name).unwrap_or_default();
+        let (summary, runbook) = (annotation("summary"), annotation("runbook"));
+        Self { severity, since: alert.starts_at, name, summary, runbook, node, app }
+    }
+}
+
+/// Returns the firing alerts from the first Alertmanager that answers. The most severe come first,
+/// then the oldest.
+pub async fn firing(session: &Session) -> Result<BTreeSet<Alert>, CommandError> {
+    let mut failures = Vec::new();
+    for node in session.spec().fleet.running(prometheus::NAME) {
+        let answer = session.pool().run(&node.name, &prometheus::alerts_request(node)).await;
+        let why = match answer {
+            Ok(output) if output.success() => match read(&output.stdout) {
+                Ok(Some(alerts)) => return Ok(alerts),
+                Ok(None) => "no Prometheus reports to it".to_owned(),
+                Err(error) => format!("its answer cannot be read: {error}"),
+            },
+            Ok(output) => output.stderr_tail(),
+            Err(error) => error.to_string(),
+        };
+        failures.push(format!("{}: {why}", node.name));
+    }
+
+    if failures.is_empty() {
+        return Err(CommandError::usage("no node runs prometheus")
+            .hint("list `prometheus` in the `components` of a tier"));
+    }
+    let message = format!("cannot find out which alerts are firing: {}", failures.join("; "));
+    Err(CommandError::failed(message).hint("see `ennead status`"))
+}
+
+/// Parses Alertmanager's response. Returns `None` if there is no alert at all: one always fires, to
+/// show that Prometheus reports to Alertmanager.
+fn read(answer: &[u8]) -> Result<Option<BTreeSet<Alert>>, serde_json::Error> {
+    let active: Vec<ActiveAlert> = serde_json::from_slice(answer)?;
+    if active.is_empty() {
+        return Ok(None);
+    }
+
+    // The alert that always fires has no severity.
+    let has_level = |alert: &ActiveAlert| alert.labels.contains_key("severity");
+    Ok(Some(active.into_iter().filter(has_level).map(Alert::from).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_worst_and_oldest_alert_comes_first() {
+        let alert_since = |severity: &str, since: &str| {
+            format!(
+                r#"{{"startsAt": "2026-01-{since}T10:00:00.000Z", "endsAt": "2026-02-01T10:00:00.000Z",
+                    "labels": {{"alertname": "A{since}", "severity": "{severity}"}},
+                    "annotations": {{"summary": "s", "runbook": "r"}}, "status": {{"state": "active"}}}}"#
+            )
+        };
+        let answer = [
+            alert_since("warning", "01"),
+            alert_since("critical", "03"),
+            alert_since("critical", "02"),
+        ];
+
+        let alerts = super::read(format!("[{}]", answer.join(",")).as_bytes()).unwrap().unwrap();
+        let names: Vec<_> = alerts.iter().map(|alert| alert.name.as_str()).collect();
+        assert_eq!(names, ["A02", "A03", "A01"]);
+    }
+}

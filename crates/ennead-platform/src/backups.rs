@@ -1,0 +1,143 @@
+//! The backup repositories, and what they hold.
+
+use ennead_components::backup::archive::Gap;
+use ennead_components::backup::keep::kept_states;
+use ennead_components::backup::prove::{Proof, last_proof};
+use ennead_components::backup::repository::{self, Backup, Contents};
+use ennead_components::backup::{self, Repository, Store};
+use ennead_executor::nodes::NodePool;
+use ennead_host::ssh::SshHost;
+use ennead_model::NodeName;
+use ennead_spec::Spec;
+use ennead_terminal::error::{CommandError, chain};
+use ennead_terminal::exit_code::Exit;
+use futures::future::join_all;
+use jiff::Timestamp;
+use serde::Serialize;
+
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+
+/// Returns the nodes that keep a backup repository on their disk. Fails if there is none.
+pub fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {
+    let on_disk = repositories(spec)?.into_iter().filter(|it| it.store == Store::Disk);
+    let names: Vec<NodeName> = on_disk.map(|repository| repository.node.name.clone()).collect();
+    if names.is_empty() {
+        let message = "this needs a node that keeps backups, but they are only in a bucket";
+        return Err(CommandError::usage(message)
+            .hint("`ennead backup verify` and `ennead restore` work with the bucket alone"));
+    }
+    Ok(names)
+}
+
+/// Returns all repositories: on nodes, and in the bucket.
+pub fn repositories(spec: &Spec) -> Result<Vec<Repository<'_>>, CommandError> {
+    let all = backup::repositories(&spec.fleet, &spec.options.backup);
+    if all.is_empty() {
+        return Err(CommandError::usage("the platform has no backups")
+            .hint("set `add = [\"backup\"]` for a node without postgres, or `bucket` in [components.backup]; then `ennead up`"));
+    }
+    Ok(all)
+}
+
+/// Connects to a node. The error is the text of the whole chain of causes.
+pub async fn host(pool: &NodePool, node: &NodeName) -> Result<SshHost, String> {
+    pool.host(node).await.map_err(|error| chain(&error))
+}
+
+/// Backs up to one repository after another, because only one backup can run at a time.
+pub async fn back_up(
+    session: &Session,
+    repositories: &[Repository<'_>],
+    full: bool,
+) -> Result<Exit, CommandError> {
+    let stanza = &session.spec().platform;
+    let mut failed = Vec::new();
+    for Repository { name, node, store, .. } in repositories {
+        say_with_time(&format!("backing up to {name}"));
+        let done = match host(session.pool(), &node.name).await {
+            Ok(host) => back_up_to(&host, stanza, *store, full).await,
+            Err(error) => Err(error),
+        };
+        failed.extend(done.err());
+    }
+
+    if failed.is_empty() {
+        say_with_time("done; `ennead backup list` shows it");
+        return Ok(Exit::Done);
+    }
+    Err(CommandError::failed(failed.join("; ")).hint(format!(
+        "{} of {} repositories have a new backup",
+        repositories.len() - failed.len(),
+        repositories.len()
+    )))
+}
+
+async fn back_up_to(host: &SshHost, stanza: &str, store: Store, full: bool) -> Result<(), String> {
+    let silent = repository::leave_out_silent(host, store).await.map_err(|error| chain(&error))?;
+    if !silent.is_empty() {
+        say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
+    }
+    let made = repository::back_up(host, stanza, store, full);
+    tell_while("making the backup", made).await.map_err(|error| chain(&error))
+}
+
+/// A repository in the output of `--json`.
+#[derive(Debug, Serialize)]
+pub struct Listed<'a> {
+    pub repository: &'a str,
+    #[serde(skip)]
+    pub store: Store,
+    /// Why it could not be read.
+    pub error: Option<String>,
+    /// The database can be restored to any time from this one until `restorable_until`, except for
+    /// the gaps.
+    pub restorable_from: Option<Timestamp>,
+    pub restorable_until: Option<Timestamp>,
+    /// Periods to which the database cannot be restored, because WAL is missing.
+    pub gaps: Vec<Gap>,
+    pub backups: Vec<Backup>,
+    /// The time of the oldest protected state, which no other node can change.
+    pub kept_since: Option<Timestamp>,
+    /// The report of the last `prove`.
+    pub last_proof: Option<Proof>,
+}
+
+/// Reads the state of every repository.
+pub async fn look<'a>(session: &Session, repositories: &[Repository<'a>]) -> Vec<Listed<'a>> {
+    let stanza = &session.spec().platform;
+    let all = join_all(repositories.iter().map(|Repository { node, store, .. }| async move {
+        let host = host(session.pool(), &node.name).await?;
+        let contents = repository::contents(&host, stanza, *store).await;
+        let contents = contents.map_err(|error| chain(&error))?;
+        if *store == Store::S3 {
+            return Ok((contents, None, None));
+        }
+
+        let proof = last_proof(&host).await.map_err(|error| chain(&error))?;
+        let kept = kept_states(&host).await.map_err(|error| chain(&error))?;
+        Ok((contents, kept.first().copied(), proof))
+    }));
+
+    repositories.iter().zip(all.await).map(|(it, contents)| listed(it, contents)).collect()
+}
+
+fn listed<'a>(
+    &Repository { name: repository, store, .. }: &Repository<'a>,
+    answer: Result<(Contents, Option<Timestamp>, Option<Proof>), String>,
+) -> Listed<'a> {
+    let error = answer.as_ref().err().cloned();
+    let (Contents { backups, changes_until, gaps }, kept_since, last_proof) =
+        answer.unwrap_or_default();
+    Listed {
+        repository,
+        store,
+        error,
+        restorable_from: backups.first().map(|backup| backup.finished),
+        restorable_until: changes_until.filter(|_| !backups.is_empty()),
+        gaps,
+        backups,
+        kept_since,
+        last_proof,
+    }
+}

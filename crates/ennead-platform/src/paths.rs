@@ -1,0 +1,84 @@
+//! Paths on the operator's machine.
+
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::artifact::PACKAGE_DIR;
+use ennead_hcloud::lab::ARTIFACT_CACHE;
+use ennead_host::environment::{self, home_directory, state_directory};
+use ennead_model::{App, sha256_hex};
+use ennead_spec::Spec;
+
+use crate::Global;
+
+/// Returns the directory of artifacts: the one that the lab uses, or one in the home directory if
+/// this account is not root.
+pub(crate) fn artifacts() -> Utf8PathBuf {
+    if environment::is_root() { ARTIFACT_CACHE.into() } else { cache().join("artifacts") }
+}
+
+/// Returns the directories from which artifacts can be copied: that of the archive or package with
+/// this binary, that of the Debian package, and root's.
+pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
+    let binary = environment::executable().and_then(|path| path.canonicalize_utf8()).ok();
+    let prefix = binary.as_deref().and_then(|binary| binary.parent()?.parent());
+    let beside = prefix.map(|prefix| prefix.join(PACKAGE_DIR.trim_start_matches("/usr/")));
+    beside.into_iter().chain([PACKAGE_DIR.into(), ARTIFACT_CACHE.into()]).collect()
+}
+
+/// Returns the directory with the image store for an application's builds. A Dockerfile can read
+/// and change its whole store, so only applications that get the same image share one.
+pub fn builder(spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
+    let owner = spec.fleet.apps.values().find(|other| app.shares_image_with(other)).unwrap_or(app);
+    let key = format!("{} {} {context}", spec.platform, owner.name);
+    cache().join(format!("builders/{:.16}", sha256_hex(key)))
+}
+
+/// Returns the directory for images on their way to registries, and for notes of their digests.
+pub fn exports() -> Utf8PathBuf {
+    cache().join("exports")
+}
+
+fn cache() -> Utf8PathBuf {
+    environment::read("XDG_CACHE_HOME")
+        .map_or_else(|| home_directory().join(".cache"), Utf8PathBuf::from)
+        .join("ennead")
+}
+
+/// Returns the path of a platform's audit log. Platforms with the same name in different clouds
+/// have separate logs.
+pub fn audit_log(global: &Global, spec: &Spec) -> Utf8PathBuf {
+    state_directory().join("audit").join(format!("{}.jsonl", of_platform(global, spec)))
+}
+
+/// Returns the path of the file in which this machine caches data about a platform.
+pub(crate) fn remembered(global: &Global, spec: &Spec) -> Utf8PathBuf {
+    state_directory().join("platforms").join(format!("{}.json", of_platform(global, spec)))
+}
+
+/// Returns the paths of the file that is locked while this machine changes a platform, and of the
+/// file with the name of the lock's holder.
+pub(crate) fn change_lock(global: &Global, spec: &Spec) -> (Utf8PathBuf, Utf8PathBuf) {
+    let of_platform = state_directory().join("platforms").join(of_platform(global, spec));
+    (format!("{of_platform}.lock").into(), format!("{of_platform}.holder").into())
+}
+
+/// Returns a name for a platform and its cloud: `PLATFORM.CLOUD`.
+fn of_platform(global: &Global, spec: &Spec) -> String {
+    let cloud = match global.endpoint.as_ref().or(spec.cloud.endpoint.as_ref()) {
+        None => format!("lab-{}", global.lab),
+        Some(endpoint) => {
+            let rest = endpoint.split_once("://").map_or(endpoint.as_str(), |(_, rest)| rest);
+            // Keep only the host name, without port and path.
+            rest.split(['/', ':']).next().unwrap_or(rest).to_owned()
+        }
+    };
+
+    // A platform's name contains no dot.
+    format!("{}.{cloud}", spec.platform)
+}
+
+/// Returns the operator's configuration directory. The key that opens secrets is in
+/// `ennead/identity.txt` there.
+pub fn config_home() -> Utf8PathBuf {
+    environment::read("XDG_CONFIG_HOME")
+        .map_or_else(|| home_directory().join(".config"), Utf8PathBuf::from)
+}

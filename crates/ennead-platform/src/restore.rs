@@ -1,0 +1,148 @@
+//! Restores the whole database.
+
+use std::collections::BTreeSet;
+
+use ennead_components::backup::repository::Target;
+use ennead_components::backup::restore::{Restore, goal, in_use, report};
+use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
+use ennead_components::postgres;
+use ennead_database::superuser::OldPassword;
+use ennead_model::{DatabaseName, NodeName, Plan, Step};
+use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
+use ennead_terminal::error::{CommandError, OrExit};
+use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
+use tokio_util::sync::CancellationToken;
+
+use super::operation::{self, Run};
+use super::{database, supabase, unlogged};
+use crate::Global;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+
+/// Restores the newest backup into a new database, after all servers were lost.
+pub async fn onto_empty(
+    global: &Global,
+    allow_older: bool,
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let session = Session::open_to_change(global).await?;
+    if allow_older {
+        session.allow_older();
+    }
+
+    let plan = decide(&session, None).await?;
+    if !plan.blocked.is_empty() {
+        return operation::refuse(&plan).map(drop);
+    }
+    if restores(&plan) {
+        require_empty(&session, &plan).await?;
+    }
+    execute(&session, &plan, None, cancel).await
+}
+
+/// Observes the platform, and plans to restore the database to a target, or as far as possible.
+pub async fn decide(session: &Session, target: Option<Target>) -> Result<Plan, CommandError> {
+    let decide = |input: &PlanInput<'_>| restore_plan(input, target);
+    Ok(session.decide(&session.observe().await?, &[], decide))
+}
+
+/// Fails if the new database is already in use, or if there is nothing to restore.
+async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandError> {
+    let Some(leader) = plan.steps.first().and_then(Step::node) else { return Ok(()) };
+    let host = session.pool().host(leader).await.or_exit(Exit::ApplyFailed)?;
+    if let Some(used) = in_use(&host).await.or_exit(Exit::ApplyFailed)? {
+        let message = format!("database {used} has tables, so no backup was restored");
+        return Err(CommandError::blocked(message)
+            .hint("`ennead restore` restores the database to an earlier time"));
+    }
+
+    let context = session.spec().context();
+    let survivors = Restore::of(&context, None).survivors(&host).await;
+    if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
+        let message = "no backup survived; the platform runs with an empty database";
+        return Err(CommandError::failed(message).hint(
+            "backups survive their servers only on volumes and at S3: see [volumes] and [buckets]",
+        ));
+    }
+    Ok(())
+}
+
+/// Executes the plan of a restore, and sets the applications' current passwords.
+pub async fn execute(
+    session: &Session,
+    plan: &Plan,
+    target: Option<Target>,
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
+    let Some(leader) = plan.steps.last().and_then(Step::node) else { return Ok(()) };
+    let goal = goal(target);
+    let (first, rest) = until_it_leads(plan);
+
+    let mut run = Run::begin(session, &format!("restore --to {goal}"), plan, cancel).await?;
+    let mut old = None;
+    let all = async {
+        run.walk(&first).await?;
+        // The applications' passwords may be newer than the backup.
+        tell_while("setting passwords", set_passwords(session)).await?;
+
+        let host = session.pool().host(leader).await.or_exit(Exit::ApplyFailed)?;
+        if let Some(report) = report(&host).await.or_exit(Exit::ApplyFailed)? {
+            let newest = report.newest.and_then(Result::ok).unwrap_or_default();
+            say_with_time(&format!("the newest change in the restored database is from {newest}"));
+            old = report.old;
+        }
+        run.walk(&rest).await
+    };
+    let done = all.await;
+    run.end(done).await?;
+
+    say_with_time(&format!("{} is back at {goal}", session.spec().platform));
+    unlogged::warnings(session, leader).await.iter().for_each(ui::say);
+    if let Some(old) = old {
+        ui::say(format!("The old data is kept. To remove it: ennead ssh {leader} -- rm -r {old}"));
+    }
+    Ok(())
+}
+
+/// Lets applications log in to a database that was restored alone. Returns whether any uses it.
+pub async fn admit_applications(
+    session: &Session,
+    primary: &NodeName,
+    name: &DatabaseName,
+) -> Result<bool, CommandError> {
+    let is_used = session.spec().fleet.apps.values().any(|app| app.database.as_ref() == Some(name));
+    if is_used {
+        let password = session.secret(&database_secret(name))?;
+        database::ensure(session, primary, name, &password, OldPassword::Keep).await?;
+    }
+    Ok((*name == supabase::database() && supabase::ensure(session).await?.is_some()) || is_used)
+}
+
+/// Makes the applications' current passwords the only ones that work: the restored database may
+/// still have revoked ones.
+async fn set_passwords(session: &Session) -> Result<(), CommandError> {
+    let apps = session.spec().fleet.apps.values();
+    let (primary, mut managed) = (database::primary(session).await?, Vec::new());
+    for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
+        let password = session.secret(&database_secret(name))?;
+        database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;
+        managed.extend([login_role(name, &password), migration_role(name)]);
+    }
+    supabase::ensure(session).await?;
+
+    let sql =
+        "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL ORDER BY 1";
+    let roles = database::query(session, &primary, sql).await?;
+    let is_other =
+        |role: &&str| !managed.iter().any(|it| it == role) && !postgres::is_platforms_role(role);
+    let others: Vec<&str> = roles.lines().filter(is_other).collect();
+    if !others.is_empty() {
+        ui::say(format!(
+            "The vault does not know these roles, so their passwords are those in the backup: {}. \
+             `\\password ROLE` in `ennead psql` sets another.",
+            others.join(", ")
+        ));
+    }
+    Ok(())
+}

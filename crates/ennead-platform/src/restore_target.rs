@@ -1,0 +1,84 @@
+//! Finds the point in the backups to which a restore returns.
+
+use ennead_components::backup::archive::Timelines;
+use ennead_components::backup::repository::Target;
+use ennead_components::backup::restore::archive_last_changes;
+use ennead_model::components;
+use ennead_terminal::error::{CommandError, chain};
+use ennead_terminal::ui;
+use futures::future::join_all;
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+
+use super::backups::{host, repositories, repository_names};
+use super::database;
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+
+/// Finds the timeline for a time, after the primary has archived its newest WAL. Queries all
+/// repositories, because one that was unavailable may lack WAL.
+pub async fn target(
+    session: &Session,
+    time: Option<Timestamp>,
+) -> Result<Option<Target>, CommandError> {
+    let spec = session.spec();
+    // Fail if the platform has no backups.
+    repositories(spec)?;
+
+    // If the bucket is the only repository, every database node has its settings.
+    let databases =
+        || spec.fleet.running(components::POSTGRES).map(|node| node.name.clone()).collect();
+    let names = repository_names(spec).unwrap_or_else(|_| databases());
+    let Some(time) = time else { return Ok(None) };
+
+    let (platform, pool) = (&session.spec().platform, session.pool());
+    // A primary that answers too late may have WAL that no repository has.
+    let warn = |error: &CommandError| {
+        ui::say(format!("continuing without the newest WAL: {}", error.message));
+    };
+    if let Ok(primary) = database::primary(session).await.inspect_err(warn) {
+        let doing = format!("sending the newest WAL of {primary} to the repositories");
+        let archived = async {
+            let host = host(pool, &primary).await?;
+            archive_last_changes(&host, platform).await.map_err(|error| chain(&error))
+        };
+        say_with_time(&doing);
+        // This fails for a new platform's database, because repositories accept only the WAL of the
+        // original one.
+        if let Err(error) = tell_while(&doing, archived).await {
+            ui::say(format!("continuing without this WAL: {error}"));
+        }
+    }
+
+    let answers = join_all(names.iter().map(|name| async move {
+        let host = host(pool, name).await?;
+        Timelines::of(&host, platform, time).await.map_err(|error| chain(&error))
+    }));
+    let (mut all, mut silent) = (Timelines::default(), Vec::new());
+    for answer in answers.await {
+        match answer {
+            Ok(timelines) => all.add(timelines),
+            Err(why) => silent.push(why),
+        }
+    }
+
+    if silent.len() < names.len() {
+        return Ok(Some(all.target(time)));
+    }
+    let message = format!("no node with backups answers: {}", silent.join("; "));
+    Err(CommandError::failed(message).hint("see `ennead status`"))
+}
+
+/// Parses a time. It is in UTC unless it has an offset.
+pub fn parse_time(text: &str, now: Timestamp) -> Result<Timestamp, CommandError> {
+    let in_utc = |time: DateTime| time.to_zoned(TimeZone::UTC).map(|zoned| zoned.timestamp());
+    let time = text.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc));
+    let hint =
+        "write it as \"2026-12-17 14:05\" in UTC, or with an offset: 2026-12-17T14:05:00+01:00";
+    match time {
+        Ok(time) if time < now => Ok(time),
+        Ok(time) => Err(CommandError::usage(format!("{time} is not in the past")).hint(hint)),
+        Err(_) => Err(CommandError::usage(format!("{text:?} is not a time")).hint(hint)),
+    }
+}

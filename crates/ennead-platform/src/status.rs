@@ -1,0 +1,163 @@
+//! The health of every node and component.
+
+use std::collections::BTreeMap;
+
+use ennead_components::base::Updates;
+use ennead_components::kubernetes;
+use ennead_model::{
+    Finding, Health, Inventory, Known, NodeFacts, Observation, Role, ServerFacts, components,
+};
+use ennead_spec::Spec;
+use serde::Serialize;
+
+/// Disk usage in percent from which a node counts as unhealthy, because its services fail.
+pub const DISK_FULL: u64 = 99;
+
+/// Shown instead of a server's state if there is no server.
+pub const ABSENT: &str = "absent";
+
+/// The output of `--json`.
+#[derive(Debug, Serialize)]
+pub struct Status {
+    pub platform: String,
+    pub endpoint: String,
+    /// Whether every node answers, every component is healthy, nothing has drifted, no disk is
+    /// full, and every application has its replicas.
+    pub healthy: bool,
+    pub nodes: Vec<NodeStatus>,
+    /// The applications that lack replicas, for example `web (1 of 2 ready)`; null if none does.
+    pub short_of_replicas: Option<String>,
+    /// A sentence for each primary outside the home site.
+    pub away_from_home: Vec<String>,
+    /// What anyone with Supabase's public key can use, past row-level security.
+    pub open_objects: Vec<ennead_database::superuser::Open>,
+    /// A sentence for each database with unlogged tables.
+    pub unlogged_tables: Vec<String>,
+    /// Certificates and CAs that expire soon.
+    pub certificates: Vec<Finding>,
+    /// The project's remaining requests to the cloud's API, as of the last response. `None` until
+    /// `ennead status` sets it.
+    pub api_requests_left: Option<u64>,
+}
+
+/// The state of a node and of its components.
+#[derive(Debug, Serialize)]
+pub struct NodeStatus {
+    pub name: String,
+    pub site: String,
+    pub tier: String,
+    /// The state that the cloud reports; `absent` if there is no server.
+    pub server: String,
+    pub address: String,
+    pub public_ip: Option<String>,
+    /// The operation for which it is out of use: `maintenance` or `update`.
+    pub maintenance: Option<String>,
+    /// Number of packages that can be updated; null if none.
+    pub updates: Option<String>,
+    /// Why it needs a reboot.
+    pub reboot: Option<String>,
+    /// Why the node did not answer.
+    pub unknown: Option<String>,
+    /// Disk usage; null if unknown.
+    pub disk_used_percent: Option<u64>,
+    pub components: Vec<ComponentStatus>,
+}
+
+/// The state of a component on one node.
+#[derive(Debug, Serialize)]
+pub struct ComponentStatus {
+    pub name: String,
+    /// Null if unknown.
+    pub healthy: Option<bool>,
+    pub why: Option<String>,
+    pub role: Option<Role>,
+    pub drift: Vec<String>,
+    pub facts: BTreeMap<String, String>,
+}
+
+/// Computes the status from the inventory.
+pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
+    let mut nodes = Vec::new();
+    for node in spec.fleet.nodes.values() {
+        let server = inventory.cloud.servers.get(node.name.as_str());
+        let answer = inventory.nodes.get(&node.name);
+        let facts = answer.and_then(Known::known);
+        let components = node.components.iter().map(|name| {
+            component_status(name.as_str(), facts.and_then(|facts| facts.components.get(name)))
+        });
+        let base = facts.and_then(|facts| facts.components.get(components::BASE));
+        let updates = base.map(Updates::of).unwrap_or_default();
+
+        nodes.push(NodeStatus {
+            name: node.name.to_string(),
+            site: node.site.to_string(),
+            tier: node.tier.to_string(),
+            server: server.map_or_else(|| ABSENT.to_owned(), |server| server.status.clone()),
+            address: node.address.to_string(),
+            public_ip: server.and_then(|server| server.public_ip).map(|ip| ip.to_string()),
+            maintenance: server.and_then(ServerFacts::maintenance).map(str::to_owned),
+            updates: updates.count.filter(|count| count != "0"),
+            reboot: updates.reboot,
+            unknown: answer.and_then(Known::why_unknown).map(str::to_owned),
+            disk_used_percent: facts.and_then(disk_used_percent),
+            components: components.collect(),
+        });
+    }
+
+    let healthy = nodes.iter().all(|node| {
+        node.unknown.is_none()
+            && node.disk_used_percent.is_none_or(|used| used < DISK_FULL)
+            && node.components.iter().all(|one| one.healthy == Some(true) && one.drift.is_empty())
+    });
+    let short_of_replicas = kubernetes::short_of_replicas(inventory).map(str::to_owned);
+
+    let (platform, endpoint) = (spec.platform.clone(), endpoint.to_owned());
+    Status {
+        platform,
+        endpoint,
+        healthy: healthy && short_of_replicas.is_none(),
+        nodes,
+        short_of_replicas,
+        away_from_home: away_from_home(spec, inventory),
+        open_objects: Vec::new(),
+        unlogged_tables: Vec::new(),
+        certificates: Vec::new(),
+        api_requests_left: None,
+    }
+}
+
+fn away_from_home(spec: &Spec, inventory: &Inventory) -> Vec<String> {
+    let sentence = |component: &str| {
+        let home = &spec.fleet.home_of(component)?.site;
+        let role = |node: &str| inventory.observation(node, component)?.role.as_ref();
+        let mut away = spec.fleet.running(component).filter(|node| node.site != *home);
+        let primary = &away.find(|node| role(node.name.as_str()) == Some(&Role::Primary))?.name;
+        Some(format!(
+            "the primary of {component} is on {primary}, outside the home site {home}; it returns about a minute after all of its \
+             nodes are healthy and in use"
+        ))
+    };
+    [components::POSTGRES, components::VALKEY].into_iter().filter_map(sentence).collect()
+}
+
+fn disk_used_percent(facts: &NodeFacts) -> Option<u64> {
+    let used = facts.disk_bytes.checked_sub(facts.disk_free_bytes)?;
+    (used * 100).checked_div(facts.disk_bytes)
+}
+
+fn component_status(name: &str, observation: Option<&Observation>) -> ComponentStatus {
+    let (healthy, why) = match observation.map(|observation| &observation.health) {
+        None => (None, Some("not observed".to_owned())),
+        Some(Known::Unknown { why }) => (None, Some(why.clone())),
+        Some(Known::Known(Health::Healthy)) => (Some(true), None),
+        Some(Known::Known(Health::Unhealthy { why })) => (Some(false), Some(why.clone())),
+    };
+    ComponentStatus {
+        name: name.to_owned(),
+        healthy,
+        why,
+        role: observation.and_then(|observation| observation.role.clone()),
+        drift: observation.map(|observation| observation.drift.clone()).unwrap_or_default(),
+        facts: observation.map(|observation| observation.facts.clone()).unwrap_or_default(),
+    }
+}

@@ -1,0 +1,114 @@
+//! Says where a migration has failed, and what to do about it.
+
+use ennead_host::{Output, one_line};
+use ennead_spec::Migration;
+use ennead_terminal::error::CommandError;
+
+/// The exit statuses of `migrate.sh` that prove that nothing of the migration is committed.
+const ROLLED_BACK: i32 = 1;
+const STAYS_LOCKED: i32 = 73;
+
+/// The hint for any other exit status.
+pub(super) const PARTLY_APPLIED: &str = "the migration may be partly applied, and the next deploy \
+                                         will rerun it unless \
+                                         `supabase_migrations.schema_migrations` lists it: first \
+                                         check and undo that part in `ennead psql -d supabase`";
+
+/// Error codes. Source: PostgreSQL 17, appendix A.
+const NOT_SUPPORTED: &str = "0A000";
+const NO_PRIVILEGE: &str = "42501";
+
+/// Returns the error for the output of `migrate.sh`.
+pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let stderr = stderr.lines().filter(|line| !line.starts_with("LOCATION:")).take(12);
+    let stderr = one_line(&stderr.collect::<Vec<_>>().join("\n"));
+
+    let failed = |place: &str, why: &str| {
+        let message = format!("the migration {}{place} failed: {why:.1000}", migration.file);
+        CommandError::failed(message)
+    };
+    let error = match parse(&stderr) {
+        _ if output.status == STAYS_LOCKED => {
+            failed("", "it was cancelled while it waited for a lock")
+                .hint("a long transaction uses the table; try again when it has ended")
+        }
+        None => failed("", &stderr),
+        Some((line, code, why)) => {
+            let error = failed(&format!(":{line}"), why);
+            match hint(code, &statement(&migration.text, line), migration) {
+                Some(hint) => error.hint(hint),
+                None => error,
+            }
+        }
+    };
+
+    error.hint(if matches!(output.status, ROLLED_BACK | STAYS_LOCKED) {
+        "the migrations before it are applied; the next deploy continues with this one"
+    } else {
+        PARTLY_APPLIED
+    })
+}
+
+/// Returns the last line of the failed statement, the error's code, and its message. psql's own
+/// errors have no code.
+fn parse(stderr: &str) -> Option<(usize, &str, &str)> {
+    let (line, rest) = stderr.strip_prefix("psql:migration:")?.split_once(": ")?;
+    let of_server = rest.strip_prefix("ERROR:").and_then(|rest| rest.trim_start().split_once(": "));
+    let (code, why) = of_server.unwrap_or(("", rest));
+    Some((line.parse().ok()?, code, why))
+}
+
+/// Returns roughly the statement that ends in a line, without comments and in lower case.
+fn statement(text: &str, last_line: usize) -> String {
+    let code = text.lines().take(last_line).map(|line| line.split("--").next().unwrap_or_default());
+    let code = code.collect::<Vec<_>>().join("\n");
+    code.trim_end().trim_end_matches(';').rsplit(';').next().unwrap_or_default().to_lowercase()
+}
+
+fn hint(code: &str, statement: &str, migration: &Migration) -> Option<&'static str> {
+    let words = || statement.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    let has = |wanted: &str| words().any(|word| word == wanted);
+    let recreates = || migration.recreated_extensions().iter().any(|name| has(name));
+    match code {
+        NO_PRIVILEGE if has("postgres") => Some(
+            "`postgres` is the superuser here, and a function or a computed statement cannot use it: write CURRENT_USER",
+        ),
+        NO_PRIVILEGE if has("extension") && has("alter") => Some(
+            "this extension cannot move: drop it, and create it in the other schema in the next migration",
+        ),
+        NO_PRIVILEGE if has("extension") && has("drop") && has("pg_cron") => Some(
+            "remove the statement; if you need it, run it in `ennead psql -d supabase --superuser`",
+        ),
+        NO_PRIVILEGE if has("extension") && recreates() => Some(
+            "the migration drops this extension: move CREATE EXTENSION, and what follows it, to a new file",
+        ),
+        NO_PRIVILEGE | NOT_SUPPORTED if has("extension") => Some(
+            "add the extension to `extensions` in [supabase], and run `ennead up`; if `ennead check` does not know it, remove the statement",
+        ),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_is_about_the_statement_that_failed() {
+        let text = "GRANT ALL ON a TO postgres;\n-- for postgres\nCREATE EXTENSION http;\nALTER TABLE a\n  OWNER TO \"postgres\";\nDROP ROLE anon;";
+        let migration = Migration { file: "1_a.sql".to_owned(), text: text.to_owned() };
+
+        let fail_at = |line: usize| {
+            let log = format!("psql:migration:{line}: ERROR:  42501: denied\nLOCATION:  acl.c:5\n");
+            let error =
+                explain(&migration, &Output { status: 1, stdout: Vec::new(), stderr: log.into() });
+            assert_eq!(error.message, format!("the migration 1_a.sql:{line} failed: denied"));
+            format!("{error:?}")
+        };
+
+        assert!(fail_at(3).contains("`extensions` in [supabase]"));
+        assert!(fail_at(5).contains("CURRENT_USER"));
+        assert!(!fail_at(6).contains("CURRENT_USER"));
+    }
+}

@@ -1,0 +1,195 @@
+//! Brings Supabase's database to the state of a project, with the rights of the database's owner.
+
+mod extensions;
+mod failure;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ennead_components::postgres::{self, SOCKET_DIRECTORY, log_in};
+use ennead_components::supabase::{DATABASE, STORAGE};
+use ennead_database::{Connection, Identifier};
+use ennead_host::Command;
+use ennead_model::{App, NodeName, Severity};
+use ennead_spec::{Migration, Migrations};
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
+use serde_json::json;
+use tokio_util::sync::CancellationToken;
+
+use super::{database, is_in_spec, run_as_owner, uses_database};
+use crate::database::{exists, owner, primary};
+use crate::progress::{say_with_time, tell_while};
+use crate::session::Session;
+use crate::{findings, relay};
+
+const MIGRATION_MAX: Duration = Duration::from_mins(30);
+
+/// What a deploy applies to Supabase's database.
+pub struct Project(Migrations);
+
+/// The owner's access to the database.
+struct Owner<'s> {
+    session: &'s Session,
+    primary: &'s NodeName,
+    role: Identifier,
+}
+
+impl Project {
+    /// Reads the migrations; `None` unless one of the applications uses Supabase's database.
+    pub fn for_deploy(session: &Session, apps: &[&App]) -> Result<Option<Self>, CommandError> {
+        if !apps.iter().any(|app| uses_database(app)) {
+            return Ok(None);
+        }
+
+        let migrations = Migrations::of(&session.spec().fleet, session.spec_path());
+        let migrations = migrations.map_err(|it| CommandError::usage(it.message).hint(it.hint))?;
+        Ok(Some(Self(migrations)))
+    }
+
+    /// Applies the migrations that the database lacks, in the order of their versions. Then it
+    /// creates the buckets.
+    pub async fn apply(
+        &self,
+        session: &Session,
+        primary: &NodeName,
+        cancel: &CancellationToken,
+    ) -> Result<(), CommandError> {
+        let owner = Owner { session, primary, role: owner(session, primary, &database()).await? };
+        let pending = self.pending(&owner).await?;
+        self.refuse_obstacles(session, &pending)?;
+        owner.begin_extensions(&pending).await?;
+
+        for migration in pending {
+            if cancel.is_cancelled() {
+                return Err(CommandError::failed(format!("stopped before {}", migration.file))
+                    .hint("run the same command again to continue"));
+            }
+            owner.prepare_extensions(migration).await?;
+            owner.migrate(migration).await?;
+        }
+        owner.create_buckets().await
+    }
+
+    /// Returns the migrations that [`Self::apply`] would run, or why it would refuse them. Changes
+    /// nothing.
+    pub async fn preview(&self, session: &Session) -> Result<Vec<&Migration>, CommandError> {
+        if self.0.by_version.is_empty() || !is_in_spec(session) {
+            return Ok(Vec::new());
+        }
+
+        let pending = self.missing_from(&peek_at_history(session).await?);
+        self.refuse_obstacles(session, &pending)?;
+        Ok(pending)
+    }
+
+    async fn pending(&self, owner: &Owner<'_>) -> Result<Vec<&Migration>, CommandError> {
+        if self.0.by_version.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let history = include_str!("history.sql");
+        let history = run_as_owner(owner.session, owner.primary, &owner.role, history).await?;
+        Ok(self.missing_from(&history))
+    }
+
+    /// Returns the migrations whose versions are not among the lines of `history`.
+    fn missing_from(&self, history: &str) -> Vec<&Migration> {
+        let all = &self.0.by_version;
+        let applied: BTreeSet<&str> = history.lines().collect();
+
+        let unknown = applied.iter().filter(|version| !all.contains_key(**version)).count();
+        if unknown > 0 {
+            ui::say(format!(
+                "supabase: migrations in the database, but not in the project: {unknown}"
+            ));
+        }
+        let pending = all.iter().filter(|(version, _)| !applied.contains(version.as_str()));
+        pending.map(|(_, migration)| migration).collect()
+    }
+
+    /// Fails before the first migration if a later one is certain to fail.
+    fn refuse_obstacles(
+        &self,
+        session: &Session,
+        pending: &[&Migration],
+    ) -> Result<(), CommandError> {
+        let problems = self.0.findings(session.spec(), pending);
+        findings::say(&problems, Severity::Warning);
+
+        if problems.iter().any(|finding| finding.severity == Severity::Error) {
+            return Err(CommandError::failed("the project's new migrations cannot be applied")
+                .hint("none of them has run; follow the hints above, and deploy again"));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the versions of the applied migrations, one in each line. It creates no table for them.
+async fn peek_at_history(session: &Session) -> Result<String, CommandError> {
+    let primary = primary(session).await?;
+    if !exists(session, &primary, &database()).await? {
+        return Ok(String::new());
+    }
+
+    let role = owner(session, &primary, &database()).await?;
+    let has_table = "SELECT to_regclass('supabase_migrations.schema_migrations') IS NOT NULL";
+    if run_as_owner(session, &primary, &role, has_table).await?.trim() != "t" {
+        return Ok(String::new());
+    }
+    let versions = "SELECT version FROM supabase_migrations.schema_migrations";
+    run_as_owner(session, &primary, &role, versions).await
+}
+
+impl Owner<'_> {
+    async fn migrate(&self, migration: &Migration) -> Result<(), CommandError> {
+        let applying = format!("supabase: applying {}", migration.file);
+        say_with_time(&applying);
+
+        let (original, adapted) = (&migration.text, migration.adapted());
+        let script = Command::new("bash")
+            .args(["-c", include_str!("migrate.sh"), "bash", &migration.file])
+            .args([original.len().to_string(), adapted.len().to_string()])
+            .args(["--host", SOCKET_DIRECTORY, "--dbname", DATABASE]);
+        let script = log_in(script, Some(&self.role)).stdin(format!("{original}{adapted}"));
+
+        let script = script.deadline(MIGRATION_MAX);
+        let ran = tell_while(&applying, self.session.pool().run(self.primary, &script)).await;
+        let output =
+            ran.or_exit(Exit::ApplyFailed).map_err(|it| it.hint(failure::PARTLY_APPLIED))?;
+        if output.success() { Ok(()) } else { Err(failure::explain(migration, &output)) }
+    }
+
+    /// Creates the buckets of `config.toml`, or gives them its settings.
+    async fn create_buckets(&self) -> Result<(), CommandError> {
+        let fleet = &self.session.spec().fleet;
+        let buckets = ennead_spec::Project::buckets(fleet, self.session.spec_path());
+        if buckets.is_empty() || !fleet.apps.contains_key(STORAGE) {
+            return Ok(());
+        }
+
+        let buckets = json!(buckets).to_string();
+        let has_table = self.ask(async |connection| {
+            let has_table = "SELECT pg_catalog.to_regclass('storage.buckets') IS NOT NULL";
+            let has_table: bool = connection.value(has_table, &[]).await?;
+            if has_table {
+                connection.execute(include_str!("buckets.sql"), &[&buckets]).await?;
+            }
+            Ok(has_table)
+        });
+        if !has_table.await.map_err(|it| it.hint("see [storage.buckets] in config.toml"))? {
+            ui::say(format!("supabase: the project's buckets wait for `ennead deploy {STORAGE}`"));
+        }
+        Ok(())
+    }
+
+    async fn ask<T>(
+        &self,
+        question: impl AsyncFnOnce(&Connection) -> Result<T, ennead_database::Error>,
+    ) -> Result<T, CommandError> {
+        let (login, database) = (postgres::relay(Some(&self.role)), (&database()).into());
+        let relayed = relay::open(self.session, self.primary, login, &database).await?;
+        question(&relayed.connection).await.or_exit(Exit::ApplyFailed)
+    }
+}

@@ -1,0 +1,26 @@
+//! Helpers that this crate's unit tests share.
+
+use camino::Utf8PathBuf;
+use ennead_model::{Catalogue, CloudInventory, ServerFacts};
+use ennead_spec::{Spec, parse_spec};
+use tempfile::TempDir;
+
+/// Returns the preset `compact` with more tables.
+pub(crate) fn spec(tables: &str) -> Spec {
+    let text = [include_str!("../../../examples/compact.toml"), tables].concat();
+    parse_spec(&text, Catalogue::embedded()).spec.unwrap()
+}
+
+/// Returns a cloud in which every node's server runs.
+pub(crate) fn running(spec: &Spec) -> CloudInventory {
+    let server = ServerFacts { status: "running".to_owned(), ..ServerFacts::default() };
+    let servers = spec.fleet.nodes.keys().map(|node| (node.to_string(), server.clone()));
+    CloudInventory { servers: servers.collect(), ..CloudInventory::default() }
+}
+
+/// Returns an empty directory, which exists until the first value is dropped.
+pub(crate) fn dir() -> (TempDir, Utf8PathBuf) {
+    let guard = tempfile::tempdir().unwrap();
+    let path = Utf8PathBuf::try_from(guard.path().canonicalize().unwrap()).unwrap();
+    (guard, path)
+}
