@@ -13,7 +13,7 @@ const FILE_LINES_MAX: usize = 600;
 /// Maximum length of a comment's line. Source: rustfmt.toml.
 const COLUMNS_MAX: usize = 100;
 /// The binary, and the libraries that carry out its commands on the operator's machine.
-const OPERATORS_CRATES: [&str; 2] = ["ennead", "ennead-platform"];
+const OPERATORS_CRATES: [&str; 3] = ["ennead", "ennead-deploy", "ennead-platform"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -138,11 +138,16 @@ fn no_error_is_dropped_in_disguise() {
     }
 }
 
-/// `console` and deploy keys are commands too, and `one_off` passes on an application's output.
+/// `console` is a command too, and `one_off` passes on an application's output.
 #[test]
 fn only_commands_print_results() {
-    let commands = ["commands", "output.rs", "console/mod.rs", "deploy_keys", "apps/one_off.rs"];
-    let may_print = commands.map(|name| root().join("crates/ennead/src").join(name));
+    let commands = [
+        "ennead/src/commands",
+        "ennead/src/output.rs",
+        "ennead/src/console/mod.rs",
+        "ennead-deploy/src/one_off.rs",
+    ];
+    let may_print = commands.map(|name| root().join("crates").join(name));
 
     for path in files("crates", "rs") {
         let text = std::fs::read_to_string(&path).unwrap();

@@ -1,14 +1,12 @@
 //! The command line of ennead: reads arguments, calls the libraries, prints, chooses the exit code.
 #![cfg_attr(
     not(target_os = "linux"),
-    expect(dead_code, unused_imports, reason = "what only nodes use is left out there")
+    expect(dead_code, reason = "the lab and the nodes' commands are left out there")
 )]
 
-mod apps;
 mod cli;
 mod commands;
 mod console;
-mod deploy_keys;
 mod drills;
 mod output;
 mod profile;
@@ -89,7 +87,7 @@ fn run(cli: Cli) -> Result<ExitCode, CommandError> {
 
 async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
     let global = Global::from(cli.global);
-    if let Some(code) = Box::pin(deploy_keys::client::run(&global, &cli.command)).await? {
+    if let Some(code) = Box::pin(commands::with_key::run(&global, &cli.command)).await? {
         return Ok(code);
     }
 

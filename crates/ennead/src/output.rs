@@ -1,13 +1,13 @@
 //! Results that several commands print to standard output. Only commands use this module.
 
+use ennead_deploy::listing::Listed;
+use ennead_deploy::versions::KeptVersion;
 use ennead_drill::Drill;
 use ennead_model::{Finding, Plan, Severity, StepAction};
 use ennead_planner::plan::render_plan;
 use ennead_platform::findings;
 use ennead_platform::operation::refuse_blocked;
 
-use crate::apps::listing::Listed;
-use crate::apps::versions::KeptVersion;
 use crate::drills::client::Impact;
 use crate::error::CommandError;
 use crate::exit_code::Exit;

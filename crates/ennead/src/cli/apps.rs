@@ -4,8 +4,8 @@ use std::str::FromStr;
 
 use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
+use ennead_deploy::one_off::Run;
 use ennead_model::{AppName, PersonName};
-use serde::{Deserialize, Serialize};
 
 /// Arguments of `deploy`.
 #[derive(Debug, Args)]
@@ -61,7 +61,7 @@ pub(crate) struct ExecArgs {
 }
 
 /// Arguments of `run`.
-#[derive(Debug, Clone, Args, Serialize, Deserialize)]
+#[derive(Debug, Args)]
 pub(crate) struct RunArgs {
     /// Application
     #[arg(value_parser = AppName::from_str)]
@@ -75,6 +75,17 @@ pub(crate) struct RunArgs {
     /// Command to run; default: a shell, or the usual run of a scheduled application
     #[arg(last = true)]
     pub(crate) command: Vec<String>,
+}
+
+impl RunArgs {
+    pub(crate) fn to_run(&self) -> Run {
+        Run {
+            app: self.app.clone(),
+            detach: self.detach,
+            memory_mib: self.memory_mib,
+            command: self.command.clone(),
+        }
+    }
 }
 
 /// Arguments of `import-compose`.

@@ -3,16 +3,16 @@
 use std::process::ExitCode;
 
 use ennead_components::kubernetes::shell;
+use ennead_deploy::cluster::{Cluster, kubectl_on_terminal};
+use ennead_deploy::listing::{all, unknown};
+use ennead_deploy::objects::Kind;
+use ennead_deploy::versions::{self, Versions};
+use ennead_deploy::{find, one_off};
 use ennead_host::terminal;
 use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
 
-use crate::apps::cluster::{Cluster, kubectl_on_terminal};
-use crate::apps::listing::{all, unknown};
-use crate::apps::objects::Kind;
-use crate::apps::versions::{self, Versions};
-use crate::apps::{find, one_off};
 use crate::cli::apps::{AppsArgs, ExecArgs, RollbackArgs, RunArgs, ScaleArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -64,7 +64,7 @@ pub(crate) async fn run(global: &Global, args: &RunArgs) -> Result<ExitCode, Com
 
     session.note_access(&format!("run {}", args.app)).await;
     let has_terminal = terminal::is_typed() && terminal::is_shown();
-    match one_off::start(&cluster, args, has_terminal, None).await? {
+    match one_off::start(&cluster, &args.to_run(), has_terminal, None).await? {
         Some(attach) => session.shell(&cluster.server.name, &attach).await.map(ExitCode::from),
         None => Ok(Exit::Done.into()),
     }

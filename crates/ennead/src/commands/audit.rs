@@ -3,6 +3,7 @@
 use ennead_audit::{
     AuditLog, Ending, Problem, Record, Run, Verdict, Wrong, common_length, keepers, runs,
 };
+use ennead_deploy::deploy_keys;
 use ennead_executor::audit::fetch;
 use ennead_host::environment;
 use ennead_model::{Finding, NodeName, Severity};
@@ -10,7 +11,6 @@ use ennead_platform::session::{Session, check_spec};
 use ennead_platform::{Global, paths};
 
 use crate::cli::audit::{AuditCommand, AuditShowArgs, AuditVerifyArgs};
-use crate::deploy_keys;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::output::print_findings;

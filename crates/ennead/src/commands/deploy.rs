@@ -1,27 +1,13 @@
 //! `ennead deploy`: builds or pulls the images of applications, and runs them.
-//!
-//! Its phases are: plan, build, prepare, roll out, switch routes, clean up. A dry run prints the
-//! plan, and ends there.
 
 use ennead_components::haproxy::entries;
+use ennead_deploy::phases::{self, Options};
 use ennead_host::clock;
-use ennead_model::{App, AppName, Node, NodeName, RunningApp};
-use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
-use ennead_platform::{Global, supabase};
-use ennead_spec::Spec;
-use ennead_vault::Vault;
-use jiff::Timestamp;
+use ennead_model::{App, Node};
+use ennead_platform::Global;
+use ennead_platform::session::Session;
 
-use crate::apps::cluster::Cluster;
-use crate::apps::objects::Kind;
-use crate::apps::plan::{DeployPlan, comes_first};
-use crate::apps::preview::Preview;
-use crate::apps::routes::{self, Stages};
-use crate::apps::{
-    bucket, build_secrets, deploy, find, image, listing, open_backups, prune, registries,
-};
 use crate::cli::apps::DeployArgs;
-use crate::deploy_keys::Grant;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui;
@@ -29,251 +15,36 @@ use crate::ui;
 /// Builds and runs applications.
 pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, CommandError> {
     if args.build_only {
-        return build_only(global, args).await;
+        for app in phases::build_only(global, &args.apps).await? {
+            ui::line(format!("{app} is built"));
+        }
+        return Ok(Exit::Done);
     }
 
+    let options = Options {
+        apps: &args.apps,
+        prune: args.prune,
+        allow_open_backups: args.allow_open_backups,
+        dry_run: args.dry_run,
+    };
     let begun = clock::now();
     // This also creates passwords for new applications. A dry run does not save them.
     let session = Session::open_to_plan(global, args.dry_run).await?;
-    let apps = choose(session.spec(), &args.apps)?;
-    list_new_secrets(session.vault(), &apps, begun, args);
-    let mut plan = DeployPlan::new(&session, apps).await?;
+    let mut plan = phases::plan(&session, options, begun).await?;
+
     if args.dry_run {
-        return Box::pin(dry_run(&session, plan, args)).await;
+        ui::line(Box::pin(phases::dry_run(&session, plan, options)).await?);
+        ui::say(
+            "Nothing was changed or built. A deploy makes further checks, and may still refuse.",
+        );
+        return Ok(Exit::Done);
     }
 
-    // Building needs no lock, so others can change the platform in the meantime.
-    let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
-
-    let _lock = session.lock("deploy", true).await?;
-    let cluster = Cluster::open(&session).await?;
-    bucket::try_all(&session, &cluster, &plan.apps).await?;
-    if !args.allow_open_backups {
-        open_backups::refuse(&session, cluster.host.as_ref(), Some("nobody"), &plan.apps).await?;
-    }
-    plan_pruning(&session, &cluster, &mut plan, args).await?;
-
-    let cancel = cancelled_by_ctrl_c()?;
-    let names: Vec<&str> = plan.apps.iter().map(|app| app.name.as_str()).collect();
-    let command = format!("deploy {}", names.join(" "));
-    let deployed = session.audited_with(&command, plan.apps.len(), async |audit| {
-        let stages = Stages { session: &session, audit, cancel: &cancel };
-        let phases = Phases { session: &session, cluster: &cluster, plan: &plan, stages };
-
-        let prepared = phases.prepare(&built).await?;
-        let supabase_primary = phases.roll_out(&prepared.images).await?;
-        phases.switch_routes(&prepared).await?;
-        phases.clean_up(&prepared.to_prune, supabase_primary).await
-    });
-    deployed.await.map_err(with_default_hint)?;
-
+    Box::pin(phases::carry_out(global, &session, &mut plan, options)).await?;
     for app in &plan.apps {
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
     Ok(Exit::Done)
-}
-
-/// Adds the running applications that the spec lacks to the plan. A deploy looks for them only once
-/// it has the lock, because others may deploy while it builds. Fails if there is nothing to do.
-async fn plan_pruning(
-    session: &Session,
-    cluster: &Cluster,
-    plan: &mut DeployPlan<'_>,
-    args: &DeployArgs,
-) -> Result<(), CommandError> {
-    let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
-    let unknown = listing::unknown(session.spec(), &running);
-    if args.prune {
-        plan.to_prune = unknown;
-    } else if !unknown.is_empty() {
-        let names = unknown.join(", ");
-        ui::say(format!(
-            "Not in this spec, but running: {names}. `ennead deploy --prune` removes them."
-        ));
-        plan.not_in_spec = unknown;
-    }
-
-    if plan.apps.is_empty() && plan.to_prune.is_empty() {
-        return Err(no_applications());
-    }
-    Ok(())
-}
-
-/// Prints the plan. It leaves out the checks that write: to a bucket, or to the audit log.
-async fn dry_run(
-    session: &Session,
-    mut plan: DeployPlan<'_>,
-    args: &DeployArgs,
-) -> Result<Exit, CommandError> {
-    let cluster = Cluster::open(session).await?;
-    plan_pruning(session, &cluster, &mut plan, args).await?;
-
-    ui::line(Preview::of(session, &cluster, &plan).await?.text());
-    ui::say("Nothing was changed or built. A deploy makes further checks, and may still refuse.");
-    Ok(Exit::Done)
-}
-
-/// The phases that change the platform, under its lock.
-struct Phases<'a> {
-    session: &'a Session,
-    cluster: &'a Cluster,
-    plan: &'a DeployPlan<'a>,
-    stages: Stages<'a>,
-}
-
-/// What [`Phases::prepare`] leaves for the later phases.
-struct Prepared {
-    /// The name of each application's image in the registries.
-    images: Vec<String>,
-    routes_differ: bool,
-    to_prune: Vec<RunningApp>,
-}
-
-impl Phases<'_> {
-    /// Prepares the nodes while it pushes the images. Ctrl-C or a failed preparation ends the push,
-    /// but the steps that change nodes are never dropped halfway.
-    async fn prepare(&self, built: &[String]) -> Result<Prepared, CommandError> {
-        let Self { session, cluster, plan, stages } = self;
-        let to_prune = prune::describe(cluster, &plan.to_prune).await?;
-
-        let stop = stages.cancel.child_token();
-        let preparing = Box::pin(stages.prepare(cluster, &plan.not_in_spec, &to_prune));
-        let preparing = async { preparing.await.inspect_err(|_| stop.cancel()) };
-        let pushing = Box::pin(registries::push_each(session, &plan.apps, built));
-        let (prepared, pushed) = tokio::join!(preparing, stop.run_until_cancelled(pushing));
-
-        let routes_differ = prepared?;
-        let images = pushed.ok_or_else(|| {
-            CommandError::failed("stopped before all images were pushed")
-                .hint("run the same command again to continue")
-        })??;
-        Ok(Prepared { images, routes_differ, to_prune })
-    }
-
-    /// Migrates, and replaces the running versions. Returns the primary if the applications use
-    /// Supabase's database.
-    async fn roll_out(&self, images: &[String]) -> Result<Option<NodeName>, CommandError> {
-        let Self { session, cluster, plan, stages } = self;
-        // Only if these applications need that database: its owner can make this step fail, and
-        // that must not block deploys of other applications.
-        let primary = if plan.project.is_some() { supabase::ensure(session).await? } else { None };
-
-        let apps = plan.apps.iter().copied().zip(images.iter().map(String::as_str));
-        let (first, others): (Vec<_>, Vec<_>) = apps.partition(|(app, _)| comes_first(app));
-        deploy::all(session, cluster, &first, stages.cancel).await?;
-        if let Some((project, primary)) = plan.project.as_ref().zip(primary.as_ref()) {
-            Box::pin(project.apply(session, primary, stages.cancel)).await?;
-        }
-        deploy::all(session, cluster, &others, stages.cancel).await?;
-        Ok(primary)
-    }
-
-    /// Moves the routes, and waits until requests reach the applications.
-    async fn switch_routes(&self, prepared: &Prepared) -> Result<(), CommandError> {
-        if prepared.routes_differ {
-            self.stages.switch(!prepared.to_prune.is_empty()).await?;
-        }
-        for app in &self.plan.apps {
-            routes::wait_for_requests(self.session, app).await?;
-        }
-        Ok(())
-    }
-
-    /// Prunes applications, warns of what Supabase leaves unprotected, and deletes old images.
-    async fn clean_up(
-        &self,
-        to_prune: &[RunningApp],
-        supabase_primary: Option<NodeName>,
-    ) -> Result<(), CommandError> {
-        let Self { session, cluster, .. } = self;
-        for app in to_prune {
-            Grant::withdraw(cluster, &app.name).await?;
-            prune::remove(session, cluster, app).await?;
-        }
-
-        if let Some(primary) = supabase_primary {
-            let open = supabase::open_objects(session, &primary).await;
-            supabase::warnings(&open).for_each(ui::say);
-        }
-
-        // The applications are running, so a failure here must not change the exit code.
-        if let Err(error) = registries::delete_old(session, cluster).await {
-            ui::say(format!("Old images stay until the next deploy: {}", error.message));
-        }
-        Ok(())
-    }
-}
-
-/// Adds a hint to failures that have none, because the steps' messages do not mention a server that
-/// fails midway.
-fn with_default_hint(error: CommandError) -> CommandError {
-    if error.exit == Exit::ApplyFailed && error.hints.is_empty() {
-        return error.hint("run the same command again when `ennead status` shows no problem");
-    }
-    error
-}
-
-async fn build_only(global: &Global, args: &DeployArgs) -> Result<Exit, CommandError> {
-    let (spec, _) = check_spec(&global.spec)?.accepted()?;
-    let apps = choose(&spec, &args.apps)?;
-    if apps.is_empty() {
-        return Err(no_applications());
-    }
-
-    let needs_vault = !apps.iter().all(|app| build_secrets::are_in_environment(app));
-    let begun = clock::now();
-    let vault = needs_vault.then(|| OperatorVault::of(global, &spec).open(false)).transpose()?;
-    if let Some(vault) = &vault {
-        list_new_secrets(vault, &apps, begun, args);
-    }
-
-    image::make_all(global, &spec, &apps, vault.as_ref()).await?;
-    for app in apps {
-        ui::line(format!("{} is built", app.name));
-    }
-    Ok(Exit::Done)
-}
-
-/// Returns the named applications, or all. Those with a migration come first, because others may
-/// use the same database.
-fn choose<'s>(spec: &'s Spec, names: &[AppName]) -> Result<Vec<&'s App>, CommandError> {
-    let all = &spec.fleet.apps;
-    for name in names {
-        find(spec, name)?;
-    }
-
-    let mut apps: Vec<&App> =
-        all.values().filter(|app| names.is_empty() || names.contains(&app.name)).collect();
-    if apps.is_empty() && spec.fleet.running(ennead_components::kubernetes::NAME).next().is_none() {
-        return Err(no_applications());
-    }
-    apps.sort_by_key(|app| app.migrate.is_none());
-    Ok(apps)
-}
-
-fn no_applications() -> CommandError {
-    CommandError::usage("the spec has no applications").hint(
-        "add [apps.NAME] with `source`, the directory of a Dockerfile; see docs/guide/deploy.md",
-    )
-}
-
-/// Lists secrets that were just created with random values, because the operator must set keys for
-/// external services.
-fn list_new_secrets(vault: &Vault, apps: &[&App], begun: Timestamp, args: &DeployArgs) {
-    let state = if args.dry_run { "would get a random value" } else { "has a random value now" };
-    let is_new = |name: &str| {
-        vault.secrets().any(|secret| secret.name == name && secret.since >= Some(begun))
-    };
-
-    for (app, variable) in apps.iter().flat_map(|app| app.all_secrets().map(move |it| (app, it))) {
-        let name = app.secret_name(variable);
-        if is_new(&name) {
-            ui::say(format!(
-                "{}: {variable} {state}; to set it: ennead secrets set {name}",
-                app.name
-            ));
-        }
-    }
 }
 
 /// Returns where users reach an application, as the end of a line; empty if that is not known.

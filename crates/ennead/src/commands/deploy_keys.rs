@@ -1,6 +1,9 @@
 //! `ennead deploy-keys`: who may deploy without the vault.
 
 use ennead_components::kubernetes;
+use ennead_deploy::cluster::Cluster;
+use ennead_deploy::deploy_keys::{Grant, TOKEN, Token, VARIABLE, encode, id, uses};
+use ennead_deploy::{find, one_off};
 use ennead_host::{clock, environment};
 use ennead_model::{AppName, PersonName};
 use ennead_platform::Global;
@@ -9,10 +12,7 @@ use ennead_spec::people::parse_expires;
 use ennead_terminal::units::minute;
 use ennead_vault::new_ssh_key;
 
-use crate::apps::cluster::Cluster;
-use crate::apps::{find, one_off};
 use crate::cli::apps::DeployKeysCommand;
-use crate::deploy_keys::{Grant, TOKEN, Token, VARIABLE, encode, id, uses};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell, Tone};

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_compose::Project;
+use ennead_deploy::credentials::Credentials;
 use ennead_host::files;
 use ennead_platform::Global;
 
-use crate::apps::credentials::Credentials;
 use crate::cli::apps::ImportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;

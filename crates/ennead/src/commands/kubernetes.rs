@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use camino::Utf8Path;
 use ennead_components::kubernetes::{ADMIN, API_PORT, administrator, kubectl};
+use ennead_deploy::cluster::server;
 use ennead_host::files;
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_platform::Global;
 use ennead_platform::session::Session;
 
-use crate::apps::cluster::server;
 use crate::cli::KubectlArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;

@@ -35,3 +35,4 @@ pub(crate) mod supabase;
 pub(crate) mod up;
 pub(crate) mod volume;
 pub(crate) mod vpn;
+pub(crate) mod with_key;

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use camino::Utf8Path;
 use ennead_database::superuser::Request;
+use ennead_deploy::deploy_keys::gateway::{self, Answer};
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
@@ -18,16 +19,20 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::cli::node::{NodeAuditCommand, NodeCommand, NodeDisksCommand, NodeVolumesCommand};
-use crate::deploy_keys::gateway;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::output::{print_apps, print_versions};
 use crate::ui;
 
 /// Runs one of the node's commands.
 pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError> {
     match command {
-        NodeCommand::AuthorizeKey { user, key } => gateway::authorize(user, key).await?,
-        NodeCommand::ServeKey { id } => return gateway::serve(id).await,
+        NodeCommand::AuthorizeKey { user, key } => {
+            if let Some(line) = gateway::authorize(user, key).await? {
+                ui::line(line);
+            }
+        }
+        NodeCommand::ServeKey { id } => return serve_key(id).await,
         NodeCommand::Apply => commands::apply().await.or_exit(Exit::Internal)?,
         NodeCommand::Confirm => commands::confirm().await.or_exit(Exit::Internal)?,
         NodeCommand::Observe => commands::observe().await.or_exit(Exit::Internal)?,
@@ -214,4 +219,24 @@ fn guard_status() -> Result<(), CommandError> {
     }
     let why = "the guard hangs or is dead; see `journalctl -u ennead-guard`";
     Err(CommandError::new(Exit::Internal, why))
+}
+
+/// Executes the request of a deploy key, and passes on the answer.
+async fn serve_key(id: &str) -> Result<ExitCode, CommandError> {
+    let hand_over = async |argv: Vec<String>| {
+        terminal::hand_over(&argv).await.or_exit(Exit::Internal).map(ExitCode::from)
+    };
+
+    match gateway::serve(id).await? {
+        Answer::Done => {}
+        Answer::MissingBlobs(missing) => ui::json(&missing),
+        Answer::Versions { versions, json } => print_versions(&versions, json),
+        Answer::Apps { listed, json } => print_apps(&listed, json),
+        Answer::Logs { of_runs, of_replicas } => {
+            of_runs.lines().for_each(ui::line);
+            return hand_over(of_replicas).await;
+        }
+        Answer::HandOver(argv) => return hand_over(argv).await,
+    }
+    Ok(Exit::Done.into())
 }

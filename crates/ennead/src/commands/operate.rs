@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ennead_components::base;
+use ennead_deploy::routes;
 use ennead_host::clock::wait_until;
 use ennead_model::{Inventory, Known, NodeName};
 use ennead_planner::cost::buys;
@@ -13,7 +14,6 @@ use ennead_platform::session::Session;
 use ennead_platform::{Global, purchase};
 use futures::StreamExt as _;
 
-use crate::apps::routes;
 use crate::cli::{MaintenanceArgs, ReplaceArgs, UpdateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;

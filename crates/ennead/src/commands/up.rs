@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_components::kubernetes::short_of_replicas;
+use ennead_deploy::{open_backups, routes};
 use ennead_drill::waiting::observe_until;
 use ennead_host::LocalHost;
 use ennead_host::clock::{Stopwatch, patiently, wait_sparingly};
@@ -22,7 +23,6 @@ use ennead_platform::{Global, leaders, new_volumes, purchase, restore, status, s
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::apps::{open_backups, routes};
 use crate::cli::UpArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;

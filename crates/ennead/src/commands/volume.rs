@@ -3,6 +3,8 @@
 use camino::{Utf8Component, Utf8Path};
 use ennead_components::volume_backup::{Backup, Kind, Restore};
 use ennead_components::volumes::{State, backup_unit};
+use ennead_deploy::cluster::Cluster;
+use ennead_deploy::versions::Versions;
 use ennead_host::{Command, clock};
 use ennead_model::{CloudAction, Fleet, StepAction, VolumeName};
 use ennead_planner::plan::{PlanInput, move_volume_plan};
@@ -13,8 +15,6 @@ use ennead_platform::session::Session;
 use ennead_platform::volumes::{self, Found};
 use ennead_terminal::units::{ago, size};
 
-use crate::apps::cluster::Cluster;
-use crate::apps::versions::Versions;
 use crate::cli::volume::{MoveArgs, RestoreArgs, VolumeCommand};
 use crate::error::CommandError;
 use crate::exit_code::Exit;

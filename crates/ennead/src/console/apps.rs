@@ -2,12 +2,12 @@
 
 use ennead_components::kubernetes;
 use ennead_console::view::{App, Apps, Tone, Version};
+use ennead_deploy::cluster::Cluster;
+use ennead_deploy::listing::{Listed, all};
+use ennead_deploy::objects::Kind;
+use ennead_deploy::versions::{KeptVersion, kept};
 use ennead_platform::session::Session;
 
-use crate::apps::cluster::Cluster;
-use crate::apps::listing::{Listed, all};
-use crate::apps::objects::Kind;
-use crate::apps::versions::{KeptVersion, kept};
 use crate::error::CommandError;
 
 /// The objects that show which versions exist and where they run.

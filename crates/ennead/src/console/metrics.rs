@@ -7,6 +7,7 @@ use std::time::Duration;
 use ennead_components::components_of;
 use ennead_components::prometheus::TimeRange;
 use ennead_console::view::{Alert, Apps, Line, Load};
+use ennead_deploy::traffic::slowest;
 use ennead_host::clock::{self, pause_for};
 use ennead_platform::alerts::{Alert as Firing, firing};
 use ennead_platform::metrics::{named, query, query_ranges};
@@ -16,7 +17,6 @@ use ennead_terminal::units::ago;
 use serde_json::Value;
 
 use super::{Shown, change, sentence, wait_for_visitors};
-use crate::apps::traffic::slowest;
 
 /// Pause between two updates. Prometheus scrapes its targets every 15 seconds.
 const PAUSE: Duration = Duration::from_secs(15);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ennead_console::Order;
 use ennead_console::view::{Action, Model, Run, Tone};
+use ennead_deploy::versions::roll_back;
 use ennead_model::AppName;
 use ennead_platform::Global;
 use ennead_platform::session::Session;
@@ -12,7 +13,6 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio_util::sync::CancellationToken;
 
 use super::{Shown, change, in_words, trial};
-use crate::apps::versions::roll_back;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 

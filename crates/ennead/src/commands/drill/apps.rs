@@ -5,6 +5,11 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ennead_deploy::cluster::{Cluster, Failure};
+use ennead_deploy::objects::Kind;
+use ennead_deploy::release::IfUnchanged;
+use ennead_deploy::routes::require_routes;
+use ennead_deploy::{deploy, find, image};
 use ennead_drill::Drill;
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName, components};
@@ -12,11 +17,6 @@ use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
 
-use crate::apps::cluster::{Cluster, Failure};
-use crate::apps::objects::Kind;
-use crate::apps::release::IfUnchanged;
-use crate::apps::routes::require_routes;
-use crate::apps::{deploy, find, image};
 use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, Impact, SERVED_MAX};
 use crate::drills::frame::{audited, healthy, require_permission};
@@ -133,7 +133,7 @@ async fn rehearse(
         }
         client.served_since(Duration::ZERO).await?;
         let image = image::make(global, session.spec(), app, Some(session.vault())).await?;
-        let image = crate::apps::registries::push(session, app, &image).await?;
+        let image = ennead_deploy::registries::push(session, app, &image).await?;
         change(session, &cluster, app, &image).await?;
         client.served_since(client.clock.elapsed()).await?;
         Ok(None)
@@ -220,7 +220,7 @@ async fn change(
     };
 
     deploy::one(session, cluster, app, image, IfUnchanged::Replace).await?;
-    crate::apps::routes::wait_for_requests(session, app).await?;
+    ennead_deploy::routes::wait_for_requests(session, app).await?;
 
     say_with_time("rolling back");
     cluster.kubectl(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;

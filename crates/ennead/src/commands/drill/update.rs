@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ennead_deploy::routes::require_routes;
 use ennead_drill::UPDATE_UNDER_LOAD;
 use ennead_host::Command;
 use ennead_model::{App, AppName, Entry};
@@ -11,7 +12,6 @@ use ennead_platform::session::Session;
 use ennead_platform::{Global, operation};
 
 use super::apps::app_with_users;
-use crate::apps::routes::require_routes;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::Client;
 use crate::drills::frame::{audited, healthy, require_permission};

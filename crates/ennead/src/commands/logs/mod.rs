@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use ennead_components::logs::{self, Line, Search};
+use ennead_deploy::cluster::{logs_command, server};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::{AppName, NodeName};
 use ennead_platform::Global;
@@ -16,7 +17,6 @@ use ennead_platform::session::Session;
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use crate::apps::cluster::{logs_command, server};
 use crate::cli::logs::LogsArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;

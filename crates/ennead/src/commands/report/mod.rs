@@ -8,6 +8,8 @@ use ennead_audit::{Ending, Run, Verdict};
 use ennead_components::backup::prove::Outcome;
 use ennead_components::kubernetes;
 use ennead_console::report::{Report, Section};
+use ennead_deploy::cluster::Cluster;
+use ennead_deploy::deploy_keys::{Grant, uses};
 use ennead_host::{clock, files};
 use ennead_model::{AppName, Inventory, components};
 use ennead_platform::progress::tell_while;
@@ -16,9 +18,7 @@ use ennead_platform::{Global, backups};
 use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
-use crate::apps::cluster::Cluster;
 use crate::cli::ReportArgs;
-use crate::deploy_keys::{Grant, uses};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;

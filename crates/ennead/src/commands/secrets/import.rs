@@ -1,13 +1,13 @@
 //! `ennead secrets import`: sets the secrets of an application from an `.env` file.
 
 use ennead_compose::{read_env, shared_secret};
+use ennead_deploy::find;
 use ennead_host::{clock, terminal};
 use ennead_model::AppName;
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, check_spec};
 use secrecy::ExposeSecret as _;
 
-use crate::apps::find;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;

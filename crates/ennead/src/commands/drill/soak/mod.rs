@@ -6,6 +6,7 @@ mod draw;
 
 use std::time::Duration;
 
+use ennead_deploy::routes::require_routes;
 use ennead_drill::steady::{primaries, probe_node};
 use ennead_drill::verdict::{judge, seconds};
 use ennead_drill::watch::{Watch, read_back};
@@ -21,7 +22,6 @@ use ennead_platform::survival::layout;
 use tokio_util::sync::CancellationToken;
 
 use self::draw::{Kind, steps};
-use crate::apps::routes::require_routes;
 use crate::cli::drill::SoakArgs;
 use crate::drills::addresses::Addresses;
 use crate::drills::client::{Client, SERVED_MAX};

@@ -1,0 +1,188 @@
+//! Builds and pulls images with buildah. A build runs in the sandbox of `sandbox.sh`.
+
+use std::path::PathBuf;
+
+use camino::Utf8Path;
+use ennead_host::{Command, Host as _, LocalHost, PrivateDirectory, environment, files};
+use ennead_model::App;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
+use serde_json::Value;
+
+use super::builder::{BUILD_MAX, BuildJob, Facts, PLATFORM, PULL_MAX};
+use super::dockerfile::{FILES, bases, rewrite};
+
+/// The shell's exit status for a command that is not found.
+const MISSING: i32 = 127;
+const PACKAGES: &str =
+    "install the packages buildah, runc and slirp4netns, or set ENNEAD_BUILDER=docker";
+/// Starts `sandbox.sh`. A single stream keeps lines in order: build steps write to standard output,
+/// errors to standard error.
+const START: &str = r#"exec 2>&1
+for program in buildah runc slirp4netns; do command -v $program > /dev/null || { echo "$program is missing"; exit 127; }; done
+if [ "$(id -u)" = 0 ]; then exec bash "$@"; else exec buildah unshare bash "$@"; fi"#;
+/// Where build steps find the CAs that this machine trusts.
+const CA_DIRECTORY: &str = "/run/ennead-authorities";
+
+pub(super) async fn inspect(image: &str) -> Result<Facts, CommandError> {
+    let inspect = Command::new("buildah").args(["inspect", "--type", "image", image]);
+    let output =
+        LocalHost::new("this machine").run_ok(&inspect).await.or_exit(Exit::ApplyFailed)?;
+    let mut facts: Value = serde_json::from_slice(&output.stdout).or_exit(Exit::ApplyFailed)?;
+
+    let id = facts["FromImageID"].as_str().map(str::to_owned);
+    let id = id.ok_or_else(|| {
+        CommandError::new(Exit::Internal, format!("buildah knows no ID of {image}"))
+    })?;
+
+    let [os, architecture] =
+        ["os", "architecture"].map(|it| facts["OCIv1"][it].as_str().unwrap_or("?"));
+    Ok(Facts {
+        id,
+        platform: format!("{os}/{architecture}"),
+        config: facts["OCIv1"]["config"].take(),
+    })
+}
+
+/// Returns the option for the nodes' platform, if this machine's is another. With that option,
+/// buildah asks the registry even for an image that it has.
+fn platform_option() -> Option<String> {
+    (!cfg!(target_arch = "x86_64")).then(|| format!("--platform={PLATFORM}"))
+}
+
+/// Builds an image, and returns its ID. `store` is the directory for this application's layers.
+pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String, CommandError> {
+    let BuildJob { app, source, context, dockerfile_path: path, .. } = job;
+    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
+    let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
+
+    let has_cas = has_extra_cas();
+    let preamble = if has_cas { trust_cas() } else { String::new() };
+    let rewritten = rewrite(&job.dockerfile, &preamble, |pattern| matching(context, pattern));
+    let rewritten = rewritten.map_err(|why| CommandError::usage(format!("{path}: {why}")))?;
+    let bases = bases(&rewritten.text, &source.args);
+
+    files::write(&dockerfile, rewritten.text).or_exit(Exit::Internal)?;
+    files::make_directory(&files).or_exit(Exit::Internal)?;
+    for (name, text) in rewritten.files {
+        let path = files.join(name);
+        files::make_directory(path.parent().unwrap_or(&files)).or_exit(Exit::Internal)?;
+        files::write(&path, text).or_exit(Exit::Internal)?;
+    }
+
+    job.secrets.write(work.path())?;
+    let script = work.path().join("sandbox.sh");
+    files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
+
+    // Return the ID, because a concurrent build may take over the name.
+    let id = work.path().join("id");
+    let build = Command::new("sh")
+        .args(["-c", START, "sh", script.as_str(), store.as_str()])
+        .args([work.path().as_str(), context.as_str(), &job.name])
+        .args(bases)
+        // The OCI format does not support `SHELL`. The "host" is the sandbox.
+        .args(["--", "--format=docker", "--layers", "--pull=false", "--network=host"])
+        // runc also supports machines with cgroups v1.
+        .args(["--isolation=rootless", "--runtime=runc"])
+        .arg(format!("--build-context={FILES}=/files"))
+        .args(platform_option())
+        .args(job.options())
+        .args(has_cas.then(|| format!("--volume=/etc/ssl/certs:{CA_DIRECTORY}:ro")));
+    let build = short_names(build, work.path())?.deadline(BUILD_MAX);
+
+    let building = format!("building {}", app.name);
+    let output = tell_while(&building, LocalHost::new("this machine").run(&build)).await;
+    let output = output.or_exit(Exit::ApplyFailed)?;
+    if output.success() {
+        let id = files::read_text(&id).or_exit(Exit::Internal)?.unwrap_or_default();
+        return Ok(id.trim().to_owned());
+    }
+
+    let log = output.stdout_text();
+    // A failed step can end with the same status.
+    let is_missing = output.status == MISSING && !log.contains("STEP ");
+    Err(job.failure(&log).hint(if is_missing { PACKAGES } else { "" }))
+}
+
+/// Returns whether this machine trusts additional CAs, for example that of a company's proxy.
+fn has_extra_cas() -> bool {
+    let dirs = ["/usr/local/share/ca-certificates", "/etc/pki/ca-trust/source/anchors"];
+    dirs.into_iter().flat_map(|dir| files::list(dir.into())).any(|files| !files.is_empty())
+}
+
+/// Returns an instruction that makes a stage's build steps trust this machine's CAs. Neither the
+/// CAs nor the variables end up in the image.
+fn trust_cas() -> String {
+    let variables = [
+        "SSL_CERT_FILE",
+        "CURL_CA_BUNDLE",
+        "GIT_SSL_CAINFO",
+        "PIP_CERT",
+        "REQUESTS_CA_BUNDLE",
+        "NODE_EXTRA_CA_CERTS",
+        "CARGO_HTTP_CAINFO",
+    ];
+    let all = variables.map(|name| format!(" {name}={CA_DIRECTORY}/ca-certificates.crt"));
+    format!("ARG{}", all.concat())
+}
+
+/// Returns the files and directories that match a pattern, relative to a directory.
+fn matching(dir: &Utf8Path, pattern: &str) -> Vec<String> {
+    let paths = glob::glob(dir.join(pattern.trim_start_matches('/')).as_str());
+    // Links and `..` must not reveal the names of other files.
+    let is_inside = |path: &PathBuf| {
+        let real = path.parent().and_then(|it| it.canonicalize().ok()).zip(dir.canonicalize().ok());
+        real.is_some_and(|(parent, dir)| parent.starts_with(dir))
+    };
+    let paths = paths.into_iter().flatten().flatten().filter(is_inside);
+    paths.filter_map(|path| Some(path.strip_prefix(dir).ok()?.to_str()?.to_owned())).collect()
+}
+
+/// Configures buildah to resolve names such as `nginx` like Docker, unless this machine is
+/// configured differently.
+fn short_names(command: Command, work: &Utf8Path) -> Result<Command, CommandError> {
+    const VARIABLE: &str = "CONTAINERS_REGISTRIES_CONF";
+    let config =
+        environment::read(VARIABLE).unwrap_or_else(|| "/etc/containers/registries.conf".into());
+    let config = files::read_text(config.as_str().into()).or_exit(Exit::Usage)?.unwrap_or_default();
+    if config.lines().any(|line| line.starts_with("unqualified-search-registries")) {
+        return Ok(command);
+    }
+
+    let path = work.join("registries.conf");
+    files::write(&path, format!("unqualified-search-registries = [\"docker.io\"]\n{config}"))
+        .or_exit(Exit::Internal)?;
+    Ok(command.env(VARIABLE, path.as_str()))
+}
+
+/// Pulls an image from another registry, and returns its local ID.
+pub(super) async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
+    let host = LocalHost::new("this machine");
+    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
+    // Without the transport, the name could choose an archive on this machine, whose tags would
+    // replace other images.
+    let name = format!("docker://{image}");
+
+    let fetch = |policy| {
+        let fetch =
+            Command::new("buildah").args(["pull", "--quiet", policy]).args(platform_option());
+        short_names(fetch.arg(&name).deadline(PULL_MAX), work.path())
+    };
+
+    let pulling = format!("pulling {image}");
+    let error = match tell_while(&pulling, host.run_ok(&fetch("--policy=always")?)).await {
+        Ok(pulled) => return Ok(pulled.stdout_text().trim().to_owned()),
+        Err(error) => error,
+    };
+
+    // Fall back to an image that was built or pulled on this machine earlier.
+    if let Ok(local) = host.run_ok(&fetch("--policy=never")?).await {
+        say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
+        return Ok(local.stdout_text().trim().to_owned());
+    }
+
+    Err(error).or_exit(Exit::ApplyFailed).map_err(|error: CommandError| {
+        error.hint("for a private registry run `buildah login` first")
+    })
+}

@@ -1,0 +1,343 @@
+//! Access to the Kubernetes API, through a control plane node.
+
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ennead_components::kubernetes::shell::{self, ProbeResult};
+use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
+use ennead_host::clock::{Stopwatch, wait_sparingly, wait_until};
+use ennead_host::{Command, Host, LocalHost, one_line};
+use ennead_model::{AppName, Node, NodeName};
+use ennead_platform::progress::{TELL_EVERY, say_with_time};
+use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use serde_json::Value;
+
+use super::objects::{Kind, Objects};
+use super::rollout::{PodState, Rollout, Wait, of_deployment};
+
+/// Timeout for each replica of a new version to become ready: some applications take minutes to
+/// load.
+const ROLLOUT_MAX: Duration = Duration::from_mins(10);
+const FAILED_LOG_LINES: &str = "--tail=20";
+const WAITING_LOG_LINES: &str = "--tail=8";
+const REQUEST_MAX: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// A connection to the Kubernetes API.
+pub struct Cluster {
+    pub host: Arc<dyn Host>,
+    pub server: Node,
+    pub(super) timing: Timing,
+}
+
+/// How long a rollout waits.
+pub(super) struct Timing {
+    /// How often a pod that is not ready is examined.
+    pub(super) look: Duration,
+    /// Timeout for a replica that does not start, or that answers requests with an error such
+    /// as 404.
+    pub(super) stuck: Duration,
+    /// Pause before the watcher of a migration is asked again after an error.
+    pub(super) retry: Duration,
+}
+
+const TIMING: Timing =
+    Timing { look: TELL_EVERY, stuck: Duration::from_mins(2), retry: Duration::from_secs(2) };
+
+/// Why an application or a job does not run, and the pod whose log may explain it.
+pub struct Failure {
+    pub(crate) pod: String,
+    pub why: String,
+}
+
+/// Whether a pod that is not ready yet is likely to become ready.
+#[derive(PartialEq, Eq)]
+enum Outlook {
+    Progressing,
+    Stuck,
+    Failed,
+}
+
+impl Cluster {
+    /// Connects to a control plane node that answers.
+    pub async fn open(session: &Session) -> Result<Self, CommandError> {
+        let server = server(session).await?.clone();
+        Ok(Self { host: Arc::new(session.host(&server.name)), server, timing: TIMING })
+    }
+
+    /// Connects to the control plane of the local node.
+    pub(crate) fn here(server: Node) -> Self {
+        Self { host: Arc::new(LocalHost::new(server.name.as_str())), server, timing: TIMING }
+    }
+
+    /// Returns whether the connection goes through this node.
+    pub fn is_on(&self, node: &NodeName) -> bool {
+        self.server.name == *node
+    }
+
+    async fn run(&self, command: Command) -> Result<String, CommandError> {
+        let output =
+            self.host.run(&command.deadline(REQUEST_MAX)).await.or_exit(Exit::ApplyFailed)?;
+        if output.success() {
+            return Ok(output.stdout_text());
+        }
+
+        let message =
+            format!("Kubernetes on {}: {}", self.server.name, one_line(&output.stderr_tail()));
+        Err(CommandError::failed(message))
+    }
+
+    /// Runs `kubectl` and returns its output.
+    pub async fn kubectl(&self, arguments: &[&str]) -> Result<String, CommandError> {
+        self.run(kubectl().args(arguments.iter().copied())).await
+    }
+
+    /// Runs `kubectl VERB` on objects. They are passed through standard input, because they may be
+    /// secret.
+    pub async fn send(&self, verb: &str, objects: &Value) -> Result<(), CommandError> {
+        self.run(kubectl().args([verb, "-f", "-"]).stdin(objects.to_string())).await.map(drop)
+    }
+
+    /// Creates or changes objects.
+    pub async fn apply(&self, objects: &Value) -> Result<(), CommandError> {
+        // Otherwise, two thirds of the time go into loading the API's schemas.
+        let options = ["-f", "-", "--validate=false", "--openapi-patch=false"];
+        self.run(kubectl().arg("apply").args(options).stdin(objects.to_string())).await.map(drop)
+    }
+
+    /// Changes an object, such as `deployment/shop`, with a JSON Patch.
+    pub(crate) async fn patch(&self, object: &str, patch: &Value) -> Result<(), CommandError> {
+        let command = kubectl().args(["patch", object, "--type=json", "--patch-file=/dev/stdin"]);
+        self.run(command.stdin(patch.to_string())).await.map(drop)
+    }
+
+    /// Deletes an application's objects of these kinds.
+    pub async fn remove(&self, kinds: &str, app: &str) -> Result<(), CommandError> {
+        let selector = format!("app={app}");
+        self.kubectl(&["delete", kinds, "-l", &selector, "--wait=false"]).await.map(drop)
+    }
+
+    /// Returns the objects of some kinds that match a label selector.
+    pub async fn get(&self, kinds: &[Kind], selector: &str) -> Result<Objects, CommandError> {
+        self.list(kinds, &format!("labelSelector={selector}")).await
+    }
+
+    async fn list(&self, kinds: &[Kind], query: &str) -> Result<Objects, CommandError> {
+        let paths = kinds.iter().map(|kind| format!("{}?{query}", kind.path()));
+        Objects::read(kinds, &self.run(read(&self.server, paths)).await?).or_exit(Exit::ApplyFailed)
+    }
+
+    /// Moves a worker's pods to other workers. The drained worker accepts no new pods until it is
+    /// uncordoned.
+    pub async fn drain(&self, worker: &NodeName) -> Result<(), CommandError> {
+        say_with_time(&format!("draining {worker}"));
+        drain(&*self.host, worker.as_str()).await.map(drop).or_exit(Exit::ApplyFailed)
+    }
+
+    /// Lets a drained worker accept pods again, and moves replicas back to it.
+    pub async fn uncordon(&self, worker: &NodeName) -> Result<(), CommandError> {
+        uncordon(&*self.host, worker.as_str()).await.map(drop).or_exit(Exit::ApplyFailed)
+    }
+
+    /// Waits until all replicas of an application run its newest version, and no other version
+    /// runs.
+    pub async fn rolled_out(&self, app: &AppName) -> Result<(), Failure> {
+        let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
+        let selector = format!("app={app}");
+        self.follow(app, &kinds, &selector, ROLLOUT_MAX, of_deployment).await?;
+
+        // Kubernetes no longer counts a replica that is stopping, but load balancers still send it
+        // requests for a moment. After the drain time it gets none, even if it is slow to exit or
+        // its worker is lost.
+        let drain = Duration::from_secs(kubernetes::apps::DRAIN_S.into());
+        let gone = wait_until(drain, PAUSE, || async {
+            let pods = self.get(&[Kind::Pod], &selector).await.map_err(|error| error.message)?.pods;
+            let is_stopping = pods.iter().any(|pod| pod.metadata.deletion_timestamp.is_some());
+            if is_stopping { Err("an old replica is stopping".to_owned()) } else { Ok(()) }
+        });
+        // A timeout is not a failure: the drain time has passed by then.
+        let _ = gone.await;
+        Ok(())
+    }
+
+    /// Watches objects until they are ready or have failed, and reports what is missing. A running
+    /// pod may take up to `ready_max` to become ready; a pod that does not start fails sooner.
+    pub async fn follow(
+        &self,
+        app: &AppName,
+        kinds: &[Kind],
+        selector: &str,
+        ready_max: Duration,
+        judge: impl Fn(&Objects) -> Rollout,
+    ) -> Result<(), Failure> {
+        let look = || async {
+            let objects = self.get(kinds, selector).await;
+            objects.map_or_else(|error| Rollout::Waits(Wait::of(error.message)), |it| judge(&it))
+        };
+
+        // Both timeouts start again for each replica.
+        let (mut watch, mut stuck, mut pod) =
+            (Stopwatch::start(), Stopwatch::start(), String::new());
+        let mut shown = String::new();
+
+        loop {
+            let ended = wait_sparingly(self.timing.look, PAUSE, || async {
+                match look().await {
+                    Rollout::Waits(wait) => Err(wait.why),
+                    ended => Ok(ended),
+                }
+            });
+            let rollout = match ended.await {
+                Ok(ended) => ended,
+                Err(_) => look().await,
+            };
+
+            let wait = match rollout {
+                Rollout::Done => return Ok(()),
+                Rollout::Failed { pod, why } => return Err(Failure { pod, why }),
+                Rollout::Waits(wait) => wait,
+            };
+
+            let (outlook, why) = self.examine(&wait).await;
+            if !pod.is_empty() && wait.pod != pod {
+                (watch, stuck) = (Stopwatch::start(), Stopwatch::start());
+            }
+            pod.clone_from(&wait.pod);
+
+            let has_failed = match outlook {
+                Outlook::Progressing => {
+                    stuck = Stopwatch::start();
+                    false
+                }
+                Outlook::Stuck => stuck.elapsed() >= self.timing.stuck,
+                Outlook::Failed => true,
+            };
+            if has_failed || watch.elapsed() >= ready_max {
+                return Err(Failure { pod: wait.pod, why });
+            }
+
+            say_with_time(&format!(
+                "{app}: not ready yet ({} s): {why}",
+                watch.elapsed().as_secs()
+            ));
+            if matches!(wait.state, PodState::Runs { .. }) {
+                self.show_new_lines(app, &wait.pod, &mut shown).await;
+            }
+        }
+    }
+
+    /// Prints the last lines of a failed pod's log with the application's name, because several are
+    /// deployed in parallel.
+    pub(super) async fn show_log(&self, app: &AppName, pod: &str) {
+        if pod.is_empty() {
+            return;
+        }
+
+        let mut log = self.kubectl(&["logs", pod, FAILED_LOG_LINES]).await.unwrap_or_default();
+        if log.trim().is_empty() {
+            let previous = ["logs", pod, FAILED_LOG_LINES, "--previous"];
+            log = self.kubectl(&previous).await.unwrap_or_default();
+        }
+
+        log.lines().for_each(|line| ui::say(format!("  {app}: {line}")));
+    }
+
+    /// Prints the last lines of a pod's log, without those that were printed the time before.
+    async fn show_new_lines(&self, app: &AppName, pod: &str, shown: &mut String) {
+        if pod.is_empty() {
+            return;
+        }
+
+        let log = self.kubectl(&["logs", pod, WAITING_LOG_LINES]).await.unwrap_or_default();
+        let new = log.lines().filter(|line| !shown.lines().any(|old| old == *line));
+        new.for_each(|line| ui::say(format!("  {app}: {line:.300}")));
+        *shown = log;
+    }
+
+    /// Finds out why a pod is not ready: from the application's response to a probe, or from the
+    /// pod's last event.
+    async fn examine(&self, wait: &Wait) -> (Outlook, String) {
+        let why = wait.why.clone();
+        match &wait.state {
+            PodState::Blocked => (Outlook::Stuck, why),
+            PodState::Runs { probe } if probe.is_empty() => (Outlook::Progressing, why),
+            PodState::Runs { probe } => {
+                let probe = shell::report(probe);
+                let output =
+                    self.kubectl(&[&["exec", &wait.pod, "--"], probe.as_slice()].concat()).await;
+                let output = output.unwrap_or_default();
+                let outlook = match ProbeResult::parse(&output) {
+                    // The server works, but has no such page.
+                    ProbeResult::Status(400..500) => Outlook::Stuck,
+                    ProbeResult::LocalOnly => Outlook::Failed,
+                    ProbeResult::Status(_) | ProbeResult::NoAnswer => Outlook::Progressing,
+                };
+                (outlook, if output.trim().is_empty() { why } else { output.trim().to_owned() })
+            }
+            PodState::Starts => {
+                let of_pod = format!("fieldSelector=involvedObject.name={}", wait.pod);
+                let events = self.list(&[Kind::Event], &of_pod).await.unwrap_or_default().events;
+                let Some(last) = events.iter().max_by_key(|it| &it.last_timestamp) else {
+                    return (Outlook::Stuck, why);
+                };
+                let outlook =
+                    if last.reason == "Pulling" { Outlook::Progressing } else { Outlook::Stuck };
+                (outlook, format!("{why}; {}", last.message))
+            }
+        }
+    }
+}
+
+/// Runs `kubectl` on this terminal, and returns its exit status.
+pub async fn kubectl_on_terminal(
+    session: &Session,
+    arguments: Vec<String>,
+) -> Result<ExitCode, CommandError> {
+    let command = kubectl().args(arguments).into_argv();
+    session.shell(&server(session).await?.name, &command).await.map(ExitCode::from)
+}
+
+/// Returns the command for a control plane node that prints the lines of an application's running
+/// replicas.
+pub fn logs_command(app: &AppName, lines: u32, follow: bool) -> Vec<String> {
+    // Pods must not control the terminal.
+    let filter =
+        r#"set -o pipefail; "$@" | LC_ALL=C.UTF-8 sed -u 's/\t/    /g; s/[[:cntrl:]]/?/g'"#;
+    let logs = kubectl().args(["logs", "--prefix", "--max-log-requests=1000"]);
+    let logs = logs.args([format!("--selector=app={app}"), format!("--tail={lines}")]);
+    let logs = logs.args(follow.then_some("--follow"));
+    Command::new("bash").args(["-c", filter, "bash"]).args(logs.into_argv()).into_argv()
+}
+
+/// Timeout for the API to report that it is ready.
+const READY_MAX: Duration = Duration::from_secs(20);
+
+/// Returns the control plane node whose API answers first.
+pub async fn server<'a>(session: &'a Session) -> Result<&'a Node, CommandError> {
+    let nodes = session.running(kubernetes::NAME).await?;
+    if nodes.is_empty() {
+        let message = "no running server has a Kubernetes control plane";
+        return Err(CommandError::usage(message).hint("see `ennead status`"));
+    }
+
+    let ready = |node| kubernetes::read(node, ["/readyz".to_owned()]).deadline(READY_MAX);
+    let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready(node)).await);
+    let mut answers: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
+
+    let mut problems = Vec::new();
+    while let Some((node, answer)) = answers.next().await {
+        match answer {
+            Ok(_) => return Ok(node),
+            Err(error) => problems.push(error.message),
+        }
+    }
+
+    let message = format!("the Kubernetes API does not answer: {}", problems.join("; "));
+    Err(CommandError::failed(message).hint("see `ennead status`"))
+}

@@ -1,0 +1,238 @@
+//! Executes the requests of deploy keys, on a control plane node.
+
+use std::time::Duration;
+
+use ennead_audit::Verdict;
+use ennead_components::home::{HOLDER_PATH, LOCK_PATH};
+use ennead_components::kubernetes::apps::Origin;
+use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
+use ennead_components::registry;
+use ennead_host::clock::{self, pause_for, wait_until};
+use ennead_host::{Command, Host as _, LocalHost, environment, files, terminal};
+use ennead_model::App;
+use ennead_platform::progress::tell_while;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
+use serde_json::{Value, json};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::uses::Use;
+use super::{Grant, Request, id, images};
+use crate::cluster::{Cluster, logs_command};
+use crate::listing::{self, Listed};
+use crate::objects::Kind;
+use crate::release::IfUnchanged;
+use crate::settings::Settings;
+use crate::versions::{KeptVersion, Versions};
+use crate::{oci, one_off};
+
+/// How often a running request checks that its key is still valid.
+const RECHECK: Duration = Duration::from_secs(10);
+const LOCK_MAX: Duration = Duration::from_hours(2);
+
+/// What the key's holder gets for a request.
+pub enum Answer {
+    /// Nothing but success.
+    Done,
+    /// The blobs that each registry lacks.
+    MissingBlobs(Value),
+    /// The versions of one application.
+    Versions { versions: Vec<KeptVersion>, json: bool },
+    /// The state of the key's applications.
+    Apps { listed: Vec<Listed>, json: bool },
+    /// The log of an application's runs, and the command that prints the log of its replicas.
+    Logs { of_runs: String, of_replicas: Vec<String> },
+    /// A command that takes over the connection.
+    HandOver(Vec<String>),
+}
+
+fn open() -> Result<(Gateway, Cluster), CommandError> {
+    let text = files::read_text(GATEWAY_PATH.into()).or_exit(Exit::Internal)?;
+    let gateway: Gateway =
+        serde_json::from_str(&text.unwrap_or_default()).or_exit(Exit::Internal)?;
+    let cluster = Cluster::here(gateway.node.clone());
+    Ok((gateway, cluster))
+}
+
+async fn current(cluster: &Cluster, id: &str) -> Result<Option<Grant>, CommandError> {
+    Ok(Grant::find(cluster, Some(id)).await?.pop().filter(|it| it.is_current(clock::now())))
+}
+
+fn ended() -> CommandError {
+    CommandError::usage("this deploy key has expired or was removed")
+        .hint("an operator makes a new one with `ennead deploy-keys add`")
+}
+
+/// Returns the line of `authorized_keys` for a public key, if it is a deploy key.
+pub async fn authorize(user: &str, key: &str) -> Result<Option<String>, CommandError> {
+    let id = id(key);
+    if user == "root" && current(&open()?.1, &id).await?.is_some() {
+        return Ok(Some(format!(
+            r#"restrict,pty,command="/usr/local/bin/ennead node serve-key {id}" ssh-ed25519 {key}"#
+        )));
+    }
+    Ok(None)
+}
+
+/// Executes the request that the SSH server has received, for as long as its key is valid. That
+/// includes the time in which the caller passes on the answer.
+pub async fn serve(id: &str) -> Result<Answer, CommandError> {
+    let line = environment::read("SSH_ORIGINAL_COMMAND").unwrap_or_default();
+    // Clients test their connection with this.
+    if line == "true" {
+        return Ok(Answer::Done);
+    }
+    let Some(request) = Request::find_in(&line) else {
+        return Err(CommandError::usage(
+            "a deploy key opens no shell, and this is not a request that the node knows",
+        )
+        .hint("use the version of ennead that the platform runs"));
+    };
+
+    let (gateway, cluster) = open()?;
+    let grant = current(&cluster, id).await?.ok_or_else(ended)?;
+    grant.permit(&request)?;
+
+    // A separate task, because the key's holder can block this one by not reading its output.
+    let (watched, id) = (open()?.1, id.to_owned());
+    tokio::spawn(async move {
+        while !matches!(current(&watched, &id).await, Ok(None)) {
+            pause_for(RECHECK).await;
+        }
+
+        // This process leads its process group.
+        let end = Command::new("sh").args(["-c", &format!("kill -TERM -{}", std::process::id())]);
+        if let Err(error) = LocalHost::new("this node").run(&end).await {
+            tracing::warn!(%error, "cannot end the session of a revoked key");
+        }
+    });
+
+    let handler = Handler { gateway: &gateway, cluster: &cluster, grant };
+    Box::pin(handler.execute(request)).await
+}
+
+/// Executes a request that the grant permits.
+struct Handler<'a> {
+    gateway: &'a Gateway,
+    cluster: &'a Cluster,
+    grant: Grant,
+}
+
+impl Handler<'_> {
+    async fn execute(&self, request: Request) -> Result<Answer, CommandError> {
+        let cluster = self.cluster;
+        match request {
+            Request::Check { apps } => {
+                for app in &apps {
+                    Settings::load(cluster, &app.name).await?.require_same(app)?;
+                }
+            }
+            Request::MissingBlobs { app, digests } => {
+                let missing = images::missing_blobs(self.gateway, &app, &digests).await?;
+                return Ok(Answer::MissingBlobs(json!(missing)));
+            }
+            Request::Put { app, registry, blob } => {
+                let put = images::put(self.gateway, &app, registry, blob.as_deref())?;
+                return Ok(Answer::HandOver(put));
+            }
+            Request::Deploy { app, digest, origin } => self.deploy(&app, &digest, &origin).await?,
+            Request::Rollback { app, version } => {
+                let versions = Versions::of(cluster, &app).keeping_settings();
+                let change = async {
+                    versions.return_to(version.as_deref()).await?;
+                    versions.settle().await
+                };
+                self.change(format!("rollback {app}"), change).await?;
+            }
+            Request::Apps { app: Some(app), json } => {
+                let versions = Versions::of(cluster, &app).list().await?;
+                return Ok(Answer::Versions { versions, json });
+            }
+            Request::Apps { app: None, json } => {
+                let objects =
+                    cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Pod], "app").await?;
+                let mut listed = Vec::new();
+                for app in &self.grant.apps {
+                    let settings = Settings::load(cluster, app).await?;
+                    listed.push(listing::listed(&settings.app, &objects, None));
+                }
+                return Ok(Answer::Apps { listed, json });
+            }
+            Request::Logs { app, lines, follow } => {
+                let runs = format!("--selector={}={app}", one_off::APP);
+                let of_runs =
+                    cluster.kubectl(&["logs", "--prefix", &runs, &format!("--tail={lines}")]).await;
+                let of_replicas = logs_command(&app, lines, follow);
+                return Ok(Answer::Logs { of_runs: of_runs.unwrap_or_default(), of_replicas });
+            }
+            Request::Run(args) => {
+                self.use_for(format!("run {}", args.app), false).store(cluster).await?;
+                let run =
+                    one_off::start(cluster, &args, terminal::is_typed(), Some(&self.grant.name));
+                if let Some(attach) = run.await? {
+                    return Ok(Answer::HandOver(attach));
+                }
+            }
+        }
+        Ok(Answer::Done)
+    }
+
+    async fn deploy(&self, app: &App, digest: &str, origin: &Origin) -> Result<(), CommandError> {
+        let name = &app.name;
+        let image = format!("{}/{name}@{}", registry::HOST, oci::digest(digest)?);
+        let origin = attributed(origin, &self.grant);
+        let command = format!("deploy {name} {}", origin.revision()).trim_end().to_owned();
+
+        let change = async {
+            // Read the settings under the lock: an operator may just have changed them.
+            let settings = Settings::load(self.cluster, name).await?;
+            settings.require_same(app)?;
+            settings.roll_out(self.cluster, &image, origin, IfUnchanged::Keep).await
+        };
+        self.change(command, Box::pin(change)).await
+    }
+
+    fn use_for(&self, command: String, will_end: bool) -> Use {
+        Use { who: self.grant.who(), command, began: clock::now(), will_end, ended: None }
+    }
+
+    /// Makes a change under the platform's lock, and records it.
+    async fn change(
+        &self,
+        command: String,
+        change: impl Future<Output = Result<(), CommandError>>,
+    ) -> Result<(), CommandError> {
+        let taken = wait_until(LOCK_MAX, Duration::from_millis(250), || async {
+            let holder = || files::read_text(HOLDER_PATH.into()).ok().flatten().unwrap_or_default();
+            files::try_lock(LOCK_PATH.into()).ok().flatten().ok_or_else(holder)
+        });
+        let _lock =
+            tell_while("waiting for another change to end", taken).await.or_exit(Exit::Blocked)?;
+
+        // A change that stopped halfway would be neither finished nor rolled back.
+        let _ignore_interrupt = signal(SignalKind::interrupt()).or_exit(Exit::Internal)?;
+        let _ignore_hangup = signal(SignalKind::hangup()).or_exit(Exit::Internal)?;
+
+        let mut used = self.use_for(command, true);
+        let since = used.began.strftime("%Y-%m-%d %H:%M:%S UTC");
+        let who = format!("`ennead {}` by {} since {since}", used.command, used.who);
+        files::write(HOLDER_PATH.into(), who).or_exit(Exit::Internal)?;
+        used.store(self.cluster).await?;
+
+        let done = change.await;
+        used.ended =
+            Some((clock::now(), if done.is_ok() { Verdict::Done } else { Verdict::Failed }));
+        if let Err(error) = used.store(self.cluster).await {
+            ui::say(format!("audit: the result is not recorded: {}", error.message));
+        }
+        done
+    }
+}
+
+/// Returns the origin that a key claims, attributed to the key and without control characters.
+pub(super) fn attributed(claimed: &Origin, grant: &Grant) -> Origin {
+    let commit = claimed.commit.chars().filter(char::is_ascii_hexdigit).take(40).collect();
+    let subject = claimed.subject.chars().filter(|it| !it.is_control()).take(200).collect();
+    Origin { commit, subject, by: grant.who(), has_changes: claimed.has_changes }
+}

@@ -1,0 +1,157 @@
+//! Builds or pulls applications' images on this machine.
+
+use camino::Utf8Path;
+use ennead_model::{App, AppSource, Build};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::{Global, paths};
+use ennead_spec::Spec;
+use ennead_terminal::error::CommandError;
+use ennead_terminal::ui;
+use ennead_vault::Vault;
+
+use super::build_paths::read_dockerfile;
+use super::build_secrets::BuildSecrets;
+use super::builder::{BuildJob, Builder, Facts, PLATFORM};
+use super::{buildah, built_in, docker};
+
+/// Directories whose files may be lost when a replica ends.
+const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
+
+/// Returns the image of each application. Applications with the same source share one, unless its
+/// build uses their secrets.
+pub(crate) async fn make_all(
+    global: &Global,
+    spec: &Spec,
+    apps: &[&App],
+    vault: Option<&Vault>,
+) -> Result<Vec<String>, CommandError> {
+    if Builder::chosen()? == Builder::Docker && !apps.is_empty() {
+        docker::require_engine().await?;
+        if !Builder::is_requested() {
+            ui::say(
+                "Docker builds the images, without ennead's sandbox: see docs/guide/install.md#images",
+            );
+        }
+    }
+
+    let mut images: Vec<String> = Vec::new();
+    for app in apps {
+        let same = apps.iter().zip(&images).find(|(other, _)| app.shares_image_with(other));
+        let image = match same {
+            Some((_, image)) => image.clone(),
+            None => make(global, spec, app, vault).await?,
+        };
+        images.push(image);
+    }
+    Ok(images)
+}
+
+/// Builds or pulls the image of an application on this machine, and returns its local ID.
+pub async fn make(
+    global: &Global,
+    spec: &Spec,
+    app: &App,
+    vault: Option<&Vault>,
+) -> Result<String, CommandError> {
+    let builder = Builder::chosen()?;
+    let image = match &app.source {
+        AppSource::Build(source) => {
+            build(builder, &job(global, spec, app, source, vault)?, spec).await?
+        }
+        AppSource::Image(image) => {
+            say_with_time(&format!("{}: pulling {image}", app.name));
+            match builder {
+                Builder::Buildah => buildah::pull(app, image).await?,
+                Builder::Docker => docker::pull(app, image).await?,
+            }
+        }
+    };
+
+    let facts = match builder {
+        Builder::Buildah => buildah::inspect(&image).await?,
+        Builder::Docker => docker::inspect(&image).await?,
+    };
+    refuse_foreign(app, &facts)?;
+    refuse_volumes(app, &facts)?;
+    Ok(facts.id)
+}
+
+fn job<'a>(
+    global: &Global,
+    spec: &Spec,
+    app: &'a App,
+    source: &'a Build,
+    vault: Option<&Vault>,
+) -> Result<BuildJob<'a>, CommandError> {
+    let (context, dockerfile_path, dockerfile) = if source.dir == built_in::SOURCE {
+        say_with_time(&format!("{}: building", app.name));
+        let source = Build { dir: ".".to_owned(), ..source.clone() };
+        read_dockerfile(spec, app, &source, &built_in::unpack(global.build)?)?
+    } else {
+        let project = global.spec.parent().unwrap_or(".".into());
+        say_with_time(&format!("{}: building {}", app.name, project.join(&source.dir)));
+        read_dockerfile(spec, app, source, project)?
+    };
+
+    let name = format!("localhost/{}/{}", spec.platform, app.name);
+    let secrets = BuildSecrets::read(app, vault)?;
+    Ok(BuildJob { app, source, name, context, dockerfile, dockerfile_path, secrets })
+}
+
+async fn build(builder: Builder, job: &BuildJob<'_>, spec: &Spec) -> Result<String, CommandError> {
+    match builder {
+        Builder::Buildah => buildah::build(job, &paths::builder(spec, job.app, &job.context)).await,
+        Builder::Docker => docker::build(job).await,
+    }
+}
+
+/// Refuses an image for another CPU architecture, and one that was built for another application.
+fn refuse_foreign(app: &App, facts: &Facts) -> Result<(), CommandError> {
+    if facts.platform != PLATFORM {
+        let platform = facts.platform.escape_debug();
+        let message =
+            format!("{}: its image is for {platform}, but the nodes run {PLATFORM}", app.name);
+        return Err(CommandError::usage(message)
+            .hint(format!("use an image, and base images, that exist for {PLATFORM}")));
+    }
+
+    if let AppSource::Image(image) = &app.source
+        && facts.config["Labels"]["ennead"].is_string()
+    {
+        let message = format!("{}: {image} was built for another application", app.name);
+        return Err(
+            CommandError::usage(message).hint("to run the same code, give it the same `source`")
+        );
+    }
+    Ok(())
+}
+
+/// Refuses an image with a `VOLUME`, unless the spec backs it with a volume or allows losing its
+/// files: otherwise they last only as long as the replica.
+fn refuse_volumes(app: &App, facts: &Facts) -> Result<(), CommandError> {
+    let volumes = facts.config["Volumes"].as_object().into_iter().flatten();
+    let accepted = || app.ephemeral.iter().map(String::as_str);
+    let may_be_lost = |path: &str| {
+        EPHEMERAL.into_iter().chain(accepted()).any(|dir| Utf8Path::new(path) == Utf8Path::new(dir))
+    };
+    let is_on_volume =
+        |path: &str| app.volumes.values().any(|it| Utf8Path::new(path).starts_with(&it.path));
+
+    let paths = volumes.map(|(path, _)| path.as_str());
+    let at_risk: Vec<&str> =
+        paths.filter(|path| !may_be_lost(path) && !is_on_volume(path)).collect();
+    if at_risk.is_empty() {
+        return Ok(());
+    }
+
+    let message = format!(
+        "{}: the image keeps files in {} (VOLUME), which a replica loses when it stops",
+        app.name,
+        at_risk.join(", ")
+    );
+    let example = format!("volumes = {{ {} = {:?} }}", app.name, at_risk[0]);
+    let all: Vec<&str> = accepted().chain(at_risk).collect();
+    Err(CommandError::usage(message)
+        .hint(format!("to keep them, add a volume to [apps.{}]: {example}", app.name))
+        .hint(format!("if they may be lost, add this line: ephemeral = {all:?}")))
+}

@@ -1,0 +1,58 @@
+//! Applications: builds their images, runs them on Kubernetes, and rolls them back.
+//!
+//! `plan.rs` says what a deploy does, `phases.rs` carries it out, and `deploy.rs` has the steps for
+//! each application. `deploy_keys/` does the same for those who have no vault.
+
+mod bucket;
+mod build_paths;
+mod build_secrets;
+mod buildah;
+mod builder;
+mod built_in;
+pub mod cluster;
+pub mod credentials;
+pub mod deploy;
+pub mod deploy_keys;
+mod docker;
+mod dockerfile;
+mod export;
+mod files;
+mod functions;
+pub mod image;
+pub mod listing;
+mod migration;
+pub mod objects;
+mod oci;
+pub mod one_off;
+pub mod open_backups;
+mod origin;
+pub mod phases;
+pub mod plan;
+mod preview;
+mod prune;
+pub mod registries;
+pub mod release;
+mod rollout;
+pub mod routes;
+mod settings;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;
+pub mod traffic;
+mod upload;
+pub mod versions;
+
+use ennead_model::{App, AppName};
+use ennead_spec::Spec;
+use ennead_terminal::error::CommandError;
+
+/// Returns an application in the spec.
+pub fn find<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError> {
+    let all = &spec.fleet.apps;
+    all.get(name).ok_or_else(|| {
+        let names: Vec<&str> = all.keys().map(AppName::as_str).collect();
+        CommandError::usage(format!("the spec has no application {name}"))
+            .hint(format!("it has: {}", names.join(", ")))
+    })
+}

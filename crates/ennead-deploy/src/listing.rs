@@ -1,0 +1,73 @@
+//! The state of applications, for `ennead apps` and the console.
+
+use std::collections::BTreeSet;
+
+use ennead_components::kubernetes::apps::Origin;
+use ennead_model::App;
+use ennead_platform::session::Session;
+use ennead_spec::Spec;
+use serde::Serialize;
+
+use super::objects::{Objects, Phase, Workload};
+use super::traffic::{Traffic, traffic};
+
+/// An application in the output of `--json`.
+#[derive(Debug, Serialize)]
+pub struct Listed {
+    pub app: String,
+    /// When the current version was deployed; null if there is none.
+    pub version: Option<String>,
+    #[serde(flatten)]
+    pub origin: Origin,
+    pub ready: u64,
+    pub replicas: u64,
+    /// Its cron schedule; null if it always runs.
+    pub schedule: Option<String>,
+    /// When a scheduled run last succeeded.
+    pub last_success: Option<String>,
+    /// The nodes of its replicas.
+    pub nodes: BTreeSet<String>,
+    /// Its requests; null without a route.
+    pub traffic: Option<Traffic>,
+}
+
+/// Returns the spec's applications. `objects` are their objects in Kubernetes.
+pub async fn all(session: &Session, objects: &Objects) -> Vec<Listed> {
+    let traffic = traffic(session).await;
+    let apps = session.spec().fleet.apps.values();
+    apps.map(|app| listed(app, objects, traffic.get(app.name.as_str()))).collect()
+}
+
+/// Returns the state of one application.
+pub fn listed(app: &App, objects: &Objects, traffic: Option<&Traffic>) -> Listed {
+    let name = app.name.as_str();
+    let deployment = objects.deployment(name);
+    let cron_job = objects.cron_jobs.iter().find(|it| it.metadata.app() == name);
+    let last_success = cron_job.and_then(|it| it.status.last_successful_time.as_ref());
+
+    // Evicted and finished pods are still listed.
+    let running = objects.pods.iter().filter(|pod| pod.status.phase == Phase::Running);
+    let pods = running.filter(|pod| pod.metadata.app() == name);
+
+    Listed {
+        app: name.to_owned(),
+        version: deployment.or(cron_job).and_then(Workload::version).cloned(),
+        origin: deployment.or(cron_job).map(Workload::origin).unwrap_or_default(),
+        ready: deployment.map_or(0, |it| it.status.ready_replicas),
+        replicas: deployment.map_or(0, |it| it.spec.replicas),
+        schedule: app.schedule.clone(),
+        last_success: last_success.map(|time| time.replace('T', " ").replace('Z', " UTC")),
+        nodes: pods.map(|pod| pod.spec.node_name.clone()).collect(),
+        traffic: app.route.as_ref().and(traffic.copied()),
+    }
+}
+
+/// Returns the deployed applications that are not in the spec. They may be in a colleague's spec.
+pub fn unknown(spec: &Spec, objects: &Objects) -> Vec<String> {
+    // Objects that do not belong to ennead may have the same label.
+    let ours =
+        objects.deployments.iter().chain(&objects.cron_jobs).filter(|it| it.version().is_some());
+    let names: BTreeSet<&str> = ours.map(|it| it.metadata.app()).collect();
+    let unknown = names.into_iter().filter(|name| !spec.fleet.apps.contains_key(*name));
+    unknown.map(str::to_owned).collect()
+}

@@ -1,0 +1,115 @@
+//! Migrations against a fake control plane: how often they start, and what counts as a success.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use ennead_host::FakeHost;
+use ennead_host::fake::output;
+use serde_json::{Value, json};
+
+use super::CANCELLED;
+use crate::tests::{count, deploy};
+
+const SETTINGS: &str = "database = \"shop\"\nmigrate = \"migrate\"";
+/// The exit status and the output of `ennead node migration`.
+const FINDS: (i32, &str) = (0, r#"["it"]"#);
+const LOST: (i32, &str) = (255, "");
+
+fn job(status: &str) -> Value {
+    json!({ "status": { status: 1 } })
+}
+
+/// A control plane that has the job `earlier` until a deploy deletes it, and then the job `new`.
+/// The watcher gives these answers to tasks, and finds nothing otherwise.
+fn control_plane(
+    earlier: Option<Value>,
+    new: Value,
+    answers: &'static [(&str, (i32, &str))],
+) -> Arc<FakeHost> {
+    let ready = json!({ "replicas": 1, "availableReplicas": 1, "updatedReplicas": 1 });
+    let deployment = json!({ "spec": { "replicas": 1 }, "status": ready });
+    let is_started = Cell::new(false);
+
+    Arc::new(FakeHost::new("control").respond(move |ran| {
+        let input = ran.stdin.as_deref().unwrap_or_default();
+        if ran.line.ends_with("node migration") {
+            let answer = answers.iter().find(|(task, _)| input.contains(task));
+            let (status, text) = answer.map_or((0, "[]"), |(_, answer)| *answer);
+            return Some(output(status, text, ""));
+        }
+
+        is_started.set(is_started.get() || ran.line.contains("delete job"));
+        let items = |url: &str| match url.split_once('?')?.0.rsplit('/').next()? {
+            "jobs" if is_started.get() => Some(json!([new])),
+            "jobs" => Some(json!(earlier.as_slice())),
+            "deployments" => Some(json!([deployment])),
+            _ => Some(json!([])),
+        };
+        let lists = ran.line.split(' ').filter_map(items);
+        let lists: Vec<String> = lists.map(|it| json!({ "items": it }).to_string()).collect();
+        Some(output(0, &lists.concat(), ""))
+    }))
+}
+
+fn inputs_with(host: &FakeHost, words: &str) -> Vec<String> {
+    host.ran().into_iter().filter_map(|ran| ran.stdin).filter(|it| it.contains(words)).collect()
+}
+
+/// Returns how many migrations were started, and how many new versions.
+fn started(host: &FakeHost) -> (usize, usize) {
+    (inputs_with(host, "shop-migrate").len(), count(host, " replace -f"))
+}
+
+#[tokio::test]
+async fn a_cancelled_migration_is_neither_repeated_nor_a_success() {
+    for status in ["failed", "succeeded", "active"] {
+        for answers in [&[("Watch", FINDS)][..], &[("Watch", FINDS), ("EndSessions", LOST)]] {
+            let host = control_plane(None, job(status), answers);
+
+            let error = deploy(&host, SETTINGS).await.unwrap_err();
+
+            assert_eq!(started(&host), (1, 0), "{status}");
+            assert_eq!((count(&host, "annotate job"), count(&host, "delete pod")), (1, 1));
+            assert!(error.message.starts_with("shop: the migration was cancelled"), "{error:?}");
+            assert_eq!(format!("{error:?}").contains("may still be running"), answers.len() == 2);
+        }
+    }
+}
+
+#[tokio::test]
+async fn neither_ennead_nor_kubernetes_repeats_a_failed_migration() {
+    let host = control_plane(None, job("failed"), &[]);
+
+    deploy(&host, SETTINGS).await.unwrap_err();
+
+    assert_eq!((started(&host), inputs_with(&host, "EndSessions").len()), ((1, 0), 1));
+    let sent = &inputs_with(&host, "shop-migrate")[0];
+    assert!(sent.contains(r#""backoffLimit":0"#) && sent.contains(r#""restartPolicy":"Never""#));
+}
+
+#[tokio::test]
+async fn a_migration_starts_only_if_that_of_an_interrupted_deploy_has_succeeded() {
+    let mut cancelled = job("succeeded");
+    cancelled["metadata"] = json!({ "annotations": { CANCELLED: "true" } });
+
+    for earlier in [job("failed"), cancelled] {
+        let host = control_plane(Some(earlier), job("succeeded"), &[]);
+        let error = deploy(&host, SETTINGS).await.unwrap_err();
+        assert_eq!(started(&host), (0, 0), "{error:?}");
+        assert_eq!(count(&host, "delete job"), 1, "the next deploy may go on");
+    }
+
+    let host = control_plane(Some(job("succeeded")), job("succeeded"), &[]);
+    deploy(&host, SETTINGS).await.unwrap();
+    assert_eq!(started(&host), (1, 1));
+}
+
+#[tokio::test]
+async fn an_invalid_index_fails_a_migration_that_succeeded() {
+    let host = control_plane(None, job("succeeded"), &[("ListInvalidIndexes", FINDS)]);
+
+    let error = deploy(&host, SETTINGS).await.unwrap_err();
+
+    assert_eq!(error.message, "shop: after the migration, these indexes are invalid: it");
+    assert_eq!(started(&host), (1, 0));
+}

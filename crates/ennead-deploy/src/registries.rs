@@ -1,0 +1,157 @@
+//! Pushes images to the platform's registries, and deletes old ones there.
+
+use std::time::Duration;
+
+use ennead_components::registry;
+use ennead_host::clock;
+use ennead_model::{App, Node};
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
+use ennead_terminal::units::size;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
+use reqwest::Client;
+use tokio::time::timeout;
+
+use super::cluster::Cluster;
+use super::export::Export;
+use super::upload::{self, Repository};
+
+const PUSH_MAX: Duration = Duration::from_mins(30);
+/// Timeout for the other registries once one has the image.
+const LATE_MAX: Duration = Duration::from_secs(30);
+
+/// Pushes an image, by its local ID, to every registry that lacks it. Returns the name under which
+/// workers pull it. A registry that is slow or does not answer copies the image from another one
+/// later.
+pub async fn push(session: &Session, app: &App, image: &str) -> Result<String, CommandError> {
+    let client = upload::client(session)?;
+    // A separate tag for each version, because a registry may delete untagged images.
+    let tag = clock::now().strftime("%Y%m%d-%H%M%S").to_string();
+
+    let export = tell_while(&format!("compressing {}", app.name), Export::of(image)).await;
+    let mut export = export.map_err(|error| CommandError {
+        message: format!("{}: cannot export its image: {}", app.name, error.message),
+        ..error
+    })?;
+
+    loop {
+        let push = Push { session, client: &client, app, export: &export, tag: &tag };
+        let nodes = session.spec().fleet.running(registry::NAME).collect();
+        match push_to_all(app, nodes, LATE_MAX, |node| push.to(node)).await {
+            // The digest comes from this machine, so a registry cannot substitute another image.
+            Ok(()) => {
+                return Ok(format!("{}/{}@{}", registry::HOST, app.name, export.manifest.digest()));
+            }
+            Err(error) => export = export.corrected().ok_or(error)?,
+        }
+    }
+}
+
+/// Pushes each application's image, and returns their names in the same order. They go one after
+/// the other, so that layers which several images share are sent once.
+pub(crate) async fn push_each(
+    session: &Session,
+    apps: &[&App],
+    images: &[String],
+) -> Result<Vec<String>, CommandError> {
+    let mut names = Vec::new();
+    for (app, image) in apps.iter().zip(images) {
+        names.push(push(session, app, image).await?);
+    }
+    Ok(names)
+}
+
+/// Runs `push` for all nodes at once. Once one has the image, the others get `late_max`.
+pub(super) async fn push_to_all<'a, F: Future<Output = Result<(), CommandError>>>(
+    app: &App,
+    mut pending: Vec<&'a Node>,
+    late_max: Duration,
+    push: impl Fn(&'a Node) -> F,
+) -> Result<(), CommandError> {
+    let pushes = pending.iter().map(|&node| push(node).map(move |pushed| (node, pushed)));
+    let mut pushes = pushes.collect::<FuturesUnordered<_>>();
+    let pushing = format!("pushing {}", app.name);
+
+    let (mut is_pushed, mut failed, mut limit) = (false, None, PUSH_MAX);
+    while let Ok(Some((node, pushed))) = tell_while(&pushing, timeout(limit, pushes.next())).await {
+        match pushed {
+            Ok(()) => {
+                pending.retain(|it| it.name != node.name);
+                is_pushed = true;
+                limit = late_max;
+            }
+            Err(error) => failed = Some(error),
+        }
+    }
+
+    if !is_pushed {
+        let nowhere = || CommandError::usage("no node runs a registry that answers");
+        return Err(failed.unwrap_or_else(nowhere));
+    }
+    for node in pending {
+        let (app, node) = (&app.name, &node.name);
+        say_with_time(&format!(
+            "{app}: the registry on {node} did not accept the image, and will copy it from another registry later"
+        ));
+    }
+    Ok(())
+}
+
+/// An image on its way to the registries.
+struct Push<'a> {
+    session: &'a Session,
+    client: &'a Client,
+    app: &'a App,
+    export: &'a Export,
+    tag: &'a str,
+}
+
+impl Push<'_> {
+    /// Pushes the image to one registry, through SSH because registries listen only on the private
+    /// networks.
+    async fn to(&self, node: &Node) -> Result<(), CommandError> {
+        let host = self.session.pool().host(&node.name).await.or_exit(Exit::ApplyFailed)?;
+        let forward =
+            host.forward(node.address, registry::PORT).await.or_exit(Exit::ApplyFailed)?;
+        let (app, node) = (&self.app.name, &node.name);
+        let origin = format!("https://127.0.0.1:{}", forward.port());
+        let repository = Repository { client: self.client, origin, app };
+
+        let pushed = async {
+            if !repository.has(self.export).await? {
+                let sent = repository.put(self.export, self.tag).await?;
+                say_with_time(&format!("{app}: pushed to {node} ({} sent)", size(sent)));
+            }
+            Ok(())
+        };
+        let pushed = pushed.await.map_err(|error: CommandError| {
+            let message =
+                format!("{app}: cannot push to the registry on {node}: {}", error.message);
+            CommandError::failed(message).hint("see `ennead status`")
+        });
+        forward.close().await;
+        pushed
+    }
+}
+
+/// Deletes images that no Kubernetes object uses. Running versions have such an object, as do the
+/// versions that `ennead rollback` can return to.
+pub(crate) async fn delete_old(session: &Session, cluster: &Cluster) -> Result<(), CommandError> {
+    let kinds = "deployments,replicasets,statefulsets,daemonsets,cronjobs,jobs,pods";
+    let in_use =
+        cluster.kubectl(&["get", kinds, "--all-namespaces", "-o", "jsonpath={..image}"]).await?;
+
+    for node in session.spec().fleet.running(registry::NAME) {
+        let delete = registry::delete_except(&in_use);
+        if let Err(error) = session.run_on(&node.name, delete).await {
+            say_with_time(&format!(
+                "old images stay on {} until the next deploy: {}",
+                node.name, error.message
+            ));
+        }
+    }
+    Ok(())
+}

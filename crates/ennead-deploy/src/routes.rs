@@ -1,0 +1,440 @@
+//! Configures nodes for applications: routes on load balancers and their DNS records, open ports on
+//! workers, and caches.
+//!
+//! `deploy` changes nothing else on nodes, because the operator has not seen the full plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ennead_components::{
+    Context, cache_proxy, find, haproxy, kubelet, order_for, pgbouncer, pooler, valkey,
+    volume_backup, volumes,
+};
+use ennead_host::clock;
+use ennead_model::{
+    App, CloudAction, Fleet, Inventory, Node, NodeName, NodeOrder, Plan, RunningApp, Step,
+    StepAction, StepId, components,
+};
+use ennead_planner::plan::{PlanInput, plan};
+use ennead_platform::operation::failed;
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::{AuditRun, Session};
+use ennead_spec::Spec;
+use ennead_terminal::error::CommandError;
+use ennead_terminal::ui;
+use futures::future::join_all;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::cluster::Cluster;
+use super::listing::unknown;
+use super::objects::{Kind, Metadata};
+
+pub(super) const BALANCER: &str = components::HAPROXY;
+/// These depend on the applications' extensions or volumes, but changing them may restart the
+/// database, or needs a volume that only `up` buys.
+const ONLY_BY_UP: [&str; 5] = [
+    components::POSTGRES,
+    components::BACKUP,
+    components::GUARD,
+    volumes::NAME,
+    volume_backup::NAME,
+];
+const KNOW_APPS: [&str; 5] =
+    [BALANCER, valkey::NAME, cache_proxy::NAME, pgbouncer::NAME, pooler::NAME];
+/// These list the caches of their nodes, and change only together with them.
+const FOLLOW_CACHES: [&str; 3] =
+    [components::FIREWALL, components::METRICS, components::PROMETHEUS];
+/// Timeout for a load balancer to find a new application's replicas.
+const NOTICED_MAX: Duration = Duration::from_secs(20);
+const PAUSE: Duration = Duration::from_millis(200);
+/// Timeout for Kubernetes to list its applications.
+const UNKNOWN_MAX: Duration = Duration::from_secs(15);
+
+/// Changes the nodes in stages, so that a route moves only when its new replicas are ready.
+pub(crate) struct Stages<'a> {
+    pub(crate) session: &'a Session,
+    pub(crate) audit: &'a AuditRun<'a>,
+    pub(crate) cancel: &'a CancellationToken,
+}
+
+impl Stages<'_> {
+    /// Opens ports and the cache for new replicas, and keeps them open for the applications in
+    /// `to_prune`. Returns whether load balancers or the cache differ from the spec. Fails if
+    /// applications in `not_in_spec` would lose their routes.
+    pub(crate) async fn prepare(
+        &self,
+        cluster: &Cluster,
+        not_in_spec: &[String],
+        to_prune: &[RunningApp],
+    ) -> Result<bool, CommandError> {
+        let session = self.session;
+        let inventory = session.observe().await?;
+        let whole = session.plan(&inventory, &[]);
+        if !lacks_any(&inventory, &whole, |_| true) {
+            return Ok(false);
+        }
+
+        session.require_newest().await?;
+        checked_steps(session, cluster, &inventory, &whole, not_in_spec).await?;
+
+        let fleet = Fleet { leaving_apps: to_prune.to_vec(), ..session.spec().fleet.clone() };
+        self.update(&fleet, &inventory, |component| component != BALANCER).await?;
+        Ok(true)
+    }
+
+    /// Moves the routes. With `close`, it then closes the ports and the cache of applications that
+    /// are not in the spec.
+    pub(crate) async fn switch(&self, close: bool) -> Result<(), CommandError> {
+        let (fleet, inventory) = (&self.session.spec().fleet, self.session.observe().await?);
+        say_with_time("updating the load balancers");
+        self.update(fleet, &inventory, |component| component == BALANCER).await?;
+        if close {
+            self.update(fleet, &inventory, |component| component != BALANCER).await?;
+        }
+        Ok(())
+    }
+
+    async fn update(
+        &self,
+        fleet: &Fleet,
+        inventory: &Inventory,
+        pick: fn(&str) -> bool,
+    ) -> Result<(), CommandError> {
+        let session = self.session;
+        let decide = |state: &Inventory| {
+            session.decide(state, &[], |input| plan(&PlanInput { fleet, ..*input }))
+        };
+        let spec = Spec { fleet: fleet.clone(), ..session.spec().clone() };
+        let plan = only_for_apps(&spec, inventory, decide(inventory), pick);
+        if plan.steps.is_empty() {
+            return Ok(());
+        }
+
+        self.audit.go_on(&plan).await?;
+        let walked = session.walk(&plan, self.cancel).await;
+        if !walked.report.is_done() {
+            // Unrelated components may be unhealthy.
+            let inventory = session.observe().await?;
+            if lacks_any(&inventory, &decide(&inventory), pick) {
+                return Err(failed(&walked.report));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the steps of all [`Stages`], or why a deploy would refuse them. Changes nothing.
+pub(super) async fn preview(
+    session: &Session,
+    cluster: &Cluster,
+    not_in_spec: &[String],
+) -> Result<Vec<Step>, CommandError> {
+    let inventory = session.observe().await?;
+    let whole = session.plan(&inventory, &[]);
+    if !lacks_any(&inventory, &whole, |_| true) {
+        return Ok(Vec::new());
+    }
+    checked_steps(session, cluster, &inventory, &whole, not_in_spec).await
+}
+
+/// Returns a deploy's part of the whole plan. Fails if that would cut applications off.
+async fn checked_steps(
+    session: &Session,
+    cluster: &Cluster,
+    inventory: &Inventory,
+    whole: &Plan,
+    not_in_spec: &[String],
+) -> Result<Vec<Step>, CommandError> {
+    require_proxies(&session.spec().fleet, inventory)?;
+    refuse_to_cut_off(&known_to_nodes(cluster, not_in_spec).await?)?;
+
+    let needed = only_for_apps(session.spec(), inventory, whole.clone(), |_| true);
+    if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
+        ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");
+    }
+    Ok(needed.steps)
+}
+
+/// Fails if a worker has no pooler or no proxy yet: its new replicas could not reach their data.
+fn require_proxies(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandError> {
+    for component in [pooler::NAME, cache_proxy::NAME] {
+        let lacks = |node: &&Node| {
+            inventory.answers(&node.name)
+                && inventory.observation(node.name.as_str(), component).is_none()
+        };
+        if let Some(node) = fleet.running(component).find(lacks) {
+            let message = format!("{} has no {component} yet", node.name);
+            return Err(CommandError::blocked(message).hint("run `ennead up` first"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns what to do after `up`, if it is about to give each cache a Valkey of its own.
+pub fn new_cache_addresses(fleet: &Fleet, inventory: &Inventory) -> Option<String> {
+    let runs = |component| {
+        let has = |node: &Node| inventory.observation(node.name.as_str(), component).is_some();
+        fleet.running(component).any(has)
+    };
+    let is_shared = runs(valkey::NAME) && runs(kubelet::NAME) && !runs(cache_proxy::NAME);
+
+    let apps = fleet.apps.values().filter(|app| app.cache.is_some());
+    let names: Vec<&str> = apps.map(|app| app.name.as_str()).collect();
+    (is_shared && !names.is_empty()).then(|| {
+        format!(
+            "Caches keep their keys, but get new addresses. Running replicas cannot reach them \
+             until you run `ennead deploy {}`.",
+            names.join(" ")
+        )
+    })
+}
+
+/// Fails if a plan would remove the routes of running applications, because they are not in the
+/// spec.
+pub async fn require_all_apps(
+    session: &Session,
+    inventory: &Inventory,
+    plan: &Plan,
+) -> Result<(), CommandError> {
+    if !lacks_any(inventory, plan, |_| true) {
+        return Ok(());
+    }
+
+    let unknown = async {
+        let cluster = Cluster::open(session).await?;
+        let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
+        known_to_nodes(&cluster, &unknown(session.spec(), &running)).await
+    };
+    match timeout(UNKNOWN_MAX, unknown).await {
+        Ok(Ok(unknown)) => refuse_to_cut_off(&unknown),
+        // If Kubernetes does not answer, continue, because the plan may repair it.
+        _ => Ok(()),
+    }
+}
+
+/// Fails if the load balancers differ from the spec. They answer requests for a route that they
+/// lack themselves, whatever happens to its application.
+pub async fn require_routes(session: &Session) -> Result<(), CommandError> {
+    let inventory = session.observe().await?;
+    if !lacks_any(&inventory, &session.plan(&inventory, &[]), |component| component == BALANCER) {
+        return Ok(());
+    }
+
+    let message = "the load balancers differ from the spec, so requests may miss the application";
+    Err(CommandError::blocked(message).hint("run `ennead deploy` first"))
+}
+
+/// Returns those of these applications that have a route or a cache.
+async fn known_to_nodes(cluster: &Cluster, apps: &[String]) -> Result<Vec<String>, CommandError> {
+    if apps.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let objects = cluster.get(&[Kind::Service, Kind::Secret], "app").await?;
+    let routed = objects.services.iter().filter(|service| service.spec.r#type == "LoadBalancer");
+    let cached = objects.secrets.iter().filter(|secret| secret.data.contains_key("REDIS_URL"));
+    let metadata = routed.map(|it| &it.metadata).chain(cached.map(|it| &it.metadata));
+    let names: BTreeSet<&str> = metadata.map(Metadata::app).collect();
+    Ok(apps.iter().filter(|app| names.contains(app.as_str())).cloned().collect())
+}
+
+fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
+    if unknown.is_empty() {
+        return Ok(());
+    }
+    let names = unknown.join(", ");
+    let message = format!(
+        "running applications that are not in this spec would lose their routes or cache access: {names}"
+    );
+    Err(CommandError::blocked(message)
+        .hint("use the newest spec, or remove applications that nobody needs with `ennead deploy --prune`")
+        .hint("`ennead up --allow-older` removes their routes and cache access"))
+}
+
+/// Waits until the load balancers send requests to an application. They notice its first replica
+/// slightly later than Kubernetes.
+pub async fn wait_for_requests(session: &Session, app: &App) -> Result<(), CommandError> {
+    let Some(route) = app.route.as_ref().filter(|_| app.replicas > 0) else { return Ok(()) };
+    let fleet = &session.spec().fleet;
+    let balancers = session.running(components::HAPROXY).await?.into_iter();
+    let balancers = balancers.filter(|node| haproxy::entries(fleet, node).next().is_some());
+
+    let serves = async |node: &Node| {
+        match statistics(session, &node.name).await {
+            Some(csv) if !haproxy::serves(&csv, route.name.as_str()) => Err(String::new()),
+            // A load balancer that does not answer receives no requests either.
+            _ => Ok(()),
+        }
+    };
+
+    let waits = balancers.map(async |node| {
+        let is_late =
+            clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, || serves(node))).await.is_err();
+        if is_late {
+            ui::say(format!(
+                "{}: the load balancer {} does not send requests to it yet; see `ennead status`",
+                app.name, node.name
+            ));
+        }
+        is_late
+    });
+
+    let late = join_all(waits).await;
+    if late.is_empty() || late.contains(&false) {
+        return Ok(());
+    }
+    let message = format!("{} runs, but no load balancer sends requests to it", app.name);
+    Err(CommandError::failed(message).hint("see `ennead status`"))
+}
+
+/// Returns the statistics of a node's load balancer as CSV.
+async fn statistics(session: &Session, node: &NodeName) -> Option<String> {
+    let host = timeout(NOTICED_MAX / 4, session.pool().host(node)).await.ok()?.ok()?;
+    let forward = host.forward_to_socket(haproxy::SOCKET).await.ok()?;
+
+    let read = async {
+        let mut stream = UnixStream::connect(forward.path()).await?;
+        stream.write_all(b"show stat\n").await?;
+        let mut text = String::new();
+        stream.read_to_string(&mut text).await.map(|_| text)
+    };
+
+    let text = timeout(NOTICED_MAX / 4, read).await;
+    forward.close().await;
+    text.ok()?.ok().filter(|text| !text.is_empty())
+}
+
+fn lacks_any(inventory: &Inventory, plan: &Plan, pick: fn(&str) -> bool) -> bool {
+    plan.steps.iter().any(|step| match &step.action {
+        StepAction::Converge { order } => {
+            let component = order.component.as_str();
+            KNOW_APPS.contains(&component) && pick(component) && inventory.answers(&order.node)
+        }
+        _ => is_alias(step) && pick(BALANCER),
+    })
+}
+
+/// Returns whether a step changes the DNS record of a route. These move together with the routes.
+fn is_alias(step: &Step) -> bool {
+    let StepAction::Cloud { action } = &step.action else { return false };
+    matches!(action, CloudAction::SetAlias { .. } | CloudAction::DeleteAlias { .. })
+}
+
+/// Keeps only the orders and DNS records that depend on applications, and the steps that connect to
+/// their nodes.
+fn only_for_apps(
+    spec: &Spec,
+    inventory: &Inventory,
+    mut plan: Plan,
+    pick: fn(&str) -> bool,
+) -> Plan {
+    let without = Fleet { apps: BTreeMap::new(), leaving_apps: Vec::new(), ..spec.fleet.clone() };
+    let mut without_caches = spec.fleet.clone();
+    without_caches.apps.values_mut().for_each(|app| app.cache = None);
+    without_caches.leaving_apps.iter_mut().for_each(|app| app.cache = None);
+
+    let mut components = plan.steps.iter().filter_map(Step::component);
+    let changes_caches =
+        components.any(|it| [valkey::NAME, cache_proxy::NAME].contains(&it.as_str()));
+    let follows_caches = |order: &NodeOrder| {
+        let name = order.component.as_str();
+        let is_beside = spec.fleet.running(valkey::NAME).any(|node| node.name == order.node);
+        // Pods get the memory that caches leave.
+        changes_caches && (FOLLOW_CACHES.contains(&name) || name == kubelet::NAME && is_beside)
+    };
+
+    let is_for_apps = |step: &Step| {
+        let StepAction::Converge { order } = &step.action else { return false };
+        let order_in = |fleet: &Fleet| {
+            let context = Context { fleet, inventory, ..spec.context() };
+            let component = find(order.component.as_str())?;
+            Some(order_for(component, &context, fleet.node(order.node.as_str())?))
+        };
+        // These count even if their order has no application left, because the last one was
+        // removed.
+        let knows_apps = KNOW_APPS.contains(&order.component.as_str());
+        !order.once
+            && !ONLY_BY_UP.contains(&order.component.as_str())
+            && pick(order.component.as_str())
+            && (knows_apps
+                || follows_caches(order)
+                || order_in(&without_caches) != order_in(&without))
+    };
+
+    let orders = plan.steps.iter().filter(|step| is_for_apps(step));
+    let nodes: BTreeSet<NodeName> = orders.filter_map(Step::node).cloned().collect();
+    plan.steps.retain(|step| match &step.action {
+        StepAction::Reach { node } => nodes.contains(node),
+        _ => is_for_apps(step) || is_alias(step) && pick(BALANCER),
+    });
+
+    let remaining: BTreeSet<StepId> = plan.steps.iter().map(|step| step.id.clone()).collect();
+    for step in &mut plan.steps {
+        step.after.retain(|id| remaining.contains(id));
+    }
+    plan.blocked.clear();
+    plan
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::{Catalogue, Fingerprints};
+    use ennead_spec::parse_spec;
+
+    use super::*;
+
+    #[test]
+    fn a_deploy_changes_only_what_nodes_know_of_applications() {
+        let page = "[apps.page]\nimage = \"page\"\nport = 80\nhost = \"page.example.com\"\n";
+        let text = [include_str!("../../../examples/compact.toml"), page].concat();
+        let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
+        let inventory = Inventory::empty();
+        let whole = plan(&PlanInput {
+            fleet: &spec.fleet,
+            options: &spec.options,
+            image: &spec.cloud.image,
+            inventory: &inventory,
+            fingerprints: &Fingerprints::new(),
+            allow_destroy: &BTreeSet::new(),
+        });
+
+        let part = only_for_apps(&spec, &inventory, whole, |_| true);
+        let sent: BTreeSet<&str> =
+            part.steps.iter().filter_map(|step| Some(step.component()?.as_str())).collect();
+        let expected = [
+            "cache-proxy",
+            "firewall",
+            "haproxy",
+            "metrics",
+            "pgbouncer",
+            "pooler",
+            "prometheus",
+            "valkey",
+        ];
+
+        assert_eq!(sent, BTreeSet::from(expected));
+        assert_eq!(part.steps.iter().filter(|step| is_alias(step)).count(), 1);
+        let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
+        assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));
+    }
+
+    #[test]
+    fn pruning_a_cache_does_not_restart_kubelet_after_the_rollout() {
+        let text = include_str!("../../ennead/tests/scenarios/intruder.toml");
+        let spec = parse_spec(text, Catalogue::embedded()).spec.unwrap();
+        let name = "old".parse().unwrap();
+        let old = RunningApp { name, route: None, database: None, cache: "old".parse().ok() };
+        let meanwhile = Fleet { leaving_apps: vec![old], ..spec.fleet.clone() };
+
+        let order = |component, fleet: &Fleet| {
+            let node = fleet.running(kubelet::NAME).next().unwrap();
+            order_for(find(component).unwrap(), &Context { fleet, ..spec.context() }, node)
+        };
+
+        assert!(order(valkey::NAME, &meanwhile) != order(valkey::NAME, &spec.fleet));
+        assert!(order(kubelet::NAME, &meanwhile) == order(kubelet::NAME, &spec.fleet));
+    }
+}

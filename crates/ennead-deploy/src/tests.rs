@@ -1,0 +1,380 @@
+//! Deploys against a fake control plane, which answers with the objects of each case.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin, Release};
+use ennead_components::kubernetes::variables::keep_replaced;
+use ennead_host::FakeHost;
+use ennead_host::fake::output;
+use ennead_model::{App, Fingerprints, Inventory, Node, RunningApp, Step};
+use ennead_planner::plan::{PlanInput, plan};
+use ennead_spec::Spec;
+use ennead_terminal::error::CommandError;
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, Timing};
+use super::objects::{Kind, Objects};
+use super::plan::DeployPlan;
+use super::preview::Preview;
+use super::registries::push_to_all;
+use super::release::{IfUnchanged, roll_out};
+use super::rollout::{Rollout, of_deployment, of_job};
+use super::settings::Settings;
+
+fn spec(settings: &str) -> Spec {
+    crate::testing::spec(&format!(
+        "[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}"
+    ))
+}
+
+fn metadata(name: &str, revision: &str, served: Option<&str>) -> Value {
+    let mut annotations = json!({ "deployment.kubernetes.io/revision": revision });
+    if let Some(time) = served {
+        annotations["ennead/served"] = time.into();
+    }
+    json!({ "name": name, "labels": { "app": "shop", "pod-template-hash": name }, "annotations": annotations })
+}
+
+fn replica_set(name: &str, revision: &str, served: Option<&str>) -> Value {
+    let template =
+        json!({ "metadata": { "labels": { "pod-template-hash": name } }, "spec": { "of": name } });
+    json!({ "metadata": metadata(name, revision, served), "spec": { "template": template } })
+}
+
+fn pod(set: &str, container: &Value) -> Value {
+    json!({
+        "metadata": metadata(set, "", None),
+        "spec": { "containers": [{ "livenessProbe": { "exec": { "command": ["probe"] } } }] },
+        "status": { "containerStatuses": [container], "conditions": [{ "type": "Ready", "status": "False" }] },
+    })
+}
+
+fn crashed(set: &str) -> Value {
+    let waiting = json!({ "waiting": { "reason": "CrashLoopBackOff" } });
+    pod(set, &json!({ "state": waiting, "lastState": { "terminated": { "exitCode": 3 } } }))
+}
+
+/// A control plane whose deployment has the version `new` with this pod. `served` says whether the
+/// earlier versions served requests. Without a pod, the version is ready.
+fn control_plane(pod: Option<Value>, served: bool, probe: &'static str) -> Arc<FakeHost> {
+    let time = |time| served.then_some(time);
+    let sets = json!([
+        replica_set("first", "1", time("2026-12-20T10:00:00Z")),
+        replica_set("second", "2", time("2026-12-20T11:00:00Z")),
+        replica_set("crashed", "3", None),
+        replica_set("new", "4", None),
+    ]);
+
+    let status = json!({ "replicas": 1, "availableReplicas": 1, "updatedReplicas": u8::from(pod.is_none()) });
+    let deployment = json!({ "metadata": metadata("shop", "4", None), "spec": { "replicas": 1 }, "status": status });
+    let pods: Vec<Value> = [crashed("crashed")].into_iter().chain(pod).collect();
+
+    Arc::new(FakeHost::new("control").respond(move |ran| {
+        let line = ran.line.as_str();
+        let list = |url: &str| match url.split('?').next()?.rsplit('/').next()? {
+            "deployments" => Some(json!([deployment])),
+            "replicasets" => Some(sets.clone()),
+            "pods" => Some(json!(pods)),
+            _ => None,
+        };
+        let lists: Vec<String> =
+            line.split(' ').filter_map(list).map(|it| json!({ "items": it }).to_string()).collect();
+        let text = match line.split(' ').nth(3) {
+            Some("exec") => probe,
+            _ => &lists.concat(),
+        };
+        Some(output(0, text, ""))
+    }))
+}
+
+fn settings_of(app: &App) -> Settings {
+    let secrets = BTreeMap::from([(DIRECT_URL.to_owned(), "postgresql://u:p@h/shop".to_owned())]);
+    let (host, authorities) = (String::new(), String::new());
+    Settings { app: app.clone(), host, home: None, authorities, secrets }
+}
+
+pub(super) async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError> {
+    let spec = spec(settings);
+    let server = spec.fleet.nodes.values().next().unwrap().clone();
+    let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
+    let settings = settings_of(&spec.fleet.apps["shop"]);
+    let release = settings.release("shop", Origin::default());
+    roll_out(&Cluster { host: host.clone(), server, timing }, &release, IfUnchanged::Keep).await
+}
+
+pub(super) fn count(host: &FakeHost, words: &str) -> usize {
+    host.lines().iter().filter(|line| line.contains(words)).count()
+}
+
+#[tokio::test]
+async fn a_crash_rolls_back_to_the_version_that_served_last() {
+    let host = control_plane(Some(crashed("new")), true, "");
+
+    let error = deploy(&host, "").await.unwrap_err();
+    assert_eq!(error.message, "shop: the new version does not run: it ended with status 3");
+
+    let patch: Value =
+        serde_json::from_str(host.ran().last().unwrap().stdin.as_ref().unwrap()).unwrap();
+    assert_eq!(
+        patch[0]["value"],
+        json!({ "metadata": { "labels": {}, "annotations": {} }, "spec": { "of": "second" } })
+    );
+}
+
+#[tokio::test]
+async fn a_first_version_that_cannot_serve_is_removed_with_the_reason() {
+    let runs = json!({ "state": { "running": {} } });
+    let missing = json!({
+        "state": { "waiting": { "reason": "RunContainerError" } },
+        "lastState": { "terminated": { "reason": "StartError", "message": "runc: exec: \"/sever\": no such file" } },
+    });
+    let mut unscheduled = pod("new", &json!({}));
+    unscheduled["status"]["conditions"] =
+        json!([{ "type": "PodScheduled", "status": "False", "message": "no memory" }]);
+
+    for (pod, probe, why) in [
+        (pod("new", &runs), "GET / answered 404\n", "GET / answered 404"),
+        (pod("new", &runs), "it listens on 127.0.0.1 only: make it listen\n", "make it listen"),
+        (pod("new", &missing), "", "it cannot be started: exec: \"/sever\": no such file"),
+        (unscheduled, "", "no worker takes it: no memory"),
+    ] {
+        let host = control_plane(Some(pod), false, probe);
+        let error = deploy(&host, "").await.unwrap_err();
+        assert!(error.message.ends_with(why), "{error:?}");
+        assert_eq!(count(&host, "delete deployment,service,pdb"), 1, "{why}");
+    }
+}
+
+#[tokio::test]
+async fn a_rollout_ends_after_the_last_old_replica_has_stopped_serving() {
+    let status = json!({ "replicas": 1, "availableReplicas": 1, "updatedReplicas": 1 });
+    let deployment = json!({ "spec": { "replicas": 1 }, "status": status });
+    let old = json!({ "metadata": { "deletionTimestamp": "2026-12-20T10:00:00Z" } });
+    let looks = std::cell::Cell::new(0);
+    let host = Arc::new(FakeHost::new("control").respond(move |ran| {
+        let pods = if looks.replace(looks.get() + 1) < 2 { json!([old]) } else { json!([]) };
+        let lists = [("/deployments", json!([deployment])), ("/replicasets", json!([]))];
+        let wanted =
+            lists.into_iter().chain([("/pods", pods)]).filter(|it| ran.line.contains(it.0));
+        let lists: Vec<String> = wanted.map(|it| json!({ "items": it.1 }).to_string()).collect();
+        Some(output(0, &lists.concat(), ""))
+    }));
+
+    let spec = spec("");
+    let server = spec.fleet.nodes.values().next().unwrap().clone();
+    let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
+    let cluster = Cluster { host: host.clone(), server, timing };
+
+    assert!(cluster.rolled_out(&spec.fleet.apps["shop"].name).await.is_ok());
+    assert_eq!(count(&host, "/pods"), 3);
+}
+
+/// Returns the deployment that a deploy leaves, with all replicas ready. A generation above 1 means
+/// that it was changed afterwards.
+async fn live_deployment(generation: u64) -> Value {
+    let host = control_plane(None, true, "");
+    deploy(&host, "").await.unwrap();
+    let sent = host.ran().into_iter().find(|ran| ran.line.contains(" replace -f")).unwrap();
+
+    let mut live: Value = serde_json::from_str(&sent.stdin.unwrap()).unwrap();
+    let replicas = live["spec"]["replicas"].clone();
+    live["metadata"]["generation"] = generation.into();
+    live["status"] = json!({
+        "observedGeneration": generation,
+        "replicas": replicas, "availableReplicas": replicas, "updatedReplicas": replicas,
+    });
+    live
+}
+
+#[tokio::test]
+async fn replicas_are_replaced_only_if_the_release_or_the_deployment_has_changed() {
+    for (settings, generation, replaced) in [("", 1, 0), ("memory_mib = 99", 1, 1), ("", 2, 1)] {
+        let live = live_deployment(generation).await;
+        let host = Arc::new(FakeHost::new("control").respond(move |ran| {
+            let items = if ran.line.contains("/deployments") { json!([live]) } else { json!([]) };
+            Some(output(0, &json!({ "items": items }).to_string(), ""))
+        }));
+
+        deploy(&host, settings).await.unwrap();
+        assert_eq!(count(&host, " replace -f"), replaced, "{settings:?}, generation {generation}");
+    }
+}
+
+fn plan_for_all(spec: &Spec) -> DeployPlan<'_> {
+    let apps = spec.fleet.apps.values().collect();
+    DeployPlan { apps, project: None, to_prune: Vec::new(), not_in_spec: Vec::new() }
+}
+
+/// Returns a preview on a platform where `shop` was deployed without further settings.
+async fn preview<'a>(wanted: &'a Spec, plan: &'a DeployPlan<'a>, generation: u64) -> Preview<'a> {
+    let stored = json!(settings_of(&spec("").fleet.apps["shop"])).to_string();
+    let data = json!({ "settings": STANDARD.encode(stored) });
+    let secret = json!({ "metadata": { "name": "shop.settings" }, "data": data });
+    let lists = [live_deployment(generation).await, secret];
+    let lists = lists.map(|item| json!({ "items": [item] }).to_string());
+
+    Preview {
+        spec: wanted,
+        plan,
+        running: Objects::read(&[Kind::Deployment, Kind::Secret], &lists.concat()).unwrap(),
+        settings: plan.apps.iter().copied().map(settings_of).collect(),
+        pending_files: Vec::new(),
+        to_prune: Vec::new(),
+        steps: Vec::new(),
+    }
+}
+
+fn step_for_a_load_balancer(spec: &Spec) -> Step {
+    let whole = plan(&PlanInput {
+        fleet: &spec.fleet,
+        options: &spec.options,
+        image: &spec.cloud.image,
+        inventory: &Inventory::empty(),
+        fingerprints: &Fingerprints::new(),
+        allow_destroy: &BTreeSet::new(),
+    });
+    let is_wanted = |step: &Step| step.component().is_some_and(|it| it.as_str() == "haproxy");
+    Step { why: "it differs".to_owned(), ..whole.steps.into_iter().find(is_wanted).unwrap() }
+}
+
+#[tokio::test]
+async fn a_dry_run_shows_every_phase() {
+    let spec = spec(
+        "memory_mib = 99\n[apps.wiki]\nimage = 'shop'\nport = 80\npath = '/wiki'\n\
+         database = 'wiki'\nmigrate = './migrate'",
+    );
+    let (plan, step) = (plan_for_all(&spec), step_for_a_load_balancer(&spec));
+    let (platform, converge) = (&spec.platform, step.summary());
+    let route = spec.fleet.apps["wiki"].route.clone();
+    let blog = RunningApp { name: "blog".parse().unwrap(), route, database: None, cache: None };
+
+    let preview = Preview {
+        pending_files: vec!["1_tables.sql"],
+        to_prune: vec![blog],
+        steps: vec![step],
+        ..preview(&spec, &plan, 1).await
+    };
+
+    let expected = format!(
+        "plan for {platform}
+
+build (2)
+  ~ shop  pull shop
+  ~ wiki  use the image of shop
+
+migrate (2)
+  + supabase  apply 1_tables.sql
+  ~ wiki      run `./migrate`
+
+roll out (2)
+  ~ shop  replace the running version; changed: memory_mib
+  + wiki  new
+
+routes, compared with each application's last deploy (2)
+  + wiki  /wiki
+  - blog
+
+nodes and DNS (1)
+  ~ {converge}  it differs
+
+prune (1)
+  - blog  its data and secrets stay"
+    );
+    assert_eq!(preview.text(), expected);
+}
+
+#[tokio::test]
+async fn a_dry_run_does_not_call_an_image_unchanged() {
+    let spec = spec("");
+    let plan = plan_for_all(&spec);
+
+    for (generation, end) in [
+        (1, "~ shop  same settings; replace the running version only if the image has changed"),
+        // As after a rollback.
+        (2, "~ shop  replace the running version"),
+    ] {
+        let text = preview(&spec, &plan, generation).await.text();
+        assert!(text.ends_with(end), "{text}");
+    }
+}
+
+#[test]
+fn a_drained_pod_and_earlier_restarts_do_not_fail_a_rollout() {
+    let ended = json!({ "terminated": { "exitCode": 2 } });
+    let mut evicted = pod("new", &json!({ "state": ended }));
+    evicted["status"]["phase"] = "Failed".into();
+    let mut drained = evicted.clone();
+    drained["metadata"]["deletionTimestamp"] = "2026-12-20T10:00:00Z".into();
+    let mut rebooted = pod("new", &json!({ "restartCount": 2, "lastState": ended }));
+    rebooted["status"]["conditions"][0]["status"] = "True".into();
+
+    let rollout = |pod: &Value, available: u8| {
+        let status = json!({ "replicas": 2, "updatedReplicas": 2, "availableReplicas": available });
+        let (metadata, spec) = (metadata("shop", "1", None), json!({ "replicas": 2 }));
+        let deployment = json!({ "metadata": metadata, "spec": spec, "status": status });
+        let lists = [deployment, replica_set("new", "1", None), pod.clone()];
+        let lists = lists.map(|item| json!({ "items": [item] }).to_string()).concat();
+        let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
+        of_deployment(&Objects::read(&kinds, &lists).unwrap())
+    };
+
+    assert!(matches!(rollout(&drained, 1), Rollout::Waits(_)));
+    assert!(matches!(rollout(&rebooted, 1), Rollout::Waits(_)));
+    assert!(matches!(rollout(&evicted, 1), Rollout::Failed { .. }));
+    assert_eq!(rollout(&evicted, 2), Rollout::Done);
+}
+
+#[test]
+fn a_timeout_of_a_busy_kubelet_is_waited_for() {
+    let message = "failed to sync secret cache: timed out waiting for the condition";
+    let waiting = json!({ "reason": "CreateContainerConfigError", "message": message });
+    let pods = json!({ "items": [pod("new", &json!({ "state": { "waiting": waiting } }))] });
+
+    let objects = Objects::read(&[Kind::Pod], &pods.to_string());
+    let rollout = of_job(&objects.unwrap());
+    assert!(matches!(rollout, Rollout::Waits(wait) if wait.why.ends_with(message)));
+}
+
+#[tokio::test]
+async fn a_silent_registry_does_not_hold_up_a_deploy() {
+    let spec = spec("");
+    let nodes: Vec<&Node> = spec.fleet.running("registry").collect();
+    let silent = &nodes[0].name;
+    let push = async |node: &Node| {
+        if node.name == *silent {
+            std::future::pending::<()>().await;
+        }
+        Ok(())
+    };
+
+    let pushed = push_to_all(&spec.fleet.apps["shop"], nodes.clone(), Duration::ZERO, push).await;
+    pushed.unwrap();
+}
+
+#[test]
+fn a_migration_builds_a_replaced_url_from_its_own_login_and_gets_no_args() {
+    let spec = spec(
+        "database = 'shop'\nmigrate = 'up'\nargs = ['serve']\n\
+         environment = { DATABASE_URL = '${DATABASE_URL}?a=1', LATER = '${DATABASE_URL}' }",
+    );
+    let app = &spec.fleet.apps["shop"];
+    let urls = [DIRECT_URL, apps::DATABASE_URL];
+    let mut secrets = urls.map(|name| (name.to_owned(), "postgresql://u:p@h/shop".into())).into();
+    keep_replaced(app, &mut secrets);
+
+    let (version, host, origin) = (String::new(), String::new(), Origin::default());
+    let release =
+        Release { app, image: "shop", version, origin, host, home: None, authorities: "", secrets };
+
+    let [secret, job] = [0, 1].map(|at| apps::migration(&release).unwrap()["items"][at].take());
+    let container = &job["spec"]["template"]["spec"]["containers"][0];
+    let original = "ENNEAD_PLATFORM_DATABASE_URL";
+    assert_eq!(secret["stringData"][original], "postgresql://shop_migrate:p@h/shop");
+    assert_eq!(container["env"][0]["value"], format!("$({original})?a=1"));
+    assert_eq!(container["env"][1]["value"], format!("$({original})"));
+    assert_eq!(container["args"], json!([]));
+}
