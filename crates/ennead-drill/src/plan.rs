@@ -248,13 +248,3 @@ fn names(fleet: &Fleet, fits: impl Fn(&Node) -> bool) -> Vec<NodeName> {
 pub(crate) fn joined(nodes: &[NodeName]) -> String {
     nodes.iter().map(NodeName::as_str).collect::<Vec<_>>().join(", ")
 }
-
-/// Returns the first site by name that runs part of the database and whose loss leaves etcd a
-/// majority.
-pub fn site_that_may_be_lost(fleet: &Fleet) -> Option<SiteName> {
-    let may_be_lost = |site: &&SiteName| {
-        let in_site = |node: &Node| node.site == **site;
-        fleet.running(POSTGRES).any(in_site) && survives(fleet, &names(fleet, in_site), "").is_ok()
-    };
-    fleet.sites.keys().find(may_be_lost).cloned()
-}

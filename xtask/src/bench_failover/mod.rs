@@ -7,13 +7,13 @@ mod rows;
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
-use ennead_drill::plan::site_that_may_be_lost;
-use ennead_model::{Catalogue, Fleet};
+use ennead_components::{etcd, postgres};
+use ennead_model::{Catalogue, Fleet, SiteName};
+use page::{failed_line, line, page};
+use rows::{Row, SITE, chosen};
 use serde_json::Value;
 
 use crate::machine::machine;
-use page::{failed_line, line, page};
-use rows::{Row, SITE, chosen};
 
 /// Options of `cargo xtask bench failover`.
 #[derive(clap::Args)]
@@ -93,10 +93,10 @@ fn measure(options: &Options, rows: &[Row], fleet: &Fleet) -> anyhow::Result<()>
 
 /// Runs a row's drill and returns its report, even if it did not pass.
 fn drill(options: &Options, row: &Row, fleet: &Fleet) -> anyhow::Result<Value> {
-    let site = site_that_may_be_lost(fleet).map(|site| site.to_string());
+    let site = site_that_may_be_lost(fleet).map(SiteName::as_str);
     let mut arguments = vec!["drill"];
     for word in row.drill {
-        let site = || site.as_deref().context("the platform cannot lose a site with a database");
+        let site = || site.context("the platform cannot lose a site with a database");
         arguments.push(if *word == SITE { site()? } else { word });
     }
 
@@ -164,6 +164,16 @@ fn ennead(options: &Options, arguments: &[&str]) -> anyhow::Result<Value> {
         output.status
     );
     Ok(report.unwrap_or(Value::Null))
+}
+
+/// Returns the first site by name that runs part of the database and whose loss leaves etcd a
+/// majority.
+fn site_that_may_be_lost(fleet: &Fleet) -> Option<&SiteName> {
+    let voters = fleet.running(etcd::COMPONENT.name).count();
+    fleet.sites.keys().find(|site| {
+        let in_site = |name| fleet.running(name).filter(|node| node.site == **site).count();
+        in_site(postgres::COMPONENT.name) > 0 && in_site(etcd::COMPONENT.name) * 2 < voters
+    })
 }
 
 #[cfg(test)]

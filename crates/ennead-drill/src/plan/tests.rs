@@ -37,7 +37,6 @@ fn faults_that_etcd_would_not_survive_are_refused() {
     assert_eq!(planned(&Fault::SiteLoss { site: None }, "db-2").unwrap_err(), refused);
 
     assert!(matches!(planned(&lost("north"), "db-1"), Err(DrillError::NoSite { .. })));
-    assert_eq!(site_that_may_be_lost(&fleet()), Some(site("west")));
 }
 
 #[test]
