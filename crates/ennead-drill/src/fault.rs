@@ -1,4 +1,4 @@
-//! The faults of drills, as data; [`crate::plan`] applies them to a fleet.
+//! The faults of drills, as data; `plan.rs` applies them to a fleet.
 
 use std::fmt;
 

@@ -14,6 +14,7 @@
 
 pub mod checker;
 pub mod drill;
+mod error;
 pub mod evidence;
 pub mod fault;
 pub mod history;
@@ -36,11 +37,12 @@ pub use drill::{
     APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS, LOAD,
     SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
 };
+pub use error::DrillError;
 pub use fault::{Fault, LabFault, Process, Target};
 pub use history::History;
 pub use mark::{Mark, MarkKind};
 pub use platform::{Pipe, Platform, PlatformError};
 pub use platform_info::{DrillOptions, PlatformInfo, Timing};
-pub use rehearsal::{DrillError, Progress, Tell, may_begin, rehearse};
+pub use rehearsal::{Progress, Tell, may_begin, rehearse};
 pub use report::{DrillReport, RunReport};
 pub use verdict::Verdict;

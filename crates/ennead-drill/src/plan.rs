@@ -6,8 +6,8 @@ mod tests;
 
 use ennead_model::{Fleet, Node, NodeName, SiteName, components};
 
+use crate::error::DrillError;
 use crate::fault::{Fault, LabFault, Process, Target};
-use crate::rehearsal::DrillError;
 use crate::steady::{POSTGRES, Steady, probe_node};
 
 const ETCD: &str = components::ETCD;

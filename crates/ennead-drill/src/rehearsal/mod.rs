@@ -9,12 +9,14 @@ mod ending;
 #[cfg(test)]
 mod tests;
 
+use course::Rehearsal;
 use ennead_host::clock::{DeadlineError, now};
-use ennead_model::{NodeName, SiteName, components};
+use ennead_model::{NodeName, components};
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
 use crate::drill::drill_of;
+use crate::error::DrillError;
 use crate::mark::MarkKind;
 use crate::platform::{Platform, PlatformError};
 use crate::platform_info::{DrillOptions, PlatformInfo};
@@ -22,63 +24,6 @@ use crate::report::{DrillReport, REPORT_FORMAT_VERSION};
 use crate::steady::{POSTGRES, Steady};
 use crate::verdict::Verdict;
 use crate::watch::WatchError;
-use course::Rehearsal;
-
-/// A drill or run that cannot begin.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum DrillError {
-    /// The spec does not allow drills.
-    #[error("drills are not allowed on platform {platform}: its spec does not set `drills = true`")]
-    NotAllowed {
-        /// The platform's name.
-        platform: String,
-    },
-    /// The target is not a node.
-    #[error("the platform has no node {node}")]
-    NoNode {
-        /// What was requested.
-        node: NodeName,
-    },
-    /// The target is not a site.
-    #[error("there is no site {site} in the spec")]
-    NoSite {
-        /// What was requested.
-        site: SiteName,
-    },
-    /// No node outside the database's tier is left to run the probe.
-    #[error("when {target} fails, no node outside the database is left to run the probe")]
-    NoProbeNode {
-        /// What would be broken.
-        target: String,
-    },
-    /// There is no load balancer to write to.
-    #[error("no node runs haproxy, so a client has nowhere to write to")]
-    NoBalancer,
-    /// Etcd would lose its majority, so no node could become primary.
-    #[error("{what} has {gone} of {all} etcd voters: without them, no node can become primary")]
-    NoMajority {
-        /// What would be lost.
-        what: String,
-        /// Voters that would be lost.
-        gone: usize,
-        /// All voters.
-        all: usize,
-    },
-    /// No node can take over in a switchover.
-    #[error("there is no synchronous replica that could take over from {primary}")]
-    NoReplica { primary: NodeName },
-    /// The two sides of a partition are not separate, or one of them has no nodes.
-    #[error("a partition needs two sides that both have nodes")]
-    OneSide,
-    /// Only the lab supports the drill or option.
-    #[error("{what} works in the lab only: {why}")]
-    OnlyInLab {
-        /// The drill or option.
-        what: &'static str,
-        /// Why real clouds do not support it.
-        why: &'static str,
-    },
-}
 
 /// Why a run was not completed. Becomes a reason of its verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -5,9 +5,10 @@ use std::time::Duration;
 use ennead_model::SiteName;
 
 use super::{cut, drill, options};
+use crate::error::DrillError;
 use crate::fault::{Fault, Target};
 use crate::platform_info::DrillOptions;
-use crate::rehearsal::{DrillError, rehearse};
+use crate::rehearsal::rehearse;
 use crate::report::DrillReport;
 use crate::testing::{FakePlatform, info_of};
 
