@@ -13,7 +13,7 @@ const FILE_LINES_MAX: usize = 600;
 /// Maximum length of a comment's line. Source: rustfmt.toml.
 const COLUMNS_MAX: usize = 100;
 /// The binary, and the libraries that carry out its commands on the operator's machine.
-const OPERATORS_CRATES: [&str; 3] = ["ennead", "ennead-deploy", "ennead-platform"];
+const OPERATORS_CRATES: [&str; 4] = ["ennead", "ennead-deploy", "ennead-drill", "ennead-platform"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()

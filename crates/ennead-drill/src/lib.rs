@@ -10,33 +10,40 @@
 //!                                             Measured -> Verdict -> evidence directory
 //! ```
 //! The plan, the checker and the verdict are pure; [`Platform`] is the interface to the real
-//! platform.
+//! platform, and `session.rs` implements it. `drills/` has what each drill does, and `traffic/` the
+//! users who send requests meanwhile.
 
+pub mod catalogue;
 pub mod checker;
-pub mod drill;
+pub mod drills;
 mod error;
 pub mod evidence;
 pub mod fault;
+mod frame;
 pub mod history;
 pub mod mark;
+pub mod operator;
 pub mod plan;
 pub mod platform;
 pub mod platform_info;
 pub mod rehearsal;
 pub mod report;
+mod session;
 pub mod statistics;
 pub mod steady;
+mod summary;
 #[cfg(test)]
 mod testing;
+pub mod traffic;
 pub mod verdict;
 pub mod waiting;
 pub mod watch;
 
-pub use checker::{Measured, check_history};
-pub use drill::{
+pub use catalogue::{
     APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS, LOAD,
     SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
 };
+pub use checker::{Measured, check_history};
 pub use error::DrillError;
 pub use fault::{Fault, LabFault, Process, Target};
 pub use history::History;
@@ -45,4 +52,5 @@ pub use platform::{Pipe, Platform, PlatformError};
 pub use platform_info::{DrillOptions, PlatformInfo, Timing};
 pub use rehearsal::{Progress, Tell, may_begin, rehearse};
 pub use report::{DrillReport, RunReport};
+pub use summary::{Show, Summary};
 pub use verdict::Verdict;

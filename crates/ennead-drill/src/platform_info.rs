@@ -8,7 +8,7 @@ use std::time::Duration;
 use ennead_model::{Fleet, components};
 use ennead_node::probe::{Endpoint, Login, ProbeConfig};
 
-use crate::drill::drill_of;
+use crate::catalogue::drill_of;
 use crate::fault::Fault;
 
 /// The platform's data that a drill needs.

@@ -7,7 +7,6 @@
 mod cli;
 mod commands;
 mod console;
-mod drills;
 mod output;
 mod profile;
 #[cfg(test)]

@@ -2,13 +2,11 @@
 
 use ennead_deploy::listing::Listed;
 use ennead_deploy::versions::KeptVersion;
-use ennead_drill::Drill;
 use ennead_model::{Finding, Plan, Severity, StepAction};
 use ennead_planner::plan::render_plan;
 use ennead_platform::findings;
 use ennead_platform::operation::refuse_blocked;
 
-use crate::drills::client::Impact;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell, Tone};
@@ -35,18 +33,6 @@ pub(crate) fn print_plan(plan: &Plan, json: bool) -> Result<Exit, CommandError> 
 /// Prints all findings, each with its hint.
 pub(crate) fn print_findings(all: &[Finding]) {
     findings::lines(all, Severity::Note).iter().for_each(ui::line);
-}
-
-/// Prints a drill's verdict, and what its client noticed.
-pub(crate) fn print_impact(impact: &Impact, drill: &Drill, passed: bool) {
-    let Impact { errors, failed, sent, error } = impact;
-    let seconds = errors.as_secs_f64();
-
-    ui::line(format!("{} {}", if passed { "PASS" } else { "FAIL" }, drill.name));
-    ui::line(format!("  errors for {seconds:.1} s: {failed} of {sent} requests failed"));
-    if let Some(error) = error {
-        ui::line(format!("  first error: {error}"));
-    }
 }
 
 /// Prints the state of applications.

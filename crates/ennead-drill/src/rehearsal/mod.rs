@@ -15,7 +15,7 @@ use ennead_model::{NodeName, components};
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
-use crate::drill::drill_of;
+use crate::catalogue::drill_of;
 use crate::error::DrillError;
 use crate::mark::MarkKind;
 use crate::platform::{Platform, PlatformError};

@@ -1,8 +1,8 @@
 //! A command's access to a platform: its spec, its secrets, its cloud and its nodes.
 
+mod access;
 mod audit;
 mod buckets;
-mod drills;
 mod effects;
 mod lock;
 mod net;
@@ -372,6 +372,11 @@ impl Session {
     /// Returns whether the cloud is a lab on this machine.
     pub fn is_lab(&self) -> bool {
         self.lab.is_some()
+    }
+
+    /// Returns the client that injects faults, if the cloud is a lab.
+    pub fn lab(&self) -> Option<&LabClient> {
+        self.lab.as_ref()
     }
 
     /// Returns how many nodes to query in parallel.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use camino::Utf8PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
+use ennead_drill::drills::database::Asked;
 use ennead_drill::{Drill, Fault, Process, Target};
 use ennead_model::{AppName, NodeName, SiteName};
 
@@ -224,54 +225,36 @@ fn parse_target(text: &str) -> Result<Target, String> {
     NodeName::from_str(text).map(Target::Node).map_err(|error| error.to_string())
 }
 
-/// A requested drill.
-pub(crate) struct Asked<'a> {
-    pub(crate) fault: Fault,
-    pub(crate) without_api: bool,
-    pub(crate) options: &'a RunOptions,
-}
-
 impl DrillCommand {
-    /// Returns the requested database drill; `None` for all other drills.
-    pub(crate) fn asked(&self) -> Option<Asked<'_>> {
-        let asked = |fault, options| Asked { fault, without_api: false, options };
-        Some(match self {
-            Self::PowerLoss(PowerLossArgs { target, without_api, options }) => Asked {
-                without_api: *without_api,
-                ..asked(Fault::PowerLoss { target: target.clone() }, options)
-            },
-            Self::SiteLoss(SiteLossArgs { site, without_api, options }) => Asked {
-                without_api: *without_api,
-                ..asked(Fault::SiteLoss { site: site.clone() }, options)
-            },
-            Self::ProcessKill(ProcessKillArgs { process, options }) => {
-                asked(Fault::ProcessKill { process: *process }, options)
+    /// Returns the requested database drill and its options; `None` for all other drills.
+    pub(crate) fn asked(&self) -> Option<(Asked, &RunOptions)> {
+        let (fault, without_api, options) = match self {
+            Self::PowerLoss(PowerLossArgs { target, without_api, options }) => {
+                (Fault::PowerLoss { target: target.clone() }, *without_api, options)
             }
-            Self::Freeze(options) => asked(Fault::Freeze, options),
-            Self::DeadHost(options) => asked(Fault::DeadHost, options),
-            Self::Switchover(options) => asked(Fault::Switchover, options),
+            Self::SiteLoss(SiteLossArgs { site, without_api, options }) => {
+                (Fault::SiteLoss { site: site.clone() }, *without_api, options)
+            }
+            Self::ProcessKill(ProcessKillArgs { process, options }) => {
+                (Fault::ProcessKill { process: *process }, false, options)
+            }
+            Self::Freeze(options) => (Fault::Freeze, false, options),
+            Self::DeadHost(options) => (Fault::DeadHost, false, options),
+            Self::Switchover(options) => (Fault::Switchover, false, options),
             Self::Partition(PartitionArgs { from, to, options }) => {
-                let sites = from.clone().zip(to.clone());
-                asked(Fault::Partition { sites }, options)
+                (Fault::Partition { sites: from.clone().zip(to.clone()) }, false, options)
             }
             _ => return None,
-        })
-    }
-}
-
-impl Asked<'_> {
-    /// Returns the arguments that repeat this drill.
-    pub(crate) fn repeat(&self) -> String {
-        let arguments = match &self.fault {
-            Fault::PowerLoss { target: Target::Primary } => " --target primary".to_owned(),
-            Fault::PowerLoss { target: Target::Node(node) } => format!(" --target {node}"),
-            Fault::SiteLoss { site: Some(site) } => format!(" --site {site}"),
-            Fault::ProcessKill { process } => format!(" --process {process}"),
-            Fault::Partition { sites: Some((from, to)) } => format!(" --from {from} --to {to}"),
-            _ => String::new(),
         };
-        let api = if self.without_api { " --without-api" } else { "" };
-        format!("{}{arguments}{api} --runs {}", self.fault.name(), self.options.runs)
+
+        let asked = Asked {
+            fault,
+            without_api,
+            runs: options.runs,
+            rto_limit: options.rto_limit,
+            evidence: options.evidence.clone(),
+        };
+        Some((asked, options))
     }
 }
 
@@ -285,7 +268,9 @@ mod tests {
     fn repeated(words: &str) -> Result<String, clap::error::ErrorKind> {
         let cli = Cli::try_parse_from(format!("ennead drill {words}").split(' '));
         match cli.map_err(|error| error.kind())?.command {
-            Command::Drill(drill) => Ok(drill.asked().map(|it| it.repeat()).unwrap_or_default()),
+            Command::Drill(drill) => {
+                Ok(drill.asked().map(|(it, _)| it.repeat()).unwrap_or_default())
+            }
             other => panic!("{other:?}"),
         }
     }

@@ -6,6 +6,10 @@ use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_console::view::{End, Event, Run};
+use ennead_drill::drills::database::{self, Asked};
+use ennead_drill::traffic::addresses::Addresses;
+use ennead_drill::traffic::client::Client;
+use ennead_drill::traffic::users::{OUTAGE, Users, can_browse};
 use ennead_drill::{DrillReport, Fault, Mark, MarkKind, Progress, Target};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::files;
@@ -16,11 +20,6 @@ use ennead_platform::session::Session;
 use tokio_util::sync::CancellationToken;
 
 use super::{Shown, change, in_words, sentence};
-use crate::cli::drill::{Asked, RunOptions};
-use crate::drills::addresses::Addresses;
-use crate::drills::client::Client;
-use crate::drills::database;
-use crate::drills::users::{OUTAGE, Users, can_browse};
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 
@@ -68,9 +67,13 @@ async fn cut(
     };
 
     let target = Target::Node(NodeName::new(server).or_exit(Exit::Usage)?);
-    let (runs, rto_limit, json) = (1, None, false);
-    let options = RunOptions { runs, rto_limit, evidence: "evidence".into(), json };
-    let asked = Asked { fault: Fault::PowerLoss { target }, without_api: false, options: &options };
+    let asked = Asked {
+        fault: Fault::PowerLoss { target },
+        without_api: false,
+        runs: 1,
+        rto_limit: None,
+        evidence: "evidence".into(),
+    };
 
     let drill = database::execute(&session, global, &asked, Arc::clone(&written), &notify, cancel);
     tokio::select! {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ennead_drill::drills::database::{Asked, execute};
 use ennead_drill::{DrillReport, MarkKind, Progress};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
@@ -9,8 +10,6 @@ use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use serde::Serialize;
 use tokio::sync::watch;
 
-use crate::cli::drill::Asked;
-use crate::drills::database::execute;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui::{self, Tone};
@@ -41,7 +40,7 @@ struct SpreadSeconds {
 }
 
 /// Runs a drill of the database and shows its result.
-pub(super) async fn run(global: &Global, asked: &Asked<'_>) -> Result<Exit, CommandError> {
+pub(super) async fn run(global: &Global, asked: &Asked, json: bool) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     let cancel = cancelled_by_ctrl_c()?;
 
@@ -55,7 +54,7 @@ pub(super) async fn run(global: &Global, asked: &Asked<'_>) -> Result<Exit, Comm
         never = show_activity(activity) => never,
     };
 
-    show(&report, dir.as_str(), asked.options.json);
+    show(&report, dir.as_str(), json);
     Ok(if report.verdict.passed { Exit::Done } else { Exit::DrillFailed })
 }
 

@@ -1,21 +1,16 @@
 //! `ennead drill`: rehearses failures and measures them.
 
-mod apps;
-mod cache;
-mod control;
 mod database;
-mod entry;
 mod load;
-mod soak;
-mod update;
 
+use ennead_drill::drills::apps::{self, Scenario};
+use ennead_drill::drills::{cache, control, entry, soak, update};
 use ennead_drill::{
     APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
-    SITE_ENTRY_LOSS, list,
+    SITE_ENTRY_LOSS, Summary, list,
 };
 use ennead_platform::Global;
 
-use self::apps::Scenario;
 use crate::cli::drill::DrillCommand;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -23,36 +18,51 @@ use crate::ui;
 
 /// Lists drills or runs one.
 pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit, CommandError> {
-    if let Some(asked) = command.asked() {
-        return database::run(global, &asked).await;
+    if let Some((asked, options)) = command.asked() {
+        return database::run(global, &asked, options.json).await;
     }
 
     match command {
         DrillCommand::List { json } => Ok(show_list(*json)),
         DrillCommand::CacheNodeLoss { target, limit } => {
-            cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref()).await
+            cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref(), show).await
         }
         DrillCommand::LbLoss { site, limit } => {
-            entry::run(global, limit.apply_to(LB_LOSS), site.as_ref()).await
+            entry::run(global, limit.apply_to(LB_LOSS), site.as_ref(), show).await
         }
         DrillCommand::SiteEntryLoss { site, limit } => {
-            entry::run(global, limit.apply_to(SITE_ENTRY_LOSS), site.as_ref()).await
+            entry::run(global, limit.apply_to(SITE_ENTRY_LOSS), site.as_ref(), show).await
         }
         DrillCommand::ControlNodeLoss { target, limit } => {
-            control::run(global, &limit.apply_to(CONTROL_NODE_LOSS), target.as_ref()).await
+            control::run(global, &limit.apply_to(CONTROL_NODE_LOSS), target.as_ref(), show).await
         }
         DrillCommand::AppNodeLoss { app, limit } => {
-            apps::run(global, &limit.apply_to(APP_NODE_LOSS), app.as_ref(), Scenario::NodeLoss)
-                .await
+            apps::run(
+                global,
+                &limit.apply_to(APP_NODE_LOSS),
+                app.as_ref(),
+                Scenario::NodeLoss,
+                show,
+            )
+            .await
         }
         DrillCommand::DeployUnderLoad { app } => {
-            apps::run(global, &DEPLOY_UNDER_LOAD, app.as_ref(), Scenario::Changes).await
+            apps::run(global, &DEPLOY_UNDER_LOAD, app.as_ref(), Scenario::Changes, show).await
         }
-        DrillCommand::UpdateUnderLoad { app } => update::run(global, app.as_ref()).await,
+        DrillCommand::UpdateUnderLoad { app } => update::run(global, app.as_ref(), show).await,
         DrillCommand::Load(args) => load::run(global, args).await,
-        DrillCommand::Soak(args) => soak::run(global, args).await,
+        DrillCommand::Soak(args) => {
+            soak::run(global, args.duration, args.seed, args.app.as_ref(), show).await
+        }
         // The database's drills were handled above.
         _ => Ok(Exit::Done),
+    }
+}
+
+fn show(summary: &Summary) {
+    ui::line(format!("{} {}", if summary.passed { "PASS" } else { "FAIL" }, summary.title));
+    for detail in &summary.details {
+        ui::line(format!("  {detail}"));
     }
 }
 

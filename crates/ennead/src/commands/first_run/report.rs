@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
+use ennead_drill::operator;
 use ennead_host::redaction::Redaction;
 use ennead_host::{Output, clock, files};
 use ennead_platform::progress::say_with_time;
@@ -10,7 +11,6 @@ use ennead_platform::session::Session;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::platform::Platform;
-use crate::drills::operator;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell, Tone};

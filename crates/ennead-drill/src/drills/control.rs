@@ -3,23 +3,23 @@
 
 use ennead_components::leaf::CA_PATH;
 use ennead_components::{kubelet, kubernetes};
-use ennead_drill::Drill;
 use ennead_model::{Condition, Node, NodeName, Role, components};
 use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, chain};
+use ennead_terminal::exit_code::Exit;
 
-use crate::drills::client::Client;
-use crate::drills::frame::{audited, healthy, require_permission};
-use crate::error::{CommandError, chain};
-use crate::exit_code::Exit;
-use crate::output::print_impact;
+use crate::frame::{audited, healthy, require_permission};
+use crate::traffic::client::Client;
+use crate::{Drill, Show, Summary};
 
 /// Cuts power to the leader of Kubernetes' etcd, or to another control plane node.
-pub(crate) async fn run(
+pub async fn run(
     global: &Global,
     drill: &Drill,
     target: Option<&NodeName>,
+    show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
@@ -51,7 +51,7 @@ pub(crate) async fn run(
             .hint("see `ennead status` for nodes that run `kubernetes` and `kubelet`"));
     };
 
-    let rehearsal = Box::pin(rehearse(&session, drill, &lost.name, &worker.name));
+    let rehearsal = Box::pin(rehearse(&session, drill, &lost.name, &worker.name, show));
     audited(&session, drill, rehearsal).await
 }
 
@@ -60,6 +60,7 @@ async fn rehearse(
     drill: &Drill,
     lost: &NodeName,
     worker: &NodeName,
+    show: Show,
 ) -> Result<bool, CommandError> {
     // On a worker, this address is a load balancer for all API servers. `/readyz` fails on one that
     // cannot reach etcd.
@@ -85,6 +86,6 @@ async fn rehearse(
     healthy(session).await?;
 
     let passed = impact.is_within(drill);
-    print_impact(&impact, drill, passed);
+    show(&Summary::of(&impact, drill, passed));
     Ok(passed)
 }

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_components::{postgres, valkey};
-use ennead_drill::Drill;
-use ennead_drill::waiting::observe_until;
 use ennead_model::{Inventory, Node, Role};
 use ennead_platform::leaders::roles;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::{Session, nothing_yet};
 use ennead_platform::status::status_of;
+use ennead_terminal::error::CommandError;
+use ennead_terminal::exit_code::Exit;
 
-use crate::error::CommandError;
-use crate::exit_code::Exit;
+use crate::Drill;
+use crate::waiting::observe_until;
 
 /// How long the platform may take to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_mins(5);

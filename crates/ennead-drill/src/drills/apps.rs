@@ -10,21 +10,19 @@ use ennead_deploy::objects::Kind;
 use ennead_deploy::release::IfUnchanged;
 use ennead_deploy::routes::require_routes;
 use ennead_deploy::{deploy, find, image};
-use ennead_drill::Drill;
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName, components};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 
-use crate::drills::addresses::Addresses;
-use crate::drills::client::{Client, Impact, SERVED_MAX};
-use crate::drills::frame::{audited, healthy, require_permission};
-use crate::drills::users::{CHANGES, OUTAGE, Users, can_browse};
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
-use crate::output::print_impact;
-use crate::ui;
+use crate::frame::{audited, healthy, require_permission};
+use crate::traffic::addresses::Addresses;
+use crate::traffic::client::{Client, Impact, SERVED_MAX};
+use crate::traffic::users::{CHANGES, OUTAGE, Users, can_browse};
+use crate::{Drill, Show, Summary};
 
 /// First pause between two checks of the pods while their times are measured. It grows to 0.4 s.
 const PODS_EVERY: Duration = Duration::from_millis(50);
@@ -33,7 +31,7 @@ const SPREAD_MAX: Duration = Duration::from_mins(2);
 
 /// The disruption.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scenario {
+pub enum Scenario {
     /// A worker loses power.
     NodeLoss,
     /// A new version is deployed and rolled back, and each worker is drained in turn.
@@ -41,11 +39,12 @@ pub(crate) enum Scenario {
 }
 
 /// Runs a drill with one application, by default the first with a route.
-pub(crate) async fn run(
+pub async fn run(
     global: &Global,
     drill: &Drill,
     app: Option<&AppName>,
     scenario: Scenario,
+    show: Show,
 ) -> Result<Exit, CommandError> {
     let session = if matches!(scenario, Scenario::Changes) {
         Session::open_to_change(global).await?
@@ -63,7 +62,7 @@ pub(crate) async fn run(
     }
 
     let address = session.public_address().await?;
-    let rehearsal = Box::pin(rehearse(&session, global, drill, app, address, scenario));
+    let rehearsal = Box::pin(rehearse(&session, global, drill, app, address, scenario, show));
     audited(&session, drill, rehearsal).await
 }
 
@@ -120,6 +119,7 @@ async fn rehearse(
     app: &App,
     address: Ipv4Addr,
     scenario: Scenario,
+    show: Show,
 ) -> Result<bool, CommandError> {
     let client = Client::start();
     let addresses = Addresses::new(&[address]);
@@ -147,15 +147,18 @@ async fn rehearse(
     let Some((impact, moved)) = measured else {
         let impact = client.impact();
         let passed = impact.is_within(drill);
-        print_impact(&impact, drill, passed);
+        show(&Summary::of(&impact, drill, passed));
         return Ok(passed);
     };
 
     let limit = Duration::from_secs(drill.rto_limit_s.into());
     let passed = impact.is_within(drill) && moved <= limit;
-    print_impact(&impact, drill, passed);
+    let mut summary = Summary::of(&impact, drill, passed);
     let (moved, limit) = (moved.as_secs_f64(), limit.as_secs());
-    ui::line(format!("  all replicas ready on other nodes after {moved:.1} s (limit {limit} s)"));
+    summary
+        .details
+        .push(format!("all replicas ready on other nodes after {moved:.1} s (limit {limit} s)"));
+    show(&summary);
 
     // Wait only after the users have stopped: they would take CPU time from the booting server.
     healthy(session).await?;

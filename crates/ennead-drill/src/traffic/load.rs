@@ -4,11 +4,10 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_host::{Command, Host as _, LocalHost};
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 use futures::future::try_join_all;
 use serde::Serialize;
-
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
 
 /// New connections a second, at most. Each costs a TLS handshake, and real users do not arrive at
 /// once.
@@ -28,16 +27,16 @@ pub(crate) struct Load<'a> {
 
 /// What came back.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Answers {
-    pub(crate) sent: u32,
+pub struct Answers {
+    pub sent: u32,
     /// Requests without an answer, or with a status of 400 or more.
-    pub(crate) failed: u32,
+    pub failed: u32,
     /// The status of the first of them that had one.
-    pub(crate) status: Option<u32>,
+    pub status: Option<u32>,
     /// Requests a minute, while all connections were open.
-    pub(crate) rate: f64,
-    pub(crate) p50_ms: f64,
-    pub(crate) p99_ms: f64,
+    pub rate: f64,
+    pub p50_ms: f64,
+    pub p99_ms: f64,
 }
 
 impl Load<'_> {

@@ -2,19 +2,18 @@
 
 use std::time::Duration;
 
-use ennead_drill::steady::primaries;
-use ennead_drill::{LabFault, Platform as _};
 use ennead_host::clock::{pause_for, wait_until};
 use ennead_model::NodeName;
 use ennead_planner::survive::Servers;
 use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 
 use super::draw::{Kind, Step};
 use super::{Soak, failed};
-use crate::drills::frame::healthy;
-use crate::drills::operator;
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
+use crate::frame::healthy;
+use crate::steady::primaries;
+use crate::{LabFault, Platform as _, operator};
 
 /// What to draw from. Power fails twice as often as the rest.
 pub(super) const KINDS: [Kind; 10] = [

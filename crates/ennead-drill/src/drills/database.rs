@@ -11,25 +11,54 @@ use ennead_audit::{Tally, Verdict};
 use ennead_components::haproxy::{READ_PORT, WRITE_PORT};
 use ennead_components::kubelet::PODS_ADDRESS;
 use ennead_components::pooler;
-use ennead_drill::{
-    DrillError, DrillOptions, DrillReport, PlatformInfo, Tell, evidence, may_begin, rehearse,
-};
 use ennead_model::{Ref, RefKind, RefResolver};
 use ennead_node::probe::{Login, Password};
 use ennead_platform::Global;
 use ennead_platform::session::{Session, nothing_yet};
+use ennead_terminal::error::{CommandError, OrExit};
+use ennead_terminal::exit_code::Exit;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::drill::Asked;
-use crate::error::{CommandError, OrExit};
-use crate::exit_code::Exit;
+use crate::{
+    DrillError, DrillOptions, DrillReport, Fault, PlatformInfo, Target, Tell, evidence, may_begin,
+    rehearse,
+};
+
+/// A requested drill.
+#[derive(Debug)]
+pub struct Asked {
+    pub fault: Fault,
+    /// Whether the servers cannot reach the cloud's API meanwhile.
+    pub without_api: bool,
+    pub runs: u32,
+    /// The longest acceptable interruption of writes, in seconds, if it is not the drill's own.
+    pub rto_limit: Option<f64>,
+    /// The directory for the reports.
+    pub evidence: Utf8PathBuf,
+}
+
+impl Asked {
+    /// Returns the arguments that repeat this drill.
+    pub fn repeat(&self) -> String {
+        let arguments = match &self.fault {
+            Fault::PowerLoss { target: Target::Primary } => " --target primary".to_owned(),
+            Fault::PowerLoss { target: Target::Node(node) } => format!(" --target {node}"),
+            Fault::SiteLoss { site: Some(site) } => format!(" --site {site}"),
+            Fault::ProcessKill { process } => format!(" --process {process}"),
+            Fault::Partition { sites: Some((from, to)) } => format!(" --from {from} --to {to}"),
+            _ => String::new(),
+        };
+        let api = if self.without_api { " --without-api" } else { "" };
+        format!("{}{arguments}{api} --runs {}", self.fault.name(), self.runs)
+    }
+}
 
 /// Runs a drill of the database and records it in the audit log. Returns the report, and the
 /// directory with the evidence. `written` counts acknowledged writes meanwhile.
-pub(crate) async fn execute(
+pub async fn execute(
     session: &Session,
     global: &Global,
-    asked: &Asked<'_>,
+    asked: &Asked,
     written: Arc<AtomicU64>,
     tell: Tell<'_>,
     cancel: &CancellationToken,
@@ -37,14 +66,13 @@ pub(crate) async fn execute(
     let ground =
         ground(session, format!("ennead --spec {} drill {}", global.spec, asked.repeat()))?;
 
-    let given = asked.options;
     let mut options = DrillOptions {
         without_api: asked.without_api,
-        runs: given.runs,
+        runs: asked.runs,
         written,
         ..DrillOptions::of(asked.fault.clone())
     };
-    if let Some(limit) = given.rto_limit {
+    if let Some(limit) = asked.rto_limit {
         options.rto_limit = Duration::try_from_secs_f64(limit).or_exit(Exit::Usage)?;
     }
     may_begin(session, &ground, &options).map_err(|error| drill_error(&error, global))?;
@@ -58,7 +86,7 @@ pub(crate) async fn execute(
     let ended = audit.end(tally(report.as_ref().ok(), cancel.is_cancelled()), true).await;
 
     let report = report.map_err(|error| drill_error(&error, global))?;
-    let dir = evidence::write(&given.evidence, &report).or_exit(Exit::Internal)?;
+    let dir = evidence::write(&asked.evidence, &report).or_exit(Exit::Internal)?;
     ended?;
     Ok((report, dir))
 }

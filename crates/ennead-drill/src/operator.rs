@@ -14,7 +14,7 @@ const COMMAND_MAX: Duration = Duration::from_hours(1);
 ///
 /// # Errors
 /// A sentence that names the command, if it cannot be started or does not end.
-pub(crate) async fn ennead(global: &Global, words: &[&str]) -> Result<Output, String> {
+pub async fn ennead(global: &Global, words: &[&str]) -> Result<Output, String> {
     let name = name(words);
     let binary = environment::executable().map_err(|error| format!("{name} failed: {error}"))?;
     let command = Command::new(binary)
@@ -30,7 +30,7 @@ pub(crate) async fn ennead(global: &Global, words: &[&str]) -> Result<Output, St
 }
 
 /// Returns a command as messages show it, without the arguments after `--`.
-pub(crate) fn name(words: &[&str]) -> String {
+pub fn name(words: &[&str]) -> String {
     let shown: Vec<&str> = words.iter().copied().take_while(|word| *word != "--").collect();
     format!("`ennead {}`", shown.join(" "))
 }

@@ -3,16 +3,16 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ennead_drill::{Drill, Platform as _};
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_model::NodeName;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 use futures::future::{join_all, try_join_all};
 
-use super::frame::stopped;
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
+use crate::frame::stopped;
+use crate::{Drill, Platform as _};
 
 /// How long requests may fail before the drill gives up.
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(2);
@@ -44,14 +44,14 @@ impl From<String> for Failure {
 
 /// Requests and their results, timed from the start of the client.
 #[derive(Clone)]
-pub(crate) struct Client {
-    pub(crate) clock: Stopwatch,
+pub struct Client {
+    pub clock: Stopwatch,
     requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl Client {
     /// Starts the clock.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Self { clock: Stopwatch::start(), requests: Arc::default() }
     }
 
@@ -130,7 +130,7 @@ impl Client {
     }
 
     /// Returns for each second since a moment how many requests succeeded and how many failed.
-    pub(crate) fn seconds(&self, since: Duration) -> Vec<(u64, u64)> {
+    pub fn seconds(&self, since: Duration) -> Vec<(u64, u64)> {
         let mut seconds = Vec::new();
         for request in self.requests().iter() {
             let Some(after) = request.begun.checked_sub(since) else { continue };

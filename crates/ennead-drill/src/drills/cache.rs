@@ -5,30 +5,29 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_components::{kubelet, valkey};
-use ennead_drill::Drill;
 use ennead_host::clock::now;
 use ennead_host::{Command, Host};
 use ennead_model::{Node, NodeName, Ref, RefKind, RefResolver as _};
 use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 
-use crate::drills::client::Client;
-use crate::drills::frame::{audited, healthy, require_permission};
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
-use crate::output::print_impact;
-use crate::ui;
+use crate::frame::{audited, healthy, require_permission};
+use crate::traffic::client::Client;
+use crate::{Drill, Show, Summary};
 
 /// How long the client waits for an answer.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Cuts power to a node, waits until writes succeed again, switches the node on, and waits until
 /// the platform is healthy.
-pub(crate) async fn run(
+pub async fn run(
     global: &Global,
     drill: &Drill,
     target: Option<&NodeName>,
+    show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
@@ -56,7 +55,8 @@ pub(crate) async fn run(
         .hint("`ennead status` shows what each node runs"));
     };
 
-    audited(&session, drill, Box::pin(rehearse(&session, drill, cache.port, lost, client))).await
+    audited(&session, drill, Box::pin(rehearse(&session, drill, cache.port, lost, client, show)))
+        .await
 }
 
 async fn rehearse(
@@ -65,6 +65,7 @@ async fn rehearse(
     port: u16,
     lost: &NodeName,
     client: &NodeName,
+    show: Show,
 ) -> Result<bool, CommandError> {
     let host = session.pool().host(client).await.or_exit(Exit::DrillFailed)?;
     let secret = Ref::new(RefKind::Secret, valkey::ADMIN_SECRET);
@@ -112,7 +113,8 @@ async fn rehearse(
     let missing = written.iter().filter(|it| !stored.contains(it.as_str())).count();
 
     let passed = impact.is_within(drill);
-    print_impact(&impact, drill, passed);
-    ui::line(format!("  {missing} of {} acknowledged writes were lost", written.len()));
+    let mut summary = Summary::of(&impact, drill, passed);
+    summary.details.push(format!("{missing} of {} acknowledged writes were lost", written.len()));
+    show(&summary);
     Ok(passed)
 }

@@ -4,29 +4,27 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_deploy::routes::require_routes;
-use ennead_drill::UPDATE_UNDER_LOAD;
 use ennead_host::Command;
 use ennead_model::{App, AppName, Entry};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, operation};
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 
 use super::apps::app_with_users;
-use crate::drills::addresses::Addresses;
-use crate::drills::client::Client;
-use crate::drills::frame::{audited, healthy, require_permission};
-use crate::drills::users::{CHANGES, Users};
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
-use crate::output::print_impact;
-use crate::ui;
+use crate::frame::{audited, healthy, require_permission};
+use crate::traffic::addresses::Addresses;
+use crate::traffic::client::Client;
+use crate::traffic::users::{CHANGES, Users};
+use crate::{Show, Summary, UPDATE_UNDER_LOAD};
 
 /// The longest span of failed requests that one move of an address may cause, between their start
 /// times. The old holder keeps new connections waiting for this long.
 const MOVE_MAX: Duration = Duration::from_secs(10);
 
 /// Runs the drill with one application, by default the first with a route.
-pub(crate) async fn run(global: &Global, app: Option<&AppName>) -> Result<Exit, CommandError> {
+pub async fn run(global: &Global, app: Option<&AppName>, show: Show) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
     let app = app_with_users(&session, app)?;
@@ -40,7 +38,7 @@ pub(crate) async fn run(global: &Global, app: Option<&AppName>) -> Result<Exit, 
     let entry = entry.ok_or_else(|| CommandError::usage("the spec has no entry"))?;
     let gaps_max = unavoidable_gaps(&session, entry)?;
 
-    let rehearsal = Box::pin(rehearse(&session, app, entry, address, gaps_max));
+    let rehearsal = Box::pin(rehearse(&session, app, entry, address, gaps_max, show));
     audited(&session, &UPDATE_UNDER_LOAD, rehearsal).await
 }
 
@@ -67,6 +65,7 @@ async fn rehearse(
     entry: &Entry,
     address: Ipv4Addr,
     gaps_max: usize,
+    show: Show,
 ) -> Result<bool, CommandError> {
     let (client, addresses) = (Client::start(), Addresses::new(&[address]));
     let users = Users::of(app, &addresses, CHANGES);
@@ -90,17 +89,17 @@ async fn rehearse(
 
     let gaps = client.gaps(MOVE_MAX);
     let passed = gaps.is_some_and(|gaps| gaps <= gaps_max);
-    print_impact(&client.impact(), &UPDATE_UNDER_LOAD, passed);
+    let mut summary = Summary::of(&client.impact(), &UPDATE_UNDER_LOAD, passed);
     if gaps_max > 0 {
-        ui::line(format!(
-            "  DNS cannot lead users away from {address}, so connections may fail for a moment each time it moves"
+        summary.details.push(format!("DNS cannot lead users away from {address}, so connections may fail for a moment each time it moves"
         ));
         if let Some(gaps) = gaps {
-            ui::line(format!(
-                "  such gaps: {gaps} (limit {gaps_max}); `ennead check` says how to avoid them"
+            summary.details.push(format!(
+                "such gaps: {gaps} (limit {gaps_max}); `ennead check` says how to avoid them"
             ));
         }
     }
+    show(&summary);
     Ok(passed)
 }
 

@@ -4,8 +4,6 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_drill::plan::survives;
-use ennead_drill::{Drill, SITE_ENTRY_LOSS};
 use ennead_host::clock::wait_until;
 use ennead_model::entry::DNS_DELAY_S;
 use ennead_model::{CloudInventory, Entry, EntryDns, NodeName, SiteName};
@@ -13,15 +11,15 @@ use ennead_planner::plan::objects::floating_ip_name;
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 
-use crate::drills::addresses::{Addresses, resolve};
-use crate::drills::client::{Client, Impact, SERVED_MAX};
-use crate::drills::frame::{audited, healthy, require_permission};
-use crate::drills::users::{OUTAGE, Users};
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
-use crate::output::print_impact;
-use crate::ui;
+use crate::frame::{audited, healthy, require_permission};
+use crate::plan::survives;
+use crate::traffic::addresses::{Addresses, resolve};
+use crate::traffic::client::{Client, Impact, SERVED_MAX};
+use crate::traffic::users::{OUTAGE, Users};
+use crate::{Drill, SITE_ENTRY_LOSS, Show, Summary};
 
 /// How often the DNS record is read. The cloud limits the number of requests.
 const RECORD_EVERY: Duration = Duration::from_millis(500);
@@ -38,10 +36,11 @@ struct Loss<'a> {
 
 /// Cuts power to the load balancer that holds a site's address, or to all load balancers of the
 /// site, and switches them on again.
-pub(crate) async fn run(
+pub async fn run(
     global: &Global,
     drill: Drill,
     site: Option<&SiteName>,
+    show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
@@ -51,7 +50,7 @@ pub(crate) async fn run(
 
     let inventory = session.observe_cloud().await?;
     let loss = plan(&session, &inventory.cloud, drill, site)?;
-    audited(&session, &loss.drill, Box::pin(rehearse(&session, &loss))).await
+    audited(&session, &loss.drill, Box::pin(rehearse(&session, &loss, show))).await
 }
 
 fn plan<'a>(
@@ -114,7 +113,7 @@ fn plan<'a>(
     Ok(Loss { drill, nodes, serving: vec![lost.ip], leaves: None })
 }
 
-async fn rehearse(session: &Session, loss: &Loss<'_>) -> Result<bool, CommandError> {
+async fn rehearse(session: &Session, loss: &Loss<'_>, show: Show) -> Result<bool, CommandError> {
     let client = Client::start();
     let users =
         Users { addresses: &Addresses::new(&loss.serving), host: None, path: "/", pace: OUTAGE };
@@ -140,13 +139,14 @@ async fn rehearse(session: &Session, loss: &Loss<'_>) -> Result<bool, CommandErr
     };
 
     let passed = judge(loss, &impact, removed_after);
-    print_impact(&impact, &loss.drill, passed);
+    let mut summary = Summary::of(&impact, &loss.drill, passed);
     if loss.leaves.is_some() {
         let seconds = removed_after.as_secs_f64();
-        ui::line(format!(
-            "  the lost address was removed from the DNS record after {seconds:.1} s"
-        ));
+        summary
+            .details
+            .push(format!("the lost address was removed from the DNS record after {seconds:.1} s"));
     }
+    show(&summary);
     Ok(passed)
 }
 

@@ -7,30 +7,28 @@ mod draw;
 use std::time::Duration;
 
 use ennead_deploy::routes::require_routes;
-use ennead_drill::steady::{primaries, probe_node};
-use ennead_drill::verdict::{judge, seconds};
-use ennead_drill::watch::{Watch, read_back};
-use ennead_drill::{Measured, Platform as _, SOAK, check_history};
 use ennead_host::clock::now;
-use ennead_model::{App, NodeName, components};
+use ennead_model::{App, AppName, NodeName, components};
 use ennead_node::probe::ProbeConfig;
 use ennead_planner::survive::{Layout, Servers, lose};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use ennead_platform::survival::layout;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 use tokio_util::sync::CancellationToken;
 
 use self::draw::{Kind, steps};
-use crate::cli::drill::SoakArgs;
-use crate::drills::addresses::Addresses;
-use crate::drills::client::{Client, SERVED_MAX};
 use crate::drills::database::ground;
-use crate::drills::frame::{audited, healthy, require_permission};
-use crate::drills::users::{CHANGES, Users};
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
-use crate::ui;
+use crate::frame::{audited, healthy, require_permission};
+use crate::steady::{primaries, probe_node};
+use crate::traffic::addresses::Addresses;
+use crate::traffic::client::{Client, SERVED_MAX};
+use crate::traffic::users::{CHANGES, Users};
+use crate::verdict::{judge, seconds};
+use crate::watch::{Watch, read_back};
+use crate::{Measured, Platform as _, SOAK, Show, Summary, check_history};
 
 /// How long the last step and its healing may outlast the soak. After that, the writer stops by
 /// itself.
@@ -47,7 +45,15 @@ struct Soak<'a> {
     cancel: CancellationToken,
 }
 
-pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, CommandError> {
+/// Takes random steps for a while. The seed decides the steps, and is random by default; the
+/// application is by default the first with a route.
+pub async fn run(
+    global: &Global,
+    duration: Duration,
+    seed: Option<u64>,
+    app: Option<&AppName>,
+    show: Show,
+) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
     let writer = probe_node(&session.spec().fleet, &[]).ok_or_else(|| {
@@ -59,22 +65,27 @@ pub(super) async fn run(global: &Global, args: &SoakArgs) -> Result<Exit, Comman
         global,
         session: &session,
         layout: layout(session.spec())?,
-        app: super::apps::app_with_users(&session, args.app.as_ref())?,
+        app: super::apps::app_with_users(&session, app)?,
         writer,
         users: Client::start(),
         cancel: cancelled_by_ctrl_c()?,
     };
 
-    let seed = args.seed.unwrap_or_else(|| rand::random::<u16>().into());
+    let seed = seed.unwrap_or_else(|| rand::random::<u16>().into());
     say_with_time(&format!("the seed is {seed}: `--seed {seed}` repeats these steps"));
     healthy(&session).await?;
     require_routes(&session).await?;
-    audited(&session, &SOAK, Box::pin(soak.measure(seed, args.duration))).await
+    audited(&session, &SOAK, Box::pin(soak.measure(seed, duration, show))).await
 }
 
 impl Soak<'_> {
-    /// Runs the steps under both clients, prints the result, and returns whether the drill passed.
-    async fn measure(&self, seed: u64, duration: Duration) -> Result<bool, CommandError> {
+    /// Runs the steps under both clients, shows the result, and returns whether the drill passed.
+    async fn measure(
+        &self,
+        seed: u64,
+        duration: Duration,
+        show: Show,
+    ) -> Result<bool, CommandError> {
         let run = format!("soak-{}", now().as_second());
         let config = ProbeConfig {
             duration_s_max: (duration + OVERTIME).as_secs(),
@@ -99,21 +110,27 @@ impl Soak<'_> {
             Err(error) => reasons.push(format!("cannot read the writes back: {}", error.message)),
         }
 
-        ui::line(format!("{} soak, seed {seed}", if reasons.is_empty() { "PASS" } else { "FAIL" }));
-        for reason in &reasons {
-            ui::line(format!("  {reason}"));
-        }
+        let mut summary = Summary {
+            title: format!("soak, seed {seed}"),
+            passed: reasons.is_empty(),
+            details: reasons,
+        };
         if let Ok(measured) = measured {
             let (lost, acknowledged) = (measured.lost.len(), measured.acknowledged);
-            ui::line(format!("  {lost} of {acknowledged} acknowledged writes lost"));
-            ui::line(format!("  writes stopped for {} at most", seconds(measured.rto_us)));
+            summary.details.push(format!("{lost} of {acknowledged} acknowledged writes lost"));
+            summary
+                .details
+                .push(format!("writes stopped for {} at most", seconds(measured.rto_us)));
         }
 
         let (served, failed): (Vec<u64>, Vec<u64>) =
             self.users.seconds(Duration::ZERO).into_iter().unzip();
         let failed: u64 = failed.iter().sum();
-        ui::line(format!("  {failed} of {} requests failed", failed + served.iter().sum::<u64>()));
-        Ok(reasons.is_empty())
+        summary
+            .details
+            .push(format!("{failed} of {} requests failed", failed + served.iter().sum::<u64>()));
+        show(&summary);
+        Ok(summary.passed)
     }
 
     async fn check(&self, watch: Watch, config: &ProbeConfig) -> Result<Measured, CommandError> {

@@ -7,15 +7,15 @@ use ennead_host::clock::pause_for;
 use ennead_model::EntryDns;
 use ennead_model::entry::DNS_DELAY_S;
 use ennead_platform::session::Session;
+use ennead_terminal::error::CommandError;
 use tokio::sync::watch;
 
-use crate::error::CommandError;
-
 /// Fixed addresses, or what a resolver has cached for a name.
-pub(crate) struct Addresses(watch::Sender<Vec<Ipv4Addr>>);
+pub struct Addresses(watch::Sender<Vec<Ipv4Addr>>);
 
 impl Addresses {
-    pub(crate) fn new(addresses: &[Ipv4Addr]) -> Self {
+    /// Starts with these addresses.
+    pub fn new(addresses: &[Ipv4Addr]) -> Self {
         Self(watch::Sender::new(addresses.to_vec()))
     }
 

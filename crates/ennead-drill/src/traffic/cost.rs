@@ -7,10 +7,9 @@ use ennead_host::Command;
 use ennead_host::clock::Stopwatch;
 use ennead_model::{Fleet, NodeName};
 use ennead_platform::session::Session;
+use ennead_terminal::error::CommandError;
 use futures::future::try_join_all;
 use serde::Serialize;
-
-use crate::error::CommandError;
 
 /// In a lab on a machine with both cgroup versions, version 2 is in `unified`.
 const READ: &str = "cd /sys/fs/cgroup; cd unified 2> /dev/null; grep -s usage_usec system.slice/*.service/cpu.stat kubepods*/cpu.stat; true";
@@ -55,12 +54,12 @@ impl Reading {
 
 /// What requests cost beyond the idle platform.
 #[derive(Debug, Serialize)]
-pub(crate) struct Cost {
+pub struct Cost {
     /// CPU time for one request, in microseconds.
-    pub(crate) parts_us: Vec<(&'static str, f64)>,
+    pub parts_us: Vec<(&'static str, f64)>,
     /// What runs out of CPU time first, if the cost stays the same, and at how many requests a
     /// minute.
-    pub(crate) full_first: Option<(String, f64)>,
+    pub full_first: Option<(String, f64)>,
 }
 
 /// Computes the cost from readings before a quiet time, before the requests and after them.

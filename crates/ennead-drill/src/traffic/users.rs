@@ -7,29 +7,30 @@ use std::time::Duration;
 
 use ennead_host::clock::pause_for;
 use ennead_model::App;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
 use reqwest::StatusCode;
 
 use super::addresses::Addresses;
 use super::client::{Client, Failure};
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
 
 /// How long an idle connection is kept. Load balancers close one after 60 s, or after 10 s if it
 /// was never used, and a request that is sent just then fails without any fault.
 const IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// What users request, and how often.
-pub(crate) struct Users<'a> {
+pub struct Users<'a> {
     /// The addresses to use in turn.
-    pub(crate) addresses: &'a Addresses,
+    pub addresses: &'a Addresses,
     /// The host name, if the application has one.
-    pub(crate) host: Option<String>,
-    pub(crate) path: &'a str,
-    pub(crate) pace: Pace,
+    pub host: Option<String>,
+    pub path: &'a str,
+    pub pace: Pace,
 }
 
+/// How often users send requests, and how long they wait.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Pace {
+pub struct Pace {
     /// Time from the start of one request to the start of the next.
     interval: Duration,
     /// Timeout for a response.
@@ -37,14 +38,14 @@ pub(crate) struct Pace {
 }
 
 /// The pace for measuring an outage: a short interval and a short timeout.
-pub(crate) const OUTAGE: Pace =
+pub const OUTAGE: Pace =
     Pace { interval: Duration::from_millis(20), timeout: Duration::from_secs(1) };
 /// The pace for counting failed requests during changes that take minutes.
 pub(crate) const CHANGES: Pace =
     Pace { interval: Duration::from_millis(100), timeout: Duration::from_secs(10) };
 
 /// Returns whether [`Users`] can reach an application. They have neither the VPN nor a key.
-pub(crate) fn can_browse(app: &App) -> bool {
+pub fn can_browse(app: &App) -> bool {
     app.is_public() && app.route.as_ref().is_some_and(|route| !route.api_key)
 }
 
@@ -58,7 +59,7 @@ impl<'a> Users<'a> {
 
     /// Sends requests and records their results in `client`. Returns only if no request can be
     /// sent.
-    pub(crate) async fn browse(&self, client: &Client) -> CommandError {
+    pub async fn browse(&self, client: &Client) -> CommandError {
         let Err(error) = self.send_all(client).await;
         error
     }
@@ -107,7 +108,7 @@ impl<'a> Users<'a> {
 
 async fn served(request: reqwest::RequestBuilder) -> Result<(), Failure> {
     match request.send().await {
-        Err(error) => Err(Failure::Unanswered(crate::error::chain(&error))),
+        Err(error) => Err(Failure::Unanswered(ennead_terminal::error::chain(&error))),
         Ok(answer) => judge(answer.status()).map_err(Failure::Other),
     }
 }

@@ -1,0 +1,120 @@
+//! `ennead drill load`.
+
+use std::time::Duration;
+
+use ennead_components::kubernetes::apps::host;
+use ennead_host::clock::{Stopwatch, pause_for};
+use ennead_model::AppName;
+use ennead_platform::Global;
+use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_terminal::error::CommandError;
+use ennead_terminal::exit_code::Exit;
+
+use super::apps::app_with_users;
+use crate::LOAD;
+use crate::frame::{audited, require_permission, stopped};
+use crate::traffic::cost::{Cost, Reading, cost};
+use crate::traffic::load::{Answers, Load};
+
+/// How long the platform is measured without the drill's requests.
+const QUIET: Duration = Duration::from_secs(10);
+/// The fraction of the requested rate that must be reached.
+const RATE_LEAST: f64 = 0.95;
+
+/// The requests to send.
+#[derive(Debug)]
+pub struct Options<'a> {
+    /// By default the first application with a route.
+    pub app: Option<&'a AppName>,
+    /// The paths that each connection requests in turn; if empty, the application's own.
+    pub paths: &'a [String],
+    /// Requests a minute.
+    pub rate: u32,
+    pub connections: u32,
+    /// How long each connection sends.
+    pub seconds: u32,
+}
+
+/// What the drill has measured.
+pub struct Outcome<'a> {
+    pub passed: bool,
+    pub answers: Answers,
+    pub cost: Cost,
+    /// The application and its own path, if only that was requested and it has no page there.
+    pub missing_page: Option<(&'a AppName, &'a str)>,
+}
+
+/// Sends requests at a fixed rate, and calls `show` as soon as their cost is measured.
+pub async fn run(
+    global: &Global,
+    options: &Options<'_>,
+    show: impl Fn(&Outcome<'_>),
+) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    require_permission(&session)?;
+
+    let spec = session.spec();
+    let app = app_with_users(&session, options.app)?;
+    if let Some(path) = options.paths.iter().find(|path| !path.starts_with('/')) {
+        return Err(CommandError::usage(format!("the path {path} must begin with /")));
+    }
+
+    let addresses = session.public_addresses().await?;
+    require_room(&session, options, addresses.len())?;
+
+    let host = host(&spec.context(), app);
+    let app_path = [app.route.as_ref().map_or("/", |route| route.path.as_str()).to_owned()];
+    let paths = if options.paths.is_empty() { &app_path[..] } else { options.paths };
+    let urls = paths.iter().map(|path| format!("https://{host}{path}")).collect();
+    let Options { rate, connections, seconds, .. } = *options;
+    let load = Load { addresses: &addresses, urls, rate, connections, seconds };
+
+    let rehearsal = async {
+        say_with_time("measuring the platform without requests");
+        let clock = Stopwatch::start();
+        let quiet = Reading::take(&session, &clock).await?;
+        pause_for(QUIET).await;
+        let before = Reading::take(&session, &clock).await?;
+
+        let what = format!("sending {rate} requests a minute over {connections} connections");
+        say_with_time(&what);
+        let cancel = cancelled_by_ctrl_c()?;
+        let sent = cancel.run_until_cancelled(tell_while(&what, load.send())).await;
+        let answers = sent.ok_or_else(stopped)??;
+
+        let after = Reading::take(&session, &clock).await?;
+        let cost = cost(&spec.fleet, &[quiet, before, after], answers.sent);
+        let passed = answers.failed == 0 && answers.rate >= f64::from(rate) * RATE_LEAST;
+
+        let has_no_page = options.paths.is_empty() && answers.status == Some(404);
+        let missing_page = has_no_page.then_some((&app.name, app_path[0].as_str()));
+        show(&Outcome { passed, answers, cost, missing_page });
+        Ok(passed)
+    };
+    audited(&session, &LOAD, Box::pin(rehearsal)).await
+}
+
+/// Fails if the load balancers' own limits would refuse the load.
+fn require_room(
+    session: &Session,
+    options: &Options<'_>,
+    sites: usize,
+) -> Result<(), CommandError> {
+    let (limits, sites) = (&session.spec().options.haproxy, u32::try_from(sites).unwrap_or(1));
+    let (in_ten_seconds, connections) =
+        (options.rate / 6 / sites, options.connections.div_ceil(sites));
+    let (what, setting) = if (1..=in_ten_seconds.max(connections)).contains(&limits.requests_max) {
+        (
+            format!("{} requests in 10 seconds from one address", limits.requests_max),
+            "`requests_max = 0` for the drill",
+        )
+    } else if connections > limits.connections_max {
+        (format!("{} connections", limits.connections_max), "a higher `connections_max`")
+    } else {
+        return Ok(());
+    };
+
+    Err(CommandError::usage(format!("a load balancer allows only {what}"))
+        .hint(format!("set {setting} under [components.haproxy], and run `ennead up`")))
+}

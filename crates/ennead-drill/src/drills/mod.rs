@@ -1,0 +1,10 @@
+//! What each drill does. All drills of the database share one course, which is in `rehearsal/`.
+
+pub mod apps;
+pub mod cache;
+pub mod control;
+pub mod database;
+pub mod entry;
+pub mod load;
+pub mod soak;
+pub mod update;
