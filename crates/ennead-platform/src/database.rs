@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use ennead_components::backup::copy::Copy;
 use ennead_components::kubernetes::apps::{login_role, migration_role};
 use ennead_components::postgres::{Late, collation};
 use ennead_components::{postgres, supabase};
-use ennead_database::superuser::{Application, Blueprint, Extension, OldPassword, Request, Shares};
+use ennead_database::superuser::{
+    Application, Extension, OldPassword, Request, Shares, TypedRequest,
+};
 use ennead_database::{Identifier, Password, SortOrder, Text};
 use ennead_host::Command;
 use ennead_model::{DatabaseName, NodeName, components};
@@ -101,33 +104,45 @@ pub async fn query(
 }
 
 /// Executes a request as the superuser of a node's instance, and returns the answer.
-pub async fn ask<T: DeserializeOwned>(
+pub async fn ask<A: DeserializeOwned>(
     session: &Session,
     node: &NodeName,
-    request: &Request,
-) -> Result<T, CommandError> {
-    answer(session, node, postgres::request(request)).await
+    request: &TypedRequest<A>,
+) -> Result<A, CommandError> {
+    let output = run_request(session, node, postgres::request(request.untyped())).await?;
+    request.parse_answer(&output).map_err(|_| other_version(node))
 }
 
-/// Runs the command of a request, and returns the answer.
-pub async fn answer<T: DeserializeOwned>(
+/// Like [`ask`], for the copy of the database on a node.
+pub async fn ask_copy<A: DeserializeOwned>(
+    session: &Session,
+    node: &NodeName,
+    copy: &Copy,
+    request: &TypedRequest<A>,
+) -> Result<A, CommandError> {
+    let output = run_request(session, node, copy.request(request.untyped())).await?;
+    request.parse_answer(&output).map_err(|_| other_version(node))
+}
+
+/// Runs the command of a request, and returns its output.
+async fn run_request(
     session: &Session,
     node: &NodeName,
     request: Command,
-) -> Result<T, CommandError> {
+) -> Result<Vec<u8>, CommandError> {
     let request = request.deadline(REQUEST_MAX);
     let waiting = format!("waiting for the database on {node}");
     let output = Box::pin(tell_while(&waiting, session.pool().run(node, &request))).await;
     let output = output.or_exit(Exit::ApplyFailed)?;
 
-    match serde_json::from_slice(&output.stdout) {
-        Ok(answer) if output.success() => Ok(answer),
-        _ if output.success() || output.status == Exit::Usage as i32 => Err(other_version(node)),
-        _ => {
-            let why = Text::lossy(output.stderr_tail().trim_start_matches("error: "));
-            Err(CommandError::failed(format!("the database on {node}: {why}")))
-        }
+    if output.success() {
+        return Ok(output.stdout);
     }
+    if output.status == Exit::Usage as i32 {
+        return Err(other_version(node));
+    }
+    let why = Text::lossy(output.stderr_tail().trim_start_matches("error: "));
+    Err(CommandError::failed(format!("the database on {node}: {why}")))
 }
 
 /// Returns the error for a node that has not understood what ennead has asked.
@@ -142,7 +157,7 @@ pub async fn exists(
     node: &NodeName,
     name: &DatabaseName,
 ) -> Result<bool, CommandError> {
-    ask(session, node, &Request::Exists(name.clone())).await
+    ask(session, node, &Request::exists(name.clone())).await
 }
 
 /// Checks a name from the spec or the command line.
@@ -156,8 +171,8 @@ pub async fn owner(
     node: &NodeName,
     name: &DatabaseName,
 ) -> Result<Identifier, CommandError> {
-    let request = Request::StandIn { database: name.into(), preferred: None };
-    let role: Option<Identifier> = ask(session, node, &request).await?;
+    let request = Request::stand_in(name.into(), None);
+    let role = ask(session, node, &request).await?;
     role.ok_or_else(|| CommandError::usage(format!("{name} belongs to a superuser")))
 }
 
@@ -180,7 +195,7 @@ pub async fn ensure(
         password: Password::new(password),
         old_password,
     };
-    ask::<()>(session, primary, &Request::EnsureApplication(application, shares(session))).await?;
+    ask(session, primary, &Request::ensure_application(application, shares(session))).await?;
 
     let apps = session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
     let schema = if name.as_str() == supabase::DATABASE { "extensions" } else { "public" };
@@ -198,7 +213,7 @@ pub async fn require_collation(
     name: &DatabaseName,
 ) -> Result<(), CommandError> {
     let Some(wanted) = collation::required(&session.spec().fleet, name) else { return Ok(()) };
-    let actual: Blueprint = ask(session, primary, &Request::Describe(name.clone())).await?;
+    let actual = ask(session, primary, &Request::describe(name.clone())).await?;
     if actual.order == wanted {
         return Ok(());
     }
@@ -234,7 +249,7 @@ pub async fn create_extension(
         "{} could not be created; if it is new in the spec, run `ennead up` first",
         extension.name
     );
-    let request = Request::CreateExtension(database.clone(), extension);
+    let request = Request::create_extension(database.clone(), extension);
     ask(session, primary, &request).await.map_err(|error| error.hint(hint))
 }
 

@@ -51,14 +51,14 @@ impl<'a> Tunnel<'a> {
         let password = Password::new(random_password());
 
         let access = if writes { "write" } else { "read" };
-        let open = Request::OpenTunnel(superuser::Tunnel {
+        let open = Request::open_tunnel(superuser::Tunnel {
             database: database.clone(),
             role: role.clone(),
             password: password.clone(),
             writes,
         });
         let what = format!("database tunnel {database}, to {access} as {role}");
-        session.audited(&what, 1, ask::<()>(session, &primary, &open)).await?;
+        session.audited(&what, 1, ask(session, &primary, &open)).await?;
 
         let host = session.pool().host(&primary).await.or_exit(Exit::ApplyFailed)?;
         let forward =
@@ -83,8 +83,8 @@ impl<'a> Tunnel<'a> {
         };
         forward.close().await;
 
-        let request = Request::CloseTunnel { database, role: Some(role.clone()) };
-        let close = async || ask::<()>(session, &primary(session).await?, &request).await;
+        let request = Request::close_tunnel(database, Some(role.clone()));
+        let close = async || ask(session, &primary(session).await?, &request).await;
         if let Some(done) = done {
             return close().await.map(|()| done);
         }

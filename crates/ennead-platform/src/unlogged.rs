@@ -14,7 +14,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(15);
 
 /// Returns a sentence for each database that has such tables, or could not be asked.
 pub async fn warnings(session: &Session, primary: &NodeName) -> Vec<String> {
-    let survey = ask::<Vec<Surveyed<Unlogged>>>(session, primary, &Request::UnloggedTables);
+    let request = Request::unlogged_tables();
+    let survey = ask(session, primary, &request);
     let why = match timeout(ANSWER_MAX, survey).await {
         Some(Ok(databases)) => return databases.iter().filter_map(warning).collect(),
         Some(Err(error)) => error.message,

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ennead_database::superuser::Request;
+use ennead_database::superuser::{Request, TypedRequest};
 use ennead_database::{Identifier, sql};
 use ennead_host::{Command, FileWrite, Host};
 
@@ -35,9 +35,8 @@ pub struct Table {
 
 impl Table {
     /// Returns the request for its owner in a database.
-    pub fn owner_in(&self, database: &Identifier) -> Request {
-        let (schema, table) = (self.schema.clone(), self.name.clone());
-        Request::TableOwner { database: database.clone(), schema, table }
+    pub fn owner_in(&self, database: &Identifier) -> TypedRequest<Option<Identifier>> {
+        Request::table_owner(database.clone(), self.schema.clone(), self.name.clone())
     }
 }
 

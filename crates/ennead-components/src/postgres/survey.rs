@@ -29,10 +29,11 @@ pub(super) fn add(to: &mut Declaration) {
 
 /// Writes the metrics. If the instance does not answer, they report a failed survey.
 pub(super) async fn survey(host: &dyn Host) -> Result<bool, ComponentError> {
-    let answer = host.run_ok(&request(&Request::Risks).deadline(DEADLINE)).await;
+    let risks = Request::risks();
+    let answer = host.run_ok(&request(risks.untyped()).deadline(DEADLINE)).await;
     let databases = answer
         .map_err(Text::lossy)
-        .and_then(|output| serde_json::from_slice(&output.stdout).map_err(Text::lossy))
+        .and_then(|output| risks.parse_answer(&output.stdout).map_err(Text::lossy))
         .unwrap_or_else(|why| {
             vec![Surveyed { database: Text::lossy("postgres"), found: Err(why) }]
         });

@@ -16,6 +16,7 @@ mod subscriptions;
 mod supabase;
 mod survey;
 mod tunnels;
+mod typed;
 
 use ennead_host::Command;
 use ennead_model::DatabaseName;
@@ -32,6 +33,8 @@ pub use self::subscriptions::Followed;
 pub use self::supabase::Open;
 pub use self::survey::{Risks, Surveyed, Unlogged};
 pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
+pub use self::typed::TypedRequest;
+use self::typed::answer;
 use crate::{Connection, Error, Identifier, Password};
 
 /// Options that the owner of a database cannot override. With the owner's search path, a session
@@ -43,7 +46,8 @@ const OPTIONS: &str = "-c search_path=pg_catalog -c standard_conforming_strings=
     -c lock_timeout=20s -c client_connection_check_interval=2s \
     -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic";
 
-/// A piece of work. The answer is `null`, unless its comment names another.
+/// A piece of work, as it is sent to a node. To read its answer, create it with the function of the
+/// same name, which returns a [`TypedRequest`].
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Request {
@@ -129,62 +133,91 @@ impl Request {
             match slots::keep(socket_directory).await {}
         }
 
-        let instance = &match Instance::open(socket_directory).await {
+        match Instance::open(socket_directory).await {
+            Ok(instance) => self.execute_in(&instance).await,
             // An instance that is down gets the limits from the primary.
-            Err(_) if matches!(self, Self::LimitLogins(_)) => return Ok(Value::Null),
-            opened => opened?,
-        };
+            Err(_) if matches!(self, Self::LimitLogins(_)) => Ok(Value::Null),
+            Err(error) => Err(error),
+        }
+    }
 
-        Ok(match self {
-            Self::Exists(database) => json!(instance.has(database).await?),
+    async fn execute_in(&self, instance: &Instance<'_>) -> Result<Value, Error> {
+        match self {
+            Self::Exists(database) => reply::<answer::Exists>(instance.has(database).await),
             Self::Create { database, password, shares } => {
-                json!(databases::create(instance, database, password, shares).await?)
+                done(databases::create(instance, database, password, shares).await)
             }
             Self::EnsureOwn { database, password } => {
-                json!(databases::ensure_own(instance, database, password).await?)
+                done(databases::ensure_own(instance, database, password).await)
             }
-            Self::EnsureApplication(app, shares) => json!(app.ensure(instance, shares).await?),
-            Self::CreateExtension(database, it) => json!(it.create(instance, database).await?),
-            Self::MoveExtension(database, it) => json!(it.relocate(instance, database).await?),
+            Self::EnsureApplication(app, shares) => done(app.ensure(instance, shares).await),
+            Self::CreateExtension(database, it) => done(it.create(instance, database).await),
+            Self::MoveExtension(database, it) => done(it.relocate(instance, database).await),
             Self::ReleaseExtension(database, name) => {
-                json!(extensions::release(instance, database, name).await?)
+                done(extensions::release(instance, database, name).await)
             }
-            Self::Harden(only) => json!(hardening::harden(instance, only.as_ref()).await?),
+            Self::Harden(only) => {
+                reply::<answer::Harden>(hardening::harden(instance, only.as_ref()).await)
+            }
             Self::Drop(database, shares) => {
-                json!(databases::delete(instance, database, shares).await?)
+                reply::<answer::Drop>(databases::delete(instance, database, shares).await)
             }
-            Self::LimitLogins(shares) => json!(shares.apply(instance).await?),
-            Self::StandIn { database, preferred } => {
-                json!(roles::stand_in(instance, database, preferred.as_ref()).await?)
-            }
-            Self::TableOwner { database, schema, table } => {
-                json!(roles::table_owner(instance, database, schema, table).await?)
-            }
-            Self::OpenTunnel(tunnel) => json!(tunnel.open(instance).await?),
+            Self::LimitLogins(shares) => done(shares.apply(instance).await),
+            Self::StandIn { database, preferred } => reply::<answer::StandIn>(
+                roles::stand_in(instance, database, preferred.as_ref()).await,
+            ),
+            Self::TableOwner { database, schema, table } => reply::<answer::TableOwner>(
+                roles::table_owner(instance, database, schema, table).await,
+            ),
+            Self::OpenTunnel(tunnel) => done(tunnel.open(instance).await),
             Self::CloseTunnel { database, role } => {
-                json!(tunnels::close(instance, database, role.as_ref()).await?)
+                done(tunnels::close(instance, database, role.as_ref()).await)
             }
-            Self::EnsureSupabase { logins } => json!(supabase::ensure(instance, logins).await?),
-            Self::OpenObjects(schemas) => json!(supabase::open_objects(instance, schemas).await?),
-            Self::UnloggedTables => json!(survey::unlogged(instance).await?),
-            Self::Risks => json!(survey::risks(instance).await?),
-            Self::KeepSlots => Value::Null,
-            Self::ImportState(database) => json!(imports::state(instance, database).await?),
-            Self::ImportRoom => json!(imports::room(instance).await?),
-            Self::PrepareImport(it, shares) => json!(it.execute(instance, shares).await?),
+            Self::EnsureSupabase { logins } => {
+                reply::<answer::EnsureSupabase>(supabase::ensure(instance, logins).await)
+            }
+            Self::OpenObjects(schemas) => {
+                reply::<answer::OpenObjects>(supabase::open_objects(instance, schemas).await)
+            }
+            Self::UnloggedTables => {
+                reply::<answer::UnloggedTables>(survey::unlogged(instance).await)
+            }
+            Self::Risks => reply::<answer::Risks>(survey::risks(instance).await),
+            Self::KeepSlots => Ok(Value::Null),
+            Self::ImportState(database) => {
+                reply::<answer::ImportState>(imports::state(instance, database).await)
+            }
+            Self::ImportRoom => reply::<answer::ImportRoom>(imports::room(instance).await),
+            Self::PrepareImport(it, shares) => done(it.execute(instance, shares).await),
             Self::AdmitLoader(database, password) => {
-                json!(imports::admit(instance, database, password).await?)
+                done(imports::admit(instance, database, password).await)
             }
-            Self::Subscription(database) => json!(imports::subscription(instance, database).await?),
-            Self::ConcludeImport(database) => json!(imports::conclude(instance, database).await?),
-            Self::Describe(database) => json!(restores::describe(instance, database).await?),
-            Self::CreateRestored(database, it) => json!(it.create(instance, database).await?),
-            Self::AbandonRestored(database) => json!(restores::abandon(instance, database).await?),
-            Self::SwapRestored(swap) => json!(swap.execute(instance).await?),
-            Self::Disconnect(database) => json!(restores::disconnect(instance, database).await?),
-            Self::Size(database) => json!(instance.size(database).await?),
-        })
+            Self::Subscription(database) => {
+                reply::<answer::Subscription>(imports::subscription(instance, database).await)
+            }
+            Self::ConcludeImport(database) => done(imports::conclude(instance, database).await),
+            Self::Describe(database) => {
+                reply::<answer::Describe>(restores::describe(instance, database).await)
+            }
+            Self::CreateRestored(database, it) => {
+                reply::<answer::CreateRestored>(it.create(instance, database).await)
+            }
+            Self::AbandonRestored(database) => done(restores::abandon(instance, database).await),
+            Self::SwapRestored(swap) => reply::<answer::SwapRestored>(swap.execute(instance).await),
+            Self::Disconnect(database) => done(restores::disconnect(instance, database).await),
+            Self::Size(database) => reply::<answer::Size>(instance.size(database).await),
+        }
     }
+}
+
+/// Encodes an answer. Each caller names `A`, so that it is the type that the requester parses.
+fn reply<A: Serialize>(result: Result<A, Error>) -> Result<Value, Error> {
+    result.map(|answer| json!(answer))
+}
+
+/// Encodes the answer of a request that only succeeds or fails.
+fn done(result: Result<(), Error>) -> Result<Value, Error> {
+    reply(result)
 }
 
 /// An instance of PostgreSQL on this node.

@@ -23,7 +23,7 @@ pub async fn state(
     primary: &NodeName,
     name: &DatabaseName,
 ) -> Result<ImportState, CommandError> {
-    ask(session, primary, &Request::ImportState(name.clone())).await
+    ask(session, primary, &Request::import_state(name.clone())).await
 }
 
 /// Returns what the platform lacks to import a source, each with its remedy.

@@ -112,8 +112,8 @@ impl Job<'_> {
     /// Starts a task that changes the database, with a new password for the role that loads it.
     pub async fn start(&self, mut order: Order) -> Result<(), CommandError> {
         let password = Password::new(random_password());
-        let admit = Request::AdmitLoader(self.name.clone(), password.clone());
-        ask::<()>(self.session, self.node, &admit).await?;
+        let admit = Request::admit_loader(self.name.clone(), password.clone());
+        ask(self.session, self.node, &admit).await?;
 
         let (database, role) = (self.name.as_str(), loader(self.name));
         order.target = Some(Source::local(SOCKET_DIRECTORY, database, role.as_str(), &password));
@@ -193,7 +193,7 @@ impl Job<'_> {
 
             if quiet.elapsed() > QUIET {
                 let bytes =
-                    ask(session, node, &Request::Size(name.clone())).await.unwrap_or_default();
+                    ask(session, node, &Request::size(name.clone())).await.unwrap_or_default();
                 say_with_time(&format!("{name}: {} so far", size(bytes)));
                 quiet = Stopwatch::start();
             }

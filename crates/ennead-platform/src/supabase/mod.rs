@@ -69,8 +69,7 @@ pub async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError>
     }
 
     let primary = primary(session).await?;
-    let unpublished: Vec<Text> =
-        ask(session, &primary, &Request::EnsureSupabase { logins }).await?;
+    let unpublished = ask(session, &primary, &Request::ensure_supabase(logins)).await?;
     warn_of_unpublished(&unpublished);
     create_schemas(session, &primary).await?;
     Ok(Some(primary))
@@ -83,8 +82,8 @@ pub async fn report_unpublished(session: &Session) {
         return;
     }
 
-    let harden = Request::Harden(Some(database()));
-    let tables = async { ask::<Vec<Text>>(session, &primary(session).await?, &harden).await };
+    let harden = Request::harden(Some(database()));
+    let tables = async { ask(session, &primary(session).await?, &harden).await };
     match tables.await {
         Ok(tables) => warn_of_unpublished(&tables),
         Err(error) => tracing::debug!("cannot list the unpublished tables: {}", error.message),
@@ -142,7 +141,7 @@ pub async fn open_objects(session: &Session, primary: &NodeName) -> Vec<Open> {
 
     let open = async {
         let schemas = exposed.split(',').map(|schema| identifier(schema.trim()));
-        ask(session, primary, &Request::OpenObjects(schemas.collect::<Result<_, _>>()?)).await
+        ask(session, primary, &Request::open_objects(schemas.collect::<Result<_, _>>()?)).await
     };
     open.await.unwrap_or_else(|error: CommandError| vec![Open::Unknown(Text::lossy(error.message))])
 }

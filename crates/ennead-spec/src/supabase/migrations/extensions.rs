@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use ennead_components::postgres::extensions;
 use ennead_database::lexer::Token;
-use ennead_database::superuser::{Extension, Request};
+use ennead_database::superuser::{Extension, Request, TypedRequest};
 use ennead_database::{Identifier, Invalid, Quote as _, RawName, Text};
 use ennead_model::DatabaseName;
 
@@ -43,16 +43,20 @@ impl ExtensionStep {
     ///
     /// # Errors
     /// A name is too long, or has control characters.
-    pub fn request(&self, database: DatabaseName, default: &str) -> Result<Request, Invalid> {
+    pub fn request(
+        &self,
+        database: DatabaseName,
+        default: &str,
+    ) -> Result<TypedRequest<()>, Invalid> {
         let name = Identifier::new(self.name())?;
         let placed =
             |schema| Ok(Extension { name: name.clone(), schema: Identifier::new(schema)? });
         Ok(match self {
             Self::Create { schema, .. } => {
-                Request::CreateExtension(database, placed(schema.as_deref().unwrap_or(default))?)
+                Request::create_extension(database, placed(schema.as_deref().unwrap_or(default))?)
             }
-            Self::Move { schema, .. } => Request::MoveExtension(database, placed(schema)?),
-            Self::Release { .. } => Request::ReleaseExtension(database, name),
+            Self::Move { schema, .. } => Request::move_extension(database, placed(schema)?),
+            Self::Release { .. } => Request::release_extension(database, name),
         })
     }
 

@@ -10,7 +10,7 @@ use ennead_database::{Identifier, Text};
 use ennead_host::{Command, FileWrite, Host as _, clock};
 use ennead_model::{DatabaseName, NodeName, components};
 use ennead_platform::copy::copy_of;
-use ennead_platform::database::{answer, ask, exists, primary};
+use ennead_platform::database::{ask, ask_copy, exists, primary};
 use ennead_platform::import::refuse_unfinished;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
@@ -80,15 +80,15 @@ impl<'a> Restore<'a> {
         let Self { session, original, name, .. } = *self;
         let blueprint = self.blueprint(node).await?;
         let (primary, restored) = (&primary(session).await?, suffixed(name, "restoring")?);
-        let create = Request::CreateRestored(restored.clone(), blueprint.clone());
-        let new_roles: Vec<Identifier> = ask(session, primary, &create).await?;
+        let create = Request::create_restored(restored.clone(), blueprint.clone());
+        let new_roles = ask(session, primary, &create).await?;
 
         let Verdict { tables, mut gaps, .. } =
             match self.fill(node, primary, &restored, &blueprint.owner).await {
                 Ok(verdict) => verdict,
                 Err(error) => {
                     // If this fails too, the next restore of the database removes it.
-                    let _ = ask::<()>(session, primary, &Request::AbandonRestored(restored)).await;
+                    let _ = ask(session, primary, &Request::abandon_restored(restored)).await;
                     return Err(error.hint(format!("{name} was not changed")));
                 }
             };
@@ -97,7 +97,7 @@ impl<'a> Restore<'a> {
         let keep_as = self.replaces.then(|| suffixed(name, &time)).transpose()?;
         let swap =
             Swap { restored, name: name.clone(), keep_as: keep_as.clone(), owner: blueprint.owner };
-        let slots: Vec<Text> = ask(session, primary, &Request::SwapRestored(swap)).await?;
+        let slots = ask(session, primary, &Request::swap_restored(swap)).await?;
         if let Some(replaced) = &keep_as {
             gaps.extend(self.disconnect_replicas(primary, replaced).await);
         }
@@ -138,11 +138,11 @@ impl<'a> Restore<'a> {
     /// Disconnects the replicas' clients from the replaced database. Returns a warning for each
     /// replica where that failed.
     async fn disconnect_replicas(&self, primary: &NodeName, replaced: &DatabaseName) -> Vec<Text> {
-        let (session, request) = (self.session, &Request::Disconnect(replaced.clone()));
+        let (session, request) = (self.session, &Request::disconnect(replaced.clone()));
         let replicas =
             session.spec().fleet.running(components::POSTGRES).filter(|node| node.name != *primary);
         let failures = join_all(replicas.map(async |node| {
-            let why = ask::<()>(session, &node.name, request).await.err()?.message;
+            let why = ask(session, &node.name, request).await.err()?.message;
             Some(Text::lossy(format!(
                 "clients of {} may read {replaced} until they connect again: {why}",
                 node.name
@@ -154,18 +154,18 @@ impl<'a> Restore<'a> {
     async fn blueprint(&self, node: &NodeName) -> Result<Blueprint, CommandError> {
         let (session, copy, database) =
             (self.session, copy_of(self.session), self.original.clone());
-        if !answer::<bool>(session, node, copy.request(&Request::Exists(database.clone()))).await? {
+        if !ask_copy(session, node, &copy, &Request::exists(database.clone())).await? {
             return Err(CommandError::usage(format!("the copy has no database {database}"))
                 .hint("choose a time when the database existed, with --to"));
         }
 
         // The roles of tunnels are gone by now, so their privileges must not be in the dump.
-        let close = Request::CloseTunnel { database: database.clone(), role: None };
-        answer::<()>(session, node, copy.request(&close)).await?;
+        let close = Request::close_tunnel(database.clone(), None);
+        ask_copy(session, node, &copy, &close).await?;
 
-        let harden = copy.request(&Request::Harden(Some(database.clone())));
-        supabase::warn_of_unpublished(&answer::<Vec<Text>>(session, node, harden).await?);
-        answer(session, node, copy.request(&Request::Describe(database))).await
+        let harden = Request::harden(Some(database.clone()));
+        supabase::warn_of_unpublished(&ask_copy(session, node, &copy, &harden).await?);
+        ask_copy(session, node, &copy, &Request::describe(database)).await
     }
 
     /// Loads the empty database, and compares it with the copy.
@@ -178,10 +178,10 @@ impl<'a> Restore<'a> {
     ) -> Result<Verdict, CommandError> {
         let (session, copy) = (self.session, copy_of(self.session));
         let (original, restored) = (&self.original.into(), &restored.into());
-        let stand_in = Request::StandIn { database: Identifier::clone(restored), preferred: None };
+        let stand_in = Request::stand_in(Identifier::clone(restored), None);
         let role = loader(ask(session, primary, &stand_in).await?, self.is_superuser)?;
-        let stand_in = Request::StandIn { database: Identifier::clone(original), preferred: None };
-        let reader = answer(session, node, copy.request(&stand_in)).await?;
+        let stand_in = Request::stand_in(Identifier::clone(original), None);
+        let reader = ask_copy(session, node, &copy, &stand_in).await?;
         let reader = loader(reader, self.is_superuser)?;
         let (role, reader) = (role.as_ref(), reader.as_ref());
         let advise = |error: CommandError| {

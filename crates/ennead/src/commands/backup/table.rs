@@ -7,7 +7,7 @@ use ennead_database::superuser::Request;
 use ennead_host::clock;
 use ennead_model::{DatabaseName, NodeName};
 use ennead_platform::copy::copy_of;
-use ennead_platform::database::{answer, ask, identifier, primary};
+use ennead_platform::database::{ask, ask_copy, identifier, primary};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::relay;
 use ennead_platform::session::Session;
@@ -51,8 +51,7 @@ impl Wanted {
         for database in session.run_on(node, copy.databases()).await?.lines() {
             let database = identifier(database)?;
             if self.database.as_ref().is_none_or(|wanted| *wanted == database) {
-                let owner: Option<Identifier> =
-                    answer(session, node, copy.request(&table.owner_in(&database))).await?;
+                let owner = ask_copy(session, node, &copy, &table.owner_in(&database)).await?;
                 candidates.extend(owner.map(|owner| (database, owner)));
             }
         }
@@ -87,16 +86,15 @@ pub(super) async fn restore(
     let (copy, name) = (copy_of(session), &wanted.table);
     let (database, _) = wanted.find(session, node).await?;
     if let Ok(database) = DatabaseName::new(database.as_str()) {
-        answer::<()>(session, node, copy.request(&Request::CloseTunnel { database, role: None }))
-            .await?;
+        ask_copy(session, node, &copy, &Request::close_tunnel(database, None)).await?;
     }
     // Only now, because the table may have belonged to the role of a tunnel.
     let (database, owner) = wanted.find(session, node).await?;
 
     let primary = primary(session).await?;
-    let stand_in = Request::StandIn { database: database.clone(), preferred: Some(owner) };
+    let stand_in = Request::stand_in(database.clone(), Some(owner));
     let role = loader(ask(session, &primary, &stand_in).await?, args.superuser)?;
-    let reader = loader(answer(session, node, copy.request(&stand_in)).await?, args.superuser)?;
+    let reader = loader(ask_copy(session, node, &copy, &stand_in).await?, args.superuser)?;
     let source = relay::open_copy(session, node, reader.as_ref(), &database).await?;
     let target = relay::open(session, &primary, postgres::relay(role.as_ref()), &database)
         .await

@@ -3,7 +3,7 @@
 use ennead_components::postgres::collation;
 use ennead_database::Password;
 use ennead_database::superuser::{
-    Comparison, Followed, ImportState, Preparation, Request, Room, Subscription,
+    Comparison, Followed, ImportState, Preparation, Request, Subscription,
 };
 use ennead_host::terminal;
 use ennead_platform::backups::{back_up, repositories};
@@ -206,7 +206,7 @@ fn describe(job: &Job<'_>, facts: &Facts) {
 }
 
 async fn require_fit(job: &Job<'_>, args: &ImportArgs, facts: &Facts) -> Result<(), CommandError> {
-    let room: Room = ask(job.session, job.node, &Request::ImportRoom).await?;
+    let room = ask(job.session, job.node, &Request::import_room()).await?;
     let mut obstacles = import::obstacles(job, facts, &room);
     if let (None, Some(why)) = (&args.app_role, &facts.depends_on_role) {
         obstacles.push(format!(
@@ -258,7 +258,7 @@ async fn begin(job: &Job<'_>, args: &ImportArgs, seen: ImportState) -> Result<()
         app_role: args.app_role.clone(),
         source_ca: order.source.as_ref().and_then(Source::ca).map(str::to_owned),
     };
-    ask::<()>(session, node, &Request::PrepareImport(preparation, shares(session))).await?;
+    ask(session, node, &Request::prepare_import(preparation, shares(session))).await?;
     for extension in facts.extensions {
         create_extension(session, node, name, extension).await?;
     }
@@ -275,7 +275,7 @@ async fn finish(job: &Job<'_>, args: &ImportArgs, task: Task) -> Result<(), Comm
     job.clear_others().await;
 
     let Subscription { connection, app_role, source_ca } =
-        ask(job.session, job.node, &Request::Subscription(job.name.clone())).await?;
+        ask(job.session, job.node, &Request::subscription(job.name.clone())).await?;
     // This node may have been created after the import began.
     if let Some(ca) = &source_ca {
         job.store_ca(ca, false).await?;
@@ -294,7 +294,7 @@ async fn conclude(
     comparison: Comparison,
 ) -> Result<(), CommandError> {
     let name = job.name;
-    ask::<()>(job.session, job.node, &Request::ConcludeImport(name.clone())).await?;
+    ask(job.session, job.node, &Request::conclude_import(name.clone())).await?;
     job.forget_ca().await;
 
     let message = match comparison {

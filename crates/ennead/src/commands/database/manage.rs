@@ -1,7 +1,6 @@
 //! `ennead database list`, `export`, `drop` and `tunnel`.
 
 use ennead_components::postgres;
-use ennead_database::SlotName;
 use ennead_database::superuser::{Request, TUNNEL_LIFE};
 use ennead_host::{Command, terminal};
 use ennead_model::{DatabaseName, NodeName};
@@ -97,8 +96,8 @@ pub(super) async fn drop_database(
     let run = async {
         let job = Job { session, node: &node, name };
         job.clear().await?;
-        let slots: Vec<SlotName> =
-            ask(session, &node, &Request::Drop(name.clone(), shares(session))).await?;
+        let slots =
+            ask(session, &node, &Request::drop_database(name.clone(), shares(session))).await?;
         job.forget_ca().await;
         for slot in slots {
             ui::say(format!(

@@ -8,11 +8,11 @@ use std::process::ExitCode;
 use ennead_components::haproxy::WRITE_PORT;
 use ennead_components::leaf;
 use ennead_components::postgres::{self, interactive_psql};
+use ennead_database::Password;
 use ennead_database::superuser::Request;
-use ennead_database::{Identifier, Password};
 use ennead_model::{DatabaseName, NodeName, components};
 use ennead_planner::plan::{promote_plan, switchover_plan};
-use ennead_platform::database::{answer, ask, exists, identifier, primary, shares};
+use ennead_platform::database::{ask, ask_copy, exists, identifier, primary, shares};
 use ennead_platform::operation::{announce, continue_with, execute};
 use ennead_platform::session::Session;
 use ennead_platform::{Global, copy};
@@ -30,17 +30,22 @@ use crate::ui;
 pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCode, CommandError> {
     let session = Session::open(global).await?;
     let (name, copy) = (&identifier(&args.database)?, copy::copy_of(&session));
-    let stand_in = Request::StandIn { database: name.clone(), preferred: None };
-    let (node, stand_in) = if args.copy {
+    let stand_in = Request::stand_in(name.clone(), None);
+    let node = if args.copy {
         session.find_nodes().await?;
-        (copy::find(&session).await?, copy.request(&stand_in))
+        copy::find(&session).await?
     } else {
-        (primary(&session).await?, postgres::request(&stand_in))
+        primary(&session).await?
     };
 
     let as_superuser = args.superuser || name.as_str() == "postgres";
-    let role: Option<Identifier> =
-        if as_superuser { None } else { answer(&session, &node, stand_in).await? };
+    let role = if as_superuser {
+        None
+    } else if args.copy {
+        ask_copy(&session, &node, &copy, &stand_in).await?
+    } else {
+        ask(&session, &node, &stand_in).await?
+    };
     let role = role.as_ref();
     let psql = if args.copy { copy.psql(name, role) } else { interactive_psql(name, role) };
     let command = psql.args(&args.arguments).into_argv();
@@ -141,12 +146,8 @@ async fn create(
     name: &DatabaseName,
 ) -> Result<(), CommandError> {
     let password = random_password();
-    let create = Request::Create {
-        database: name.clone(),
-        password: Password::new(&password),
-        shares: shares(session),
-    };
-    ask::<()>(session, primary, &create).await?;
+    let create = Request::create_database(name.clone(), Password::new(&password), shares(session));
+    ask(session, primary, &create).await?;
 
     let host = leaf::database_name(&session.spec().context());
     ui::say(format!(
