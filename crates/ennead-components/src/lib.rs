@@ -61,7 +61,7 @@ pub use declaration::{
     Certificate, Declaration, Disruption, Endpoint, Exporter, Interface, Peers, Port, Protocol,
     Usage,
 };
-pub use orders::{Wanted, component_name, image_packages, order_for, wanted};
+pub use orders::{RequiredCredentials, component_name, image_packages, order_for, wanted};
 pub use priority::Priority;
 pub use secret::{SecretKind, SecretRequest};
 

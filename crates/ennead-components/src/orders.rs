@@ -27,7 +27,7 @@ const KEY_MODE_GROUP: u32 = 0o640;
 
 /// The secrets and certificates that must exist before orders can be resolved.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct RequiredCredentials {
     /// Secrets of the whole platform.
     pub secrets: BTreeSet<SecretRequest>,
     /// Leaf certificates by node, in the order of the components.
@@ -114,8 +114,8 @@ fn certificate_files(certificate: &Certificate, node: &NodeName) -> [NodeAction;
 }
 
 /// Returns the secrets of the platform and the certificates of each node.
-pub fn wanted(context: &Context<'_>) -> Wanted {
-    let mut wanted = Wanted::default();
+pub fn wanted(context: &Context<'_>) -> RequiredCredentials {
+    let mut wanted = RequiredCredentials::default();
     for node in context.fleet.nodes.values() {
         let certificates = wanted.certificates.entry(node.name.clone()).or_default();
         for component in components_of(context, node) {

@@ -15,7 +15,7 @@ use rcgen::{
 use crate::VaultError;
 use crate::contents::{Authority, Leaf, Secret};
 use crate::life::{AUTHORITY_LIFE, CLOCK_TOLERANCE, LEAF_LIFE};
-use crate::wanted::LeafRequest;
+use crate::requirements::LeafRequest;
 use ennead_components::Usage;
 use ennead_components::leaf::NOT_OF_ETCD;
 

@@ -10,8 +10,8 @@ use secrecy::SecretString;
 
 use crate::contents::{Leaf, Vault};
 use crate::life::{LEAF_NOTICE, Life};
+use crate::requirements::{LeafRequest, Requirements};
 use crate::trust::day;
-use crate::wanted::{LeafRequest, Wanted};
 use crate::{VaultError, refused};
 
 /// Facts about a leaf certificate.
@@ -91,7 +91,7 @@ impl Vault {
     /// [`VaultError::Make`]. The certificates that were issued until then are in the vault.
     pub fn reissue(
         &mut self,
-        wanted: &Wanted,
+        wanted: &Requirements,
         now: Timestamp,
         pick: impl Fn(&str, &str) -> bool,
     ) -> Result<usize, VaultError> {

@@ -11,8 +11,8 @@ fn now() -> Timestamp {
     "2026-11-23T12:00:00Z".parse().unwrap()
 }
 
-fn wanted() -> Wanted {
-    let mut wanted = Wanted::nothing("demo", []);
+fn wanted() -> Requirements {
+    let mut wanted = Requirements::nothing("demo", []);
     for name in ["etcd/a", "etcd/b", "postgres/a"] {
         let request = LeafRequest {
             common_name: name.into(),

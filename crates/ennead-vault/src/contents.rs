@@ -10,8 +10,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::life::Life;
 use crate::recipients::Recipients;
+use crate::requirements::LeafRequest;
 use crate::trust::Overlap;
-use crate::wanted::LeafRequest;
 
 /// Version of the JSON inside the encrypted file.
 pub(super) const FORMAT_VERSION: u32 = 5;

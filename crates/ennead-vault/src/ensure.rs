@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use crate::VaultError;
 use crate::contents::{Authority, Password, Secret, Vault};
 use crate::keys::{random_text, ssh_key_pair, wireguard_key_pair};
-use crate::wanted::{LeafRequest, Wanted};
+use crate::requirements::{LeafRequest, Requirements};
 
 impl Vault {
     /// Creates what is missing, reissues leaf certificates that are due or differ from what is
@@ -16,7 +16,7 @@ impl Vault {
     /// # Errors
     /// [`VaultError::Make`], for example for an invalid DNS name. What was created until then is in
     /// the vault and may be saved.
-    pub fn ensure(&mut self, wanted: &Wanted, now: Timestamp) -> Result<bool, VaultError> {
+    pub fn ensure(&mut self, wanted: &Requirements, now: Timestamp) -> Result<bool, VaultError> {
         let created = self.ensure_present(wanted, now)?;
         let forgot = self.forget_previous_signing_key(now);
         Ok(self.renew(wanted, now)? || created || forgot)
@@ -24,7 +24,11 @@ impl Vault {
 
     /// Creates what is missing, but does not change what exists: for read-only commands, which then
     /// see the certificates that the nodes have.
-    pub fn ensure_present(&mut self, wanted: &Wanted, now: Timestamp) -> Result<bool, VaultError> {
+    pub fn ensure_present(
+        &mut self,
+        wanted: &Requirements,
+        now: Timestamp,
+    ) -> Result<bool, VaultError> {
         if let Some(platform) = self.platform().filter(|name| *name != wanted.platform) {
             return Err(VaultError::OtherPlatform {
                 own: platform.to_owned(),
@@ -79,7 +83,7 @@ impl Vault {
         Ok(changed)
     }
 
-    fn renew(&mut self, wanted: &Wanted, now: Timestamp) -> Result<bool, VaultError> {
+    fn renew(&mut self, wanted: &Requirements, now: Timestamp) -> Result<bool, VaultError> {
         let before = self.leaves.len();
         self.leaves
             .retain(|name, _| wanted.leaves.contains_key(name) || is_of_dropped(name, wanted));
@@ -97,7 +101,7 @@ impl Vault {
 
     /// Deletes the certificates of nodes that are not wanted, once their servers are gone. Returns
     /// true if there were any.
-    pub fn forget_dropped_nodes(&mut self, wanted: &Wanted) -> bool {
+    pub fn forget_dropped_nodes(&mut self, wanted: &Requirements) -> bool {
         let before = self.leaves.len();
         self.leaves.retain(|name, _| !is_of_dropped(name, wanted));
         self.leaves.len() < before
@@ -122,7 +126,7 @@ impl Vault {
 
 /// Returns whether a certificate belongs to a node that is not wanted. That node's server needs the
 /// certificate until it has handed over.
-fn is_of_dropped(leaf: &str, wanted: &Wanted) -> bool {
+fn is_of_dropped(leaf: &str, wanted: &Requirements) -> bool {
     leaf.split_once('/').is_some_and(|(_, node)| !wanted.nodes.contains(node))
 }
 
@@ -139,8 +143,9 @@ mod tests {
 
     const DAY: SignedDuration = SignedDuration::from_hours(24);
 
-    fn wanted() -> Wanted {
-        let mut wanted = Wanted::nothing("demo", ["a", "b"].map(|name| name.parse().unwrap()));
+    fn wanted() -> Requirements {
+        let mut wanted =
+            Requirements::nothing("demo", ["a", "b"].map(|name| name.parse().unwrap()));
         wanted.secrets.insert("postgres-app".into(), SecretKind::Shared);
         for node in ["a", "b"] {
             let request = LeafRequest {
@@ -204,7 +209,7 @@ mod tests {
         vault.ensure(&wanted(), now()).unwrap();
         let before = vault.clone();
 
-        let less = Wanted::nothing("demo", ["a".parse().unwrap()]);
+        let less = Requirements::nothing("demo", ["a".parse().unwrap()]);
         assert!(vault.ensure(&less, now()).unwrap());
         assert_eq!(changed_refs(&before, &vault), ["@{cert:etcd/a}", "@{key:etcd/a}"]);
 

@@ -12,8 +12,8 @@ use secrecy::ExposeSecret as _;
 
 use crate::VaultError;
 use crate::contents::{FORMAT_VERSION, Vault};
+use crate::requirements::Requirements;
 use crate::sealed::{OpenFailure, json, new_identity, open, read_identities, seal};
-use crate::wanted::Wanted;
 
 #[derive(Debug, Clone)]
 pub struct VaultFiles {
@@ -119,7 +119,7 @@ impl VaultFiles {
     /// due.
     pub fn open(
         &mut self,
-        wanted: &Wanted,
+        wanted: &Requirements,
         renew: bool,
         now: Timestamp,
     ) -> Result<Vault, VaultError> {

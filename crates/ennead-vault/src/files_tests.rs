@@ -1,7 +1,7 @@
 //! Tests of the files of a vault.
 
 use super::*;
-use crate::Wanted;
+use crate::Requirements;
 
 struct Dir {
     _dir: tempfile::TempDir,
@@ -22,7 +22,7 @@ impl Dir {
 
 fn new_vault() -> Vault {
     let mut vault = Vault::new();
-    let wanted = Wanted::nothing("demo", ["a".parse().unwrap()]);
+    let wanted = Requirements::nothing("demo", ["a".parse().unwrap()]);
     vault.ensure(&wanted, "2026-11-23T12:00:00Z".parse().unwrap()).unwrap();
     vault
 }
@@ -210,7 +210,7 @@ fn concurrent_changes_are_all_kept() {
     const CHANGES: usize = 8;
     let dir = Dir::new();
     let names: Vec<String> = (0..CHANGES).map(|index| format!("secret-{index}")).collect();
-    let mut wanted = Wanted::nothing("demo", []);
+    let mut wanted = Requirements::nothing("demo", []);
     wanted.secrets.extend(names.iter().map(|name| (name.clone(), "for a test".to_owned().into())));
     let now: Timestamp = "2026-11-23T12:00:00Z".parse().unwrap();
     dir.files("one").open(&wanted, true, now).unwrap();

@@ -2,12 +2,12 @@
 //! its leaf certificates, SSH and WireGuard keys.
 //!
 //! ```text
-//! fleet + declarations -> Wanted -> Vault::ensure -> Vault -> RefResolver, Fingerprints
+//! fleet + declarations -> Requirements -> Vault::ensure -> Vault -> RefResolver, Fingerprints
 //!                                                     |  ^
 //!                                        VaultFiles::save load   (age-encrypted beside the spec)
 //! ```
-//! [`Wanted`] is computed from the fleet and from what the components declare, so a component gets
-//! a password or a certificate by declaring it.
+//! [`Requirements`] is computed from the fleet and from what the components declare, so a component
+//! gets a password or a certificate by declaring it.
 
 mod authority;
 mod certificates;
@@ -18,6 +18,7 @@ mod keys;
 mod life;
 mod recipient;
 mod recipients;
+mod requirements;
 mod resolve;
 mod rotate;
 mod sealed;
@@ -25,7 +26,6 @@ mod secrets;
 mod supabase;
 mod texts;
 mod trust;
-mod wanted;
 
 pub use certificates::CertificateFacts;
 pub use contents::Vault;
@@ -33,10 +33,10 @@ pub use files::VaultFiles;
 pub use keys::{new_ssh_key, random_password};
 pub use life::Life;
 pub use recipient::new_wireguard_key;
+pub use requirements::{LeafRequest, Requirements};
 pub use resolve::Resolver;
 pub use secrets::{Edited, SecretFacts};
 pub use trust::{Rollout, TrustPhase, advance};
-pub use wanted::{LeafRequest, Wanted};
 
 use camino::Utf8PathBuf;
 use ennead_host::HostError;

@@ -236,11 +236,11 @@ mod tests {
     use ennead_model::reference::resolve_text;
 
     use super::*;
-    use crate::Wanted;
+    use crate::Requirements;
 
     fn vault() -> Vault {
         let mut vault = Vault::new();
-        let mut wanted = Wanted::nothing("demo", ["a".parse().unwrap()]);
+        let mut wanted = Requirements::nothing("demo", ["a".parse().unwrap()]);
         wanted.secrets.insert("one".into(), "for a test".to_owned().into());
         vault.ensure(&wanted, "2026-11-23T12:00:00Z".parse().unwrap()).unwrap();
         vault
@@ -288,7 +288,7 @@ mod tests {
         let anon = ennead_components::supabase::key("anon");
         assert!(vault.resolve(&anon).is_err());
 
-        let mut wanted = Wanted::nothing("demo", []);
+        let mut wanted = Requirements::nothing("demo", []);
         wanted.secrets.insert(JWT_SECRET.into(), "for a test".to_owned().into());
         let now = "2026-11-23T12:00:00Z".parse().unwrap();
         vault.ensure(&wanted, now).unwrap();

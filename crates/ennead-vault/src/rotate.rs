@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use crate::contents::{KeyPair, Vault};
 use crate::keys::ssh_key_pair;
 use crate::trust::{Rollout, TrustPhase};
-use crate::{SecretFacts, VaultError, Wanted};
+use crate::{Requirements, SecretFacts, VaultError};
 
 impl Vault {
     /// Replaces the picked passwords, all leaf certificates and SSH keys, and begins to replace the
@@ -20,7 +20,7 @@ impl Vault {
     /// [`VaultError::Make`]. The vault must then not be saved.
     pub fn rotate_all(
         &mut self,
-        wanted: &Wanted,
+        wanted: &Requirements,
         now: Timestamp,
         pick: impl Fn(&SecretFacts<'_>) -> bool,
     ) -> Result<usize, VaultError> {
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn everything_picked_is_replaced_and_old_ssh_keys_work_until_nodes_have_the_new_ones() {
         let now = "2026-11-23T12:00:00Z".parse().unwrap();
-        let mut wanted = Wanted::nothing("demo", ["a".parse().unwrap()]);
+        let mut wanted = Requirements::nothing("demo", ["a".parse().unwrap()]);
         for name in ["app", "api-key"] {
             wanted.secrets.insert(name.to_owned(), String::new().into());
         }

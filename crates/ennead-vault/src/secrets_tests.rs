@@ -3,14 +3,14 @@
 use ennead_model::RefKind;
 
 use super::*;
-use crate::Wanted;
+use crate::Requirements;
 
 fn now() -> Timestamp {
     "2026-11-23T12:00:00Z".parse().unwrap()
 }
 
 fn vault() -> Vault {
-    let mut wanted = Wanted::nothing("demo", []);
+    let mut wanted = Requirements::nothing("demo", []);
     for name in ["app", "replication"] {
         wanted
             .secrets
@@ -41,7 +41,7 @@ fn setting_a_new_value_resets_its_age() {
 
 #[test]
 fn only_the_key_of_a_bucket_may_be_in_base64() {
-    let (mut vault, mut wanted) = (vault(), Wanted::nothing("demo", []));
+    let (mut vault, mut wanted) = (vault(), Requirements::nothing("demo", []));
     wanted.secrets.insert("files-s3".to_owned(), SecretKind::BucketKey);
     vault.ensure(&wanted, now()).unwrap();
 
@@ -76,7 +76,7 @@ fn unusable_values_are_rejected_and_not_shown() {
 
 #[test]
 fn values_for_applications_may_be_anything() {
-    let mut wanted = Wanted::nothing("demo", []);
+    let mut wanted = Requirements::nothing("demo", []);
     wanted.secrets.insert("shop-key".to_owned(), SecretKind::Shared);
     let mut vault = Vault::new();
     vault.ensure(&wanted, now()).unwrap();

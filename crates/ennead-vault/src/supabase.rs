@@ -104,12 +104,12 @@ mod tests {
     use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 
     use super::*;
-    use crate::Wanted;
+    use crate::Requirements;
 
     const NOW: Timestamp = Timestamp::constant(1_800_000_000, 0);
 
-    fn vault() -> (Vault, Wanted) {
-        let mut wanted = Wanted::nothing("demo", []);
+    fn vault() -> (Vault, Requirements) {
+        let mut wanted = Requirements::nothing("demo", []);
         wanted
             .secrets
             .extend([JWT_SECRET, SIGNING_KEY].map(|name| (name.into(), String::new().into())));

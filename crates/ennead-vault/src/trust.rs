@@ -27,7 +27,7 @@ use crate::VaultError;
 use crate::contents::{Authority, Password, Secret, Vault};
 use crate::keys::random_text;
 use crate::life::AUTHORITY_NOTICE;
-use crate::wanted::Wanted;
+use crate::requirements::Requirements;
 
 /// The phase of replacing the CA.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,7 +143,7 @@ impl Vault {
     /// [`VaultError::Make`]. The vault is then unchanged.
     pub fn advance_trust(
         &mut self,
-        wanted: &Wanted,
+        wanted: &Requirements,
         rollout: &Rollout,
         now: Timestamp,
     ) -> Result<TrustPhase, VaultError> {

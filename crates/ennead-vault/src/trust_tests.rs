@@ -15,7 +15,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, Server
 
 use super::TrustPhase::{Introduced, Single, Switched};
 use super::*;
-use crate::{LeafRequest, Wanted};
+use crate::{LeafRequest, Requirements};
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 
@@ -23,8 +23,8 @@ fn now() -> Timestamp {
     "2026-11-23T12:00:00Z".parse().unwrap()
 }
 
-fn wanted() -> Wanted {
-    let mut wanted = Wanted::nothing("demo", []);
+fn wanted() -> Requirements {
+    let mut wanted = Requirements::nothing("demo", []);
     for node in NODES {
         let request = LeafRequest {
             common_name: "etcd".into(),

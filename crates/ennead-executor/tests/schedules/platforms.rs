@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use ennead_host::clock;
 use ennead_model::{Catalogue, Ref};
 use ennead_spec::{Spec, parse_spec, preset};
-use ennead_vault::{Vault, Wanted};
+use ennead_vault::{Requirements, Vault};
 
 /// A platform to create.
 pub(crate) struct Wish {
@@ -99,7 +99,7 @@ impl Wish {
         let parsed = parse_spec(text, Catalogue::embedded());
         let spec = parsed.spec.unwrap_or_else(|| panic!("{:?}", parsed.findings));
         let mut vault = Vault::new();
-        vault.ensure(&Wanted::of(&spec.fleet, &spec.options), clock::now()).unwrap();
+        vault.ensure(&Requirements::of(&spec.fleet, &spec.options), clock::now()).unwrap();
         let references = vault.fingerprints().into_keys().collect();
         Self { spec, vault: Arc::new(vault), references }
     }

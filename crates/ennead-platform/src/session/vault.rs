@@ -6,7 +6,7 @@ use ennead_model::{Finding, Inventory, NodeName};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
-use ennead_vault::{Rollout, TrustPhase, Vault, VaultError, VaultFiles, Wanted};
+use ennead_vault::{Requirements, Rollout, TrustPhase, Vault, VaultError, VaultFiles};
 
 use super::{Purpose, Session};
 use crate::{Global, paths};
@@ -15,7 +15,7 @@ use crate::{Global, paths};
 #[derive(Debug, Clone)]
 pub struct OperatorVault {
     files: VaultFiles,
-    wanted: Wanted,
+    wanted: Requirements,
 }
 
 impl OperatorVault {
@@ -29,7 +29,7 @@ impl OperatorVault {
     pub fn of(global: &Global, spec: &Spec) -> Self {
         Self {
             files: VaultFiles::beside(&global.spec, &paths::config_home()),
-            wanted: Wanted::of(&spec.fleet, &spec.options),
+            wanted: Requirements::of(&spec.fleet, &spec.options),
         }
     }
 
@@ -68,7 +68,7 @@ impl OperatorVault {
     /// Locks the vault, adds missing contents, and changes it.
     pub fn change<T>(
         &mut self,
-        change: impl FnOnce(&mut Vault, &Wanted) -> Result<T, VaultError>,
+        change: impl FnOnce(&mut Vault, &Requirements) -> Result<T, VaultError>,
     ) -> Result<T, CommandError> {
         let wanted = &self.wanted;
         let changed = self.files.change(|vault| {
@@ -175,7 +175,7 @@ mod tests {
 
     fn vault_of(platform: &str, dir: &Utf8Path) -> OperatorVault {
         let files = VaultFiles::beside(&dir.join("ennead.toml"), dir);
-        OperatorVault { files, wanted: Wanted::nothing(platform, []) }
+        OperatorVault { files, wanted: Requirements::nothing(platform, []) }
     }
 
     #[test]

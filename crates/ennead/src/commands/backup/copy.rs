@@ -23,7 +23,7 @@ pub(super) async fn run(
     args: &RestoreArgs,
     time: Option<Timestamp>,
 ) -> Result<Exit, CommandError> {
-    let table = args.table.as_deref().map(table::Wanted::parse).transpose()?;
+    let table = args.table.as_deref().map(table::TableArgument::parse).transpose()?;
     let session = &Session::open(global).await?;
     let names = repository_names(session.spec())?;
     session.observe_cloud().await?;

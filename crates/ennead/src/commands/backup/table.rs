@@ -23,12 +23,12 @@ const PRIVILEGE: &str =
     "if the owner lacks a privilege, and you trust the table's functions, add --superuser";
 
 /// The argument of `--table`: `SCHEMA.TABLE`, or `DATABASE.SCHEMA.TABLE`.
-pub(super) struct Wanted {
+pub(super) struct TableArgument {
     database: Option<Identifier>,
     table: Table,
 }
 
-impl Wanted {
+impl TableArgument {
     pub(super) fn parse(text: &str) -> Result<Self, CommandError> {
         let parts: Result<Vec<Identifier>, _> = text.split('.').map(Identifier::new).collect();
         let (database, schema, name) = match parts.as_deref() {
@@ -80,7 +80,7 @@ fn invalid_table(text: &str) -> CommandError {
 pub(super) async fn restore(
     session: &Session,
     node: &NodeName,
-    wanted: &Wanted,
+    wanted: &TableArgument,
     args: &RestoreArgs,
 ) -> Result<Exit, CommandError> {
     let (copy, name) = (copy_of(session), &wanted.table);

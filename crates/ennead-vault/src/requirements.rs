@@ -24,7 +24,7 @@ pub struct LeafRequest {
 
 /// Everything that a vault has to contain.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
+pub struct Requirements {
     /// The platform's name; part of the names of the CA and the operator's key.
     pub platform: String,
     /// Passwords by name.
@@ -35,7 +35,7 @@ pub struct Wanted {
     pub nodes: BTreeSet<NodeName>,
 }
 
-impl Wanted {
+impl Requirements {
     /// Computes what is wanted from the declarations of every component on every node.
     pub fn of(fleet: &Fleet, options: &Options) -> Self {
         let context = Context::new(fleet, options);
