@@ -7,8 +7,7 @@ mod rows;
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
-use ennead_components::{etcd, postgres};
-use ennead_model::{Catalogue, Fleet, SiteName};
+use ennead_model::{Catalogue, Fleet, SiteName, components};
 use page::{failed_line, line, page};
 use rows::{Row, SITE, chosen};
 use serde_json::Value;
@@ -169,10 +168,10 @@ fn ennead(options: &Options, arguments: &[&str]) -> anyhow::Result<Value> {
 /// Returns the first site by name that runs part of the database and whose loss leaves etcd a
 /// majority.
 fn site_that_may_be_lost(fleet: &Fleet) -> Option<&SiteName> {
-    let voters = fleet.running(etcd::COMPONENT.name).count();
+    let voters = fleet.running(components::ETCD).count();
     fleet.sites.keys().find(|site| {
         let in_site = |name| fleet.running(name).filter(|node| node.site == **site).count();
-        in_site(postgres::COMPONENT.name) > 0 && in_site(etcd::COMPONENT.name) * 2 < voters
+        in_site(components::POSTGRES) > 0 && in_site(components::ETCD) * 2 < voters
     })
 }
 

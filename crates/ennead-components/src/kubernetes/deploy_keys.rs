@@ -1,5 +1,4 @@
-//! What a control plane node needs to serve deploy keys. The `ennead` binary does the rest: see its
-//! `deploy_keys/`.
+//! What a control plane node needs to serve deploy keys. The rest is in `ennead-deploy`.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;

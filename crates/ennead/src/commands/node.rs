@@ -27,11 +27,7 @@ use crate::ui;
 /// Runs one of the node's commands.
 pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError> {
     match command {
-        NodeCommand::AuthorizeKey { user, key } => {
-            if let Some(line) = gateway::authorize(user, key).await? {
-                ui::line(line);
-            }
-        }
+        NodeCommand::AuthorizeKey { user, key } => authorize_key(user, key).await?,
         NodeCommand::ServeKey { id } => return serve_key(id).await,
         NodeCommand::Apply => commands::apply().await.or_exit(Exit::Internal)?,
         NodeCommand::Confirm => commands::confirm().await.or_exit(Exit::Internal)?,
@@ -219,6 +215,14 @@ fn guard_status() -> Result<(), CommandError> {
     }
     let why = "the guard hangs or is dead; see `journalctl -u ennead-guard`";
     Err(CommandError::new(Exit::Internal, why))
+}
+
+/// Prints the line of `authorized_keys` for a public key, if it is a deploy key.
+async fn authorize_key(user: &str, key: &str) -> Result<(), CommandError> {
+    if let Some(line) = gateway::authorize(user, key).await? {
+        ui::line(line);
+    }
+    Ok(())
 }
 
 /// Executes the request of a deploy key, and passes on the answer.
