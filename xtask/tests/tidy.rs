@@ -20,6 +20,12 @@ fn root() -> PathBuf {
 }
 
 fn files(under: &str, extension: &str) -> Vec<PathBuf> {
+    let mut found = all_files(under);
+    found.retain(|path| path.extension().is_some_and(|found| found == extension));
+    found
+}
+
+fn all_files(under: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut dirs = vec![root().join(under)];
     while let Some(dir) = dirs.pop() {
@@ -27,7 +33,7 @@ fn files(under: &str, extension: &str) -> Vec<PathBuf> {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 dirs.push(path);
-            } else if path.extension().is_some_and(|found| found == extension) {
+            } else {
                 found.push(path);
             }
         }
@@ -288,6 +294,94 @@ fn shared_parts_know_no_component() {
             assert!(!(is_shared && is_component(module)), "{name} uses the component {module}");
         }
     }
+}
+
+/// The items and modules that a component offers to other components. It may itself use only those
+/// in earlier rows, so no circle can form. A component without a row offers nothing.
+#[rustfmt::skip]
+const OFFERED: &[(&str, &str)] = &[
+    ("home", "LOCK_PATH Return STAY_PATH of_app"),
+    ("wireguard", "PORT"),
+    ("vpn", "gateways"),
+    ("disks", "HELPER_PORT data_stays database_volume database_volume_name encrypts_nothing \
+               id_among_others key_generation"),
+    ("etcd", "DATABASE KUBERNETES KUBERNETES_COMPONENT Options client client_urls"),
+    ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits OWN_FUNCTIONS_ONLY Options PATRONI \
+                  POOLER PORT REST_PORT SOCKET_DIRECTORY Shares USER add_software confined \
+                  data_directory log_in query query_in relay_to request shares"),
+    ("pgbouncer", "Renewal memory_mib"),
+    ("haproxy", "CUT_SESSIONS DIRECT_PORT Options PUBLIC_PATH READ_PORT SOCKET STATUS_PORT \
+                 WRITE_PORT entries gate public_names route_ports"),
+    ("pooler", "PORT READ_SESSIONS_PORT SESSIONS_PORT host"),
+    ("valkey", "Cache PROBE_SECRET cache_secret caches host replicas_least variables"),
+    ("metrics", "drop_in restart_always"),
+    ("registry", "HOST LOCK_PATH PORT PUSHER_NAME"),
+    ("kubernetes", "API_PORT Login NODE_PORTS cluster_prefix deploy_keys is_k3s k3s placement \
+                    pod_volumes program"),
+    ("kubelet", "KUBELET METRICS_PORT"),
+    ("backup", "Options PASSPHRASE Repository Store is_on_volume repositories"),
+    ("volume_backup", "room_gb"),
+    ("volumes", "PORT watchers"),
+    ("logs", "PORT"),
+];
+
+/// Returns the paths from the crate's root that a file names, also through a module that it
+/// imports. A template sees the imports of its code, so there, any component may be one.
+fn paths_from_root(code: &str, is_template: bool) -> Vec<Vec<&str>> {
+    let mut found: Vec<Vec<&str>> = code.split("crate::").skip(1).flat_map(paths).collect();
+    let mut modules: Vec<&str> = Vec::new();
+    for path in &found {
+        if let [module] | [module, "self"] = path[..] {
+            modules.push(module);
+        }
+    }
+
+    let is_in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
+    for word in code.split(|c| !is_in_path(c)) {
+        let path: Vec<&str> = word.split("::").collect();
+        if is_template || modules.contains(&path[0]) {
+            found.push(path);
+        }
+    }
+    found
+}
+
+/// Names of components are in `ennead-model`, and all options are in the context, so neither is a
+/// use. What two components must agree on in both directions belongs in a shared part.
+#[test]
+fn components_use_only_what_earlier_ones_offer() {
+    let source = root().join("crates/ennead-components/src");
+    let row = |component: &str| OFFERED.iter().position(|(name, _)| *name == component);
+    let mut unused = BTreeSet::new();
+    for (component, items) in OFFERED {
+        unused.extend(items.split(' ').map(|item| format!("{component}::{item}")));
+    }
+
+    for file in all_files("crates/ennead-components/src") {
+        let name = file.strip_prefix(&source).unwrap().to_str().unwrap();
+        let Some((user, part)) = name.split_once('/') else { continue };
+        let is_template = part.starts_with("templates/");
+        let is_code = file.extension().is_some_and(|it| it == "rs") && !part.ends_with("tests.rs");
+        if !is_template && !is_code {
+            continue;
+        }
+
+        let text = std::fs::read_to_string(&file).unwrap();
+        let lines = text.split("#[cfg(test)]\nmod tests {").next().unwrap().lines();
+        let code: Vec<&str> = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
+        for path in paths_from_root(&code.join("\n"), is_template) {
+            let [used, item, ..] = path[..] else { continue };
+            if used.is_empty() || used == user || item == "self" || !source.join(used).is_dir() {
+                continue;
+            }
+
+            let offering = row(used).filter(|row| OFFERED[*row].1.split(' ').any(|it| it == item));
+            let offering = offering.unwrap_or_else(|| panic!("{name}: {used} offers no {item}"));
+            assert!(row(user).is_none_or(|own| offering < own), "{name}: {used} is above {user}");
+            unused.remove(&format!("{used}::{item}"));
+        }
+    }
+    assert!(unused.is_empty(), "no component uses these any more: {unused:?}");
 }
 
 /// Whoever can move an action's tag could change a release.

@@ -7,7 +7,8 @@
 //! to change. `docs/component-spec.md` says what each component must provide.
 //!
 //! The other files in this directory are shared parts: components use them, and they import no
-//! component. Only [`orders`] is above the components.
+//! component. Only [`orders`] is above the components. Components use each other in one direction,
+//! and only through the items that `xtask/tests/tidy.rs` lists.
 
 pub mod access;
 #[cfg(test)]
@@ -18,6 +19,7 @@ pub mod backup;
 pub mod base;
 pub mod bucket;
 pub mod cache_proxy;
+mod cloud_token;
 pub mod component;
 mod component_action;
 #[cfg(test)]
@@ -38,9 +40,11 @@ pub mod leaf;
 mod limits;
 pub mod logs;
 pub mod metrics;
+mod monitoring;
 pub mod orders;
 pub mod pgbouncer;
 pub mod pooler;
+mod pooling;
 pub mod postgres;
 mod priority;
 pub mod prometheus;
@@ -53,6 +57,7 @@ pub mod valkey;
 pub mod volume_backup;
 pub mod volumes;
 pub mod vpn;
+pub mod wal_archive;
 pub mod wireguard;
 
 pub use component::{Component, ComponentError, Context};
@@ -75,6 +80,9 @@ pub const COPY_DEADLINE_S: u32 = 7 * 24 * 3600;
 /// The directory on a node in which a long action reports its progress: one line, in a file named
 /// after its component.
 pub const PROGRESS_DIR: &str = "/run/ennead-progress";
+
+/// The address of DNS and of the cache on every node, for its own pods only.
+pub const PODS_ADDRESS: &str = "169.254.20.10";
 
 /// The empty options of a component without settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -118,7 +118,7 @@ pub(super) fn settings(session: &Session, app: &App) -> Result<Settings, Command
 
     let cas = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
     let authorities = sha256_hex(cas.or_exit(Exit::Internal)?);
-    let home = ennead_components::kubernetes::placement::home(context.fleet, app).cloned();
+    let home = ennead_components::home::of_app(context.fleet, app).cloned();
     Ok(Settings { app: app.clone(), host: apps::host(&context, app), home, authorities, secrets })
 }
 

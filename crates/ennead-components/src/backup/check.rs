@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use ennead_model::{Bucket, Finding, components};
 
+use super::NAME;
 use super::plan::volumes;
-use super::{NAME, repository_nodes};
 use crate::Context;
+use crate::wal_archive::repository_nodes;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let place = "components.backup";

@@ -21,7 +21,7 @@ mod spec;
 mod store;
 
 pub use action::Action;
-pub use place::{Repository, repositories, repository_nodes};
+pub use place::{Repository, repositories};
 pub use spec::Options;
 pub use store::Store;
 
@@ -30,7 +30,7 @@ use ennead_model::components;
 use crate::Component;
 use crate::component::ComponentError;
 
-pub(crate) use plan::{ARCHIVE_COMMAND, PASSPHRASE, is_on_volume};
+pub(crate) use plan::{PASSPHRASE, is_on_volume};
 
 pub(crate) const NAME: &str = components::BACKUP;
 

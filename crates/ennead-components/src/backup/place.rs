@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::{Bucket, ComponentName, Fleet, Node, NodeName};
+use ennead_model::{Bucket, ComponentName, Fleet, Node, NodeName, components};
 
 use super::store::Store;
 use super::{NAME, Options};
-use crate::postgres;
+use crate::wal_archive::repository_nodes;
 
 #[derive(Debug, Clone)]
 pub struct Repository<'a> {
@@ -22,16 +22,6 @@ pub struct Repository<'a> {
     pub store: Store,
     /// The bucket, if its data is stored there.
     pub(super) s3: Option<&'a Bucket>,
-}
-
-/// Returns whether a node stores backups: it runs the component and no database.
-pub(super) fn is_repository(node: &Node) -> bool {
-    node.components.contains(NAME) && !node.components.contains(postgres::NAME)
-}
-
-/// Returns the nodes that store backups.
-pub fn repository_nodes(fleet: &Fleet) -> Vec<&Node> {
-    fleet.running(NAME).filter(|node| is_repository(node)).collect()
 }
 
 /// Returns all repositories in the order of their numbers. The first repository node also makes the
@@ -58,7 +48,8 @@ pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repositor
 pub(super) fn place_beside_databases(options: &Options, nodes: &mut BTreeMap<NodeName, Node>) {
     let Ok(backup) = ComponentName::new(NAME) else { return };
     if options.bucket.is_some() || nodes.values().any(|node| node.components.contains(NAME)) {
-        let databases = nodes.values_mut().filter(|node| node.components.contains(postgres::NAME));
+        let databases =
+            nodes.values_mut().filter(|node| node.components.contains(components::POSTGRES));
         databases.for_each(|node| node.components.extend([backup.clone()]));
     }
 }

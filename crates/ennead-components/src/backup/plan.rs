@@ -6,7 +6,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume, 
 use super::action::Action;
 use super::copies::add_copies;
 use super::keep::REPOSITORY_DIRECTORY;
-use super::place::{Repository, is_repository, repositories};
+use super::place::{Repository, repositories};
 use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
 use super::{NAME, Options, prove};
@@ -14,11 +14,9 @@ use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
 use crate::render::render;
+use crate::wal_archive::is_repository;
 use crate::{ComponentAction as _, Context, Declaration, SecretRequest, Usage, bucket};
 
-/// The command that PostgreSQL runs for each WAL segment. pgBackRest refuses to make a backup
-/// unless this command contains `pgbackrest`.
-pub(crate) const ARCHIVE_COMMAND: &str = "/etc/pgbackrest/archive-push %p";
 /// The secret that encrypts the repositories.
 pub(crate) const PASSPHRASE: &str = "backup-passphrase";
 const DIRECTORY: &str = "/etc/pgbackrest";
@@ -188,7 +186,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         let service = VolumeService {
             directory: REPOSITORY_DIRECTORY,
             user: USER,
-            id: crate::volumes::id_among_others(node, volume).unwrap_or_else(|| "*".to_owned()),
+            id: crate::disks::id_among_others(node, volume).unwrap_or_else(|| "*".to_owned()),
             bytes_min: u64::from(volume.size_gb) * 1_000_000_000,
         };
         declaration.files.push(file(VOLUME_PATH, render(&service)));

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::Options;
 use crate::action::{
     boot_script, directory, file, owned_file, run_unless, script, secret_file, succeeds, sysctl,
     tcp, unit,
 };
-use crate::kubernetes::{self, deploy_keys};
+use crate::kubernetes::deploy_keys;
 use crate::leaf::{CA_PATH, internal_name};
 use crate::render::render;
 use crate::{ALL, Context, Declaration, Peers, haproxy, runs_on};
@@ -129,7 +129,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
     crate::priority::lower_ssh_sessions(&mut declaration);
     let mut watches = vec![HOST_KEY_PATH.into()];
-    if node.components.contains(kubernetes::NAME) {
+    if node.components.contains(components::KUBERNETES) {
         declaration.files.extend(deploy_keys::files(context, node));
         watches.push(deploy_keys::SSHD_PATH.into());
     }

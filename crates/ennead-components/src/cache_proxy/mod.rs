@@ -4,17 +4,17 @@ mod plan;
 
 use ennead_model::{Node, components};
 
+use crate::Component;
 pub use crate::NoOptions as Options;
 use crate::component::place_on;
-use crate::{Component, kubelet, valkey};
 
 pub const NAME: &str = components::CACHE_PROXY;
 
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS],
     place: |_, nodes| {
-        let has_valkey = nodes.values().any(|node| node.components.contains(valkey::NAME));
-        let needs = |node: &&Node| has_valkey && node.components.contains(kubelet::NAME);
+        let has_valkey = nodes.values().any(|node| node.components.contains(components::VALKEY));
+        let needs = |node: &&Node| has_valkey && node.components.contains(components::KUBELET);
         place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
     },
     ..Component::new(NAME, &plan::declare)

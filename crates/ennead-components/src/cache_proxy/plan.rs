@@ -5,11 +5,10 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, componen
 
 use crate::action::{directory, file, secret_file, tcp, unit, unit_off};
 use crate::haproxy::CUT_SESSIONS;
-use crate::kubelet::PODS_ADDRESS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::valkey::{self, Cache};
-use crate::{Context, Declaration, Peers, Priority, Usage};
+use crate::{Context, Declaration, PODS_ADDRESS, Peers, Priority, Usage};
 
 const USER: &str = "ennead-cache-proxy";
 const UNIT: &str = "ennead-cache-proxy.service";
@@ -47,7 +46,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let caches = valkey::caches(context.fleet);
     let config = Config {
         caches: &caches,
-        servers: context.fleet.running(valkey::NAME).collect(),
+        servers: context.fleet.running(components::VALKEY).collect(),
         replicas_least: valkey::replicas_least(context),
         password: Ref::new(RefKind::Secret, valkey::PROBE_SECRET),
     };

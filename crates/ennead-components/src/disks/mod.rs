@@ -4,6 +4,7 @@ mod check;
 mod moves;
 mod node;
 mod plan;
+mod volume;
 
 use ennead_host::{Command, Host};
 use ennead_model::{Inventory, components};
@@ -11,11 +12,15 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use moves::{Moves, data_stays, moves};
 pub use node::{BACKINGS_PATH, Helper, PROBLEM_PATH, SETTINGS_PATH, Seen, Settings};
+pub(crate) use plan::key_generation;
+pub(crate) use volume::{database_volume, database_volume_name, id_among_others};
 
 use crate::Component;
 use crate::component::{ComponentError, Facts, Observed};
 
 const NAME: &str = components::DISKS;
+/// The port on which `tang` helps other nodes to unlock their disks.
+pub(crate) const HELPER_PORT: u16 = 7500;
 const UNIT: &str = "ennead-disks.service";
 /// Usage of the volume in percent from which `status` warns.
 const VOLUME_WARNING: u32 = 85;

@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 
 use camino::Utf8Path;
-use ennead_model::{Condition, Node, NodeAction};
+use ennead_model::{Condition, Node, NodeAction, components};
 
-use super::{NAME, UNIT, command};
+use super::{NAME, UNIT, command, database_volume};
 use crate::action::{directory, file, succeeds};
-use crate::{COPY_DEADLINE_S, Component, Context, Declaration, postgres};
+use crate::{COPY_DEADLINE_S, Component, Context, Declaration};
 
 /// Directories with keys that stay unencrypted: a node needs them to unlock its disks, or to report
 /// that it cannot.
@@ -36,7 +36,7 @@ pub(crate) fn moves(
 ) -> Moves {
     let encrypted = context.options.disks.encrypted;
     let has_volume =
-        component.name == postgres::NAME && postgres::volume_of(context, node).is_some();
+        component.name == components::POSTGRES && database_volume(context, node).is_some();
     if component.name == NAME || !(encrypted || has_volume) {
         return Moves::default();
     }

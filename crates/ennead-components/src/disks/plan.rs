@@ -1,10 +1,13 @@
 //! What a node needs to open its disks.
 
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
-use super::{Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command};
+use super::{
+    HELPER_PORT, Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command, database_volume,
+    id_among_others,
+};
 use crate::action::{file, succeeds, unit};
-use crate::{Context, Declaration, SecretRequest, postgres, tang, volumes};
+use crate::{Context, Declaration, SecretRequest};
 
 const RECOVERY: &str = "disk-recovery";
 /// How many other nodes can unlock a node: enough for the loss of any two, or of a site.
@@ -18,18 +21,18 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let helpers = if encrypted { helpers(context, node) } else { Vec::new() };
     let helper = |other: &Node| Helper {
         address: other.address,
-        generation: tang::generation(other),
+        generation: key_generation(other),
         name: other.name.to_string(),
-        port: tang::PORT,
+        port: HELPER_PORT,
     };
 
-    let volume = postgres::volume_of(context, node);
+    let volume = database_volume(context, node);
     let settings = Settings {
         encrypted,
-        has_database: node.components.contains(postgres::NAME),
+        has_database: node.components.contains(components::POSTGRES),
         helpers: helpers.into_iter().map(helper).collect(),
         volume_gb: volume.map(|volume| volume.size_gb),
-        volume_id: volume.and_then(|volume| volumes::id_among_others(node, volume)),
+        volume_id: volume.and_then(|volume| id_among_others(node, volume)),
     };
 
     // Prints why the unit still waits, if it does.
@@ -76,4 +79,11 @@ fn helpers<'a>(context: &Context<'a>, node: &Node) -> Vec<&'a Node> {
     let (near, far): (Vec<&Node>, Vec<&Node>) = others.partition(|it| it.site == node.site);
     let from_near = (HELPERS / 2).max(HELPERS.saturating_sub(far.len()));
     near.into_iter().take(from_near).chain(far).take(HELPERS).collect()
+}
+
+/// Returns a text that changes whenever a node's `tang` gets new keys: with an empty disk, and
+/// with `secrets rotate --all`.
+pub(crate) fn key_generation(node: &Node) -> String {
+    let of_node = |kind| Ref::new(kind, &node.name);
+    format!("{} {}", of_node(RefKind::Installation), of_node(RefKind::HostPublicKey))
 }

@@ -103,7 +103,7 @@ impl Cluster {
         if let Some(voters) = &self.options(options).voters {
             place_on(self.name, voters, nodes);
         } else if !self.is_distributions_own() {
-            let runs_api = |node: &&Node| node.components.contains(crate::kubernetes::NAME);
+            let runs_api = |node: &&Node| node.components.contains(components::KUBERNETES);
             let servers = nodes.values().filter(runs_api).map(|node| node.name.clone()).collect();
             place_on(self.name, &servers, nodes);
         }
@@ -169,4 +169,11 @@ impl Cluster {
     pub(crate) fn client_urls(&self, context: &Context<'_>) -> Vec<String> {
         context.fleet.running(self.name).map(|voter| self.client_url(voter)).collect()
     }
+}
+
+/// Returns etcd's client URLs: this node's own, then those of its site, then the others.
+pub(crate) fn client_urls(context: &Context<'_>, node: &Node) -> Vec<String> {
+    let mut voters: Vec<&Node> = context.fleet.running(components::ETCD).collect();
+    voters.sort_by_key(|voter| (voter.name != node.name, voter.site != node.site));
+    voters.into_iter().map(|voter| DATABASE.client_url(voter)).collect()
 }

@@ -12,6 +12,7 @@ mod spec;
 
 pub use action::Action;
 pub(crate) use apply::client;
+pub(crate) use cluster::client_urls;
 pub use cluster::{COMPONENT, Cluster, DATABASE, KUBERNETES, KUBERNETES_COMPONENT};
 pub use spec::Options;
 

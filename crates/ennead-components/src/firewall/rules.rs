@@ -6,12 +6,13 @@ use std::net::Ipv4Addr;
 
 use askama::Template;
 use ennead_model::fleet::Prefix;
-use ennead_model::{ComponentName, Node};
+use ennead_model::{ComponentName, Node, components};
 
 use crate::access::{admits_containers, interfaces, members, openings, private_prefixes};
-use crate::kubelet::PODS_ADDRESS;
 use crate::render::render;
-use crate::{Context, Interface, Peers, Port, Protocol, haproxy, kubernetes, pooler, postgres};
+use crate::{
+    Context, Interface, PODS_ADDRESS, Peers, Port, Protocol, haproxy, kubernetes, pooler, postgres,
+};
 
 /// The ports that share PostgreSQL's connections for sessions.
 const SESSION_PORTS: [u16; 3] =
@@ -96,7 +97,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         container_limits: BTreeMap::new(),
         session_ports: SESSION_PORTS.map(|port| port.to_string()).join(", "),
         session_limit: limits.for_one_pod,
-        direct_limit: node.components.contains(postgres::NAME).then_some(limits.direct),
+        direct_limit: node.components.contains(components::POSTGRES).then_some(limits.direct),
         refused: Vec::new(),
     };
 

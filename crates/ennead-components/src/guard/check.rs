@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use ennead_model::{Finding, Node, components};
 
-use super::{NAME, holds_token};
+use super::NAME;
 use crate::Context;
+use crate::cloud_token::holds_token;
 
 /// Minimum number of guards: the one on the dead node, and two others that confirm its death.
 const GUARDS_MIN: usize = 3;

@@ -6,7 +6,6 @@ mod observe;
 mod plan;
 mod spec;
 
-pub(crate) use plan::{endpoints, holds_token, token_file};
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

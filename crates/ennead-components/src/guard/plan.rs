@@ -4,15 +4,14 @@ use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing, VolumeGroup, components};
+use ennead_model::{Node, OnChange, Ref, RefKind, Timing, VolumeGroup, components};
 
 use super::NAME;
-use crate::action::{directory, file, peers, secret_file, succeeds, udp, unit};
+use crate::action::{directory, file, peers, succeeds, udp, unit};
+use crate::cloud_token::{holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{
-    Context, Declaration, Priority, Usage, etcd, haproxy, kubelet, kubernetes, postgres, volumes,
-};
+use crate::{Context, Declaration, Priority, Usage, etcd, haproxy, postgres, volumes};
 
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
 const DIR: &str = "/etc/ennead/guard";
@@ -109,22 +108,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     }
 }
 
-/// Returns whether a node may have the cloud's token, which can delete every server. Nodes with
-/// pods may not, because untrusted code could escape from its container.
-pub(crate) fn holds_token(node: &Node) -> bool {
-    !node.components.contains(kubelet::NAME)
-}
-
-/// Writes the cloud's token to the node, or removes it if the node may not have it.
-pub(crate) fn token_file(node: &Node, path: &str) -> NodeAction {
-    if holds_token(node) {
-        let token = Ref::new(RefKind::CloudToken, "nodes");
-        secret_file(path, format!("{token}\n"), "root", "root")
-    } else {
-        NodeAction::Absent { path: path.into() }
-    }
-}
-
 fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
     let (fleet, options) = (context.fleet, &context.options.guard);
     let databases = fleet.running(components::POSTGRES).map(|database| Database {
@@ -156,7 +139,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         volumes_port: volumes::PORT,
         watchers,
         socket: node.components.contains(components::HAPROXY).then_some(haproxy::SOCKET),
-        endpoints: endpoints(context, node),
+        endpoints: etcd::client_urls(context, node),
         heirs: heirs(context, node),
         ca: CA_PATH,
         client: CLIENT,
@@ -169,7 +152,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
 
 /// Returns the workers of Kubernetes, if this node has an API server to notify about them.
 fn workers<'a>(context: &'a Context<'_>, node: &Node) -> Vec<Worker<'a>> {
-    if !node.components.contains(kubernetes::NAME) {
+    if !node.components.contains(components::KUBERNETES) {
         return Vec::new();
     }
 
@@ -178,14 +161,7 @@ fn workers<'a>(context: &'a Context<'_>, node: &Node) -> Vec<Worker<'a>> {
         server: Ref::new(RefKind::ServerId, &worker.name),
         address: worker.address,
     };
-    context.fleet.running(kubelet::NAME).map(worker).collect()
-}
-
-/// Returns etcd's client URLs: this node's own, then those of its site, then the others.
-pub(crate) fn endpoints(context: &Context<'_>, node: &Node) -> Vec<String> {
-    let mut voters: Vec<&Node> = context.fleet.running(components::ETCD).collect();
-    voters.sort_by_key(|voter| (voter.name != node.name, voter.site != node.site));
-    voters.into_iter().map(|voter| etcd::DATABASE.client_url(voter)).collect()
+    context.fleet.running(components::KUBELET).map(worker).collect()
 }
 
 /// Returns the client URLs of the voters that should lead etcd if this node has the primary. Voters
@@ -200,7 +176,9 @@ fn heirs(context: &Context<'_>, node: &Node) -> Vec<String> {
     let in_site = |voter: &Node| voters.iter().filter(|other| other.site == voter.site).count();
     let mut heirs: Vec<&Node> =
         voters.iter().copied().filter(|voter| voter.name != node.name).collect();
-    heirs.sort_by_key(|voter| (voter.components.contains(postgres::NAME), Reverse(in_site(voter))));
+    heirs.sort_by_key(|voter| {
+        (voter.components.contains(components::POSTGRES), Reverse(in_site(voter)))
+    });
     heirs.into_iter().map(|voter| etcd::DATABASE.client_url(voter)).collect()
 }
 

@@ -9,7 +9,7 @@ use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
-    Certificate, Context, Declaration, Endpoint, Peers, Priority, SecretRequest, Usage, pgbouncer,
+    Certificate, Context, Declaration, Endpoint, Peers, Priority, SecretRequest, Usage, pooling,
     postgres,
 };
 
@@ -207,7 +207,7 @@ fn config<'a>(context: &'a Context<'_>, node: &Node) -> Config<'a> {
         direct_port: DIRECT_PORT,
         stats_port: STATUS_PORT,
         rest_port: postgres::REST_PORT,
-        pooler_port: pgbouncer::PORT,
+        pooler_port: pooling::PGBOUNCER_PORT,
         postgres_port: postgres::COUNTED_PORT,
         servers: poolers
             .map(|pooler| Server {

@@ -10,10 +10,9 @@ use ennead_model::{Backends, Entry, Fleet, Node, NodeAction, Route, SiteName, co
 use super::{NAME, Options, hosts};
 use crate::access::members;
 use crate::action::{directory, file, peers, secret_file, tcp};
-use crate::kubernetes::placement;
 use crate::leaf::{Purpose, leaf};
 use crate::render::render;
-use crate::{Certificate, Context, Peers, Port, SecretRequest, Usage, supabase, vpn};
+use crate::{Certificate, Context, Peers, Port, SecretRequest, Usage, home, supabase, vpn};
 
 const READY_PATH: &str = "/etc/haproxy/ready.html";
 const UNAVAILABLE_PATH: &str = "/etc/haproxy/unavailable.html";
@@ -197,7 +196,7 @@ fn route_config<'a>(context: &'a Context<'_>, node: &Node, route: &'a Route) -> 
     let path = route.path.as_str();
     let app = context.fleet.apps.values().find(|app| app.route.as_ref() == Some(route));
     let site =
-        app.map(|app| placement::home(context.fleet, app).map_or(&node.site, |home| &home.site));
+        app.map(|app| home::of_app(context.fleet, app).map_or(&node.site, |home| &home.site));
     let metrics = app.and_then(|app| app.metrics.as_deref()).map(spellings);
     let prefix =
         (route.strip_path && path != "/").then(|| Prefix { path, regex: path.replace('.', "[.]") });

@@ -5,16 +5,16 @@ mod plan;
 
 pub(crate) use apply::Return;
 pub use apply::{HOLDER_PATH, LOCK_PATH, STAY_PATH, stay};
-use ennead_model::{Fleet, Node, components};
+use ennead_model::{App, Fleet, Home, Node, components};
 
 use crate::component::place_on;
-use crate::{Component, postgres, valkey};
+use crate::{Component, supabase};
 
 pub use crate::NoOptions as Options;
 
 const NAME: &str = components::HOME;
 /// The components that have a primary.
-const WITH_PRIMARY: [&str; 2] = [postgres::NAME, valkey::NAME];
+const WITH_PRIMARY: [&str; 2] = [components::POSTGRES, components::VALKEY];
 
 /// Returns whether a node may move a primary by itself.
 pub fn may_take_over(fleet: &Fleet, node: &Node) -> bool {
@@ -45,3 +45,14 @@ pub static COMPONENT: Component = Component {
     },
     ..Component::new(NAME, &plan::declare)
 };
+
+/// Returns the site in which an application runs and serves; `None` if it does so everywhere.
+pub fn of_app<'a>(fleet: &'a Fleet, app: &App) -> Option<&'a Home> {
+    // Supabase's services log in with roles of their own.
+    let has_data = app.database.is_some()
+        || app.cache.is_some()
+        || app.name.as_str().starts_with(supabase::PREFIX);
+    // With volumes, it runs wherever they are.
+    let can_move = app.volumes.is_empty();
+    fleet.home_of(components::KUBELET).filter(|_| can_move && (has_data || app.port.is_none()))
+}

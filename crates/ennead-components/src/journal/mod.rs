@@ -8,7 +8,7 @@ pub use crate::NoOptions as Options;
 use crate::action::{directory, file, script, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Component, Context, Declaration, Usage, kubelet, logs};
+use crate::{Component, Context, Declaration, Usage, logs};
 
 const NAME: &str = components::JOURNAL;
 const PACKAGE: &str = "systemd-journal-remote";
@@ -63,7 +63,7 @@ struct Containers<'a> {
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::LOGS],
     // Only if there is a node that stores logs.
-    everywhere: |context| context.fleet.running(logs::NAME).next().is_some(),
+    everywhere: |context| context.fleet.running(components::LOGS).next().is_some(),
     ..Component::new(NAME, &declare)
 };
 
@@ -76,7 +76,7 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..Declaration::default()
     };
 
-    let stores = context.fleet.running(logs::NAME);
+    let stores = context.fleet.running(components::LOGS);
     let stores =
         stores.map(|store| (store, Ref::new(RefKind::Installation, store.name.as_str()))).collect();
     let send = render(&Send { stores, port: logs::PORT, certificate: CLIENT, ca: CA_PATH });
@@ -87,7 +87,7 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let watches = [SENDER_PATH.into(), SEND_PATH.into(), CLIENT.cert_path(), CA_PATH.into()];
     add_unit(&mut declaration, SENDER, &watches, SENDER_MIB);
 
-    if node.components.contains(kubelet::NAME) {
+    if node.components.contains(components::KUBELET) {
         let service = render(&Containers { config: CONTAINERS_CONFIG_PATH });
         declaration.packages.push("rsyslog".to_owned());
         declaration.files.extend([

@@ -3,7 +3,7 @@
 use ennead_model::{Finding, Node};
 
 use super::NAME;
-use crate::guard::holds_token;
+use crate::cloud_token::holds_token;
 use crate::{Context, haproxy};
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {

@@ -8,10 +8,10 @@ use ennead_model::{Condition, Entry, Node, OnChange, Ref, RefKind};
 use super::NAME;
 use super::apply::OUT_OF_USE;
 use crate::action::{directory, file, peers, port, script, succeeds, tcp, unit};
-use crate::guard::{self, holds_token, token_file};
+use crate::cloud_token::{holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Priority, Protocol, Usage, haproxy};
+use crate::{Context, Declaration, Priority, Protocol, Usage, etcd, haproxy};
 
 /// The address that Keepalived adds to the loopback interface of a site's master. It is visible
 /// only there.
@@ -250,7 +250,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node, peers: &'a [Peer]) -> Co
         master: (!peers.is_empty()).then_some(MASTER_ADDRESS),
         cloud: Ref::new(RefKind::CloudEndpoint, "nodes"),
         token: TOKEN_PATH,
-        endpoints: guard::endpoints(context, node),
+        endpoints: etcd::client_urls(context, node),
         ca: CA_PATH,
         client: CLIENT,
         addresses: addresses(context, node),

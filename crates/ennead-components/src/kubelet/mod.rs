@@ -8,7 +8,6 @@ mod plan;
 mod room;
 mod spec;
 
-pub use plan::PODS_ADDRESS;
 pub(crate) use plan::{KUBELET, METRICS_PORT};
 pub use spec::Options;
 

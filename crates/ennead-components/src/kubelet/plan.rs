@@ -20,8 +20,8 @@ use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
-    Certificate, Context, Declaration, Disruption, Endpoint, Interface, Peers, Priority, Usage,
-    cache_proxy, components_of, pooler, registry, valkey,
+    Certificate, Context, Declaration, Disruption, Endpoint, Interface, PODS_ADDRESS, Peers,
+    Priority, Usage, components_of, pooler, registry, valkey,
 };
 
 const DIR: &str = "/etc/kubelet";
@@ -36,8 +36,6 @@ const KUBELET_PORT: u16 = 10250;
 const PROXY_PORT: u16 = 10256;
 /// Port with the metrics of a node's pods, for Prometheus.
 pub(crate) const METRICS_PORT: u16 = 10260;
-/// The address of DNS and of the cache on every node, for its own pods only.
-pub const PODS_ADDRESS: &str = "169.254.20.10";
 /// Memory of kubelet, containerd, kube-proxy and DNS, in MiB. Measured: 90.
 const OWN_MEMORY_MIB: u32 = 192;
 /// Disk space for images and writable layers of a few applications, in GiB. An estimate.
@@ -238,11 +236,11 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, pods_mib: u32) -> Decl
         units,
         finish: vec![name_servers::catch_up()],
         ports: vec![
-            tcp(KUBELET_PORT, peers(&[kubernetes::NAME, components::PROMETHEUS]), "kubelet")
+            tcp(KUBELET_PORT, peers(&[components::KUBERNETES, components::PROMETHEUS]), "kubelet")
                 .accepts(&["kube-apiserver", "kubernetes-admin", "prometheus"]),
             tcp(METRICS_PORT, peers(&[components::PROMETHEUS]), "metrics of pods")
                 .accepts(&["prometheus"]),
-            tcp(PROXY_PORT, peers(&[kubernetes::NAME]), "health of the services' proxy"),
+            tcp(PROXY_PORT, peers(&[components::KUBERNETES]), "health of the services' proxy"),
             udp(PORT, peers(&[NAME]), "the network of the pods"),
             udp(53, Peers::Own, "names for pods").for_containers(),
             tcp(53, Peers::Own, "names for pods").for_containers(),
@@ -366,19 +364,19 @@ fn program_files(context: &Context<'_>, node: &Node, pods_mib: u32) -> Vec<NodeA
     };
     let service = |name: &str, text| file(&format!("{SYSTEM}/{name}.service"), text);
 
-    let cache = node.components.contains(cache_proxy::NAME).then(|| valkey::host(context));
+    let cache = node.components.contains(components::CACHE_PROXY).then(|| valkey::host(context));
     let pooler = node
         .components
-        .contains(pooler::NAME)
+        .contains(components::POOLER)
         .then(|| [pooler::host(context), crate::leaf::sessions_name(context)]);
     let local = cache.into_iter().chain(pooler.into_iter().flatten()).collect();
 
     let balancer = LocalBalancer {
         port: API_PORT,
         join_port: is_k3s.then_some(JOIN_PORT),
-        servers: context.fleet.running(kubernetes::NAME).collect(),
+        servers: context.fleet.running(components::KUBERNETES).collect(),
         registry_port: registry::PORT,
-        registries: context.fleet.running(registry::NAME).collect(),
+        registries: context.fleet.running(components::REGISTRY).collect(),
         address: node.address,
         metrics_port: METRICS_PORT,
         certificate: METRICS.cert_path(),

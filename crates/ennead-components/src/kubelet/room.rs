@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use ennead_model::{App, Finding, Node};
 
 use super::{NAME, plan};
-use crate::Context;
 use crate::kubernetes::placement;
+use crate::{Context, home};
 
 pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
     let workers: Vec<&Node> = context.fleet.running(NAME).collect();
@@ -67,7 +67,7 @@ fn without_room<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<&'a App>
 fn without_room_at_home<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<&'a App> {
     let at_home: Vec<&Node> =
         workers.iter().copied().filter(|node| context.fleet.is_at_home(NAME, node)).collect();
-    place(context, &at_home, |app| match placement::home(context.fleet, app) {
+    place(context, &at_home, |app| match home::of_app(context.fleet, app) {
         Some(home) => replicas(app) - u32::from(placement::has_standby(home, app)),
         None => 0,
     })

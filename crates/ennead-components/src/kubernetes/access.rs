@@ -9,6 +9,7 @@ use ennead_model::Node;
 
 use crate::artifact::KUBE;
 use crate::leaf::{CA_PATH, Purpose};
+use crate::registry::PUSHER_NAME;
 use crate::render::render;
 use crate::{Usage, kubernetes};
 
@@ -41,7 +42,7 @@ pub const ADMIN: Purpose<'static> = Purpose {
 /// The certificate with which deploys push images. It grants no other access, because a registry
 /// decides where an upload is sent.
 pub const PUSHER: Purpose<'static> =
-    Purpose { name: "image-pusher", common_name: "image-pusher", ..ADMIN };
+    Purpose { name: PUSHER_NAME, common_name: PUSHER_NAME, ..ADMIN };
 
 /// A service's kubeconfig, with the paths of its certificate and key.
 #[derive(Template)]

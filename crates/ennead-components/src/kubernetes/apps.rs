@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-pub(crate) use ennead_database::superuser::LOGIN_DIGITS;
+use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::reference::references;
 use ennead_model::{App, AppName, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
@@ -12,11 +12,9 @@ use super::container::{self, Resources, pod};
 use super::service::PORT_NAME;
 pub use super::service::service;
 use super::variables::{self, Piece};
-use super::{placement, shell};
+use super::{placement, pod_volumes, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
-use crate::{
-    Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey, volumes,
-};
+use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
 /// Annotation with the time when a version of an application was deployed.
 pub const VERSION: &str = "ennead/version";
@@ -69,7 +67,7 @@ pub struct Release<'a> {
     pub origin: Origin,
     /// The host name in requests to the application, from [`host`].
     pub host: String,
-    /// The site in which it runs, from [`placement::home`].
+    /// The site in which it runs, from [`crate::home::of_app`].
     pub home: Option<&'a Home>,
     /// A digest of the platform's CAs. Many applications read them only when they start.
     pub authorities: &'a str,
@@ -318,7 +316,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
         },
     });
 
-    volumes::pods::one_at_a_time(&mut deployment, app);
+    pod_volumes::one_at_a_time(&mut deployment, app);
     deployment
 }
 
@@ -486,7 +484,7 @@ fn release_container(release: &Release<'_>) -> Value {
     let files = app.files.keys().enumerate().map(|(index, path)| {
         json!({ "name": FILES_VOLUME, "mountPath": path, "subPath": file_key(index), "readOnly": true })
     });
-    let mounts = files.chain(volumes::pods::mounts(app)).collect();
+    let mounts = files.chain(pod_volumes::mounts(app)).collect();
     let mut container = container::new(app.name.as_str(), release.image, &resources(app), mounts);
     container["env"] = variables.into();
     container["envFrom"] = json!([{ "secretRef": { "name": secret_object_name(release) } }]);
@@ -537,7 +535,7 @@ fn release_pod(release: &Release<'_>, container: &Value) -> Value {
         placement::prefer(&mut pod, home);
     }
 
-    volumes::pods::add_to(&mut pod, release.app, |mounts| {
+    pod_volumes::add_to(&mut pod, release.app, |mounts| {
         container::new("ennead-fill-volumes", release.image, &resources(release.app), mounts)
     });
     pod

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use ennead_model::{Node, NodeAction};
+use ennead_model::{Node, NodeAction, components};
 use serde::{Deserialize, Serialize};
 
+use crate::Context;
 use crate::action::file;
-use crate::{Context, registry};
 
 /// The file with the node's [`Gateway`].
 pub const GATEWAY_PATH: &str = "/etc/ennead/deploy-keys.json";
@@ -24,7 +24,7 @@ pub struct Gateway {
 pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 2] {
     let (server_type, components) = (String::new(), BTreeSet::new());
     let node = Node { server_type, components, memory_bytes: 0, cores: 0, ..node.clone() };
-    let registries = context.fleet.running(registry::NAME).map(|it| it.address).collect();
+    let registries = context.fleet.running(components::REGISTRY).map(|it| it.address).collect();
     let sshd = "# Written by ennead. Asks Kubernetes about keys that are in no file.\n\
                 AuthorizedKeysCommand /usr/local/bin/ennead node authorize-key %u %k\nAuthorizedKeysCommandUser root\n";
 

@@ -1,9 +1,7 @@
 //! Where an application's pods run.
 
-use ennead_model::{App, Fleet, Home};
+use ennead_model::{App, Home};
 use serde_json::{Value, json};
-
-use crate::{kubelet, supabase};
 
 const SITE: &str = "topology.kubernetes.io/zone";
 const NODE: &str = "kubernetes.io/hostname";
@@ -12,17 +10,6 @@ const HOME_ANNOTATION: &str = "ennead/home";
 /// The annotation that tells `spread.rs` the `maxSkew` of the sites, if one of the pods is a
 /// standby in another site.
 const SKEW_ANNOTATION: &str = "ennead/site-skew";
-
-/// Returns the site in which an application runs and serves; `None` if it does so everywhere.
-pub fn home<'a>(fleet: &'a Fleet, app: &App) -> Option<&'a Home> {
-    // Supabase's services log in with roles of their own.
-    let has_data = app.database.is_some()
-        || app.cache.is_some()
-        || app.name.as_str().starts_with(supabase::PREFIX);
-    // With volumes, it runs wherever they are.
-    let can_move = app.volumes.is_empty();
-    fleet.home_of(kubelet::NAME).filter(|_| can_move && (has_data || app.port.is_none()))
-}
 
 /// Returns whether one of an application's replicas runs outside its home site, in case all others
 /// are lost.

@@ -1,7 +1,7 @@
 //! What a log store needs on a node.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::search::{SOCKET, curl};
 use super::{NAME, PORT};
@@ -11,7 +11,7 @@ use crate::action::{
 use crate::artifact::LOGS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Certificate, Context, Declaration, Peers, SecretRequest, Usage, haproxy, kubelet};
+use crate::{Certificate, Context, Declaration, Peers, SecretRequest, Usage};
 
 const STORE: &str = "ennead-logs.service";
 const STORE_PATH: &str = "/etc/systemd/system/ennead-logs.service";
@@ -103,7 +103,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         unit(STORE, OnChange::Restart, &store_watches),
         unit(PROXY, OnChange::Restart, &proxy_watches),
     ];
-    if !node.components.contains(haproxy::NAME) {
+    if !node.components.contains(components::HAPROXY) {
         // The package starts this unit, but nothing uses it: the log store has its own HAProxy.
         units.push(unit_off("haproxy.service"));
     }
@@ -127,7 +127,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         units,
         ports: vec![
             tcp(PORT, Peers::Fleet, "logs of all nodes").accepts(CLIENTS),
-            tcp(SHIPPERS_PORT, peers(&[kubelet::NAME]), "logs that containers ship")
+            tcp(SHIPPERS_PORT, peers(&[components::KUBELET]), "logs that containers ship")
                 .for_containers_up_to(SHIPPERS_MAX / 2),
         ],
         metrics: vec![metrics("ennead-logs", PORT)],

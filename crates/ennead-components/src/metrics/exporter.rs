@@ -3,11 +3,11 @@
 use askama::Template;
 use ennead_model::{Condition, Node, OnChange};
 
-use super::plan::{SERVER, WEB_PATH};
 use crate::action::{directory, file, https_ok_as, secret_file, unit};
 use crate::leaf::CA_PATH;
+use crate::monitoring::{SERVER, USER};
 use crate::render::render;
-use crate::{Declaration, Exporter, prometheus};
+use crate::{Declaration, Exporter};
 
 /// Memory of one exporter, in MiB. Measured: 16.
 const MEMORY_MIB: u32 = 32;
@@ -30,12 +30,6 @@ struct DropIn<'a> {
     arguments_path: &'a str,
 }
 
-/// Returns the argument with which most exporters present the certificate of the component
-/// `metrics`, and require one from clients.
-pub(crate) fn web_argument() -> String {
-    format!("--web.config.file={WEB_PATH}")
-}
-
 /// Adds an exporter to a declaration. Returns a condition that holds if the exporter answers.
 pub(super) fn add(declaration: &mut Declaration, node: &Node, exporter: &Exporter) -> Condition {
     let Exporter { package, port, user, .. } = exporter;
@@ -54,10 +48,7 @@ pub(super) fn add(declaration: &mut Declaration, node: &Node, exporter: &Exporte
             format!("# Written by ennead. See {arguments_path}.\n"),
         ),
         secret_file(&arguments_path, render(&arguments), "root", "root"),
-        file(
-            &drop_in_path,
-            render(&DropIn { user, group: prometheus::USER, arguments_path: &arguments_path }),
-        ),
+        file(&drop_in_path, render(&DropIn { user, group: USER, arguments_path: &arguments_path })),
     ]);
     declaration.units.push(unit(&name, OnChange::Restart, &watches));
     declaration.memory_mib += MEMORY_MIB;

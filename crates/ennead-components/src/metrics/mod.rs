@@ -4,12 +4,11 @@ mod exporter;
 mod plan;
 
 pub use crate::NoOptions as Options;
-pub(crate) use exporter::web_argument;
-pub(crate) use plan::{SERVER, drop_in, restart_always};
+pub(crate) use plan::{drop_in, restart_always};
 
 use ennead_model::components;
 
-use crate::{Component, prometheus};
+use crate::Component;
 
 const NAME: &str = components::METRICS;
 
@@ -24,7 +23,7 @@ pub static COMPONENT: Component = Component {
         components::KUBERNETES_ETCD,
     ],
     // Only if there is a Prometheus that reads them.
-    everywhere: |context| context.fleet.running(prometheus::NAME).next().is_some(),
+    everywhere: |context| context.fleet.running(components::PROMETHEUS).next().is_some(),
     offers: &|_, _| plan::offers(),
     ..Component::new(NAME, &plan::declare)
 };

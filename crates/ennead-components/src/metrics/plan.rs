@@ -4,17 +4,16 @@ use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_model::{Condition, Node, NodeAction, OnChange};
 
-use super::{NAME, exporter};
+use super::exporter;
 use crate::action::{
     METRICS_CLIENTS, directory, file, https_ok_as, metrics, metrics_port, script, unit,
 };
 use crate::haproxy::gate;
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
+use crate::monitoring::{DIR, SERVER, USER, WEB_PATH};
 use crate::render::render;
-use crate::{Context, Declaration, Port, Usage, components_of, prometheus};
+use crate::{Context, Declaration, Port, components_of};
 
-const DIR: &str = "/etc/ennead/metrics";
-pub(super) const WEB_PATH: &str = "/etc/ennead/metrics/web.yml";
 const COLLECT_PATH: &str = "/etc/ennead/metrics/collect";
 const ARGUMENTS_PATH: &str = "/etc/default/prometheus-node-exporter";
 const EXPORTER_UNIT: &str = "prometheus-node-exporter.service";
@@ -25,17 +24,6 @@ const PORT: u16 = 9100;
 /// Memory of the node exporter, in MiB. Measured: 23.
 const MEMORY_MIB: u32 = 32;
 const HEALTH_DEADLINE_S: u32 = 30;
-
-/// Certificate that exporters present to Prometheus, and that the health check presents to
-/// exporters.
-pub(crate) const SERVER: Purpose<'static> = Purpose {
-    name: NAME,
-    common_name: NAME,
-    usage: Usage::Both,
-    directory: DIR,
-    owner: "root",
-    group: prometheus::USER,
-};
 
 #[derive(Template)]
 #[template(path = "metrics/templates/gate.cfg", escape = "none")]
@@ -125,7 +113,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let mut declaration = Declaration {
         packages: vec!["prometheus-node-exporter".to_owned(), "openssl".to_owned()],
         directories: vec![
-            directory(DIR, "root", prometheus::USER, 0o750),
+            directory(DIR, "root", USER, 0o750),
             // Root writes metrics here. Debian's directory for them belongs to the exporter.
             directory("/var/lib/ennead-metrics", "root", "root", 0o755),
         ],

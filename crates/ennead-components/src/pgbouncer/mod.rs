@@ -15,8 +15,6 @@ use ennead_model::components;
 use crate::Component;
 
 pub const NAME: &str = components::PGBOUNCER;
-/// The port for clients.
-pub(crate) const PORT: u16 = 6432;
 
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],

@@ -6,10 +6,11 @@ use askama::Template;
 use ennead_database::superuser::Request;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
-use super::{NAME, Options, PORT, Renewal};
+use super::{NAME, Options, Renewal};
 use crate::action::{directory, file, metrics, metrics_port, owned_file, secret_file, tcp, unit};
 use crate::leaf::{Purpose, database_leaf};
-use crate::metrics::web_argument;
+use crate::monitoring::web_argument;
+use crate::pooling::PGBOUNCER_PORT as PORT;
 use crate::postgres::{self, Shares};
 use crate::render::render;
 use crate::{Context, Declaration, Exporter, Peers, Priority, SecretRequest, Usage};

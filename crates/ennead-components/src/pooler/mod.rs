@@ -7,21 +7,15 @@ use ennead_model::{Node, components};
 pub use crate::NoOptions as Options;
 use crate::component::place_on;
 use crate::leaf::internal_name;
-use crate::{Component, Context, kubelet, postgres};
+use crate::{Component, Context};
 
 pub const NAME: &str = components::POOLER;
-/// The port for pods, on [`kubelet::PODS_ADDRESS`].
+/// The port for pods, on [`crate::PODS_ADDRESS`].
 pub const PORT: u16 = 5003;
 /// The ports for pods' sessions, on the same address: with the primary, and with the nearest
 /// replica.
 pub(crate) const SESSIONS_PORT: u16 = 5432;
 pub(crate) const READ_SESSIONS_PORT: u16 = 5433;
-/// The port on which a database node holds the pooler's clients, for as long as its connection is
-/// open.
-pub(crate) const HOLD_PORT: u16 = 5005;
-/// The system user, and the role that looks up the passwords of applications. No database can have
-/// this name.
-pub(crate) const USER: &str = "ennead-pooler";
 
 /// Returns the name under which pods reach the pooler of their own node.
 pub fn host(context: &Context<'_>) -> String {
@@ -31,8 +25,9 @@ pub fn host(context: &Context<'_>) -> String {
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],
     place: |_, nodes| {
-        let has_database = nodes.values().any(|node| node.components.contains(postgres::NAME));
-        let needs = |node: &&Node| has_database && node.components.contains(kubelet::NAME);
+        let has_database =
+            nodes.values().any(|node| node.components.contains(components::POSTGRES));
+        let needs = |node: &&Node| has_database && node.components.contains(components::KUBELET);
         place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
     },
     ..Component::new(NAME, &plan::declare)

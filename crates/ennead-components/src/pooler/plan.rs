@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
-use super::{HOLD_PORT, NAME, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, USER, host};
+use super::{NAME, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::haproxy::CUT_SESSIONS;
-use crate::kubelet::PODS_ADDRESS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::pooling::{HOLD_PORT, USER};
 use crate::postgres::{self, Shares};
 use crate::render::render;
-use crate::{Context, Declaration, Peers, Priority, SecretRequest, Usage, pgbouncer};
+use crate::{Context, Declaration, PODS_ADDRESS, Peers, Priority, SecretRequest, Usage, pgbouncer};
 
 const CONFIG_PATH: &str = "/etc/ennead-pooler/pgbouncer.ini";
 const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
@@ -80,7 +80,7 @@ fn renewal() -> pgbouncer::Renewal<'static> {
 }
 
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
-    let route = Route { node, instances: context.fleet.running(postgres::NAME).collect() };
+    let route = Route { node, instances: context.fleet.running(components::POSTGRES).collect() };
     // This password is never used, but without one, any client could log in as the role.
     let users = format!("\"{USER}\" \"{}\"\n", Ref::new(RefKind::Secret, SECRET));
 
@@ -159,7 +159,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                 .for_containers_up_to(context.options.pgbouncer.clients_max),
             tcp(SESSIONS_PORT, Peers::Own, "pods' sessions").for_containers(),
             tcp(READ_SESSIONS_PORT, Peers::Own, "pods' sessions with replicas").for_containers(),
-            tcp(HOLD_PORT, peers(&[postgres::NAME]), "holds clients during a switchover")
+            tcp(HOLD_PORT, peers(&[components::POSTGRES]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],
         samples: include_str!("templates/samples").to_owned(),

@@ -3,7 +3,7 @@
 use super::SOCKET_DIRECTORY;
 use super::plan::USER;
 use crate::Exporter;
-use crate::metrics::web_argument;
+use crate::monitoring::web_argument;
 
 /// The exporter's port.
 pub(super) const PORT: u16 = 9187;

@@ -33,13 +33,12 @@ pub use plan::bootstrap;
 pub(crate) use shares::Shares;
 pub use shares::shares;
 pub use spec::Options;
-pub(crate) use storage::volume_of;
 pub use storage::volumes;
 
+use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::components;
 
 use crate::Component;
-use crate::kubernetes::apps::LOGIN_DIGITS;
 
 pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, relay_to};
 pub use client::{interactive_psql, log_in, query, query_in, relay, request};

@@ -1,6 +1,7 @@
 //! What PostgreSQL and Patroni need on a node.
 
 use askama::Template;
+use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 use serde_json::Value;
 
@@ -17,13 +18,11 @@ use crate::action::{
     boot_script, directory, file, https_ok, metrics, metrics_port, peers, script, secret_file,
     succeeds, tcp, unit, unit_off,
 };
-use crate::kubernetes::apps::LOGIN_DIGITS;
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
-use crate::pooler;
 use crate::render::render;
 use crate::{
     ComponentAction as _, Context, Declaration, Disruption, Peers, Priority, SecretRequest, Usage,
-    etcd, guard, pgbouncer,
+    etcd, pooling,
 };
 
 /// Patroni's settings. The distribution's unit and `patronictl` use this path.
@@ -150,7 +149,7 @@ pub(crate) fn data_directory(version: u32) -> String {
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let app_password = format!("*:*:*:{APP}:{}\n", secret(APP_SECRET));
     let role_changed =
-        RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pgbouncer::PORT };
+        RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pooling::PGBOUNCER_PORT };
     let drop_in = DropIn { data_directory: data_directory(context.options.postgres.version) };
 
     let mut declaration = Declaration {
@@ -188,7 +187,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                 peers(&[
                     NAME,
                     components::HAPROXY,
-                    pooler::NAME,
+                    components::POOLER,
                     components::GUARD,
                     components::PROMETHEUS,
                 ]),
@@ -325,7 +324,7 @@ fn psql(context: &Context<'_>) -> NodeAction {
 pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
     let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
     // It prints something only if it changes something.
-    let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooler::USER });
+    let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooling::USER });
     let database = Database {
         role: APP.parse().expect("a valid name"),
         passfile: APP_PASSFILE.to_owned(),
@@ -370,7 +369,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         ca: CA_PATH,
         patroni: PATRONI,
         server: SERVER,
-        etcd_urls: guard::endpoints(context, node),
+        etcd_urls: etcd::client_urls(context, node),
         cluster_settings: cluster_settings(context),
         data_directory: data_directory(options.version),
         program_directory: bin_directory(context),
@@ -399,7 +398,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
 }
 
 fn workers(context: &Context<'_>) -> Vec<String> {
-    context.fleet.running(pooler::NAME).map(|node| node.address.to_string()).collect()
+    context.fleet.running(components::POOLER).map(|node| node.address.to_string()).collect()
 }
 
 fn secret(name: &str) -> String {

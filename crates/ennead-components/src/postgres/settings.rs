@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::limits::{Limits, STREAMS_MAX};
 use super::spec::Slot;
-use crate::{Context, backup};
+use crate::Context;
+use crate::wal_archive::{ARCHIVE_COMMAND, has_repository};
 
 /// How many bytes a replica may lag behind and still be promoted: practically unlimited. The
 /// synchronous mode protects acknowledged commits, and a primary that dies during a bulk load is
@@ -37,11 +38,12 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
     let options = &context.options.postgres;
     // Archiving is on even without backups, because turning it on later requires a restart of
     // PostgreSQL.
-    let (archive_command, archive_timeout) =
-        match backup::repositories(context.fleet, &context.options.backup).as_slice() {
-            [] => ("/bin/true", "0"),
-            _ => (backup::ARCHIVE_COMMAND, ARCHIVE_TIMEOUT),
-        };
+    let bucket = context.options.backup.bucket_in(context.fleet);
+    let (archive_command, archive_timeout) = if has_repository(context.fleet, bucket) {
+        (ARCHIVE_COMMAND, ARCHIVE_TIMEOUT)
+    } else {
+        ("/bin/true", "0")
+    };
 
     let slot = |slot: &Slot| json!({ "type": "logical", "database": slot.database, "plugin": slot.plugin.as_deref().unwrap_or("pgoutput") });
     let slots: BTreeMap<_, _> = options.slots.iter().map(|(name, it)| (name, slot(it))).collect();

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use ennead_database::superuser;
-use ennead_model::{App, DatabaseName, Finding, Pooling};
+use ennead_model::{App, DatabaseName, Finding, Pooling, components};
 
 use super::{APP, connections_max};
-use crate::{Context, pooler, supabase};
+use crate::{Context, supabase};
 
 /// A replica with fewer sessions gets a warning: SQLAlchemy and Rails keep 5 open by default.
 const SESSIONS_LEAST: u32 = 5;
@@ -29,7 +29,7 @@ fn available(context: &Context<'_>) -> u32 {
 /// Returns the smallest share that works: one connection for each worker, and two that bypass the
 /// poolers.
 fn least(context: &Context<'_>) -> u32 {
-    u32::try_from(context.fleet.running(pooler::NAME).count() + 2).unwrap_or(u32::MAX)
+    u32::try_from(context.fleet.running(components::POOLER).count() + 2).unwrap_or(u32::MAX)
 }
 
 impl<'a> Shares<'a> {
@@ -118,7 +118,7 @@ fn sessions(context: &Context<'_>, database: &str, share: u32) -> Option<Finding
         apps.partition(|app| app.pooling == Pooling::Transaction);
     let place = format!("apps.{}.database", direct.first()?.name);
 
-    let poolers = context.fleet.running(pooler::NAME).count();
+    let poolers = context.fleet.running(components::POOLER).count();
     let pools = Shares::pool(share, poolers) * u32::try_from(poolers).unwrap_or_default();
     let limit = if pooled.is_empty() { share } else { share.saturating_sub(pools) };
 

@@ -1,11 +1,12 @@
 //! Room for the data: a volume for each instance, and whether the expected size fits.
 
 use ennead_model::entry::VOLUME_GB;
-use ennead_model::{Catalogue, Finding, Fleet, Node, Volume, VolumeName};
+use ennead_model::{Catalogue, Finding, Fleet, Node, Volume};
 
 use super::{NAME, Options};
 use crate::Context;
-use crate::backup::repository_nodes;
+use crate::disks::{database_volume, database_volume_name};
+use crate::wal_archive::repository_nodes;
 
 const VOLUME_PLACE: &str = "components.postgres.volume_gb";
 const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
@@ -15,16 +16,10 @@ const SYSTEM_GB: u64 = 20;
 /// Returns the volumes that `volume_gb` asks for.
 pub fn volumes(fleet: &Fleet, options: &Options) -> Vec<Volume> {
     let size_gb = options.volume_gb;
-    let volume = |node: &Node| Some(Volume { name: name(node)?, node: node.name.clone(), size_gb });
+    let volume = |node: &Node| {
+        Some(Volume { name: database_volume_name(node)?, node: node.name.clone(), size_gb })
+    };
     fleet.running(NAME).filter(|_| VOLUME_GB.contains(&size_gb)).filter_map(volume).collect()
-}
-
-fn name(node: &Node) -> Option<VolumeName> {
-    VolumeName::new(format!("{}-data", node.name)).ok()
-}
-
-pub(crate) fn volume_of<'a>(context: &Context<'a>, node: &Node) -> Option<&'a Volume> {
-    context.fleet.volumes.get(&name(node)?).filter(|_| context.options.postgres.volume_gb > 0)
 }
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -42,7 +37,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 
     for node in context.fleet.running(NAME).filter(|_| size > 0) {
         let attached = context.fleet.volumes.values().filter(|it| it.node == node.name);
-        if attached.count() != 1 || volume_of(context, node).is_none() {
+        if attached.count() != 1 || database_volume(context, node).is_none() {
             let message = format!("{} cannot have the database's volume", node.name);
             let hint = "give it no other volume, and a name of at most 58 characters";
             findings
@@ -63,8 +58,9 @@ fn expected(context: &Context<'_>) -> Vec<Finding> {
     };
     let mut findings = Vec::new();
 
-    let room =
-        |node: &Node| volume_of(context, node).map_or_else(|| disk(node), |it| it.size_gb.into());
+    let room = |node: &Node| {
+        database_volume(context, node).map_or_else(|| disk(node), |it| it.size_gb.into())
+    };
     if let Some(node) = context.fleet.running(NAME).min_by_key(|node| room(node)) {
         let has = format!("{} has room for {} GB", node.name, room(node));
         let hint = format!("set volume_gb = {}", 2 * expected);

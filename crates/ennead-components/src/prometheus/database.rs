@@ -2,11 +2,11 @@
 //! from each node that runs Prometheus.
 
 use askama::Template;
-use ennead_model::{Node, OnChange, Ref, RefKind};
+use ennead_model::{Node, OnChange, Ref, RefKind, components};
 
 use crate::action::{file, script, secret_file, unit};
 use crate::leaf::CA_PATH;
-use crate::postgres::{self, APP, APP_SECRET};
+use crate::postgres::{APP, APP_SECRET};
 use crate::render::render;
 use crate::{Context, Declaration, haproxy};
 
@@ -36,8 +36,8 @@ struct Service<'a> {
 /// Adds the probe to what a node with Prometheus needs, if there is a database behind load
 /// balancers.
 pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &Node) {
-    let mut balancers: Vec<&Node> = context.fleet.running(haproxy::NAME).collect();
-    if balancers.is_empty() || context.fleet.running(postgres::NAME).next().is_none() {
+    let mut balancers: Vec<&Node> = context.fleet.running(components::HAPROXY).collect();
+    if balancers.is_empty() || context.fleet.running(components::POSTGRES).next().is_none() {
         return;
     }
 

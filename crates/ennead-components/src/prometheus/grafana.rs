@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
-use super::USER;
 use super::plan::{CERTIFICATE, PORT as PROMETHEUS_PORT};
 use crate::action::{directory, file, https_ok, secret_file, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose};
+use crate::monitoring::USER;
 use crate::render::render;
 use crate::{Context, Declaration, Peers, Port, SecretRequest, components_of};
 

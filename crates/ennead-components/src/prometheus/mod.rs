@@ -18,8 +18,6 @@ use ennead_model::components;
 use crate::Component;
 
 pub const NAME: &str = components::PROMETHEUS;
-/// The system user and group of all of Prometheus' daemons; their packages create them.
-pub(crate) const USER: &str = "prometheus";
 
 pub static COMPONENT: Component = Component {
     // After most components that it watches: otherwise, each new instance of them would cause an

@@ -6,13 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_host::Command;
-use ennead_model::{Condition, Entry, Node, NodeAction, OnChange, Ref, RefKind, SiteName};
+use ennead_model::{
+    Condition, Entry, Node, NodeAction, OnChange, Ref, RefKind, SiteName, components,
+};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{NAME, Options, USER, database, grafana};
+use super::{NAME, Options, database, grafana};
 use crate::action::{directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::metrics::{drop_in, restart_always};
+use crate::monitoring::USER;
 use crate::render::render;
 use crate::{
     Context, Declaration, SecretKind, SecretRequest, Usage, components_of, kubelet, kubernetes,
@@ -299,7 +302,7 @@ fn scraped(context: &Context<'_>) -> (Vec<NodeAction>, Vec<String>) {
         alerts_port: ALERTS_PORT,
         entries: entries(context),
         probe_port: PROBE_PORT,
-        api_servers: context.fleet.running(kubernetes::NAME).collect(),
+        api_servers: context.fleet.running(components::KUBERNETES).collect(),
         api_port: kubernetes::API_PORT,
         pods_port: kubelet::METRICS_PORT,
         ca: CA_PATH,

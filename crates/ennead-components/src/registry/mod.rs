@@ -29,8 +29,10 @@ const USER: &str = "docker-registry";
 const UNIT: &str = "docker-registry.service";
 const CONFIG_PATH: &str = "/etc/docker/registry/config.yml";
 const SOCKET: &str = "/run/docker-registry/socket";
+/// The name of the certificate with which deploys push images.
+pub(crate) const PUSHER_NAME: &str = "image-pusher";
 /// The certificates that push images, and those of workers, which only pull.
-const CLIENTS: &[&str] = &[NAME, crate::kubernetes::PUSHER.name, "kubelet", "pods"];
+const CLIENTS: &[&str] = &[NAME, PUSHER_NAME, "kubelet", "pods"];
 const TLS_DIRECTORY: &str = "/etc/docker/registry/tls";
 const FILL_SERVICE_PATH: &str = "/etc/systemd/system/ennead-registry.service";
 const FILL_TIMER_PATH: &str = "/etc/systemd/system/ennead-registry.timer";

@@ -1,13 +1,13 @@
 //! Helps other nodes to unlock their disks. See `README.md`.
 
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
+use ennead_model::{Condition, Node, NodeAction, OnChange, components};
 
 pub use crate::NoOptions as Options;
 use crate::action::{file, script, succeeds, tcp, unit, unit_off};
-use crate::{Component, Context, Declaration, Peers, disks};
+use crate::disks::{HELPER_PORT, encrypts_nothing, key_generation};
+use crate::{Component, Context, Declaration, Peers};
 
 const NAME: &str = components::TANG;
-pub(crate) const PORT: u16 = 7500;
 const SOCKET: &str = "ennead-tang.socket";
 const SOCKET_PATH: &str = "/etc/systemd/system/ennead-tang.socket";
 const SERVICE_PATH: &str = "/etc/systemd/system/ennead-tang@.service";
@@ -20,19 +20,12 @@ const DEADLINE_S: u32 = 30;
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::FIREWALL, components::WIREGUARD],
     everywhere: |context| context.options.disks.encrypted,
-    can_leave: disks::encrypts_nothing,
+    can_leave: encrypts_nothing,
     ..Component::new(NAME, &declare)
 };
 
-/// Returns a text that changes whenever the node gets new keys: with an empty disk, and with
-/// `secrets rotate --all`.
-pub(crate) fn generation(node: &Node) -> String {
-    let of_node = |kind| Ref::new(kind, &node.name);
-    format!("{} {}", of_node(RefKind::Installation), of_node(RefKind::HostPublicKey))
-}
-
 fn declare(_: &Context<'_>, node: &Node) -> Declaration {
-    let address = format!("{}:{PORT}", node.address);
+    let address = format!("{}:{HELPER_PORT}", node.address);
     let socket = format!(
         "# Written by ennead.\n[Socket]\nListenStream={address}\nFreeBind=true\nAccept=true\n\n\
          [Install]\nWantedBy=sockets.target\n"
@@ -43,7 +36,7 @@ fn declare(_: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(SOCKET_PATH, socket),
             file(SERVICE_PATH, include_str!("templates/ennead-tang@.service")),
-            file(GENERATION_PATH, generation(node)),
+            file(GENERATION_PATH, key_generation(node)),
             script(RENEW_PATH, include_str!("templates/renew-tang")),
         ],
         prepare: vec![NodeAction::Command {
@@ -58,7 +51,7 @@ fn declare(_: &Context<'_>, node: &Node) -> Declaration {
             unit_off("tangd.socket"),
             unit(SOCKET, OnChange::Restart, &[SOCKET_PATH.into()]),
         ],
-        ports: vec![tcp(PORT, Peers::Fleet, "unlocking the disks of other nodes")],
+        ports: vec![tcp(HELPER_PORT, Peers::Fleet, "unlocking the disks of other nodes")],
         health: Some(Condition::UnitActive { unit: SOCKET.to_owned() }),
         health_deadline_s: DEADLINE_S,
         ..Declaration::default()

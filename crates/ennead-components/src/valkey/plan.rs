@@ -14,11 +14,10 @@ use crate::action::{
 };
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
-use crate::metrics::SERVER as METRICS_SERVER;
+use crate::monitoring::SERVER as METRICS_SERVER;
 use crate::render::render;
 use crate::{
     ComponentAction as _, Context, Declaration, Disruption, Endpoint, Exporter, Priority, Usage,
-    cache_proxy,
 };
 
 /// The nodes and caches, for the commands that run on the node.
@@ -120,7 +119,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let caches = caches(context.fleet);
     let data_dir = |path: &str| directory(path, NAME, NAME, 0o750);
     let port = |cache: &Cache| {
-        tcp(cache.port, peers(&[NAME, cache_proxy::NAME]), "replicas, and applications")
+        tcp(cache.port, peers(&[NAME, components::CACHE_PROXY]), "replicas, and applications")
     };
 
     let mut declaration = Declaration {

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 pub use self::messages::{Backup, Kind, Prepare, Restore};
 pub use crate::NoOptions as Options;
 use crate::component::{ComponentError, Facts, Observed, place_on};
+use crate::wal_archive::repository_nodes;
 use crate::{Component, backup};
 
 pub const NAME: &str = components::VOLUME_BACKUP;
@@ -158,7 +159,7 @@ pub fn place(fleet: &mut Fleet, options: &backup::Options) {
 /// could leave no room for the database's backups.
 pub(crate) fn room_gb(fleet: &Fleet, node: &Node) -> u64 {
     let volume = fleet.volumes.values().find(|volume| volume.node == node.name);
-    let volume = volume.filter(|_| backup::repository_nodes(fleet).contains(&node));
+    let volume = volume.filter(|_| repository_nodes(fleet).contains(&node));
     let disk_gb = || Some(Catalogue::embedded().server_type(&node.server_type)?.disk_gb);
     volume.map(|it| it.size_gb.into()).or_else(disk_gb).unwrap_or(UNKNOWN_DISK_GB) / 3
 }

@@ -1,7 +1,7 @@
 //! Checks that the volumes fit on a worker, and reports the failures that they would not survive.
 
-use ennead_model::Finding;
 use ennead_model::entry::VOLUMES_PER_SERVER_MAX;
+use ennead_model::{Finding, components};
 
 use super::{NAME, movers, site, watchers};
 use crate::{Context, volume_backup};
@@ -41,7 +41,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     }
 
     let total_gb: u32 = fleet.app_volumes().values().sum();
-    let repositories = fleet.running(volume_backup::NAME);
+    let repositories = fleet.running(components::VOLUME_BACKUP);
     let tightest = repositories.map(|it| (volume_backup::room_gb(fleet, it), &it.name)).min();
     if let Some((room_gb, node)) = tightest.filter(|(room_gb, _)| *room_gb < u64::from(total_gb)) {
         let message = format!(

@@ -3,19 +3,19 @@
 mod check;
 mod node;
 mod plan;
-pub mod pods;
 
 use ennead_host::{Command, Host};
-use ennead_model::{Fleet, Node, Ref, RefKind, Site, Volume, components};
+use ennead_model::{Fleet, Node, Site, components};
 
 pub use node::{
-    KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, State, Status, VolumeSettings, backup_unit,
+    KEY_PATH, PORT, SETTINGS_PATH, Settings, State, Status, VolumeSettings, backup_unit,
 };
 
+use crate::Component;
 pub use crate::NoOptions as Options;
+use crate::cloud_token::holds_token;
 use crate::component::{ComponentError, Facts, Observed, place_on};
 use crate::limits::limited;
-use crate::{Component, guard, kubelet, kubernetes};
 
 pub const NAME: &str = components::VOLUMES;
 /// Usage of a volume in percent from which `status` warns.
@@ -39,30 +39,24 @@ pub static COMPONENT: Component = Component {
 /// Adds the component to every worker if an application has a volume, and removes it otherwise.
 pub fn place(fleet: &mut Fleet) {
     let is_needed = !fleet.app_volumes().is_empty();
-    let workers = fleet.running(kubelet::NAME).filter(|_| is_needed);
+    let workers = fleet.running(components::KUBELET).filter(|_| is_needed);
     place_on(NAME, &workers.map(|node| node.name.clone()).collect(), &mut fleet.nodes);
 }
 
 /// Returns the site in which new volumes are created: the home site, or the first with a worker.
 pub fn site(fleet: &Fleet) -> Option<&Site> {
-    let is_away = |node: &&Node| fleet.is_away(kubelet::NAME, node);
-    fleet.site_of(fleet.running(kubelet::NAME).min_by_key(is_away)?)
+    let is_away = |node: &&Node| fleet.is_away(components::KUBELET, node);
+    fleet.site_of(fleet.running(components::KUBELET).min_by_key(is_away)?)
 }
 
 /// Returns the guards that watch the workers, and vote on whether one is dead.
 pub fn watchers(fleet: &Fleet) -> impl Iterator<Item = &Node> {
-    fleet.running(guard::NAME).filter(|node| node.components.contains(kubernetes::NAME))
+    fleet.running(components::GUARD).filter(|node| node.components.contains(components::KUBERNETES))
 }
 
 /// Returns the watchers that can move a volume, because they have the cloud's token.
 pub fn movers(fleet: &Fleet) -> impl Iterator<Item = &Node> {
-    watchers(fleet).filter(|node| guard::holds_token(node))
-}
-
-/// Returns the cloud's ID of a node's own volume, if volumes of applications may be attached beside
-/// it. Otherwise, the node's volume is the only one, and needs no ID.
-pub(crate) fn id_among_others(node: &Node, volume: &Volume) -> Option<String> {
-    node.components.contains(NAME).then(|| Ref::new(RefKind::VolumeId, &volume.name).to_string())
+    watchers(fleet).filter(|node| holds_token(node))
 }
 
 /// Returns the command `ennead node volumes VERB`.

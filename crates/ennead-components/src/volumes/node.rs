@@ -13,9 +13,6 @@ use serde::{Deserialize, Serialize};
 pub const SETTINGS_PATH: &str = "/etc/ennead/volumes.json";
 /// Contains the secret that unlocks the volumes.
 pub const KEY_PATH: &str = "/etc/ennead/volumes/key";
-/// Contains a symbolic link to the files of each volume. Pods mount these links. While a volume is
-/// on another worker, its link dangles, so no container can start on an empty directory.
-pub const LINKS: &str = "/var/lib/ennead-volumes";
 /// The TCP port on which a worker tells guards which volumes are attached to it, as a JSON list.
 pub const PORT: u16 = 7434;
 

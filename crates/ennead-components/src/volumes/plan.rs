@@ -1,11 +1,12 @@
 //! What a worker needs to mount volumes and to back them up.
 
-use ennead_model::{Condition, Node, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Node, OnChange, Ref, RefKind, components};
 
-use super::{KEY_PATH, LINKS, PORT, SETTINGS_PATH, Settings, VolumeSettings};
+use super::{KEY_PATH, PORT, SETTINGS_PATH, Settings, VolumeSettings};
 use crate::action::{directory, file, peers, secret_file, succeeds, tcp, unit};
 use crate::kubernetes::API_PORT;
-use crate::{Context, Declaration, Priority, SecretRequest, guard, kubelet, volume_backup};
+use crate::kubernetes::pod_volumes::LINKS;
+use crate::{Context, Declaration, Priority, SecretRequest, kubelet};
 
 /// The secret that unlocks the volumes.
 pub(super) const KEY: &str = "volumes-key";
@@ -37,7 +38,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         // Guards switch the worker off if it does not answer.
         priorities: vec![(UNIT.to_owned(), Priority::Heartbeat)],
         units: vec![unit(UNIT, OnChange::Restart, &[SETTINGS_PATH.into(), UNIT_PATH.into()])],
-        ports: vec![tcp(PORT, peers(&[guard::NAME]), "which volumes a worker has")],
+        ports: vec![tcp(PORT, peers(&[components::GUARD]), "which volumes a worker has")],
         health: Some(Condition::All {
             of: vec![
                 Condition::UnitActive { unit: UNIT.to_owned() },
@@ -60,7 +61,7 @@ fn settings(context: &Context<'_>, node: &Node) -> Settings {
         )
     });
 
-    let mut repositories: Vec<&Node> = context.fleet.running(volume_backup::NAME).collect();
+    let mut repositories: Vec<&Node> = context.fleet.running(components::VOLUME_BACKUP).collect();
     // A backup that is only on the worker itself would be lost with it.
     repositories.sort_by_key(|other| (other.site != node.site, other.name == node.name));
 

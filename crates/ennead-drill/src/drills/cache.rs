@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use ennead_components::{kubelet, valkey};
+use ennead_components::{PODS_ADDRESS, kubelet, valkey};
 use ennead_host::clock::now;
 use ennead_host::{Command, Host};
 use ennead_model::{Node, NodeName, Ref, RefKind, RefResolver as _};
@@ -76,7 +76,7 @@ async fn rehearse(
     let send = async |command: &str| {
         let lines = format!("AUTH admin {password}\r\n{command}\r\nQUIT\r\n");
         let port = port.to_string();
-        let nc = Command::new("busybox").args(["nc", "-w", "2", kubelet::PODS_ADDRESS, &port]);
+        let nc = Command::new("busybox").args(["nc", "-w", "2", PODS_ADDRESS, &port]);
         let output = host.run(&nc.stdin(lines).deadline(ANSWER_DEADLINE)).await;
         output.map(|it| it.stdout_text()).map_err(|error| error.to_string())
     };

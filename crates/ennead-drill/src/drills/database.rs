@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use ennead_audit::{Tally, Verdict};
+use ennead_components::PODS_ADDRESS;
 use ennead_components::haproxy::{READ_PORT, WRITE_PORT};
-use ennead_components::kubelet::PODS_ADDRESS;
 use ennead_components::pooler;
 use ennead_model::{Ref, RefKind, RefResolver};
 use ennead_node::probe::{Login, Password};

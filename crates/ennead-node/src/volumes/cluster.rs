@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_components::kubernetes::pod_volumes::{LABEL_PREFIX, label};
 use ennead_components::leaf::CA_PATH;
 use ennead_components::volumes::Settings;
-use ennead_components::volumes::pods::{LABEL_PREFIX, label};
 use ennead_host::files;
 use ennead_model::VolumeName;
 use reqwest::Method;

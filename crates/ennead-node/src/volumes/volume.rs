@@ -13,8 +13,9 @@
 use std::os::unix::fs::{MetadataExt as _, symlink};
 
 use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::kubernetes::pod_volumes::LINKS;
 use ennead_components::volume_backup::BackupKey;
-use ennead_components::volumes::{KEY_PATH, LINKS, Settings, State, Status, VolumeSettings};
+use ennead_components::volumes::{KEY_PATH, Settings, State, Status, VolumeSettings};
 use ennead_host::{Host as _, clock, files};
 use ennead_model::VolumeName;
 use rustix::fs::{Mode, OFlags};

@@ -1,7 +1,7 @@
 //! Determines what happens to the cache, the Kubernetes control plane and the applications after a
 //! loss.
 
-use ennead_components::{Options, backup, kubelet, valkey, volumes};
+use ennead_components::{Options, kubelet, valkey, volumes, wal_archive};
 use ennead_model::{Fleet, Node, components};
 
 use super::layout::Layout;
@@ -79,7 +79,7 @@ fn place_volumes(fleet: &Fleet, options: &Options) -> Option<PlacedService> {
     let workers = set(fleet.running(volumes::NAME).filter(|it| it.site == site.name).collect());
     let backups = match options.backup.bucket {
         Some(_) => fleet.nodes.values().collect(),
-        None => backup::repository_nodes(fleet),
+        None => wal_archive::repository_nodes(fleet),
     };
 
     let needs = Needs::Volumes {

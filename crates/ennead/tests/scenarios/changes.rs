@@ -1,6 +1,6 @@
 //! Everyday changes of secrets and applications, on the platform of `intruder`.
 
-use ennead_components::kubelet::PODS_ADDRESS;
+use ennead_components::PODS_ADDRESS;
 
 use super::checks::Checks;
 use super::deploy::REDIS;

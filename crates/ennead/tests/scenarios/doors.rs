@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 
+use ennead_components::PODS_ADDRESS;
 use ennead_components::access::openings;
-use ennead_components::kubelet::PODS_ADDRESS;
 use ennead_components::{Peers, Protocol, Usage, wanted};
 use ennead_model::Catalogue;
 

@@ -4,7 +4,7 @@
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
-use ennead_components::kubelet::PODS_ADDRESS;
+use ennead_components::PODS_ADDRESS;
 
 use super::checks::Checks;
 use super::deploy::REDIS;

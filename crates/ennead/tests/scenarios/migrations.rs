@@ -1,6 +1,6 @@
 //! What an application's sessions and migrations run into in its database.
 
-use ennead_components::kubelet::PODS_ADDRESS;
+use ennead_components::PODS_ADDRESS;
 
 use super::core::sql;
 use super::lab::{TestLab, wait_until};

@@ -156,9 +156,9 @@ postgresql:
     - hostssl all rewind {{ peer }}/32 cert map=members
 {%- endfor %}
 {%- for worker in workers %}
-    - hostssl postgres {{ crate::pooler::USER }} {{ worker }}/32 cert
+    - hostssl postgres {{ crate::pooling::USER }} {{ worker }}/32 cert
 {%- endfor %}
-    - host all rewind,replicator,{{ pooler }},{{ backup }},{{ crate::pooler::USER }} all reject
+    - host all rewind,replicator,{{ pooler }},{{ backup }},{{ crate::pooling::USER }} all reject
     - local all rewind,replicator,{{ backup }} reject
 {%- if let Some(database) = cron_database %}
     # Its owner can log in only so that jobs run.

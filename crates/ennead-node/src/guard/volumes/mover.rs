@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ennead_components::kubernetes::kubectl;
-use ennead_components::volumes::pods::label;
+use ennead_components::kubernetes::pod_volumes::label;
 use ennead_guard::ServerId;
 use ennead_guard::message::{ActionState, ApiAnswer, ServerStatus};
 use ennead_guard::rescue::{Step, Volume, Worker, next_step};

@@ -5,10 +5,12 @@
 use ennead_model::{App, VolumeName};
 use serde_json::{Value, json};
 
-use super::LINKS;
-use crate::kubernetes::apps::verbatim;
-use crate::kubernetes::shell::IN_CONTAINER;
+use super::apps::verbatim;
+use super::shell::IN_CONTAINER;
 
+/// Contains a symbolic link to the files of each volume. Pods mount these links. While a volume is
+/// on another worker, its link dangles, so no container can start on an empty directory.
+pub const LINKS: &str = "/var/lib/ennead-volumes";
 /// The prefix of the labels of volumes.
 pub const LABEL_PREFIX: &str = "volume.ennead/";
 /// Where the container that fills new volumes sees them.
@@ -25,14 +27,14 @@ fn in_pod(index: usize) -> String {
 }
 
 /// Returns the `volumeMounts` of an application's container.
-pub(crate) fn mounts(app: &App) -> impl Iterator<Item = Value> {
+pub(super) fn mounts(app: &App) -> impl Iterator<Item = Value> {
     let mounts = app.volumes.values().enumerate();
     mounts.map(|(index, mount)| json!({ "name": in_pod(index), "mountPath": mount.path }))
 }
 
 /// Gives a pod the application's volumes, and ties it to their worker. `filler` makes a container
 /// of the application's image, with further mounts.
-pub(crate) fn add_to(pod: &mut Value, app: &App, filler: impl FnOnce(Vec<Value>) -> Value) {
+pub(super) fn add_to(pod: &mut Value, app: &App, filler: impl FnOnce(Vec<Value>) -> Value) {
     if app.volumes.is_empty() {
         return;
     }
@@ -58,7 +60,7 @@ pub(crate) fn add_to(pod: &mut Value, app: &App, filler: impl FnOnce(Vec<Value>)
 }
 
 /// Makes the deployment of an application with volumes stop its replica before it starts the next.
-pub(crate) fn one_at_a_time(deployment: &mut Value, app: &App) {
+pub(super) fn one_at_a_time(deployment: &mut Value, app: &App) {
     if app.volumes.is_empty() {
         return;
     }

@@ -1,0 +1,21 @@
+//! Which nodes hold the token of Hetzner's API.
+
+use ennead_model::{Node, NodeAction, Ref, RefKind, components};
+
+use crate::action::secret_file;
+
+/// Returns whether a node may have the cloud's token, which can delete every server. Nodes with
+/// pods may not, because untrusted code could escape from its container.
+pub(crate) fn holds_token(node: &Node) -> bool {
+    !node.components.contains(components::KUBELET)
+}
+
+/// Writes the cloud's token to the node, or removes it if the node may not have it.
+pub(crate) fn token_file(node: &Node, path: &str) -> NodeAction {
+    if holds_token(node) {
+        let token = Ref::new(RefKind::CloudToken, "nodes");
+        secret_file(path, format!("{token}\n"), "root", "root")
+    } else {
+        NodeAction::Absent { path: path.into() }
+    }
+}

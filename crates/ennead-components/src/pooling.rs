@@ -1,0 +1,10 @@
+//! What PostgreSQL and its two connection poolers agree on.
+
+/// The port for clients of `pgbouncer`, which runs beside each instance.
+pub(crate) const PGBOUNCER_PORT: u16 = 6432;
+/// The port of `pooler` on which a database node holds its clients, for as long as the node's
+/// connection is open.
+pub(crate) const HOLD_PORT: u16 = 5005;
+/// The system user of `pooler`, and the role that looks up the passwords of applications. No
+/// database can have this name.
+pub(crate) const USER: &str = "ennead-pooler";

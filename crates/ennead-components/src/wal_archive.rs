@@ -1,0 +1,22 @@
+//! What PostgreSQL and its backups agree on: whether WAL is archived, how, and on which nodes.
+
+use ennead_model::{Bucket, Fleet, Node, components};
+
+/// The command that PostgreSQL runs for each WAL segment. pgBackRest refuses to make a backup
+/// unless this command contains `pgbackrest`.
+pub(crate) const ARCHIVE_COMMAND: &str = "/etc/pgbackrest/archive-push %p";
+
+/// Returns whether a node stores backups: it runs `backup` and no database.
+pub(crate) fn is_repository(node: &Node) -> bool {
+    node.components.contains(components::BACKUP) && !node.components.contains(components::POSTGRES)
+}
+
+/// Returns the nodes that store backups.
+pub fn repository_nodes(fleet: &Fleet) -> Vec<&Node> {
+    fleet.running(components::BACKUP).filter(|node| is_repository(node)).collect()
+}
+
+/// Returns whether there is a repository: on a node, or in the bucket for backups.
+pub(crate) fn has_repository(fleet: &Fleet, bucket: Option<&Bucket>) -> bool {
+    fleet.running(components::BACKUP).any(|node| is_repository(node) || bucket.is_some())
+}
