@@ -62,7 +62,7 @@ async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandErro
     if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
         let message = "no backup survived; the platform runs with an empty database";
         return Err(CommandError::failed(message).hint(
-            "backups survive their servers only on volumes and at S3: see [volumes] and [buckets]",
+            "backups survive their servers only on additional disks and at S3: see [disks] and [buckets]",
         ));
     }
     Ok(())

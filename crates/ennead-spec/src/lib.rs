@@ -7,6 +7,7 @@ mod apps;
 mod buckets;
 mod budget;
 mod cloud;
+mod disks;
 mod entries;
 mod fleet;
 mod mounts;
@@ -18,11 +19,11 @@ mod presets;
 mod promise;
 #[cfg(test)]
 mod reference;
+mod renamed;
 mod routes;
 mod spec;
 mod supabase;
 mod text;
-mod volumes;
 
 pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with};
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};

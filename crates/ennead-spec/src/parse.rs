@@ -9,6 +9,7 @@ use crate::apps::read_apps;
 use crate::buckets::read_buckets;
 use crate::budget::read_budget;
 use crate::cloud::read_cloud;
+use crate::disks::read_disks;
 use crate::entries::read_entries;
 use crate::fleet::{place_components, read_nodes, read_sites, read_tiers};
 use crate::operator::read_operator;
@@ -18,7 +19,6 @@ use crate::routes::read_routes;
 use crate::spec::{CloudSpec, Spec};
 use crate::supabase::{self, Project, read_supabase};
 use crate::text::{Document, Places, Section, without_errors};
-use crate::volumes::read_volumes;
 
 /// The version of the spec's format that ennead reads.
 pub const FORMAT_VERSION: i64 = 1;
@@ -167,7 +167,7 @@ fn read_fleet(
     catalogue: &Catalogue,
 ) -> Option<Fleet> {
     // These are read only if the fleet is valid. Otherwise, they must not be reported as unknown.
-    for key in ["entries", "routes", "apps", "volumes"] {
+    for key in ["entries", "routes", "apps", "disks"] {
         root.know(key);
     }
 
@@ -200,8 +200,8 @@ fn read_fleet(
     if let Some(section) = root.section("apps") {
         fleet.apps = read_apps(&section, &fleet);
     }
-    if let Some(section) = root.section("volumes") {
-        fleet.volumes = read_volumes(&section, &fleet);
+    if let Some(section) = root.section("disks") {
+        fleet.volumes = read_disks(&section, &fleet);
     }
 
     let for_postgres = ennead_components::postgres::volumes(&fleet, &options.postgres);

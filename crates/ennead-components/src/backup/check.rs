@@ -33,10 +33,10 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let repositories = repository_nodes(context.fleet);
     for node in repositories.iter().filter(|node| volumes(context, node).count() > 1) {
         let message =
-            format!("{} has several volumes, so it is unclear which one is for backups", node.name);
+            format!("{} has several disks, so it is unclear which one is for backups", node.name);
         findings.push(
-            Finding::error("backup-volumes", "volumes", message)
-                .hint("give a node that keeps backups at most one volume"),
+            Finding::error("backup-disks", "disks", message)
+                .hint("give a node that keeps backups at most one disk"),
         );
     }
 

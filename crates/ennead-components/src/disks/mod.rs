@@ -36,7 +36,7 @@ pub struct Options {
 
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::TANG],
-    everywhere: |context| context.options.disks.encrypted || context.options.postgres.volume_gb > 0,
+    everywhere: |context| context.options.disks.encrypted || context.options.postgres.disk_gb > 0,
     check: check::check,
     can_leave: |inventory| all_report(inventory, NO_DIRS),
     observe: |host| Box::pin(observe(host)),
@@ -84,7 +84,9 @@ async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
 fn warnings(node: &str, facts: &Facts) -> Vec<String> {
     let used = facts.get("volume_used_percent").and_then(|it| it.parse::<u32>().ok());
     let full = used.filter(|used| *used >= VOLUME_WARNING).map(|used| {
-        format!("the volume of {node} is {used} % full; raise `volume_gb`, then run `ennead up`")
+        format!(
+            "the additional disk of {node} is {used} % full; raise `disk_gb`, then run `ennead up`"
+        )
     });
     full.into_iter().collect()
 }

@@ -15,7 +15,7 @@ pub(crate) fn database_volume<'a>(context: &Context<'a>, node: &Node) -> Option<
         .fleet
         .volumes
         .get(&database_volume_name(node)?)
-        .filter(|_| context.options.postgres.volume_gb > 0)
+        .filter(|_| context.options.postgres.disk_gb > 0)
 }
 
 /// Returns the cloud's ID of a node's own volume, if volumes of applications may be attached beside

@@ -50,10 +50,10 @@ pub struct Options {
     /// Slots for logical replication that survive a failover, by name. Effect of a change: a new
     /// one restarts the replicas; a removed one is dropped on all instances.
     pub slots: BTreeMap<String, Slot>,
-    /// Size of a volume for each instance, in GB. Default 0: the data is on the server's own disk,
-    /// which is faster. Effect of a change: the data moves there, one instance after another, and
-    /// stays there. Growing needs no restart.
-    pub volume_gb: u32,
+    /// Size of an additional disk (a Hetzner volume) for each instance, in GB. Default 0: the data
+    /// is on the server's own disk, which is faster. Effect of a change: the data moves there, one
+    /// instance after another, and stays there. Growing needs no restart.
+    pub disk_gb: u32,
     /// The size that the databases are expected to reach, in GB. Effect of a change: none; `check`
     /// compares it with the room for data and backups.
     pub expected_gb: u32,
@@ -84,7 +84,7 @@ impl Default for Options {
             locales: BTreeSet::new(),
             settings: BTreeMap::new(),
             slots: BTreeMap::new(),
-            volume_gb: 0,
+            disk_gb: 0,
             expected_gb: 0,
         }
     }

@@ -1,4 +1,4 @@
-//! Room for the data: a volume for each instance, and whether the expected size fits.
+//! Room for the data: a disk for each instance, and whether the expected size fits.
 
 use ennead_model::entry::VOLUME_GB;
 use ennead_model::{Catalogue, Finding, Fleet, Node, Volume};
@@ -8,14 +8,14 @@ use crate::Context;
 use crate::disks::{database_volume, database_volume_name};
 use crate::wal_archive::repository_nodes;
 
-const VOLUME_PLACE: &str = "components.postgres.volume_gb";
+const DISK_PLACE: &str = "components.postgres.disk_gb";
 const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
 /// What the system, WAL and logs need of a server's own disk, in GB.
 const SYSTEM_GB: u64 = 20;
 
-/// Returns the volumes that `volume_gb` asks for.
+/// Returns the Hetzner volumes that `disk_gb` asks for.
 pub fn volumes(fleet: &Fleet, options: &Options) -> Vec<Volume> {
-    let size_gb = options.volume_gb;
+    let size_gb = options.disk_gb;
     let volume = |node: &Node| {
         Some(Volume { name: database_volume_name(node)?, node: node.name.clone(), size_gb })
     };
@@ -24,24 +24,23 @@ pub fn volumes(fleet: &Fleet, options: &Options) -> Vec<Volume> {
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let size = context.options.postgres.volume_gb;
+    let size = context.options.postgres.disk_gb;
     if size > 0 && !VOLUME_GB.contains(&size) {
         let message = format!("{size} is not from {} to {}", VOLUME_GB.start(), VOLUME_GB.end());
-        return vec![Finding::error("out-of-range", VOLUME_PLACE, message)];
+        return vec![Finding::error("out-of-range", DISK_PLACE, message)];
     }
 
     if size > 0 {
-        let message = "volumes are reached over the network, so commits are slower than on the server's own disk";
-        findings.push(Finding::note("postgres-volume", VOLUME_PLACE, message));
+        let message = "additional disks are reached over the network, so commits are slower than on the server's own disk";
+        findings.push(Finding::note("postgres-disk", DISK_PLACE, message));
     }
 
     for node in context.fleet.running(NAME).filter(|_| size > 0) {
         let attached = context.fleet.volumes.values().filter(|it| it.node == node.name);
         if attached.count() != 1 || database_volume(context, node).is_none() {
-            let message = format!("{} cannot have the database's volume", node.name);
-            let hint = "give it no other volume, and a name of at most 58 characters";
-            findings
-                .push(Finding::error("postgres-volume-taken", VOLUME_PLACE, message).hint(hint));
+            let message = format!("{} cannot have the database's disk", node.name);
+            let hint = "give it no other disk, and a name of at most 58 characters";
+            findings.push(Finding::error("postgres-disk-taken", DISK_PLACE, message).hint(hint));
         }
     }
 
@@ -63,7 +62,7 @@ fn expected(context: &Context<'_>) -> Vec<Finding> {
     };
     if let Some(node) = context.fleet.running(NAME).min_by_key(|node| room(node)) {
         let has = format!("{} has room for {} GB", node.name, room(node));
-        let hint = format!("set volume_gb = {}", 2 * expected);
+        let hint = format!("set disk_gb = {}", 2 * expected);
         if room(node) < expected {
             findings.push(Finding::error("postgres-too-large", EXPECTED_PLACE, has).hint(hint));
         } else if room(node) < 2 * expected {
@@ -85,7 +84,7 @@ fn expected(context: &Context<'_>) -> Vec<Finding> {
                 node.name,
                 fulls * expected / 2
             );
-            let hint = "give it a volume in [volumes], or a larger one";
+            let hint = "give it a disk in [disks], or a larger one";
             findings.push(Finding::warning("backup-too-large", EXPECTED_PLACE, message).hint(hint));
         }
 

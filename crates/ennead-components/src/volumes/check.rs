@@ -48,7 +48,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             "{node} has room for {room_gb} GB of volume backups, but the volumes can hold \
              {total_gb} GB"
         );
-        let hint = "give it a volume in [volumes], or a larger one: volume backups may use only a \
+        let hint = "give it a disk in [disks], or a larger one: volume backups may use only a \
                     third of the space";
         findings.push(Finding::warning("volumes-backup-room", &place, message).hint(hint));
     }

@@ -69,7 +69,7 @@ address = "10.1.0.12"
 component = "base"
 dns = "app.example.com"
 make_zone = "example.com"
-[volumes.data]
+[disks.data]
 node = "beside-2"
 size_gb = 10
 "#;

@@ -86,7 +86,7 @@ fn check_names(context: &Context<'_>) -> Vec<Finding> {
         entry.sites.iter().map(named).map(move |name| (place.clone(), "floating IP", name))
     });
 
-    let of_nodes = fleet.volumes.keys().map(|name| (format!("volumes.{name}"), name));
+    let of_nodes = fleet.volumes.keys().map(|name| (format!("disks.{name}"), name));
     let of_apps = fleet.app_volumes().into_keys().filter_map(|name| {
         let app = fleet.apps.values().find(|app| app.volumes.contains_key(name))?;
         Some((format!("apps.{}.volumes.{name}", app.name), name))
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn names_in_the_cloud_are_not_too_long() {
         let long = "a".repeat(60);
-        let messages = messages(&format!("[volumes.{long}]\nnode = \"seed-1\"\nsize_gb = 10\n"));
+        let messages = messages(&format!("[disks.{long}]\nnode = \"seed-1\"\nsize_gb = 10\n"));
         assert_eq!(messages.len(), 1);
         assert!(
             messages[0].contains("would have a name of more than 63 characters"),

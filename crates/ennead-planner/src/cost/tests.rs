@@ -30,7 +30,7 @@ fn nine_servers_cost_what_the_table_says() {
 fn a_price_that_the_table_lacks_does_not_count_as_zero() {
     let plain = fleet("");
     let node = plain.nodes.keys().next().unwrap();
-    let fleet = fleet(&format!("\n[volumes.one]\nnode = \"{node}\"\nsize_gb = 100\n"));
+    let fleet = fleet(&format!("\n[disks.one]\nnode = \"{node}\"\nsize_gb = 100\n"));
 
     let bill = bill(&fleet, &PriceList::from_table(Catalogue::embedded()));
     assert!(bill.at_least);

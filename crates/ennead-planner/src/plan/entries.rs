@@ -217,14 +217,14 @@ fn refuse_volume(
     server: Option<&ServerFacts>,
 ) -> Option<Blocked> {
     let what = format!("volume/{name}");
-    let revert = format!("set volumes.{} back", volume.name);
+    let revert = format!("set disks.{} back", volume.name);
 
     if facts.location != location {
         let why = format!(
             "it is in {}, but its node is in {location}; a volume cannot move",
             facts.location
         );
-        return Some(Blocked::new(what, why, format!("{revert}, or give the volume another name")));
+        return Some(Blocked::new(what, why, format!("{revert}, or give the disk another name")));
     }
 
     if facts.size_gb > u64::from(volume.size_gb) {

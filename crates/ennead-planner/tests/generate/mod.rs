@@ -190,7 +190,7 @@ fn render_entry_and_volumes(draft: &Draft, names: &[String]) -> String {
 
     for (index, (node, size)) in draft.volumes.iter().enumerate() {
         let node = node.get(names);
-        line(format_args!("[volumes.v{index}]\nnode = {node:?}\nsize_gb = {size}"));
+        line(format_args!("[disks.v{index}]\nnode = {node:?}\nsize_gb = {size}"));
     }
     text
 }

@@ -21,7 +21,7 @@ host = "a.example.com"
 host = "b.example.com"
 node_port = 30080
 [buckets.c]
-[volumes.d]
+[disks.d]
 node = "starter-app-1"
 size_gb = 10
 [supabase]

@@ -9,7 +9,7 @@ use super::lab::{Platform, TestLab, wait_until};
 
 const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 const ENCRYPTED: &str = "[components.disks]\nencrypted = true\n\n[components.guard]";
-const VOLUMES: &str = "[components.postgres]\nvolume_gb = 10\n\n[components.guard]";
+const VOLUMES: &str = "[components.postgres]\ndisk_gb = 10\n\n[components.guard]";
 
 /// Returns the first checks of `disks` and `switchover`. Nothing is encrypted yet.
 pub(super) fn begin() -> Checks {
@@ -128,7 +128,7 @@ fn grow_and_rotate(lab: &TestLab) {
     let seals = || lab.on_ok("core-1", "ls /var/lib/ennead-disk/seals | grep -v recovery");
     let (before, old) = (started(), seals());
 
-    lab.place.edit_spec("volume_gb = 10", "volume_gb = 20");
+    lab.place.edit_spec("disk_gb = 10", "disk_gb = 20");
     lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
     lab.expect_up();
 

@@ -14,7 +14,7 @@ const ALL: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 /// Has Kubernetes, the applications, their images and the backups.
 const WORKER: &str = "core-4";
 const STORAGE: &str =
-    "\n[components.disks]\nencrypted = true\n\n[components.postgres]\nvolume_gb = 10\n";
+    "\n[components.disks]\nencrypted = true\n\n[components.postgres]\ndisk_gb = 10\n";
 
 pub(super) fn checks() -> Checks {
     let spec = [include_str!("core.toml"), "cache = true\n", STORAGE].concat();

@@ -1,4 +1,4 @@
-//! The `[volumes]` table: disks in addition to those of the servers.
+//! The `[disks]` table: additional disks of nodes. Each is a Hetzner volume.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,8 @@ use ennead_model::{Finding, Fleet, NodeName, Volume, VolumeName};
 use crate::fleet::named;
 use crate::text::Section;
 
-/// Reads the volumes of a fleet whose nodes are known. Reports mistakes as findings.
-pub(crate) fn read_volumes(
-    section: &Section<'_, '_>,
-    fleet: &Fleet,
-) -> BTreeMap<VolumeName, Volume> {
+/// Reads the disks of a fleet whose nodes are known. Reports mistakes as findings.
+pub(crate) fn read_disks(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<VolumeName, Volume> {
     let mut volumes: BTreeMap<VolumeName, Volume> = BTreeMap::new();
     for (name, table) in section.sections() {
         let name = named(&table, VolumeName::new(name));
@@ -28,10 +25,10 @@ pub(crate) fn read_volumes(
         let attached = volumes.values().filter(|volume| volume.node == node).count();
         if attached == VOLUMES_PER_SERVER_MAX {
             let message = format!(
-                "{node} has more than {VOLUMES_PER_SERVER_MAX} volumes, the maximum for a server"
+                "{node} has more than {VOLUMES_PER_SERVER_MAX} disks, the maximum for a server"
             );
             let hint = "attach it to another node";
-            table.note(Finding::error("volumes-many", table.place("node"), message).hint(hint));
+            table.note(Finding::error("disks-many", table.place("node"), message).hint(hint));
         }
 
         volumes.insert(name.clone(), Volume { name, node, size_gb });
