@@ -33,7 +33,7 @@ asyncio.run(main())";
 
 /// Prints a table, and leaves the lab with the real distances.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    let signed_in = ennead(options, &["exec", "crm-api", "--", "python", "-c", SIGN_IN])?;
+    let signed_in = ennead(options, &["app", "exec", "crm-api", "--", "python", "-c", SIGN_IN])?;
     let (cookie, account) =
         signed_in.trim().split_once(' ').context("the CRM has no sample data")?;
 

@@ -1,7 +1,7 @@
 //! Who may connect to which port, derived only from the components' declarations.
 //!
-//! The firewall on each node, the cloud's firewalls and `ennead net check` use these functions, so
-//! they always agree. A new component only has to declare its ports.
+//! The firewall on each node, the cloud's firewalls and `ennead node check-network` use these
+//! functions, so they always agree. A new component only has to declare its ports.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;

@@ -97,7 +97,7 @@ fn hint(bucket: &Bucket, code: &str) -> String {
     let (name, secret) = (&bucket.name, bucket.secret_name());
     match code {
         "SignatureDoesNotMatch" => {
-            format!("set the key's secret part: ennead secrets set {secret}")
+            format!("set the key's secret part: ennead secret set {secret}")
         }
         "InvalidAccessKeyId" => format!("check `key` in [buckets.{name}]"),
         "NoSuchBucket" => format!("create the bucket {} at your provider", bucket.bucket),

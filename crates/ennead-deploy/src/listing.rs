@@ -1,4 +1,4 @@
-//! The state of applications, for `ennead apps` and the console.
+//! The state of applications, for `ennead app list` and the console.
 
 use std::collections::BTreeSet;
 

@@ -64,7 +64,7 @@ pub async fn start(
     };
     if run.detach && run.command.is_empty() {
         return Err(CommandError::usage("--detach needs a command")
-            .hint(format!("ennead run {app} --detach -- COMMAND")));
+            .hint(format!("ennead app run {app} --detach -- COMMAND")));
     }
 
     cluster.send("create", &job(&name, template, run, key)).await?;

@@ -85,7 +85,7 @@ async fn try_key(
         ("200", _) => Err(opens(backups, app, of_app)),
         (_, code @ "SignatureDoesNotMatch") => {
             let set =
-                format!("set the key's secret part: ennead secrets set {}", of_app.secret_name());
+                format!("set the key's secret part: ennead secret set {}", of_app.secret_name());
             Err(unknown(code, &set))
         }
         (_, code) => Err(unknown(format!("{status} {code}").trim(), &check)),

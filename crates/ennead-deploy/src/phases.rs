@@ -272,7 +272,7 @@ fn list_new_secrets(vault: &Vault, apps: &[&App], begun: Timestamp, dry_run: boo
         let name = app.secret_name(variable);
         if is_new(&name) {
             ui::say(format!(
-                "{}: {variable} {state}; to set it: ennead secrets set {name}",
+                "{}: {variable} {state}; to set it: ennead secret set {name}",
                 app.name
             ));
         }

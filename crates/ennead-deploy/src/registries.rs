@@ -138,7 +138,7 @@ impl Push<'_> {
 }
 
 /// Deletes images that no Kubernetes object uses. Running versions have such an object, as do the
-/// versions that `ennead rollback` can return to.
+/// versions that `ennead app rollback` can return to.
 pub(crate) async fn delete_old(session: &Session, cluster: &Cluster) -> Result<(), CommandError> {
     let kinds = "deployments,replicasets,statefulsets,daemonsets,cronjobs,jobs,pods";
     let in_use =

@@ -2,7 +2,7 @@
 
 use ennead_components::kubernetes::apps::Origin;
 use ennead_host::clock;
-use ennead_model::AppName;
+use ennead_model::{AppName, VolumeName};
 use ennead_platform::session::Session;
 use ennead_terminal::error::CommandError;
 use serde::Serialize;
@@ -77,7 +77,7 @@ impl<'a> Versions<'a> {
             _ => format!("{} has several versions that begin with {wanted:?}", self.app),
         };
         Err(CommandError::usage(problem)
-            .hint(format!("`ennead apps {}` lists its versions", self.app)))
+            .hint(format!("`ennead app list {}` lists its versions", self.app)))
     }
 
     /// Replaces the newest version, which is faulty, with the last other one that served requests.
@@ -249,4 +249,13 @@ pub fn kept(objects: &Objects, app: &str) -> Vec<KeptVersion> {
 
 fn served(set: &Workload) -> Option<&String> {
     set.metadata.annotations.get(SERVED)
+}
+
+/// Waits until the deployed applications of a volume run again.
+pub async fn wait_for_users(session: &Session, volume: &VolumeName) -> Result<(), CommandError> {
+    let cluster = Cluster::open(session).await?;
+    for app in session.spec().fleet.apps.values().filter(|app| app.volumes.contains_key(volume)) {
+        Versions::of(&cluster, &app.name).settle_if_deployed().await?;
+    }
+    Ok(())
 }

@@ -108,7 +108,7 @@ pub const DEPLOY_UNDER_LOAD: Drill = Drill {
 /// Every node reboots while users send requests.
 pub const UPDATE_UNDER_LOAD: Drill = Drill {
     name: "update-under-load",
-    proves: "`ennead update` fails no request, even when every node has to reboot",
+    proves: "`ennead node update` fails no request, even when every node has to reboot",
     rto_limit_s: 0,
 };
 

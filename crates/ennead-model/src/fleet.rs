@@ -172,7 +172,7 @@ pub struct Fleet {
     /// Additional disks of nodes.
     #[serde(default)]
     pub volumes: BTreeMap<VolumeName, Volume>,
-    /// Nodes that `ennead maintenance` has taken out of use, according to the labels of their
+    /// Nodes that `ennead node maintenance` has taken out of use, according to the labels of their
     /// servers. Empty in a fleet that was read from a spec.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub maintenance: BTreeSet<NodeName>,

@@ -103,14 +103,14 @@ pub struct Blocked {
     pub why: String,
     /// What the operator can do.
     pub hint: String,
-    /// The name to pass to `--allow-destroy` to permit the step: a server, floating IP or volume.
+    /// The name to pass to `--confirm` to permit the step: a server, floating IP or volume.
     /// `None` if permission alone does not help.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destroys: Option<String>,
 }
 
 impl Blocked {
-    /// Creates a refusal that `--allow-destroy` cannot lift.
+    /// Creates a refusal that `--confirm` cannot lift.
     pub fn new(what: impl Into<String>, why: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { what: what.into(), why: why.into(), hint: hint.into(), destroys: None }
     }

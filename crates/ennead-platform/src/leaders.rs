@@ -78,8 +78,9 @@ pub async fn require_a_majority(session: &Session, state: &Inventory) -> Result<
     };
 
     let message = "etcd has no leader, and most of its members' servers are deleted";
-    Err(CommandError::blocked(message)
-        .hint(format!("`ennead etcd recover {survivor}` continues with the data on {survivor}")))
+    Err(CommandError::blocked(message).hint(format!(
+        "`ennead node recover-etcd {survivor}` continues with the data on {survivor}"
+    )))
 }
 
 /// Returns a surviving member, if there is no leader and the members that still have a server are

@@ -81,7 +81,7 @@ async fn fill_and_release(
     restores: bool,
 ) -> Result<(), CommandError> {
     let (backups, errors) = volumes::backups(session, worker, volume).await?;
-    let hint = format!("`ennead volume restore {volume}` fills it; with --skip, it stays empty");
+    let hint = format!("`ennead restore --volume {volume}` fills it; with --skip, it stays empty");
     // A repository that does not answer may have a newer backup.
     if let Some(error) = errors.first() {
         let message = format!("cannot list all backups of the new volume {volume}: {error}");

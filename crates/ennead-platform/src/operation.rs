@@ -4,6 +4,7 @@ use ennead_audit::{Tally, Verdict};
 use ennead_executor::walk::{StepResult, WalkReport};
 use ennead_model::{CloudAction, NodeName, Plan, StepAction};
 use ennead_planner::plan::{PlanInput, node_by_node, render_plan, update_plan};
+use ennead_terminal::confirm::require_name;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
@@ -83,8 +84,8 @@ pub async fn update_nodes(session: &Session, lock: ChangeLock) -> Result<Exit, C
 pub struct Survivor<'a> {
     /// The node whose data is kept.
     pub node: &'a NodeName,
-    /// Whether the operator has already confirmed.
-    pub yes: bool,
+    /// The name that the operator gave with `--confirm`.
+    pub confirm: Option<&'a str>,
     /// Whether to show only the plan.
     pub dry_run: bool,
 }
@@ -94,7 +95,7 @@ pub struct Survivor<'a> {
 pub async fn continue_with(
     global: &Global,
     command: &str,
-    Survivor { node, yes, dry_run }: Survivor<'_>,
+    Survivor { node, confirm, dry_run }: Survivor<'_>,
     decide: fn(&PlanInput<'_>, &NodeName) -> Plan,
     print_plan: fn(&Plan, bool) -> Result<Exit, CommandError>,
     done: &str,
@@ -108,9 +109,7 @@ pub async fn continue_with(
 
     announce(&plan);
     ui::say("Writes that only the lost servers had are permanently lost.");
-    if !yes {
-        confirm(node.as_str())?;
-    }
+    require_name(node.as_str(), confirm)?;
 
     let cancel = cancelled_by_ctrl_c()?;
     let mut run = Run::begin(&session, &format!("{command} {node}"), &plan, &cancel).await?;
@@ -130,7 +129,8 @@ pub async fn continue_with(
     Ok(Exit::Done)
 }
 
-/// Fails unless the operator types a name.
+/// Fails unless the operator types a name. For changes that destroy no data, so that `--yes` may
+/// skip it; the others use [`require_name`].
 pub fn confirm(name: &str) -> Result<(), CommandError> {
     if ui::prompt(&format!("Type {name} to continue:")).as_deref() == Some(name) {
         return Ok(());

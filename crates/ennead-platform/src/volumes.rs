@@ -7,7 +7,7 @@ use ennead_components::volume_backup::{Report, Task};
 use ennead_components::volumes::{self, State, Status};
 use ennead_components::{COPY_DEADLINE_S, backup};
 use ennead_host::{Command, Host as _, clock};
-use ennead_model::{App, CloudInventory, NodeName, VolumeName};
+use ennead_model::{App, CloudInventory, Fleet, NodeName, VolumeName};
 use ennead_planner::plan::objects::volume_name;
 use ennead_terminal::error::{CommandError, OrExit as _, chain};
 use ennead_terminal::exit_code::Exit;
@@ -81,6 +81,12 @@ pub fn require_known(session: &Session, name: &VolumeName) -> Result<(), Command
     Err(CommandError::usage(format!("no application has the volume {name}")).hint(hint))
 }
 
+/// Returns the applications that mount a volume, as a list for people.
+pub fn users(fleet: &Fleet, volume: &VolumeName) -> String {
+    let apps = fleet.apps.values().filter(|app| app.volumes.contains_key(volume));
+    apps.map(|app| app.name.as_str()).collect::<Vec<_>>().join(", ")
+}
+
 async fn find_in(session: &Session, cloud: &CloudInventory, name: &VolumeName) -> Found {
     let facts = cloud.volumes.get(&volume_name(&session.spec().platform, name));
     let holder = cloud.servers.iter().find(|(_, it)| Some(it.id) == facts.and_then(|it| it.server));
@@ -109,7 +115,7 @@ pub async fn require_mounted(session: &Session, apps: &[&App]) -> Result<(), Com
             let name = found.name;
             return Err(CommandError::blocked(format!("the volume {name} waits for a restore"))
                 .hint(format!(
-                    "run `ennead volume restore {name}`; with --skip, a new one stays empty"
+                    "run `ennead restore --volume {name}`; with --skip, a new one stays empty"
                 )));
         }
     }
@@ -170,9 +176,9 @@ pub fn choose_one(
         chosen.time
     );
     Err(CommandError::blocked(message)
-        .hint(format!("`ennead volume backups {volume} --all` lists their IDs"))
+        .hint(format!("`ennead backup list --volume {volume} --all` lists their IDs"))
         .hint(format!(
-            "restore one with `ennead volume restore {volume} --id ID`, and check its files"
+            "restore one with `ennead restore --volume {volume} --id ID`, and check its files"
         )))
 }
 

@@ -75,7 +75,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
     apps
 }
 
-/// Reports the questions that `ennead import-compose` left.
+/// Reports the questions that `ennead app import` left.
 fn refuse_undecided(table: &Section<'_, '_>) {
     for (place, question) in table.texts("undecided") {
         let hint = "deal with it, then remove it from `undecided`";

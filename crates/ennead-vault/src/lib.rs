@@ -146,7 +146,7 @@ impl VaultError {
             Self::WrongIdentity { identity, .. } => {
                 format!(
                     "add the right identity to {identity}, or ask an operator who can open the vault to run \
-                    `ennead secrets recipients add`"
+                    `ennead secret recipients add`"
                 )
             }
             Self::OtherPlatform { own, .. } => format!(

@@ -38,7 +38,7 @@ impl Recipients {
     /// Returns the text of the file beside the vault.
     pub(super) fn render(&self, vault: &str) -> String {
         let mut text = format!(
-            "# Who can open {vault}. Written by `ennead secrets recipients add` and `remove`;\n\
+            "# Who can open {vault}. Written by `ennead secret recipients add` and `remove`;\n\
             # lines that are added by hand are refused.\n"
         );
         for (name, recipient) in &self.0 {
@@ -54,7 +54,7 @@ impl Recipients {
         let in_vault: BTreeSet<&str> = self.0.values().map(String::as_str).collect();
         if let Some(extra) = written.iter().find(|key| !in_vault.contains(key.as_str())) {
             let what = format!("names {extra}, for whom the vault is not encrypted");
-            let hint = "remove the line, or give them access: `ennead secrets recipients add NAME \
+            let hint = "remove the line, or give them access: `ennead secret recipients add NAME \
                         RECIPIENT`";
             return Ok(Some((what, hint.to_owned())));
         }
@@ -63,7 +63,7 @@ impl Recipients {
         Ok(missing.map(|(name, recipient)| {
             let what = format!("does not name {name}, for whom the vault is encrypted");
             let hint = format!(
-                "write it again: `ennead secrets recipients add {name} {recipient}`, or `remove \
+                "write it again: `ennead secret recipients add {name} {recipient}`, or `remove \
                  {name}`"
             );
             (what, hint)
@@ -105,7 +105,7 @@ impl Vault {
         let parsed: Result<Recipient, _> = recipient.trim().parse();
         let recipient = parsed.map_err(|_| VaultError::Refused {
             what: format!("{recipient:?} is not a recipient"),
-            hint: "a recipient begins with age1: `ennead secrets recipients mine` prints it on \
+            hint: "a recipient begins with age1: `ennead secret recipients mine` prints it on \
                    their machine"
                 .to_owned(),
         })?;
@@ -140,7 +140,7 @@ impl Vault {
         let found = self.recipients.0.iter().find(|(name, key)| *name == who || *key == who);
         let (name, recipient) = found.ok_or_else(|| VaultError::Refused {
             what: format!("{who:?} is not a recipient of the vault"),
-            hint: "`ennead secrets recipients list` shows all".to_owned(),
+            hint: "`ennead secret recipients list` shows all".to_owned(),
         })?;
 
         if self.recipients.0.len() == 1 {

@@ -189,7 +189,7 @@ impl Vault {
         }
 
         let message = format!("the platform's CA expires on {}", day(authority.not_after));
-        let hint = "replace it: `ennead certs rotate --ca`, then `ennead up`, three times";
+        let hint = "replace it: `ennead cert rotate --ca`, then `ennead up`, three times";
         Some(Finding::warning("authority-ends", "certificates", message).hint(hint))
     }
 }

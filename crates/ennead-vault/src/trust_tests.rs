@@ -282,7 +282,7 @@ fn an_authority_that_expires_soon_is_reported_until_its_successor_exists() {
     }
 }
 
-/// An action of the operator: `up` for one node, or `certs rotate --ca`.
+/// An action of the operator: `up` for one node, or `cert rotate --ca`.
 #[derive(Debug, Clone, Copy)]
 enum Act {
     Up(usize),
@@ -295,7 +295,7 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
 }
 
 proptest! {
-    /// Whatever the order of `up` for single nodes and `certs rotate --ca`, nodes are never more
+    /// Whatever the order of `up` for single nodes and `cert rotate --ca`, nodes are never more
     /// than one phase apart.
     #[test]
     fn no_two_nodes_are_further_apart_than_one_phase(acts in acts()) {

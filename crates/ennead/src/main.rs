@@ -17,28 +17,28 @@ mod testing;
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
+use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _};
 use ennead_platform::{Global, artifacts};
 use ennead_terminal::{error, exit_code, ui};
+use tokio::runtime::{Builder, Runtime};
 
+use crate::cli::apps::AppCommand;
+use crate::cli::audit::AuditCommand;
+use crate::cli::drill::DrillCommand;
+use crate::cli::nodes::{NodeCommand, ReplaceArgs};
+use crate::cli::vpn::VpnCommand;
 use crate::cli::{Cli, Command};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 
 fn main() -> ExitCode {
-    let matches = cli::command_line(Cli::command()).try_get_matches();
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli,
-        Err(error) => {
-            // Help and version are errors too. If the pipe is closed, nothing can be printed.
-            let shown = error.print().is_ok();
-            let failed = error.use_stderr() || !shown;
-            return if failed { Exit::Usage.into() } else { Exit::Done.into() };
-        }
-    };
+    // The whole process uses one cryptography provider. Setting it fails only if it is already set.
+    let _ = rustls::crypto::ring::default_provider().install_default();
 
-    start_log(cli.global.verbose, process_of(&cli.command).is_daemon);
-    match run(cli).and_then(|code| ui::require_whole_output().map(|()| code)) {
+    let arguments = std::env::args_os().skip(1);
+    let words: Vec<String> = arguments.map(|word| word.to_string_lossy().into_owned()).collect();
+    match run(&words).and_then(|code| ui::require_whole_output().map(|()| code)) {
         Ok(code) => code,
         Err(error) => {
             ui::error(&error);
@@ -47,41 +47,82 @@ fn main() -> ExitCode {
     }
 }
 
-/// What kind of process a command needs.
-#[derive(Default)]
-struct Process {
-    is_daemon: bool,
-    has_one_thread: bool,
-}
-
-fn process_of(command: &Command) -> Process {
-    match command {
-        #[cfg(target_os = "linux")]
-        Command::Node(node) => {
-            Process { is_daemon: node.is_daemon(), has_one_thread: node.needs_one_thread() }
-        }
-        _ => Process::default(),
-    }
-}
-
-fn run(cli: Cli) -> Result<ExitCode, CommandError> {
-    // The whole process uses one cryptography provider. Setting it fails only if it is already set.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-
+fn run(words: &[String]) -> Result<ExitCode, CommandError> {
     #[cfg(target_os = "linux")]
-    if let Command::Node(cli::node::NodeCommand::Tunnel { interface }) = &cli.command {
+    if cli::agent::is_called(words) {
+        return run_agent();
+    }
+
+    let matches = cli::command_line(Cli::command()).try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+        Ok(cli) => cli,
+        Err(error) => return explain(&error, words),
+    };
+
+    start_log(cli.global.verbose, false);
+    runtime(Builder::new_multi_thread())?.block_on(dispatch(cli))
+}
+
+#[cfg(target_os = "linux")]
+fn run_agent() -> Result<ExitCode, CommandError> {
+    use clap::Parser as _;
+
+    use crate::cli::agent::{AgentCli, AgentCommand, AgentNoun};
+
+    let AgentCli { global, noun: AgentNoun::Node(command) } = match AgentCli::try_parse() {
+        Ok(cli) => cli,
+        Err(error) => return Ok(print_usage(&error)),
+    };
+    start_log(global.verbose, command.is_daemon());
+
+    if let AgentCommand::Tunnel { interface } = &command {
         // The tunnel has its own threads and cannot run inside a runtime.
         return ennead_node::tunnel(interface).or_exit(Exit::Internal).map(|()| Exit::Done.into());
     }
 
-    let mut runtime = if process_of(&cli.command).has_one_thread {
-        tokio::runtime::Builder::new_current_thread()
+    let builder = if command.needs_one_thread() {
+        Builder::new_current_thread()
     } else {
-        tokio::runtime::Builder::new_multi_thread()
+        Builder::new_multi_thread()
     };
+    runtime(builder)?.block_on(commands::agent::run(&command))
+}
+
+fn runtime(mut builder: Builder) -> Result<Runtime, CommandError> {
     // Four threads are enough to wait for sixty connections.
-    let runtime = runtime.worker_threads(4).enable_all().build().or_exit(Exit::Internal)?;
-    runtime.block_on(dispatch(cli))
+    builder.worker_threads(4).enable_all().build().or_exit(Exit::Internal)
+}
+
+/// Answers a command line that names nothing to run.
+fn explain(error: &clap::Error, words: &[String]) -> Result<ExitCode, CommandError> {
+    if !error.use_stderr() {
+        return Ok(print_usage(error));
+    }
+
+    // A noun without a verb prints its help. clap does that only if no global option is set.
+    let lacks_verb = matches!(
+        error.kind(),
+        ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
+    );
+    if lacks_verb {
+        let for_help = std::env::args_os().chain(["-h".into()]);
+        if let Err(help) = cli::command_line(Cli::command()).try_get_matches_from(for_help) {
+            ui::say(help.render().ansi().to_string().trim_end());
+        }
+    }
+
+    match cli::renamed::explain(words) {
+        Some(renamed) => Err(renamed),
+        None if lacks_verb => Ok(Exit::Usage.into()),
+        None => Ok(print_usage(error)),
+    }
+}
+
+/// Prints an error of clap. Help and version are errors too.
+fn print_usage(error: &clap::Error) -> ExitCode {
+    // If the pipe is closed, nothing can be printed.
+    let shown = error.print().is_ok();
+    if error.use_stderr() || !shown { Exit::Usage.into() } else { Exit::Done.into() }
 }
 
 async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
@@ -92,45 +133,42 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
 
     let exit = match cli.command {
         Command::Init(args) => commands::init::run(&global, &args)?,
-        Command::FirstRun(args) => Box::pin(commands::first_run::run(&global, &args)).await?,
         Command::Check(args) => commands::check::run(&global, &args).await?,
         Command::Plan(args) => commands::plan::run(&global, &args).await?,
         Command::Up(args) => commands::up::run(&global, &args).await?,
         Command::Status(args) => commands::status::run(&global, &args).await?,
         Command::Alerts(args) => commands::alerts::run(&global, &args).await?,
-        Command::Report(args) => commands::report::run(&global, &args).await?,
         Command::Diagnose => commands::diagnose::run(&global).await?,
         Command::Console => Box::pin(console::run(&global)).await?,
         Command::Ssh(args) => return commands::ssh::run(&global, &args).await,
         Command::Kubectl(args) => return commands::kubernetes::run(&global, &args).await,
-        Command::Kubeconfig => commands::kubernetes::print_config(&global).await?,
         Command::Deploy(args) => commands::deploy::run(&global, &args).await?,
-        Command::Apps(args) => commands::apps::list(&global, &args).await?,
+        Command::App(command) => return dispatch_app(&global, &command).await,
         Command::Logs(args) => return commands::logs::run(&global, &args).await,
-        Command::Exec(args) => return commands::apps::exec(&global, &args).await,
-        Command::Run(args) => return commands::apps::run(&global, &args).await,
-        Command::ImportCompose(args) => commands::import::run(&global, &args)?,
-        Command::DeployKeys(command) => commands::deploy_keys::run(&global, &command).await?,
-        Command::Rollback(args) => commands::apps::roll_back(&global, &args).await?,
-        Command::Scale(args) => commands::apps::scale(&global, &args).await?,
         Command::RedisCli(args) => return commands::redis_cli::run(&global, &args).await,
         Command::Psql(args) => return commands::database::run_psql(&global, &args).await,
         Command::Database(command) => Box::pin(commands::database::run(&global, &command)).await?,
-        Command::Update(args) => commands::operate::update(&global, &args).await?,
-        Command::Replace(args) => replace(&global, &args).await?,
-        Command::Maintenance(args) => commands::operate::maintenance(&global, &args).await?,
-        Command::Etcd(command) => commands::etcd::run(&global, &command).await?,
+        Command::Node(command) => dispatch_node(&global, &command).await?,
         Command::Supabase(command) => commands::supabase::run(&global, &command).await?,
-        Command::Secrets(command) => commands::secrets::run(&global, &command).await?,
-        Command::Certs(command) => commands::secrets::certs::run(&global, &command).await?,
-        Command::Net(command) => commands::net::run(&global, &command).await?,
+        Command::Secret(command) => commands::secrets::run(&global, &command).await?,
+        Command::Cert(command) => commands::secrets::certs::run(&global, &command).await?,
+        Command::Drill(DrillCommand::NewProject(args)) => {
+            Box::pin(commands::first_run::run(&global, &args)).await?
+        }
         Command::Drill(command) => commands::drill::run(&global, &command).await?,
-        Command::Backup(args) => commands::backup::run(&global, &args).await?,
+        Command::Backup(command) => commands::backup::run(&global, &command).await?,
         Command::Restore(args) => commands::backup::restore::run(&global, &args).await?,
         Command::Volume(command) => Box::pin(commands::volume::run(&global, &command)).await?,
         Command::Down(args) => commands::down::run(&global, &args).await?,
-        Command::Audit(command) => commands::audit::run(&global, &command).await?,
-        Command::Vpn(command) => commands::vpn::run(&global, &command).await?,
+        Command::Audit(AuditCommand::Show(args)) => commands::audit::show(&global, &args).await?,
+        Command::Audit(AuditCommand::Verify(args)) => {
+            commands::audit::verify(&global, &args).await?
+        }
+        Command::Audit(AuditCommand::Report(args)) => commands::report::run(&global, &args).await?,
+        Command::Vpn(VpnCommand::Add(args)) => commands::vpn::add(&global, &args).await?,
+        Command::Vpn(VpnCommand::List { json }) => commands::vpn::list(&global, json)?,
+        Command::Vpn(VpnCommand::Remove { name }) => commands::vpn::remove(&global, &name).await?,
+        Command::Vpn(VpnCommand::Kubeconfig) => commands::kubernetes::print_config(&global).await?,
         #[cfg(not(target_os = "linux"))]
         Command::Lab { .. } => {
             let hint =
@@ -144,14 +182,35 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Artifacts { directory } => {
             artifacts::collect(global.build, &directory).await.map(|()| Exit::Done)?
         }
-        #[cfg(target_os = "linux")]
-        Command::Node(command) => return commands::node::run(&command).await,
     };
     Ok(exit.into())
 }
 
+async fn dispatch_app(global: &Global, command: &AppCommand) -> Result<ExitCode, CommandError> {
+    let exit = match command {
+        AppCommand::List(args) => commands::apps::list(global, args).await?,
+        AppCommand::Rollback(args) => commands::apps::roll_back(global, args).await?,
+        AppCommand::Scale(args) => commands::apps::scale(global, args).await?,
+        AppCommand::Exec(args) => return commands::apps::exec(global, args).await,
+        AppCommand::Run(args) => return commands::apps::run(global, args).await,
+        AppCommand::Import(args) => commands::import::run(global, args)?,
+        AppCommand::DeployKey(command) => commands::deploy_keys::run(global, command).await?,
+    };
+    Ok(exit.into())
+}
+
+async fn dispatch_node(global: &Global, command: &NodeCommand) -> Result<Exit, CommandError> {
+    match command {
+        NodeCommand::Update(args) => commands::operate::update(global, args).await,
+        NodeCommand::Maintenance(args) => commands::operate::maintenance(global, args).await,
+        NodeCommand::Replace(args) => replace(global, args).await,
+        NodeCommand::CheckNetwork { json } => commands::net::run(global, *json).await,
+        NodeCommand::RecoverEtcd(args) => commands::etcd::run(global, args).await,
+    }
+}
+
 /// Rebuilds or deletes a node's server, and lets `up` set it up again.
-async fn replace(global: &Global, args: &cli::ReplaceArgs) -> Result<Exit, CommandError> {
+async fn replace(global: &Global, args: &ReplaceArgs) -> Result<Exit, CommandError> {
     if !commands::operate::clear_for_replacement(global, args).await? {
         return Ok(Exit::Done);
     }
@@ -159,7 +218,7 @@ async fn replace(global: &Global, args: &cli::ReplaceArgs) -> Result<Exit, Comma
     let args = cli::UpArgs { is_replacement: true, ..cli::UpArgs::default() };
     let built = commands::up::run(global, &args).await;
     built.map_err(|error| {
-        error.hint("the old disk is gone: continue with `ennead up`, not `replace`")
+        error.hint("the old disk is gone: continue with `ennead up`, not `node replace`")
     })
 }
 

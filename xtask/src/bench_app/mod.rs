@@ -147,7 +147,7 @@ fn connections() -> anyhow::Result<String> {
 
     let (report, entry) = growth("other", "haproxy", || load(30_000, 10_000, 20))?;
 
-    let login = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
+    let login = ["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
     fs::write(format!("{DIR}/login"), output(&mut ennead(&login))?)?;
     let clients = "set -a; . /dev/stdin; PGHOSTADDR=169.254.20.10; ulimit -n 4096; \
                    echo 'SELECT max(at) FROM visits' | pgbench -n -c 1500 -R 500 -t 10 -f -";

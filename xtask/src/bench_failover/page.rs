@@ -9,7 +9,7 @@ use super::rows::{ROWS, Row};
 
 const COLUMNS: &str = "| fault | latency | runs | RTO p50 | p95 | max | goal p50 | goal p95 | acknowledged writes lost | goal lost | goals | date |\n|---|---|---|---|---|---|---|---|---|---|---|---|";
 
-/// Returns the line of a row, from the output of `ennead drill --json`.
+/// Returns the line of a row, from the output of `ennead drill NAME --json`.
 pub(super) fn line(row: &Row, latency_ms: u32, summary: &Value) -> anyhow::Result<String> {
     let count = |key: &str| summary[key].as_u64().with_context(|| format!("no {key} reported"));
     let (requested, runs) = (count("runs_asked")?, count("runs")?);

@@ -9,7 +9,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from crm.database import engine, is_lost
 
-# The name that most frameworks use, so that `ennead apps` and ready-made dashboards find it.
+# The name that most frameworks use, so that `ennead app list` and ready-made dashboards find it.
 SECONDS = Histogram(
     "http_request_duration_seconds",
     "Time to answer a request.",

@@ -8,13 +8,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "the newest backup on {{ $labels.instance }}{{ with $labels.repository }} for {{ . }}{{ end }} is {{ $value | humanizeDuration }} old"
-          runbook: "`ennead backup` makes one now; `ennead ssh {{ $labels.instance }} -- journalctl -u 'ennead-backup*' -n 50` shows why there is none"
+          runbook: "`ennead backup create` makes one now; `ennead ssh {{ $labels.instance }} -- journalctl -u 'ennead-backup*' -n 50` shows why there is none"
       - alert: BackupProofFailed
         expr: ennead_backup_proof_failed == 1
         labels: { severity: critical }
         annotations:
           summary: "the newest backup on {{ $labels.instance }} could not be restored, or is damaged"
-          runbook: "`ennead status` says what was wrong; if it names an index, first run `REINDEX INDEX` in its database; make a new backup with `ennead backup --full`, then `ennead backup prove`"
+          runbook: "`ennead status` says what was wrong; if it names an index, first run `REINDEX INDEX` in its database; make a new backup with `ennead backup create --full`, then `ennead backup test`"
       - alert: ArchiveGap
         expr: ennead_backup_gap == 1 or time() - ennead_backup_dropped_seconds < 3600
         labels: { severity: warning }

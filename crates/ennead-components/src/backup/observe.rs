@@ -42,7 +42,7 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
 pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
     let unproved = facts
         .get("unproved")
-        .map(|why| format!("backup on {node}: {why}; run `ennead backup prove`"));
+        .map(|why| format!("backup on {node}: {why}; run `ennead backup test`"));
     let gap = facts.get("gap").map(|gap| {
         format!("backup on {node}: {gap} until its next backup, which is being made; see `ennead backup list`")
     });

@@ -253,7 +253,7 @@ fn require_readable(stanzas: &[Stanza]) -> Result<(), ComponentError> {
         Some(Repository { status }) if stanzas.iter().all(|it| it.backup.is_empty()) => {
             let why = status.message.lines().next().unwrap_or_default();
             let what = format!(
-                "no backup can be read: {why} `ennead backup revert` recovers destroyed backups; if \
+                "no backup can be read: {why} `ennead backup repair` recovers destroyed backups; if \
                  `backup-passphrase` was replaced in the vault, only the old passphrase can decrypt them"
             );
             Err(failure(what))

@@ -80,7 +80,7 @@ const HAS_TABLES: &str = "SELECT EXISTS (SELECT FROM pg_class WHERE relkind IN (
     relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace))";
 
 const UNCHANGED: &str = "the database is unchanged; `ennead backup list` shows what can be restored. If backups were \
-    deleted or damaged, `ennead backup revert` recovers them";
+    deleted or damaged, `ennead backup repair` recovers them";
 
 /// A restore: the arguments of its steps on database nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -8,4 +8,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "updates have waited for a week on {{ $labels.instance }}"
-          runbook: "`ennead update` installs them, one node at a time"
+          runbook: "`ennead node update` installs them, one node at a time"

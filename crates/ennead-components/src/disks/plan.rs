@@ -82,7 +82,7 @@ fn helpers<'a>(context: &Context<'a>, node: &Node) -> Vec<&'a Node> {
 }
 
 /// Returns a text that changes whenever a node's `tang` gets new keys: with an empty disk, and
-/// with `secrets rotate --all`.
+/// with `secret rotate --all`.
 pub(crate) fn key_generation(node: &Node) -> String {
     let of_node = |kind| Ref::new(kind, &node.name);
     format!("{} {}", of_node(RefKind::Installation), of_node(RefKind::HostPublicKey))

@@ -20,7 +20,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "no replica of {{ $labels.app }} is ready"
-          runbook: "`ennead logs {{ $labels.app }}` says why; `ennead rollback {{ $labels.app }}` returns to the last version that served requests"
+          runbook: "`ennead logs {{ $labels.app }}` says why; `ennead app rollback {{ $labels.app }}` returns to the last version that served requests"
       - alert: AppReplicasMissing
         # Longer than a deploy takes.
         expr: 0 < max by (app) (ennead_app_replicas_available) < max by (app) (ennead_app_replicas)
@@ -67,7 +67,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "more than 5 % of the responses of {{ $labels.app }} are errors"
-          runbook: "`ennead logs {{ $labels.app }} --level error` says why; `ennead rollback {{ $labels.app }}` returns to the last version that served requests"
+          runbook: "`ennead logs {{ $labels.app }} --level error` says why; `ennead app rollback {{ $labels.app }}` returns to the last version that served requests"
       - alert: AppSlow
         # Some applications are always slow, so this compares with the last day.
         expr: >-
@@ -78,7 +78,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.app }} takes {{ $value | humanizeDuration }} to answer, three times as long as usual"
-          runbook: "`ennead apps` shows its requests; `ennead status` shows whether the database or a node is unhealthy"
+          runbook: "`ennead app list` shows its requests; `ennead status` shows whether the database or a node is unhealthy"
       - alert: RealtimeLate
         # Each failover interrupts it once.
         expr: >-
@@ -95,4 +95,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "replicas of Realtime cannot reach each other, so broadcasts miss some clients"
-          runbook: "`ennead logs supabase-realtime` names the replica; `ennead net check` tests the network between workers"
+          runbook: "`ennead logs supabase-realtime` names the replica; `ennead node check-network` tests the network between workers"

@@ -53,7 +53,7 @@ const PARTS: [&str; 5] = ["PGHOST", "PGPORT", "PGUSER", "PGPASSWORD", "PGDATABAS
 /// How long a replica of an application without a port must run before it counts as started, in
 /// seconds.
 const WORKER_STEADY_S: u32 = 10;
-/// Number of earlier versions that `ennead rollback` can return to.
+/// Number of earlier versions that `ennead app rollback` can return to.
 const VERSIONS_KEPT: u32 = 10;
 
 /// One version of an application: its entry in the spec, and what a deploy adds.

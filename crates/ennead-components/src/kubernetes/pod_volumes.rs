@@ -65,7 +65,7 @@ pub(super) fn one_at_a_time(deployment: &mut Value, app: &App) {
         return;
     }
 
-    // Otherwise, kubectl mentions the container that fills the volumes in every `ennead exec`.
+    // Otherwise, kubectl mentions the container that fills the volumes in every `ennead app exec`.
     let annotations = &mut deployment["spec"]["template"]["metadata"]["annotations"];
     annotations["kubectl.kubernetes.io/default-container"] = app.name.as_str().into();
 

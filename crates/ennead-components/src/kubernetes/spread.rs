@@ -160,7 +160,7 @@ fn misplaced<'a>(
 
     let Some(skew_max) = skew_max else { return Some(pod) };
     let keeps_standby = away.iter().any(|pods| !pods.is_empty());
-    // After `ennead scale`, the scheduler may refuse another pod in the home site.
+    // After `ennead app scale`, the scheduler may refuse another pod in the home site.
     let fits = at_home.len() < skew_max + away.iter().map(Vec::len).min()?;
     (at_home.is_empty() || keeps_standby && fits).then_some(pod)
 }
@@ -227,7 +227,7 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
         assert_eq!(moved(NODES, "ash 1", &["a1", "h1"]), "");
         assert_eq!(moved(NODES, "ash 1", &["a1", "a2"]), "web-0", "none stands by");
         assert_eq!(moved(NODES, "ash 1", &["h1", "h1"]), "web-1");
-        assert_eq!(moved(NODES, "ash 1", &["h1"]), "web-0", "after `ennead scale`");
+        assert_eq!(moved(NODES, "ash 1", &["h1"]), "web-0", "after `ennead app scale`");
         assert_eq!(moved(NODES, "ash 3", &["a1", "a2", "h1", "h1"]), "web-3");
         assert_eq!(
             moved(NODES, "ash 1", &["a1", "a2", "h1", "h1"]),

@@ -73,10 +73,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          runbook: "`ennead up` renews it; the CA needs `ennead certs rotate --ca`"
+          runbook: "`ennead up` renews it; the CA needs `ennead cert rotate --ca`"
       - alert: PlatformChanged
         expr: time() - max by (command, who) (ennead_change_time_seconds) < 120
         labels: { severity: info }
         annotations:
-          summary: "{{ $labels.who }} ran `ennead {{ $labels.command }}`"
+          summary: "{{ $labels.who }} changed the platform: {{ $labels.command }}"
           runbook: "`ennead audit show` shows the result"

@@ -88,7 +88,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "the library of the collation {{ $labels.collation }} in {{ $labels.database }} has changed: indexes may miss rows and admit duplicates"
-          runbook: "`ennead update`, so that all nodes have one version; then, in `ennead psql -d {{ $labels.database }} --superuser`: `REINDEX DATABASE`, and {{ if eq $labels.collation `default` }}`ALTER DATABASE {{ $labels.database }} REFRESH COLLATION VERSION`{{ else }}`ALTER COLLATION \"{{ $labels.collation }}\" REFRESH VERSION`{{ end }}"
+          runbook: "`ennead node update`, so that all nodes have one version; then, in `ennead psql -d {{ $labels.database }} --superuser`: `REINDEX DATABASE`, and {{ if eq $labels.collation `default` }}`ALTER DATABASE {{ $labels.database }} REFRESH COLLATION VERSION`{{ else }}`ALTER COLLATION \"{{ $labels.collation }}\" REFRESH VERSION`{{ end }}"
       - alert: SequenceEnds
         expr: max by (database, sequence) (ennead_sequence_used_ratio) > 0.75
         labels: { severity: warning }

@@ -196,7 +196,7 @@ tests:
           - exp_labels: { severity: critical, database: shop, collation: default }
             exp_annotations:
               summary: "the library of the collation default in shop has changed: indexes may miss rows and admit duplicates"
-              runbook: "`ennead update`, so that all nodes have one version; then, in `ennead psql -d shop --superuser`: `REINDEX DATABASE`, and `ALTER DATABASE shop REFRESH COLLATION VERSION`"
+              runbook: "`ennead node update`, so that all nodes have one version; then, in `ennead psql -d shop --superuser`: `REINDEX DATABASE`, and `ALTER DATABASE shop REFRESH COLLATION VERSION`"
   - name: one database cannot be checked for an hour, another for good
     interval: 1m
     input_series:

@@ -25,7 +25,7 @@ pub const NAME: &str = components::VALKEY;
 const QUORUM_NODES: usize = 3;
 /// Why the [`SHARED_SECRETS`] cannot change by themselves.
 const WITH_THE_CA: &str =
-    "nodes must first accept the new one; it changes with the CA: `ennead certs rotate --ca`";
+    "nodes must first accept the new one; it changes with the CA: `ennead cert rotate --ca`";
 
 /// Returns how many replicas the primary needs to accept writes. With three nodes or more, a
 /// primary that is cut off from the majority therefore soon stops accepting them.

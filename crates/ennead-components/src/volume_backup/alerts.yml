@@ -7,7 +7,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "backups of a volume on {{ $labels.instance }} failed their weekly test"
-          runbook: "`ennead backup prove` names the volume"
+          runbook: "`ennead backup test` names the volume"
       - alert: VolumeRepositoryFails
         expr: ennead_volume_repository_failed{task!="prove"} > 0
         for: 2h

@@ -23,4 +23,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the volume {{ $labels.volume }} has had no complete backup for three hours"
-          runbook: "`ennead volume backup {{ $labels.volume }}` says why"
+          runbook: "`ennead backup create --volume {{ $labels.volume }}` says why"

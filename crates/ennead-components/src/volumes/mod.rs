@@ -94,7 +94,7 @@ fn problem(status: &Status) -> Option<String> {
     let problem = match &status.state {
         State::New | State::Released => "is not mounted; run `ennead up`".to_owned(),
         State::Restoring => {
-            format!("waits for a restore; if none is running, run `ennead volume restore {name}`")
+            format!("waits for a restore; if none is running, run `ennead restore --volume {name}`")
         }
         State::Unavailable(why) => format!("cannot be mounted: {why}"),
         State::Mounted => match (status.used_percent(), &status.backup_error) {
@@ -102,7 +102,7 @@ fn problem(status: &Status) -> Option<String> {
                 format!("is {used} % full; raise its `size_gb`, then run `ennead up`")
             }
             (_, Some(why)) => {
-                format!("was not backed up: {why}; try `ennead volume backup {name}`")
+                format!("was not backed up: {why}; try `ennead backup create --volume {name}`")
             }
             _ => return None,
         },

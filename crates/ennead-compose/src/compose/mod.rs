@@ -152,7 +152,7 @@ impl Compose<'_> {
                     self.project.prefixed(&app.name)
                 )),
                 None => Fate::LeftOut(
-                    "it runs only once: do its work in `migrate`, or with `ennead run`",
+                    "it runs only once: do its work in `migrate`, or with `ennead app run`",
                 ),
             },
             Kind::Application => Fate::Application,

@@ -51,7 +51,7 @@ impl Compose<'_> {
 
         if !table.secrets.is_empty() || table.environment.values().any(|it| it.contains("@{")) {
             let name = self.project.prefixed(&service.name);
-            table.note(format!("its secrets are not copied, and are random or missing until you set them: `ennead secrets import {name} < FILE` reads lines of NAME=VALUE"));
+            table.note(format!("its secrets are not copied, and are random or missing until you set them: `ennead secret import {name} < FILE` reads lines of NAME=VALUE"));
         }
     }
 

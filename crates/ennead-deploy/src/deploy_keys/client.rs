@@ -71,7 +71,7 @@ impl Client {
     pub async fn connect(text: &str) -> Result<Self, CommandError> {
         let token: Token = decode(TOKEN, text.trim()).ok_or_else(|| {
             CommandError::usage(format!("{VARIABLE} is not a deploy key"))
-                .hint("set it to the whole line that `ennead deploy-keys add` printed")
+                .hint("set it to the whole line that `ennead app deploy-key add` printed")
         })?;
 
         let identity = Identity::new(&token.private_key.clone().into());
@@ -84,7 +84,7 @@ impl Client {
         }
 
         Err(CommandError::usage(format!("no node accepts the deploy key: {}", problems.join("; ")))
-            .hint("it may have expired or been removed, or the nodes have new servers or keys: an operator makes a new one with `ennead deploy-keys add`")
+            .hint("it may have expired or been removed, or the nodes have new servers or keys: an operator makes a new one with `ennead app deploy-key add`")
             .hint("if the spec has `ssh_from`, it must include this machine"))
     }
 

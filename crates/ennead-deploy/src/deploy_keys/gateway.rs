@@ -61,7 +61,7 @@ async fn current(cluster: &Cluster, id: &str) -> Result<Option<Grant>, CommandEr
 
 fn ended() -> CommandError {
     CommandError::usage("this deploy key has expired or was removed")
-        .hint("an operator makes a new one with `ennead deploy-keys add`")
+        .hint("an operator makes a new one with `ennead app deploy-key add`")
 }
 
 /// Returns the line of `authorized_keys` for a public key, if it is a deploy key.
@@ -216,7 +216,7 @@ impl Handler<'_> {
 
         let mut used = self.use_for(command, true);
         let since = used.began.strftime("%Y-%m-%d %H:%M:%S UTC");
-        let who = format!("`ennead {}` by {} since {since}", used.command, used.who);
+        let who = format!("`{}` by {} since {since}", used.command, used.who);
         files::write(HOLDER_PATH.into(), who).or_exit(Exit::Internal)?;
         used.store(self.cluster).await?;
 

@@ -64,7 +64,7 @@ impl<'a> EncryptedDir<'a> {
             Err(Errno::OPNOTSUPP | Errno::NOTTY) => {
                 return Err(Problem::new(format!(
                     "the file system of {root} cannot encrypt: it has to be ext4. In the lab, run \
-                     `ennead lab up --own-disks`, then `ennead replace` for each node"
+                     `ennead lab up --own-disks`, then `ennead node replace` for each node"
                 )));
             }
             Err(error) => return Err(cannot("encrypt", &staging, error)),

@@ -21,7 +21,7 @@ impl Disks<'_> {
         let current = if files::exists(path)? { Some(path) } else { backing.previous.as_ref() };
         let Some(current) = current else {
             return Err(Problem::new(format!(
-                "{path} is gone, and with it the data of {dir}: `ennead replace` gives the node a new server"
+                "{path} is gone, and with it the data of {dir}: `ennead node replace` gives the node a new server"
             )));
         };
 

@@ -71,7 +71,7 @@ fn gap_in_planned_work(entry: &Entry) -> Option<Finding> {
     };
 
     let message = format!(
-        "{name} {cause}: when `update` or `maintenance` moves an address, new connections to it fail for a moment"
+        "{name} {cause}: when `node update` or `node maintenance` moves an address, new connections to it fail for a moment"
     );
     Some(Finding::note("entry-gap", format!("entries.{name}"), message).hint(hint))
 }

@@ -129,7 +129,7 @@ impl Steps<'_> {
         let name = node.name.as_str();
         if self.is_in_maintenance(node) {
             let why = "it is in maintenance, so the other nodes must stay in use";
-            let hint = format!("`ennead maintenance {name} --end` puts it back into use");
+            let hint = format!("`ennead node maintenance {name} --end` puts it back into use");
             self.blocked.push(Blocked::new(name, why, hint));
         } else if !self.answers(&node.name) {
             let hint = "`ennead up` repairs or replaces it";

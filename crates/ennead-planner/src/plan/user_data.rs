@@ -18,7 +18,7 @@ pub fn user_data(node: &Node) -> String {
 }
 
 /// Returns the user data for a rebuild. By default, the cloud authorizes the key that the server
-/// was created with, but `secrets rotate --all` may have retired that key since.
+/// was created with, but `secret rotate --all` may have retired that key since.
 pub(super) fn user_data_for_rebuild(node: &Node) -> String {
     let operator = Ref::new(RefKind::OperatorPublicKey, "platform").to_string();
     let mut settings = settings(node);

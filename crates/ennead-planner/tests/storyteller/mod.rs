@@ -63,7 +63,7 @@ impl Storyteller {
             ["plan"] => return Ok(render_plan(&self.decide(whole_plan))),
             ["up"] => return self.up(false),
             ["up", "--yes"] => return self.up(true),
-            ["up", "--allow-destroy", node] => {
+            ["up", "--confirm", node] => {
                 self.operator.allow_destroy.insert(NodeName::new(*node)?);
                 return self.up(false);
             }

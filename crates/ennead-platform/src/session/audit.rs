@@ -36,6 +36,9 @@ pub struct AuditRun<'a> {
 impl Session {
     /// Records the beginning of a run. Must be called before its first change.
     ///
+    /// `command` names the operation, such as `update` or `rollback shop`. All versions of ennead
+    /// read these names, so they stay when a command is renamed.
+    ///
     /// # Errors
     /// The log on this machine cannot be written, or is damaged; the platform has newer secrets
     /// than those that the run would send. Nodes that do not answer are not an error.

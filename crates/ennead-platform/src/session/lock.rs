@@ -67,7 +67,7 @@ impl Session {
     /// fails only after [`WAIT_MAX`].
     pub async fn lock(&self, command: &str, wait: bool) -> Result<ChangeLock, CommandError> {
         let time = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC");
-        let who = format!("`ennead {command}` by {} since {time}", environment::person());
+        let who = format!("`{command}` by {} since {time}", environment::person());
         let platform = &self.spec.platform;
         let busy = |holder: &str| {
             let message = format!("{platform} is being changed already: {holder}");

@@ -27,7 +27,27 @@ pub(crate) struct DeployArgs {
     pub(crate) build_only: bool,
 }
 
-/// Arguments of `apps`.
+/// What to do with applications.
+#[derive(Debug, Subcommand)]
+pub(crate) enum AppCommand {
+    /// List applications with their versions and replicas, or the versions of one
+    List(AppsArgs),
+    /// Roll an application back to its previous version
+    Rollback(RollbackArgs),
+    /// Change how many replicas of an application run
+    Scale(ScaleArgs),
+    /// Open a shell in an application's container, or run a command there
+    Exec(ExecArgs),
+    /// Run a command in a new container of an application, or a scheduled application now
+    Run(RunArgs),
+    /// Convert a Compose file or a Procfile, and print the tables for the spec
+    Import(ImportArgs),
+    /// Manage the keys that let CI deploy without access to the secrets
+    #[command(subcommand)]
+    DeployKey(DeployKeysCommand),
+}
+
+/// Arguments of `app list`.
 #[derive(Debug, Args)]
 pub(crate) struct AppsArgs {
     /// List the versions of this application instead
@@ -38,18 +58,18 @@ pub(crate) struct AppsArgs {
     pub(crate) json: bool,
 }
 
-/// Arguments of `rollback`.
+/// Arguments of `app rollback`.
 #[derive(Debug, Args)]
 pub(crate) struct RollbackArgs {
     /// Application
     #[arg(value_parser = AppName::from_str)]
     pub(crate) app: AppName,
-    /// Version or commit from `ennead apps APP`, or a prefix of it; default: the previous version
-    /// that served requests
+    /// Version or commit from `ennead app list APP`, or a prefix of it; default: the previous
+    /// version that served requests
     pub(crate) version: Option<String>,
 }
 
-/// Arguments of `exec`.
+/// Arguments of `app exec`.
 #[derive(Debug, Args)]
 pub(crate) struct ExecArgs {
     /// Application
@@ -60,7 +80,7 @@ pub(crate) struct ExecArgs {
     pub(crate) command: Vec<String>,
 }
 
-/// Arguments of `run`.
+/// Arguments of `app run`.
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
     /// Application
@@ -88,7 +108,7 @@ impl RunArgs {
     }
 }
 
-/// Arguments of `import-compose`.
+/// Arguments of `app import`.
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
     /// Compose files, of which later ones override earlier ones; a directory with one; or a
@@ -150,13 +170,13 @@ pub(crate) enum SupabaseCommand {
         after_help = "The variables SOURCE_DATABASE_URL, SOURCE_URL and SOURCE_SERVICE_ROLE_KEY name the project."
     )]
     Import {
-        /// Do not ask before all rows here are replaced
-        #[arg(long)]
-        yes: bool,
+        /// Confirm with the database's name, supabase, that all its rows are replaced
+        #[arg(long, value_name = "NAME")]
+        confirm: Option<String>,
     },
 }
 
-/// Arguments of `scale`.
+/// Arguments of `app scale`.
 #[derive(Debug, Args)]
 pub(crate) struct ScaleArgs {
     /// Application

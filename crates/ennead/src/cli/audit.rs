@@ -1,5 +1,6 @@
 //! The command line of the audit log.
 
+use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
 
 /// What to do with the audit log.
@@ -9,6 +10,8 @@ pub(crate) enum AuditCommand {
     Show(AuditShowArgs),
     /// Check whether the log was tampered with
     Verify(AuditVerifyArgs),
+    /// Write an HTML report for a manager or an auditor: availability, drills, changes, access
+    Report(ReportArgs),
 }
 
 /// Arguments of `audit show`.
@@ -31,4 +34,20 @@ pub(crate) struct AuditVerifyArgs {
     /// Also compare with the copies on nodes
     #[arg(long)]
     pub(crate) nodes: bool,
+}
+
+/// Arguments of `audit report`.
+#[derive(Debug, Args)]
+pub(crate) struct ReportArgs {
+    /// Number of days to cover
+    #[arg(long, value_name = "DAYS", default_value = "90d", value_parser = days)]
+    pub(crate) since: u16,
+    /// The HTML file to write
+    #[arg(long, value_name = "FILE", default_value = "report.html")]
+    pub(crate) out: Utf8PathBuf,
+}
+
+fn days(text: &str) -> Result<u16, &'static str> {
+    let days = text.trim_end_matches('d').parse().ok().filter(|days| *days > 0);
+    days.ok_or("expected a number of days, for example 90d")
 }

@@ -19,7 +19,7 @@ pub(crate) enum DatabaseCommand {
         /// Name of the database and its user
         name: DatabaseName,
     },
-    /// Bring a database in, from a dump or from the URL on standard input
+    /// Import a database from a dump, or from the URL on standard input
     Import(ImportArgs),
     /// Write a dump for `pg_restore` to standard output
     Export {
@@ -38,9 +38,9 @@ pub(crate) enum DatabaseCommand {
     Drop {
         /// The database
         name: DatabaseName,
-        /// Do not ask for confirmation
-        #[arg(long)]
-        yes: bool,
+        /// Confirm with the database's name instead of being asked
+        #[arg(long, value_name = "NAME")]
+        confirm: Option<String>,
     },
     /// Move the primary to a replica; applications wait, and get no errors
     Switchover {
@@ -64,7 +64,7 @@ pub(crate) struct ImportArgs {
     /// apply here
     #[arg(long, value_name = "ROLE", conflicts_with = "finish")]
     pub(crate) app_role: Option<Identifier>,
-    /// Only say what would not fit
+    /// Only report what could not be imported
     #[arg(long, conflicts_with = "finish")]
     pub(crate) dry_run: bool,
     /// Keep copying the source's changes until --finish
@@ -76,7 +76,7 @@ pub(crate) struct ImportArgs {
     /// Stop writes in the source although rows differ
     #[arg(long, requires = "finish")]
     pub(crate) allow_differences: bool,
-    /// Do not ask for confirmation
+    /// Do not ask before stopping writes in the source
     #[arg(long, requires = "finish")]
     pub(crate) yes: bool,
 }

@@ -10,6 +10,8 @@ use ennead_drill::drills::database::Asked;
 use ennead_drill::{Drill, Fault, Process, Target};
 use ennead_model::{AppName, NodeName, SiteName};
 
+use super::first_run::FirstRunArgs;
+
 /// What to rehearse.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DrillCommand {
@@ -89,6 +91,11 @@ pub(crate) enum DrillCommand {
     Load(LoadArgs),
     /// Cause faults and run operations at random, some before the last has healed
     Soak(SoakArgs),
+    /// Test a Hetzner project: buy a temporary platform, test it, delete it, and write a report
+    ///
+    /// It needs no spec, and touches no existing platform. Give Hetzner's API with --endpoint, and
+    /// the project's token in `HCLOUD_TOKEN`. Without --endpoint, it runs in the lab.
+    NewProject(FirstRunArgs),
 }
 
 /// The limit of a drill that sends requests.
@@ -171,7 +178,7 @@ pub(crate) struct PowerLossArgs {
     /// Server to switch off: `primary` or a node's name
     #[arg(long, default_value = "primary", value_parser = parse_target)]
     pub(crate) target: Target,
-    /// Block the servers' access to the cloud's API meanwhile; lab only
+    /// Block the servers' access to Hetzner's API meanwhile; lab only
     #[arg(long)]
     pub(crate) without_api: bool,
     #[command(flatten)]
@@ -184,7 +191,7 @@ pub(crate) struct SiteLossArgs {
     /// Site to switch off; default: the primary's
     #[arg(long, value_parser = SiteName::from_str)]
     pub(crate) site: Option<SiteName>,
-    /// Block the servers' access to the cloud's API meanwhile; lab only
+    /// Block the servers' access to Hetzner's API meanwhile; lab only
     #[arg(long)]
     pub(crate) without_api: bool,
     #[command(flatten)]

@@ -1,8 +1,8 @@
-//! The command line of `first-run`.
+//! The command line of `drill new-project`.
 
 use clap::Args;
 
-/// Arguments of `first-run`.
+/// Arguments of `drill new-project`.
 #[derive(Debug, Args)]
 pub(crate) struct FirstRunArgs {
     /// Spare domain whose name servers are Hetzner's; the platform gets a random name in it

@@ -4,19 +4,16 @@ use std::fmt::Write as _;
 
 /// Each task with its commands, in the order in which an operator meets them.
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("Build a platform", &["init", "check", "plan", "up", "down", "lab", "first-run"]),
-    (
-        "Run applications",
-        &["deploy", "apps", "rollback", "scale", "exec", "run", "import-compose", "deploy-keys"],
-    ),
+    ("Build a platform", &["init", "check", "plan", "up", "down", "lab"]),
+    ("Run applications", &["deploy", "app"]),
     (
         "Work with data",
         &["psql", "database", "backup", "restore", "volume", "redis-cli", "supabase"],
     ),
-    ("Monitor", &["status", "console", "logs", "alerts", "report"]),
-    ("Maintain and rehearse", &["update", "maintenance", "replace", "drill"]),
-    ("Control access", &["secrets", "certs", "vpn", "audit"]),
-    ("Troubleshoot", &["diagnose", "ssh", "net", "kubectl", "kubeconfig", "etcd"]),
+    ("Monitor", &["status", "console", "logs", "alerts"]),
+    ("Maintain and rehearse", &["node", "drill"]),
+    ("Control access", &["secret", "cert", "vpn", "audit"]),
+    ("Troubleshoot", &["diagnose", "ssh", "kubectl"]),
     ("Set up your shell", &["completions"]),
 ];
 
@@ -61,5 +58,8 @@ mod tests {
             let expected = usize::from(!command.is_hide_set());
             assert_eq!(help.matches(&line).count(), expected, "{line} in {help}");
         }
+
+        let listed = root.get_subcommands().filter(|command| !command.is_hide_set()).count();
+        assert!(listed <= 30, "{listed} commands: add a verb to a noun instead");
     }
 }

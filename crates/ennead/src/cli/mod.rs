@@ -1,5 +1,9 @@
 //! The command line. Doc comments are its help texts.
+//!
+//! What operators type daily is one word. Everything else is a singular noun and a verb.
 
+#[cfg(target_os = "linux")]
+pub(crate) mod agent;
 pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod backup;
@@ -8,8 +12,8 @@ pub(crate) mod drill;
 pub(crate) mod first_run;
 pub(crate) mod groups;
 pub(crate) mod logs;
-#[cfg(target_os = "linux")]
-pub(crate) mod node;
+pub(crate) mod nodes;
+pub(crate) mod renamed;
 pub(crate) mod secrets;
 pub(crate) mod volume;
 pub(crate) mod vpn;
@@ -23,11 +27,12 @@ use ennead_model::NodeName;
 use ennead_platform::operation::Survivor;
 use ennead_platform::{Build, Global};
 
-use crate::cli::apps::{AppsArgs, DeployArgs, ExecArgs, RollbackArgs, ScaleArgs, SupabaseCommand};
+use crate::cli::apps::{AppCommand, DeployArgs, SupabaseCommand};
 use crate::cli::audit::AuditCommand;
-use crate::cli::backup::{BackupArgs, RestoreArgs};
+use crate::cli::backup::{BackupCommand, RestoreArgs};
 use crate::cli::drill::DrillCommand;
 use crate::cli::logs::LogsArgs;
+use crate::cli::nodes::NodeCommand;
 use crate::cli::secrets::{CertsCommand, SecretsCommand};
 use crate::cli::volume::VolumeCommand;
 use crate::cli::vpn::VpnCommand;
@@ -69,6 +74,17 @@ fn hide_options(command: &mut clap::Command, global: &[clap::Id]) {
     command.get_subcommands_mut().for_each(|command| hide_options(command, global));
 }
 
+/// Splits the arguments after the program's name: the global options at their start, and the rest.
+fn split_at_command(words: &[String]) -> (&[String], &[String]) {
+    const WITH_VALUE: [&str; 5] = ["--spec", "-s", "--endpoint", "--lab", "--lab-state"];
+
+    let mut start = 0;
+    while let Some(option) = words.get(start).filter(|word| word.starts_with('-')) {
+        start += if WITH_VALUE.contains(&option.as_str()) { 2 } else { 1 };
+    }
+    words.split_at(start.min(words.len()))
+}
+
 /// Options of every command.
 #[derive(Debug, Args)]
 pub(crate) struct GlobalArgs {
@@ -101,11 +117,6 @@ impl From<GlobalArgs> for Global {
 pub(crate) enum Command {
     /// Write a commented example spec
     Init(InitArgs),
-    /// Try a cloud project: build a platform, test it, delete it, and write a report
-    ///
-    /// Give the cloud with --endpoint, and the project's token in `HCLOUD_TOKEN`. Without
-    /// --endpoint, it runs in the lab.
-    FirstRun(first_run::FirstRunArgs),
     /// Find mistakes in the spec
     Check(CheckArgs),
     /// Show what `up` would do now
@@ -116,81 +127,57 @@ pub(crate) enum Command {
     Status(StatusArgs),
     /// Show firing alerts and what to do about them
     Alerts(AlertsArgs),
-    /// Write a page for a manager or an auditor: availability, drills, changes, access
-    Report(ReportArgs),
     /// Print what a bug report needs, without secrets
     Diagnose,
-    /// Show the platform on a web page, and cut power to a server there
+    /// Open the web dashboard
     Console,
     /// Build applications and run them on the platform
     Deploy(DeployArgs),
-    /// List applications: version, replicas and where they run
-    Apps(AppsArgs),
+    /// List, roll back, scale and enter applications
+    #[command(subcommand)]
+    App(AppCommand),
     /// Search the logs of all nodes and applications
     Logs(LogsArgs),
-    /// Open a shell in an application's container, or run a command there
-    Exec(ExecArgs),
-    /// Run a command in a new container of an application, or a scheduled application now
-    Run(apps::RunArgs),
-    /// Roll an application back to its previous version
-    Rollback(RollbackArgs),
-    /// Change how many replicas of an application run
-    Scale(ScaleArgs),
-    /// Print the applications of a Compose file or a Procfile, as tables for the spec
-    ImportCompose(apps::ImportArgs),
-    /// Manage keys with which CI deploys, without the vault
-    #[command(subcommand)]
-    DeployKeys(apps::DeployKeysCommand),
     /// Open a shell on a node, or run a command there
     Ssh(SshArgs),
     /// Open a Valkey console, or run a Valkey command
     RedisCli(RedisCliArgs),
     /// Run kubectl as the administrator
     Kubectl(KubectlArgs),
-    /// Print a kubeconfig for other tools; they reach the cluster through the VPN
-    Kubeconfig,
     /// Open psql on the primary, as the owner of a database
     Psql(PsqlArgs),
     /// Manage databases for applications
     #[command(subcommand)]
     Database(database::DatabaseCommand),
-    /// Use Supabase
+    /// Show Supabase's keys, test it, or import a project
     #[command(subcommand)]
     Supabase(SupabaseCommand),
-    /// Repair etcd after most of its members are lost
-    #[command(subcommand)]
-    Etcd(EtcdCommand),
     /// Manage secrets and who can read them
     #[command(subcommand)]
-    Secrets(SecretsCommand),
+    Secret(SecretsCommand),
     /// Manage certificates
     #[command(subcommand)]
-    Certs(CertsCommand),
-    /// Test the network between the nodes
-    #[command(subcommand)]
-    Net(NetCommand),
+    Cert(CertsCommand),
     /// Rehearse failures and measure what clients notice
     #[command(subcommand)]
     Drill(DrillCommand),
-    /// Back up the database, or list and verify backups
-    Backup(BackupArgs),
-    /// Restore all databases, one database or one table to an earlier time
+    /// Create, list and test backups of databases and volumes
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Restore all databases, one database, one table or a volume from a backup
     Restore(RestoreArgs),
-    /// List, move, back up and restore the volumes of applications
+    /// List and move the volumes of applications
     #[command(subcommand)]
     Volume(VolumeCommand),
-    /// Install Debian's updates, one node at a time, and reboot where needed
-    Update(UpdateArgs),
-    /// Take a node out of use, or put it back
-    Maintenance(MaintenanceArgs),
-    /// Give a node a fresh server: it hands over, and its server is rebuilt
-    Replace(ReplaceArgs),
+    /// Update, drain, reinstall and repair nodes
+    #[command(subcommand)]
+    Node(NodeCommand),
     /// Delete the platform and all its data
     Down(DownArgs),
     /// Manage VPN access to the private networks
     #[command(subcommand)]
     Vpn(VpnCommand),
-    /// Show and verify the audit log
+    /// Show and verify the audit log, or write a report for auditors
     #[command(subcommand)]
     Audit(AuditCommand),
     /// Run a Hetzner Cloud on this machine
@@ -214,10 +201,6 @@ pub(crate) enum Command {
     /// Fill a directory with the artifacts of a release
     #[command(hide = true)]
     Artifacts { directory: Utf8PathBuf },
-    /// Commands that ennead runs on nodes over SSH
-    #[cfg(target_os = "linux")]
-    #[command(subcommand, hide = true)]
-    Node(node::NodeCommand),
 }
 
 /// Arguments of `init`.
@@ -251,7 +234,7 @@ pub(crate) struct CheckArgs {
     /// Show the monthly cost
     #[arg(long)]
     pub(crate) cost: bool,
-    /// Also ask the cloud what would stop `up`, without buying anything. With --cost, ask only for
+    /// Also ask Hetzner what would stop `up`, without buying anything. With --cost, ask only for
     /// its current prices
     #[arg(long, conflicts_with = "survive")]
     pub(crate) live: bool,
@@ -263,8 +246,8 @@ pub(crate) struct PlanArgs {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Allow deleting this server, floating IP or volume; repeatable
-    #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+    /// Confirm deleting this server, floating IP, disk or volume, or a node's data; repeatable
+    #[arg(long = "confirm", value_name = "NAME", value_parser = NodeName::from_str)]
     pub(crate) allow_destroy: Vec<NodeName>,
 }
 
@@ -280,8 +263,8 @@ pub(crate) struct UpArgs {
     /// Print a summary as JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Allow deleting this server, floating IP or volume; repeatable
-    #[arg(long, value_name = "NODE", value_parser = NodeName::from_str)]
+    /// Confirm deleting this server, floating IP, disk or volume, or a node's data; repeatable
+    #[arg(long = "confirm", value_name = "NAME", value_parser = NodeName::from_str)]
     pub(crate) allow_destroy: Vec<NodeName>,
     /// Do not ask before buying anything, or before switching servers off to change their types
     #[arg(long)]
@@ -295,7 +278,7 @@ pub(crate) struct UpArgs {
     /// Wait for another running `up` or `down` instead of failing
     #[arg(long)]
     pub(crate) wait: bool,
-    /// Whether `replace` has deleted a server, after the operator agreed to a new one.
+    /// Whether `node replace` has deleted a server, after the operator agreed to a new one.
     #[arg(skip)]
     pub(crate) is_replacement: bool,
 }
@@ -317,22 +300,6 @@ pub(crate) struct AlertsArgs {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
-}
-
-/// Arguments of `report`.
-#[derive(Debug, Args)]
-pub(crate) struct ReportArgs {
-    /// How many days it covers
-    #[arg(long, value_name = "DAYS", default_value = "90d", value_parser = days)]
-    pub(crate) since: u16,
-    /// The HTML file to write
-    #[arg(long, value_name = "FILE", default_value = "report.html")]
-    pub(crate) out: Utf8PathBuf,
-}
-
-fn days(text: &str) -> Result<u16, &'static str> {
-    let days = text.trim_end_matches('d').parse().ok().filter(|days| *days > 0);
-    days.ok_or("expected a number of days, for example 90d")
 }
 
 /// Arguments of `ssh`.
@@ -392,69 +359,15 @@ pub(crate) struct SurvivorArgs {
     /// Show the plan without changing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(crate) yes: bool,
+    /// Confirm with the node's name instead of being asked
+    #[arg(long, value_name = "NAME")]
+    pub(crate) confirm: Option<String>,
 }
 
 impl SurvivorArgs {
     pub(crate) fn survivor(&self) -> Survivor<'_> {
-        Survivor { node: &self.node, yes: self.yes, dry_run: self.dry_run }
+        Survivor { node: &self.node, confirm: self.confirm.as_deref(), dry_run: self.dry_run }
     }
-}
-
-/// Arguments of `replace`.
-#[derive(Debug, Args)]
-pub(crate) struct ReplaceArgs {
-    /// The node
-    #[arg(value_parser = NodeName::from_str)]
-    pub(crate) node: NodeName,
-    /// Show the plan without changing anything
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(crate) yes: bool,
-}
-
-/// Arguments of `update`.
-#[derive(Debug, Args)]
-pub(crate) struct UpdateArgs {
-    /// Show the plan without changing anything
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-}
-
-/// Arguments of `maintenance`.
-#[derive(Debug, Args)]
-pub(crate) struct MaintenanceArgs {
-    /// The node
-    #[arg(value_parser = NodeName::from_str)]
-    pub(crate) node: NodeName,
-    /// Put it back into use
-    #[arg(long)]
-    pub(crate) end: bool,
-    /// Show the plan without changing anything
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-}
-
-/// What to do with etcd.
-#[derive(Debug, Subcommand)]
-pub(crate) enum EtcdCommand {
-    /// Rebuild etcd from one member's data after a majority is permanently lost
-    Recover(SurvivorArgs),
-}
-
-/// What to test of the network.
-#[derive(Debug, Subcommand)]
-pub(crate) enum NetCommand {
-    /// Check from every node which ports of the others are open
-    Check {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
 }
 
 /// Arguments of `down`.
@@ -462,7 +375,7 @@ pub(crate) enum NetCommand {
 pub(crate) struct DownArgs {
     /// Confirm with the platform's name instead of being asked
     #[arg(long, value_name = "NAME")]
-    pub(crate) yes: Option<String>,
+    pub(crate) confirm: Option<String>,
     /// Wait for another running `up` or `down` instead of failing
     #[arg(long)]
     pub(crate) wait: bool,

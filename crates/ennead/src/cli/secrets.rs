@@ -59,7 +59,7 @@ pub(crate) enum RecipientsCommand {
         /// Their public key from `recipients mine`: age1...
         recipient: String,
     },
-    /// Remove somebody; then run `secrets rotate --all`, because they may have a copy
+    /// Remove somebody; then run `secret rotate --all`, because they may have a copy
     Remove {
         /// Name or public key
         who: String,
@@ -82,7 +82,7 @@ pub(crate) enum CertsCommand {
     Rotate(CertsRotateArgs),
 }
 
-/// Arguments of `certs rotate`.
+/// Arguments of `cert rotate`.
 #[derive(Debug, Args)]
 pub(crate) struct CertsRotateArgs {
     /// Renew only certificates of this node

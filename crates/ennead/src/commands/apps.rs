@@ -1,4 +1,4 @@
-//! Running applications: `ennead apps`, `exec`, `run`, `scale` and `rollback`.
+//! `ennead app list`, `exec`, `run`, `scale` and `rollback`.
 
 use std::process::ExitCode;
 

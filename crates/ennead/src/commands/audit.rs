@@ -10,7 +10,7 @@ use ennead_model::{Finding, NodeName, Severity};
 use ennead_platform::session::{Session, check_spec};
 use ennead_platform::{Global, paths};
 
-use crate::cli::audit::{AuditCommand, AuditShowArgs, AuditVerifyArgs};
+use crate::cli::audit::{AuditShowArgs, AuditVerifyArgs};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::output::print_findings;
@@ -19,21 +19,13 @@ use crate::ui::{self, Cell, Tone};
 /// Number of digits shown of a digest.
 const DIGEST_DIGITS: usize = 12;
 
-/// Shows or verifies the log of the spec's platform.
-pub(crate) async fn run(global: &Global, command: &AuditCommand) -> Result<Exit, CommandError> {
-    match command {
-        AuditCommand::Show(args) => show(global, args).await,
-        AuditCommand::Verify(args) => verify(global, args).await,
-    }
-}
-
 fn log_of(global: &Global) -> Result<(AuditLog, String), CommandError> {
     let checked = check_spec(&global.spec)?;
     let spec = checked.parsed()?;
     Ok((AuditLog::new(paths::audit_log(global, spec)), spec.platform.clone()))
 }
 
-async fn show(global: &Global, args: &AuditShowArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn show(global: &Global, args: &AuditShowArgs) -> Result<Exit, CommandError> {
     let (log, platform) = log_of(global)?;
     deploy_keys::uses::collect_if_possible(global).await;
     let (records, problems) = log.examine().or_exit(Exit::Usage)?;
@@ -96,7 +88,7 @@ fn table(runs: &[Run]) {
     ui::table(&header, rows.collect());
 }
 
-async fn verify(global: &Global, args: &AuditVerifyArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn verify(global: &Global, args: &AuditVerifyArgs) -> Result<Exit, CommandError> {
     let (log, _) = log_of(global)?;
     let (records, problems) = log.examine().or_exit(Exit::Usage)?;
     let mut findings: Vec<Finding> =

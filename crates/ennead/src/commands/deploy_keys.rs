@@ -1,4 +1,4 @@
-//! `ennead deploy-keys`: who may deploy without the vault.
+//! `ennead app deploy-key`: who may deploy without the vault.
 
 use ennead_components::kubernetes;
 use ennead_deploy::cluster::Cluster;
@@ -47,7 +47,7 @@ pub(crate) async fn run(
         }
         DeployKeysCommand::Remove { name } => {
             return Err(CommandError::usage(format!("there is no deploy key {name}"))
-                .hint("see `ennead deploy-keys list`"));
+                .hint("see `ennead app deploy-key list`"));
         }
     }
 

@@ -7,13 +7,14 @@ use ennead_planner::plan::down_plan;
 use ennead_platform::Global;
 use ennead_platform::operation::failed;
 use ennead_platform::session::{Session, add_walk, cancelled_by_ctrl_c, nothing_yet};
+use ennead_terminal::confirm::require_name;
 
 use crate::cli::DownArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui;
 
-/// Deletes the platform after the operator has typed its name, or passed it with `--yes`.
+/// Deletes the platform after the operator has typed its name, or passed it with `--confirm`.
 pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, CommandError> {
     let session = Session::open_to_delete(global).await?;
     let platform = session.spec().platform.clone();
@@ -24,16 +25,13 @@ pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, Comman
         return Ok(Exit::Done);
     }
 
-    let answer = args.yes.clone().or_else(|| {
+    if args.confirm.is_none() {
         for step in &plan.steps {
             ui::say(format!("  {}", step.summary()));
         }
-        ui::prompt(&format!("This deletes all data of {platform}. Type its name to continue:"))
-    });
-    if answer.as_ref() != Some(&platform) {
-        return Err(CommandError::usage("not confirmed; nothing was deleted")
-            .hint(format!("type the platform's name, or pass --yes {platform}")));
+        ui::say(format!("This deletes all data of {platform}."));
     }
+    require_name(&platform, args.confirm.as_deref())?;
 
     let _lock = session.lock("down", args.wait).await?;
     let cancel = cancelled_by_ctrl_c()?;

@@ -1,4 +1,4 @@
-//! `ennead import-compose`: prints the applications of a Compose project or a Procfile as tables
+//! `ennead app import`: prints the applications of a Compose project or a Procfile as tables
 //! for the spec.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! `ennead kubectl` and `ennead kubeconfig`: access to Kubernetes for operators.
+//! `ennead kubectl` and `ennead vpn kubeconfig`: access to Kubernetes for operators.
 
 use std::process::ExitCode;
 

@@ -1,6 +1,8 @@
 //! The commands: they check arguments, call the modules beside this directory, and print. `main.rs`
 //! shows which runs each.
 
+#[cfg(target_os = "linux")]
+pub(crate) mod agent;
 pub(crate) mod alerts;
 pub(crate) mod apps;
 pub(crate) mod audit;
@@ -22,8 +24,6 @@ pub(crate) mod kubernetes;
 pub(crate) mod lab;
 pub(crate) mod logs;
 pub(crate) mod net;
-#[cfg(target_os = "linux")]
-pub(crate) mod node;
 pub(crate) mod operate;
 pub(crate) mod plan;
 pub(crate) mod redis_cli;

@@ -1,5 +1,5 @@
-//! `ennead net check`: checks whether nodes can connect to the ports that they need, and to no
-//! others.
+//! `ennead node check-network`: checks whether nodes can connect to the ports that they need, and
+//! to no others.
 
 use ennead_host::clock::Stopwatch;
 use ennead_planner::net::{NetReport, judge, pairs, targets};
@@ -7,7 +7,6 @@ use ennead_platform::Global;
 use ennead_platform::session::Session;
 use serde::Serialize;
 
-use crate::cli::NetCommand;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_findings;
@@ -24,8 +23,7 @@ struct Answer {
 
 /// Makes every node test every port of the others. The exit code shows whether all are open or
 /// closed as declared.
-pub(crate) async fn run(global: &Global, command: &NetCommand) -> Result<Exit, CommandError> {
-    let NetCommand::Check { json } = command;
+pub(crate) async fn run(global: &Global, json: bool) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     session.observe_cloud().await?;
 
@@ -37,7 +35,7 @@ pub(crate) async fn run(global: &Global, command: &NetCommand) -> Result<Exit, C
     let took_ms = u64::try_from(watch.elapsed().as_millis()).unwrap_or(u64::MAX);
 
     let exit = if report.as_declared { Exit::Done } else { Exit::Findings };
-    if *json {
+    if json {
         ui::json(&Answer { platform: spec.platform.clone(), took_ms, report });
     } else {
         print(&spec.platform, took_ms, &report);

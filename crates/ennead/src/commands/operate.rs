@@ -1,4 +1,4 @@
-//! `ennead maintenance` and `ennead update`.
+//! `ennead node maintenance` and `ennead node update`.
 
 use std::time::Duration;
 
@@ -8,13 +8,14 @@ use ennead_host::clock::wait_until;
 use ennead_model::{Inventory, Known, NodeName};
 use ennead_planner::cost::buys;
 use ennead_planner::plan::{PlanInput, UPDATE, maintenance_plan, replace_plan, update_plan};
-use ennead_platform::operation::{announce, confirm, execute, update_nodes};
+use ennead_platform::operation::{announce, execute, update_nodes};
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, purchase};
+use ennead_terminal::confirm::require_name;
 use futures::StreamExt as _;
 
-use crate::cli::{MaintenanceArgs, ReplaceArgs, UpdateArgs};
+use crate::cli::nodes::{MaintenanceArgs, ReplaceArgs, UpdateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
@@ -52,7 +53,7 @@ pub(crate) async fn maintenance(
     ui::say(if *end {
         format!("{node} is in use.")
     } else {
-        format!("{node} is out of use until `ennead maintenance {node} --end`.")
+        format!("{node} is out of use until `ennead node maintenance {node} --end`.")
     });
     Ok(Exit::Done)
 }
@@ -63,7 +64,7 @@ pub(crate) async fn clear_for_replacement(
     global: &Global,
     args: &ReplaceArgs,
 ) -> Result<bool, CommandError> {
-    let ReplaceArgs { node, yes, dry_run } = args;
+    let ReplaceArgs { node, confirm, yes, dry_run } = args;
     let session = Session::open_to_plan(global, *dry_run).await?;
     session.require_node(node)?;
     let lock = if *dry_run { None } else { Some(session.lock("replace", false).await?) };
@@ -92,8 +93,8 @@ pub(crate) async fn clear_for_replacement(
     session.make_artifacts().await?;
 
     announce(&plan);
-    if !plan.steps.is_empty() && !yes {
-        confirm(node.as_str())?;
+    if !plan.steps.is_empty() {
+        require_name(node.as_str(), confirm.as_deref())?;
     }
     execute(&session, &format!("replace {node}"), lock, &plan).await?;
     Ok(true)

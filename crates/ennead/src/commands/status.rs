@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ennead_host::clock;
 use ennead_model::{Inventory, NodeFacts, NodeName, Role, components};
-use ennead_planner::plan::{MAINTENANCE, RETIREMENT};
+use ennead_planner::plan::{MAINTENANCE, RETIREMENT, UPDATE};
 use ennead_platform::session::Session;
 use ennead_platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
 use ennead_platform::{Global, supabase, unlogged};
@@ -173,7 +173,7 @@ fn print(status: &Status) {
 
     if let Some(apps) = &status.short_of_replicas {
         let word = ui::paint("short of replicas", Tone::Bad);
-        ui::line(format!("{word}: {apps}; `ennead apps` and `ennead logs` show why"));
+        ui::line(format!("{word}: {apps}; `ennead app list` and `ennead logs` show why"));
     }
 
     print_updates(&status.nodes);
@@ -190,14 +190,18 @@ fn print(status: &Status) {
 fn print_maintenance(node: &NodeStatus) {
     if let Some(operation) = &node.maintenance {
         let hint = match operation.as_str() {
-            MAINTENANCE => format!("until `ennead maintenance {} --end`", node.name),
+            MAINTENANCE => format!("until `ennead node maintenance {} --end`", node.name),
             RETIREMENT => format!(
                 "because it hands over; run the interrupted command again, or keep it with `ennead up` and \
-                 `ennead maintenance {} --end`",
+                 `ennead node maintenance {} --end`",
                 node.name
             ),
+            UPDATE => {
+                "for `ennead node update`; if that was interrupted, run the same command again"
+                    .to_owned()
+            }
             other => {
-                format!("for `ennead {other}`; if that was interrupted, run the same command again")
+                format!("for a {other}; if that was interrupted, run the same command again")
             }
         };
         let word = ui::paint("maintenance", Tone::Warn);
@@ -205,7 +209,7 @@ fn print_maintenance(node: &NodeStatus) {
     }
 }
 
-/// Prints which nodes need `ennead update`.
+/// Prints which nodes need `ennead node update`.
 fn print_updates(nodes: &[NodeStatus]) {
     let text = |node: &NodeStatus| match (&node.updates, &node.reboot) {
         (None, None) => None,
@@ -217,7 +221,7 @@ fn print_updates(nodes: &[NodeStatus]) {
     let waiting: Vec<String> = nodes.iter().filter_map(text).collect();
     if !waiting.is_empty() {
         let word = ui::paint("updates", Tone::Warn);
-        ui::line(format!("{word}: {}; `ennead update` installs them", waiting.join(", ")));
+        ui::line(format!("{word}: {}; `ennead node update` installs them", waiting.join(", ")));
     }
 }
 

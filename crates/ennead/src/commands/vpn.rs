@@ -13,22 +13,13 @@ use ennead_vault::new_wireguard_key;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::cli::vpn::{VpnAddArgs, VpnCommand};
+use crate::cli::vpn::VpnAddArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::profile::{Gateway, Profile};
 use crate::ui::{self, Cell, Tone};
 
-/// Adds, lists or removes people.
-pub(crate) async fn run(global: &Global, command: &VpnCommand) -> Result<Exit, CommandError> {
-    match command {
-        VpnCommand::Add(args) => add(global, args).await,
-        VpnCommand::List { json } => list(global, *json),
-        VpnCommand::Remove { name } => remove(global, name).await,
-    }
-}
-
-async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, CommandError> {
     let now = clock::now();
     let expires = parse_expires(&args.expires, now).map_err(people_error)?;
     // Check the site's name before contacting the cloud.
@@ -156,7 +147,7 @@ fn describe(session: &Session, node: &Node) -> Result<Gateway, CommandError> {
     })
 }
 
-async fn remove(global: &Global, name: &PersonName) -> Result<Exit, CommandError> {
+pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, CommandError> {
     let store = Store::lock(&global.spec)?;
     let mut people = store.load()?;
     people.remove(name).map_err(people_error)?;
@@ -179,7 +170,7 @@ struct Listed<'a> {
     state: &'static str,
 }
 
-fn list(global: &Global, json: bool) -> Result<Exit, CommandError> {
+pub(crate) fn list(global: &Global, json: bool) -> Result<Exit, CommandError> {
     let checked = check_spec(&global.spec)?;
     let spec = checked.parsed()?;
     let people = People::load(&People::beside(&global.spec)).map_err(people_error)?;

@@ -9,6 +9,7 @@ use ennead_model::AppName;
 use ennead_platform::Global;
 
 use crate::cli;
+use crate::cli::apps::AppCommand;
 use crate::cli::logs::LogsArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -36,12 +37,14 @@ pub(crate) async fn run(
             let deploy = client::deploy(global, &args.apps, args.prune, &client, print);
             return Ok(Some(Box::pin(deploy).await?.into()));
         }
-        cli::Command::Rollback(args) => {
+        cli::Command::App(AppCommand::Rollback(args)) => {
             Request::Rollback { app: args.app.clone(), version: args.version.clone() }
         }
-        cli::Command::Apps(args) => Request::Apps { app: args.app.clone(), json: args.json },
+        cli::Command::App(AppCommand::List(args)) => {
+            Request::Apps { app: args.app.clone(), json: args.json }
+        }
         cli::Command::Logs(args) => logs(args)?,
-        cli::Command::Run(args) => Request::Run(args.to_run()),
+        cli::Command::App(AppCommand::Run(args)) => Request::Run(args.to_run()),
         _ => return Ok(None),
     };
 

@@ -1,4 +1,4 @@
-//! Data for the "Applications" page, as in `ennead apps`.
+//! Data for the "Applications" page, as in `ennead app list`.
 
 use ennead_components::kubernetes;
 use ennead_console::view::{App, Apps, Tone, Version};

@@ -1,4 +1,4 @@
-//! `ennead import-compose` and `ennead secrets import`.
+//! `ennead app import` and `ennead secret import`.
 
 use crate::support::{Place, preset};
 
@@ -77,8 +77,7 @@ fn usual_files_pass_the_check_only_after_the_operator_has_decided() {
     let place = Place::new("import", preset("compact"));
     for (name, tables, notes) in CASES {
         set_tables(&place, "");
-        let answer =
-            place.ennead(&["import-compose", &path(name), "--name", "shop"]).expect_code(0);
+        let answer = place.ennead(&["app", "import", &path(name), "--name", "shop"]).expect_code(0);
         for (text, parts) in [(&answer.out, tables), (&answer.err, notes)] {
             assert!(
                 parts.iter().all(|part| text.contains(part)),
@@ -138,7 +137,7 @@ fn files_are_merged_as_compose_does() {
     ]);
 
     let tables = place
-        .ennead(&["import-compose", "guest", "--public", "web=a.example.com"])
+        .ennead(&["app", "import", "guest", "--public", "web=a.example.com"])
         .expect_code(0)
         .out;
 
@@ -155,7 +154,7 @@ fn files_are_merged_as_compose_does() {
 fn what_is_not_converted_is_asked_and_the_servers_password_is_never_printed() {
     let file = include_str!("../compose/other-servers.yaml");
     let place = guest(&[("compose.yaml", file)]);
-    let answer = place.ennead(&["import-compose", "guest", "--public", "web=a.example.com"]);
+    let answer = place.ennead(&["app", "import", "guest", "--public", "web=a.example.com"]);
     let answer = answer.expect_code(0);
 
     for part in [
@@ -179,7 +178,7 @@ fn what_is_not_converted_is_asked_and_the_servers_password_is_never_printed() {
     assert!(!format!("{answer:?}").contains("hunter2"), "{answer:?}");
 
     set_tables(&place, &answer.out);
-    let again = place.ennead(&["import-compose", "guest"]).expect_code(0).out;
+    let again = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
     assert!(again.contains("the spec has guest-old in `volumes` already"), "{again}");
 }
 
@@ -190,14 +189,14 @@ fn a_project_gets_nothing_that_is_not_its_own() {
     let place = guest(&[("compose.yaml", file), ("includes.yaml", "include: [../own.env]")]);
     std::os::unix::fs::symlink("../own.env", place.path().join("guest/link.env")).unwrap();
 
-    let tables = place.ennead(&["import-compose", "guest"]).expect_code(0).out;
+    let tables = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
     assert!(tables.contains("database = \"guest_crm\""), "{tables}");
     for unwanted in ["private", "secret:other", "B =", ".files]"] {
         assert!(!tables.contains(unwanted), "{unwanted} in {tables}");
     }
 
     place
-        .ennead(&["import-compose", "guest/includes.yaml"])
+        .ennead(&["app", "import", "guest/includes.yaml"])
         .expect_code(2)
         .expect_error("project's directory");
 }
@@ -208,18 +207,18 @@ fn a_secret_that_applications_share_is_set_by_its_variable() {
     let file = format!("services: {{ web: {service}, jobs: {service} }}");
     let place = guest(&[("compose.yaml", &file), (".env", "MASTER_KEY=hunter2")]);
 
-    let tables = place.ennead(&["import-compose", "guest"]).expect_code(0).out;
+    let tables = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
     assert_eq!(tables.matches("APP_KEY = \"@{secret:guest-master-key}\"").count(), 2, "{tables}");
 
     set_tables(&place, &tables);
-    let answer = place.ennead_with_input(&["secrets", "import", "guest-web"], "MASTER_KEY=hunter2");
+    let answer = place.ennead_with_input(&["secret", "import", "guest-web"], "MASTER_KEY=hunter2");
     assert!(answer.err.contains("Set: MASTER_KEY."), "{answer:?}");
 }
 
 #[test]
 fn secrets_are_imported_together_or_not_at_all() {
     let (place, file) = (Place::new("import", preset("compact")), path("env-file.yaml"));
-    let import = ["import-compose", &file, "--name", "counter", "--public", "counter=/visits"];
+    let import = ["app", "import", &file, "--name", "counter", "--public", "counter=/visits"];
     let tables = place.ennead(&import).expect_code(0).out;
     // The fixture has no directory to build from, so that is the only undecided item.
     assert_eq!(tables.lines().filter(|line| line.starts_with("  ")).count(), 1, "{tables}");
@@ -229,7 +228,7 @@ fn secrets_are_imported_together_or_not_at_all() {
         &tables.lines().filter(|line| !line.starts_with("  ")).collect::<Vec<_>>().join("\n"),
     );
 
-    let import = |text| place.ennead_with_input(&["secrets", "import", "counter"], text);
+    let import = |text| place.ennead_with_input(&["secret", "import", "counter"], text);
     import("API_TOKEN=first\nhunter2").expect_code(2).expect_error("line 2");
     let answer = import("API_TOKEN=second\nOTHER=1").expect_code(0);
     assert!(
@@ -237,7 +236,7 @@ fn secrets_are_imported_together_or_not_at_all() {
         "{answer:?}"
     );
 
-    let again = place.ennead_with_input(&["secrets", "set", "counter-api-token"], "second");
+    let again = place.ennead_with_input(&["secret", "set", "counter-api-token"], "second");
     assert!(again.err.contains("has this value already"), "{again:?}");
 }
 

@@ -7,6 +7,7 @@ mod audit;
 mod builds;
 mod check;
 mod general;
+mod grammar;
 mod import;
 mod trust;
 mod vpn;

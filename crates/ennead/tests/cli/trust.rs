@@ -1,4 +1,4 @@
-//! Tests `ennead secrets` and `ennead certs` without a lab.
+//! Tests `ennead secret` and `ennead cert` without a lab.
 
 #![expect(
     clippy::disallowed_methods,
@@ -17,11 +17,11 @@ fn place() -> Place {
     Place::new("trust", preset("seed"))
 }
 
-/// Runs `secrets edit` with this script as the editor. `$1` is the file, which is created below
+/// Runs `secret edit` with this script as the editor. `$1` is the file, which is created below
 /// `memory`.
 fn edit(place: &Place, memory: &Path, script: &str) -> Answer {
     place.put("editor", &format!("#!/bin/sh\n{script}\n"));
-    let mut command = place.command(&["secrets", "edit"]);
+    let mut command = place.command(&["secret", "edit"]);
     command.env("EDITOR", "sh ./editor").env("XDG_RUNTIME_DIR", memory).output().unwrap().into()
 }
 
@@ -29,14 +29,14 @@ fn edit(place: &Place, memory: &Path, script: &str) -> Answer {
 fn secrets_are_listed_set_and_rotated_and_their_values_never_shown() {
     let place = place();
     let answers = [
-        place.ennead(&["secrets", "list"]).expect_code(0),
-        place.ennead(&["secrets", "list", "--json"]).expect_code(0),
+        place.ennead(&["secret", "list"]).expect_code(0),
+        place.ennead(&["secret", "list", "--json"]).expect_code(0),
         place
-            .ennead_with_input(&["secrets", "set", "postgres-app"], &format!("{VALUE}\n"))
+            .ennead_with_input(&["secret", "set", "postgres-app"], &format!("{VALUE}\n"))
             .expect_code(0),
-        place.ennead_with_input(&["secrets", "set", "postgres-app"], VALUE).expect_code(0),
-        place.ennead(&["-vv", "secrets", "rotate", "patroni-rest"]).expect_code(0),
-        place.ennead(&["secrets", "list", "--json"]).expect_code(0),
+        place.ennead_with_input(&["secret", "set", "postgres-app"], VALUE).expect_code(0),
+        place.ennead(&["-vv", "secret", "rotate", "patroni-rest"]).expect_code(0),
+        place.ennead(&["secret", "list", "--json"]).expect_code(0),
     ];
 
     assert!(answers[0].out.contains("password of the application's role"), "{:?}", answers[0]);
@@ -63,16 +63,16 @@ fn secrets_are_listed_set_and_rotated_and_their_values_never_shown() {
 #[test]
 fn after_a_leak_everything_is_renewed_or_named() {
     let place = place();
-    place.ennead(&["secrets", "list"]).expect_code(0);
+    place.ennead(&["secret", "list"]).expect_code(0);
     let old = Scan::of(&place);
 
-    let rotate = || place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+    let rotate = || place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
     let (first, second) = (rotate(), rotate());
     assert_eq!(first.out, second.out, "nothing gets worse before `up`");
 
-    let certificates = place.ennead(&["certs", "list", "--json"]).expect_code(0).json();
+    let certificates = place.ennead(&["cert", "list", "--json"]).expect_code(0).json();
     assert_eq!(certificates["authority"], "introduced");
-    let listed = place.ennead(&["secrets", "list", "--json"]).expect_code(0).json();
+    let listed = place.ennead(&["secret", "list", "--json"]).expect_code(0).json();
     for secret in listed.as_array().unwrap() {
         let name = secret["name"].as_str().unwrap();
         assert!(secret["can_change"] == true || first.out.contains(name), "{name}: {first:?}");
@@ -121,7 +121,7 @@ fn a_check_without_the_identity_reports_that_certificates_were_not_checked() {
     let clean = place.ennead(&["check"]).expect_code(0);
     assert!(!clean.out.contains("certificates"), "there is no vault: {clean:?}");
 
-    place.ennead(&["secrets", "list"]).expect_code(0);
+    place.ennead(&["secret", "list"]).expect_code(0);
     assert!(!place.ennead(&["check"]).expect_code(0).out.contains("certificates"));
 
     std::fs::remove_dir_all(place.path().join(".config")).unwrap();

@@ -35,7 +35,7 @@ fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
         r#"mkdir app && cp /bin/busybox app && printf %s "$SECRET" | sha256sum > app/sum"#,
     )
     .expect_code(0);
-    place.ennead_with_input(&["secrets", "set", "secretive-npm-token"], SECRET).expect_code(0);
+    place.ennead_with_input(&["secret", "set", "secretive-npm-token"], SECRET).expect_code(0);
 
     let build = |steps: &str| {
         place.put("app/Dockerfile", &[BASE, steps].concat());

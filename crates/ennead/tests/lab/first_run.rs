@@ -1,4 +1,4 @@
-//! Tests what `first-run` buys and leaves behind, against a cloud that boots no servers.
+//! Tests what `drill new-project` buys and leaves behind, against a cloud that boots no servers.
 
 use std::time::{Duration, Instant};
 
@@ -48,7 +48,7 @@ fn it_shows_the_price_and_buys_nothing_without_consent() {
     let place = project("trial-asks");
     let before = contents(&place);
 
-    let refused = place.ennead(&["first-run", "--domain", "example.com"]).expect_code(2);
+    let refused = place.ennead(&["drill", "new-project", "--domain", "example.com"]).expect_code(2);
 
     assert!(refused.err.contains("A whole month would cost"), "{refused:?}");
     assert_eq!((contents(&place), trials(&place)), (before, Vec::new()));
@@ -61,10 +61,11 @@ fn ctrl_c_deletes_what_it_made_and_nothing_else() {
 
     // A name in a zone that exists, and a domain that needs a zone.
     for domain in ["example.com", "example.org"] {
-        let mut running = place.start_as_in_the_cloud(&["first-run", "--domain", domain, "--yes"]);
+        let mut running =
+            place.start_as_in_the_cloud(&["drill", "new-project", "--domain", domain, "--yes"]);
         running.wait_for("build the platform");
 
-        // These servers never answer, so `first-run` is stuck waiting for them.
+        // These servers never answer, so `drill new-project` is stuck waiting for them.
         let deadline = Instant::now() + Duration::from_mins(5);
         while place.servers().iter().filter(|(.., state)| state == "running").count() < 6 {
             assert!(Instant::now() < deadline, "no servers were created");

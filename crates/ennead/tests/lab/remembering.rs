@@ -46,7 +46,7 @@ fn a_wrong_token_is_a_usage_error_that_says_what_to_do() {
     // the lab's own token.
     place.edit_spec("endpoint = \"lab\"", &format!("endpoint = \"{}\"", place.endpoint()));
 
-    for verb in [&["plan"][..], &["up"], &["status"], &["down", "--yes", "seed"]] {
+    for verb in [&["plan"][..], &["up"], &["status"], &["down", "--confirm", "seed"]] {
         let answer = place.ennead(verb).expect_code(2);
         let answer = answer.expect_error("token").expect_hint("token");
         assert!(!answer.err.contains(&"x".repeat(64)), "a token is never shown: {answer:?}");
@@ -86,16 +86,16 @@ fn deleting_a_platform_requires_its_name_or_yes() {
     let servers = place.servers();
     assert!(!servers.is_empty());
 
-    let refused = place.ennead(&["down"]).expect_code(2).expect_error("nothing was deleted");
-    refused.expect_hint("--yes seed");
+    let refused = place.ennead(&["down"]).expect_code(2).expect_error("not confirmed");
+    refused.expect_hint("--confirm seed");
 
     // A script that names a different platform from the spec in this directory deletes nothing.
-    place.ennead(&["down", "--yes", "shop"]).expect_code(2).expect_error("nothing was deleted");
-    // Without a terminal, there is no question: a script must use `--yes`.
-    place.ennead_with_input(&["down"], "seed\n").expect_code(2).expect_error("nothing was deleted");
+    place.ennead(&["down", "--confirm", "shop"]).expect_code(2).expect_error("not confirmed");
+    // Without a terminal, there is no question: a script must use `--confirm`.
+    place.ennead_with_input(&["down"], "seed\n").expect_code(2).expect_error("not confirmed");
     assert_eq!(place.servers(), servers);
 
-    place.ennead(&["down", "--yes", "seed"]).expect_code(0);
+    place.ennead(&["down", "--confirm", "seed"]).expect_code(0);
     assert!(place.servers().is_empty());
 }
 

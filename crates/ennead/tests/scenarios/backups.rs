@@ -30,7 +30,7 @@ pub(super) fn checks() -> Checks {
         lab.expect_up();
         wait_for_a_backup(lab);
         // Some checks need a backup in each repository.
-        lab.place.ennead(&["backup"]).expect_code(0);
+        lab.place.ennead(&["backup", "create"]).expect_code(0);
     });
 
     checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
@@ -91,7 +91,7 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");
 
     lab.place.ennead(&from_copy).expect_code(2).expect_error("not confirmed");
-    lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
     lab.place.ennead(&from_copy).expect_code(2).expect_hint("--to");
 }
 
@@ -99,7 +99,7 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
 /// since the last backup.
 #[track_caller]
 fn expect_destroyed_backups_back(lab: &TestLab) {
-    lab.place.ennead(&["backup"]).expect_code(0);
+    lab.place.ennead(&["backup", "create"]).expect_code(0);
     let primary = &lab.primary();
     let sql = |node: &str, text: &str| lab.sql_on(node, text);
     for node in REPOSITORIES {
@@ -132,10 +132,10 @@ fn expect_destroyed_backups_back(lab: &TestLab) {
         assert_eq!(lab.on(node, &harm).out, "", "{node}");
     }
 
-    let restore = ["restore", "--to", time.trim(), "--yes", "seed"];
-    lab.place.ennead(&restore).expect_code(5).expect_hint("ennead backup revert");
+    let restore = ["restore", "--to", time.trim(), "--confirm", "seed"];
+    lab.place.ennead(&restore).expect_code(5).expect_hint("ennead backup repair");
 
-    lab.place.ennead(&["backup", "revert"]).expect_code(0);
+    lab.place.ennead(&["backup", "repair"]).expect_code(0);
     sql(primary, "DROP TABLE late");
     lab.place.ennead(&restore).expect_code(0);
     assert_eq!(sql(primary, "SELECT count(*) FROM late"), "50\n");
@@ -178,7 +178,7 @@ fn expect_times_around_a_switchover_back(lab: &TestLab) {
         let count = ["psql", "--copy", "--", "-qAtc", "SELECT count(*) FROM moments"];
         assert_eq!(lab.place.ennead(&count).expect_code(0).out, rows, "{time}");
     }
-    lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
 }
 
 #[track_caller]
@@ -224,7 +224,7 @@ fn expect_a_backup_without_a_silent_database(lab: &TestLab) {
     let (replica, _) = roles.iter().find(|it| it.1 != "primary").unwrap();
 
     lab.on_ok(replica, "systemctl stop pgbackrest");
-    let stderr = lab.place.ennead(&["backup"]).expect_code(0).err;
+    let stderr = lab.place.ennead(&["backup", "create"]).expect_code(0).err;
     lab.on_ok(replica, "systemctl start pgbackrest");
 
     assert!(stderr.contains(&format!("continuing without {replica}: no answer")), "{stderr}");

@@ -36,7 +36,7 @@ pub(super) fn checks() -> Checks {
             &["status"],
             &["check"],
             &["up", "--dry-run"],
-            &["replace", "data", "--dry-run"],
+            &["node", "replace", "data", "--dry-run"],
         ] {
             lab.place.ennead(command);
             assert!(vault(lab) == before, "{command:?}");
@@ -59,7 +59,7 @@ pub(super) fn checks() -> Checks {
         let password = || lab.on_ok("rest", "cat /etc/valkey/admin.password");
         let old = password();
         for _ in 0..3 {
-            lab.place.ennead(&["certs", "rotate", "--ca"]).expect_code(0);
+            lab.place.ennead(&["cert", "rotate", "--ca"]).expect_code(0);
             lab.expect_up();
         }
 
@@ -92,7 +92,7 @@ fn retire_a_password(lab: &TestLab) {
         |url: &str| lab.place.ennead(&["ssh", "rest", "--", "psql", url, "-c", "SELECT"]).code == 0;
     let put = |bytes: &[u8]| std::fs::write(lab.place.path().join(VAULT), bytes).unwrap();
     let rotate =
-        |secret: &str| drop(lab.place.ennead(&["secrets", "rotate", secret]).expect_code(0));
+        |secret: &str| drop(lab.place.ennead(&["secret", "rotate", secret]).expect_code(0));
 
     wait_for_a_backup(lab);
     let (leaked, old) = (url(), vault(lab));
@@ -109,7 +109,7 @@ fn retire_a_password(lab: &TestLab) {
     put(&current);
     refused.expect_code(4).expect_error("older than the secrets");
 
-    lab.place.ennead(&["restore", "--to", time.trim(), "--yes", "siege"]).expect_code(0);
+    lab.place.ennead(&["restore", "--to", time.trim(), "--confirm", "siege"]).expect_code(0);
     wait_until("the current password works", || opens(&url()));
     assert!(!opens(&leaked), "the restore has brought a retired password back");
 }
@@ -168,7 +168,7 @@ fn fill_the_cache(lab: &TestLab) {
 
 fn add_a_cache(lab: &TestLab) {
     let redis = |commands: &str| {
-        let run = ["exec", "moved", "--", "/ennead/busybox", "sh", "-c", REDIS, commands];
+        let run = ["app", "exec", "moved", "--", "/ennead/busybox", "sh", "-c", REDIS, commands];
         lab.place.ennead(&run).expect_code(0).out
     };
     let admin = |cache: &str, command: &[&str]| {
@@ -186,7 +186,7 @@ fn add_a_cache(lab: &TestLab) {
 
     // Some programs append a database number to the URL. Test that on a node, whose client can
     // parse URLs.
-    let print = ["exec", "moved", "--", "/ennead/busybox", "sh", "-c", "echo $REDIS_URL/0"];
+    let print = ["app", "exec", "moved", "--", "/ennead/busybox", "sh", "-c", "echo $REDIS_URL/0"];
     let url = lab.place.ennead(&print).expect_code(0).out;
     let url = url.trim().replace("cache.siege.internal", PODS_ADDRESS);
     let url = url.replace("//:", "//default:");

@@ -63,7 +63,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("`down` deletes everything", |lab| {
         lab.forget_checks();
-        lab.place.ennead(&["down", "--yes", "core"]).expect_code(0);
+        lab.place.ennead(&["down", "--confirm", "core"]).expect_code(0);
         assert_eq!(lab.place.servers(), []);
         let again = lab.place.ennead(&["down"]).expect_code(0);
         assert!(again.err.contains("nothing"), "{again:?}");
@@ -159,7 +159,7 @@ fn restore(lab: &TestLab) {
     let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
     sql(lab, "DROP TABLE visits");
 
-    lab.place.ennead(&["restore", "--to", time.trim(), "--yes", "core"]).expect_code(0);
+    lab.place.ennead(&["restore", "--to", time.trim(), "--confirm", "core"]).expect_code(0);
     assert_eq!(sql(lab, "SELECT count(*) FROM visits"), before);
 
     // A restore ends all connections, so the application has to open new ones.

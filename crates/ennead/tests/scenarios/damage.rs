@@ -80,13 +80,13 @@ fn index(lab: &TestLab) {
     set_ready(true);
 
     wait_for_a_backup(lab);
-    lab.place.ennead(&["backup"]).expect_code(0);
-    let proof = lab.place.ennead(&["backup", "prove"]);
+    lab.place.ennead(&["backup", "create"]).expect_code(0);
+    let proof = lab.place.ennead(&["backup", "test"]);
     assert!(proof.code != 0 && proof.out.contains("users_mail_key"), "{proof:?}");
 
     as_owner(lab, "REINDEX INDEX users_mail_key");
-    lab.place.ennead(&["backup", "--full"]).expect_code(0);
-    lab.place.ennead(&["backup", "prove"]).expect_code(0);
+    lab.place.ennead(&["backup", "create", "--full"]).expect_code(0);
+    lab.place.ennead(&["backup", "test"]).expect_code(0);
 }
 
 fn page(lab: &TestLab) {

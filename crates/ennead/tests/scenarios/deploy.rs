@@ -78,13 +78,14 @@ impl TestLab {
 
         // Each version has its own port, and a rollback skips the broken one.
         self.place.edit_spec("port = 80\n", "port = 81\n");
-        let print = ["exec", "page", "--", "/bin/busybox", "sh", "-c", "echo $DIRECT_DATABASE_URL"];
+        let print =
+            ["app", "exec", "page", "--", "/bin/busybox", "sh", "-c", "echo $DIRECT_DATABASE_URL"];
         let url = || self.place.ennead(&print).out;
         // The first attempt may reach a replica of the broken version.
         wait_until("a replica says how it logs in", || url().starts_with("postgresql://"));
         let url = url();
 
-        self.place.ennead(&["secrets", "rotate", "database-page"]).expect_code(0);
+        self.place.ennead(&["secret", "rotate", "database-page"]).expect_code(0);
         deploy("the second version", SERVE_ELSEWHERE).expect_code(0);
         assert_eq!(page(), "the second version");
 
@@ -92,7 +93,7 @@ impl TestLab {
         let log_in = format!("psql '{}?sslmode=require' -Atc 'select current_user'", url.trim());
         assert_eq!(self.on_ok("crm-ctrl-ash-1", &log_in), "page\n");
 
-        self.place.ennead(&["rollback", "page"]).expect_code(0);
+        self.place.ennead(&["app", "rollback", "page"]).expect_code(0);
         assert_eq!(page(), "the first version");
 
         // Make later deploys build the version that is running now.
@@ -104,7 +105,7 @@ impl TestLab {
     #[track_caller]
     pub(super) fn expect_cache(&self, command: &str, answer: &str) {
         let send = |command: &str| {
-            let run = ["exec", "page", "--", "/ennead/busybox", "sh", "-c", REDIS, command];
+            let run = ["app", "exec", "page", "--", "/ennead/busybox", "sh", "-c", REDIS, command];
             self.place.ennead(&run).out
         };
         wait_until("the cache answers", || send(command).contains(answer));

@@ -69,7 +69,7 @@ pub(super) fn checks() -> Checks {
         "a rebuilt server takes over the volume, and helps others to unlock",
         |lab| {
             // The operator's key is no longer the one that the server was created with.
-            lab.place.ennead(&["replace", "core-2", "--yes"]).expect_code(0);
+            lab.place.ennead(&["node", "replace", "core-2", "--confirm", "core-2"]).expect_code(0);
             assert_eq!(lab.status()["healthy"], true);
 
             // Only the rebuilt server can help core-4 to unlock now.
@@ -129,7 +129,7 @@ fn grow_and_rotate(lab: &TestLab) {
     let (before, old) = (started(), seals());
 
     lab.place.edit_spec("disk_gb = 10", "disk_gb = 20");
-    lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+    lab.place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
     lab.expect_up();
 
     let size = lab.on_ok("core-2", "blockdev --getsize64 /dev/disk/by-id/scsi-0HC_Volume_*");

@@ -55,7 +55,7 @@ fn configure(lab: &TestLab) {
 
     let compare = r#"[ "$DSN" = "plain:$PGPASSWORD" ] && [ "$(/ennead/busybox cat /etc/app.conf)" = "url = $DSN \$kept" ]"#;
     lab.place
-        .ennead(&["exec", "plain", "--", "/ennead/busybox", "sh", "-c", compare])
+        .ennead(&["app", "exec", "plain", "--", "/ennead/busybox", "sh", "-c", compare])
         .expect_code(0);
 }
 
@@ -63,7 +63,7 @@ fn configure(lab: &TestLab) {
 /// `mode`.
 fn expect_the_guides_rows(lab: &TestLab, app: &str, mode: &str) {
     let in_pod = |command: &[&str]| {
-        let exec = [&["exec", app, "--", "/ennead/busybox"], command].concat();
+        let exec = [&["app", "exec", app, "--", "/ennead/busybox"], command].concat();
         lab.place.ennead(&exec).expect_code(0).out
     };
 

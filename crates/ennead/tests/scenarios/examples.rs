@@ -94,7 +94,7 @@ fn expect_forms(lab: &TestLab) {
 
     let create = "DJANGO_SUPERUSER_PASSWORD=secret python manage.py createsuperuser --noinput \
                   --username ann --email ann@example.com";
-    place.ennead(&["exec", "books", "--", "sh", "-c", create]).expect_code(0);
+    place.ennead(&["app", "exec", "books", "--", "sh", "-c", create]).expect_code(0);
     let login = "books.example.com/admin/login/?next=/admin/books/book/";
     let html = user.submit(login, &[("username", "ann"), ("password", "secret")]);
     assert!(html.contains("Select book to change") && html.contains("Emma"), "{html}");
@@ -120,7 +120,7 @@ fn expect_names(lab: &TestLab) {
 
     let script = "fetch('https://old.notes.example.com/notes?a=b').then(it => console.log(it.status, it.url))";
     wait_until("a pod follows the redirect", || {
-        let output = place.ennead(&["exec", "chat", "--", "node", "-e", script]).out;
+        let output = place.ennead(&["app", "exec", "chat", "--", "node", "-e", script]).out;
         output.contains("200 https://ann.notes.example.com/notes?a=b")
     });
 
@@ -164,7 +164,7 @@ fn import_a_project(place: &Place) {
         place.command(&["database", "tunnel", "elsewhere"]).stdout(Stdio::piped()).spawn().unwrap();
     let url = BufReader::new(tunnel.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let import = || {
-        let mut import = place.command(&["supabase", "import", "--yes"]);
+        let mut import = place.command(&["supabase", "import", "--confirm", "supabase"]);
         import.env("SOURCE_DATABASE_URL", &url).env("SOURCE_SERVICE_ROLE_KEY", "key");
         import.env("SOURCE_URL", "https://source.example.com").output().unwrap()
     };
@@ -222,7 +222,7 @@ fn expect_functions(lab: &TestLab) {
     assert!(user.get("api.example.com/functions/v1/crash").contains("WORKER_ERROR"));
     assert_eq!(call(), before);
 
-    let list = ["exec", "supabase-functions", "--", "ls", "-A", "/supabase/functions"];
+    let list = ["app", "exec", "supabase-functions", "--", "ls", "-A", "/supabase/functions"];
     assert!(!place.ennead(&list).expect_code(0).out.contains(".env"));
 
     place.put("ennead.toml", &spec);

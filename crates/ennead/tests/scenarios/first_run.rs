@@ -1,4 +1,5 @@
-//! `ennead first-run` in a lab that is as slow as the cloud, and has a new account's limits.
+//! `ennead drill new-project` in a lab that is as slow as the cloud, and has a new account's
+//! limits.
 
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +20,7 @@ pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(platform);
     checks.run("every step passes, and nothing is left", |lab| {
         let ca = AcmeCa::start(lab);
-        let args = ["first-run", "--domain", "example.org", "--yes", "--acme-directory"];
+        let args = ["drill", "new-project", "--domain", "example.org", "--yes", "--acme-directory"];
         let args = [&args[..], &[&ca.directory]].concat();
 
         let answer = while_servers_trust(lab, &ca.certificate, || lab.place.ennead(&args));

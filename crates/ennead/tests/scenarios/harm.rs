@@ -82,7 +82,7 @@ fn another_directory_without_the_secrets_changes_nothing(lab: &TestLab) {
     }
 
     // The error is the same if another command has already created new secrets there.
-    lab.place.ennead(&[&other_spec[..], &["secrets", "list"]].concat()).expect_code(0);
+    lab.place.ennead(&[&other_spec[..], &["secret", "list"]].concat()).expect_code(0);
     let answer = lab.place.ennead(&[&other_spec[..], &["up"]].concat()).expect_code(2);
     answer.expect_error("secrets are not here");
 }
@@ -93,7 +93,7 @@ fn one_change_at_a_time(lab: &TestLab) {
     first.wait_for("steps, generation");
 
     let second = lab.place.ennead(&["up"]).expect_code(4);
-    second.expect_error("`ennead up` by").expect_hint("--wait");
+    second.expect_error("`up` by").expect_hint("--wait");
     let waited = lab.place.ennead(&["up", "--wait", "--json"]).expect_code(0).json();
     assert_eq!(waited["changed"], 0, "{waited}");
 
@@ -164,12 +164,12 @@ fn older_secrets_are_refused(lab: &TestLab) {
     };
 
     let leaked = keys();
-    lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+    lab.place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
     assert_eq!(keys(), leaked, "nodes can be reached before `up`");
 
     let vault = lab.place.path().join("ennead.secrets.age");
     let older = std::fs::read(&vault).unwrap();
-    lab.place.ennead(&["secrets", "rotate", "postgres-app"]).expect_code(0);
+    lab.place.ennead(&["secret", "rotate", "postgres-app"]).expect_code(0);
     lab.up();
     assert!(keys().iter().all(|key| !leaked.contains(key)), "nodes still accept a leaked key");
 
@@ -329,7 +329,7 @@ fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &TestLab) {
     expect_blocked(lab);
     assert_eq!(lab.place.servers(), servers, "nothing was changed");
 
-    lab.place.ennead(&["up", "--allow-older", "--allow-destroy", "seed-4"]).expect_code(0);
+    lab.place.ennead(&["up", "--allow-older", "--confirm", "seed-4"]).expect_code(0);
     assert!(lab.place.servers().iter().all(|server| server.1 != "seed-4"));
     assert_eq!(lab.place.servers().len(), 3);
     lab.expect_settled();
@@ -343,7 +343,7 @@ fn expect_blocked(lab: &TestLab) {
         answer
             .expect_error("server/seed-4")
             .expect_error("postgres (replica)")
-            .expect_hint("--allow-destroy seed-4");
+            .expect_hint("--confirm seed-4");
     }
 }
 

@@ -16,7 +16,7 @@ fn import(lab: &TestLab, lines: &str) -> Answer {
 
 fn query_and_drop(lab: &TestLab, query: &str) -> String {
     let answer = lab.place.ennead(&["psql", "-d", "hostile", "--", "-Atc", query]).expect_code(0);
-    lab.place.ennead(&["database", "drop", "hostile", "--yes"]).expect_code(0);
+    lab.place.ennead(&["database", "drop", "hostile", "--confirm", "hostile"]).expect_code(0);
     answer.out
 }
 

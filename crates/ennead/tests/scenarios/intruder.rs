@@ -41,7 +41,7 @@ pub(super) fn checks() -> Checks {
     let mut checks = begin();
     checks.require("an application lays traps", |lab| traps::lay(lab, TRAPPED));
     checks.run("the restore test springs no trap", |lab| {
-        traps::expect_no_strike(lab, &["backup", "prove"]);
+        traps::expect_no_strike(lab, &["backup", "test"]);
     });
     checks.run("the hourly checks and `status` spring no trap", traps::run_the_hourly_checks);
     checks.run("an export and an import spring no trap", |lab| {
@@ -130,14 +130,15 @@ pub(super) fn sql(lab: &TestLab, text: &str) -> String {
 
 #[track_caller]
 pub(super) fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
-    let run = ["exec", "evil", "--", "/ennead/busybox", "sh", "-c", script, argument];
+    let run = ["app", "exec", "evil", "--", "/ennead/busybox", "sh", "-c", script, argument];
     lab.place.ennead(&run).expect_code(0).out
 }
 
 /// Returns the URL in an application's variable, for use on its node, which does not know the
 /// pooler's name.
 fn url_for_a_node(lab: &TestLab, app: &str, variable: &str) -> String {
-    let print = ["exec", app, "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
+    let print =
+        ["app", "exec", app, "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
     lab.place
         .ennead(&print)
         .expect_code(0)
@@ -181,7 +182,7 @@ fn expect_confined_copy(lab: &TestLab) {
     let scopes = lab.on_ok("rest", "cat /run/systemd/transient/run-*.scope");
     assert!(scopes.contains("A copy of the database") && scopes.contains("MemoryMax="), "{scopes}");
 
-    lab.place.ennead(&["restore", "--remove-copy"]).expect_code(0);
+    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
     assert_ne!(lab.on("rest", "pgrep -x postgres").code, 0);
 }
 
@@ -260,7 +261,7 @@ fn expect_a_closed_cache(lab: &TestLab) {
     let port = in_pod(lab, "echo $REDIS_PORT", "sh");
     assert!(in_pod(lab, REDIS, "SET session kept EX 3600").matches("+OK").count() >= 2);
 
-    let run = ["exec", "moved", "--", "/ennead/busybox", "sh", "-c", attack, port.trim()];
+    let run = ["app", "exec", "moved", "--", "/ennead/busybox", "sh", "-c", attack, port.trim()];
     let answer = lab.place.ennead(&run).expect_code(0).out;
 
     assert!(answer.contains("-WRONGPASS"), "{answer}");

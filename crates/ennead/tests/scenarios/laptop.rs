@@ -83,7 +83,8 @@ fn expect_deploys(laptop: &Laptop, lab: &TestLab) {
     assert_eq!(laptop.ennead(&["psql", "--", "-qAtc", "SELECT 1"]).expect_code(0).out, "1\n");
     laptop.ennead(&["logs", "page"]).expect_code(0);
 
-    let key = laptop.ennead(&["deploy-keys", "add", "ci", "--app", "page"]).expect_code(0).out;
+    let key =
+        laptop.ennead(&["app", "deploy-key", "add", "ci", "--app", "page"]).expect_code(0).out;
     laptop.put("page/index.html", "second");
     let mut deploy = laptop.command(&["deploy"]);
     deploy.env("ENNEAD_DEPLOY_KEY", key.trim()).env("ENNEAD_BUILD_SECRET_TOKEN", lab.place.lab());
@@ -109,7 +110,7 @@ fn expect_no_keys(laptop: &Laptop) {
     // The directory exists only if files had to be on the disk.
     let private = laptop.path("run/ennead/private");
     assert_eq!(std::fs::read_dir(private).unwrap().count(), 0);
-    laptop.ennead(&["down", "--yes", "laptop"]).expect_code(0);
+    laptop.ennead(&["down", "--confirm", "laptop"]).expect_code(0);
 }
 
 impl Laptop {

@@ -69,9 +69,9 @@ pub(super) fn maintain(lab: &TestLab, nodes: &[&str]) -> Vec<Vec<Visit>> {
     std::thread::scope(|scope| {
         let visitors = [(); 3].map(|()| scope.spawn(browse));
         let maintain = |node: &&str| {
-            let begun = lab.place.ennead(&["maintenance", node]);
+            let begun = lab.place.ennead(&["node", "maintenance", node]);
             let meanwhile = visit(&addresses);
-            (begun, meanwhile, lab.place.ennead(&["maintenance", node, "--end"]))
+            (begun, meanwhile, lab.place.ennead(&["node", "maintenance", node, "--end"]))
         };
 
         let results: Vec<_> = nodes.iter().map(maintain).collect();

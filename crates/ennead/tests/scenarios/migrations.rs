@@ -10,8 +10,16 @@ const WORKER: &str = "core-4";
 
 /// Returns a `psql` for the worker that connects as the application does.
 fn client(lab: &TestLab, variable: &str) -> String {
-    let print =
-        ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
+    let print = [
+        "app",
+        "exec",
+        "visits",
+        "--",
+        "/ennead/busybox",
+        "sh",
+        "-c",
+        &format!("echo ${variable}"),
+    ];
     let url = lab.place.ennead(&print).expect_code(0).out;
     format!(
         "psql -qAt '{}?sslmode=require'",

@@ -97,8 +97,8 @@ pub(super) fn checks() -> Checks {
 
     checks.after(&deployed, "backups with extensions pass their test", |lab| {
         wait_for_a_backup(lab);
-        lab.place.ennead(&["backup"]).expect_code(0);
-        lab.place.ennead(&["backup", "prove"]).expect_code(0);
+        lab.place.ennead(&["backup", "create"]).expect_code(0);
+        lab.place.ennead(&["backup", "test"]).expect_code(0);
     });
 
     damage::add(&mut checks);
@@ -164,7 +164,7 @@ fn follow_four(lab: &TestLab) {
 
     lab.place.ennead(&["database", "import", "four", "--finish", "--yes"]).expect_code(0);
     for name in names {
-        lab.place.ennead(&["database", "drop", name, "--yes"]).expect_code(0);
+        lab.place.ennead(&["database", "drop", name, "--confirm", name]).expect_code(0);
     }
 
     let forget =
@@ -197,7 +197,7 @@ fn import_at_once(lab: &TestLab) {
 
         import(lab, &[name]).expect_code(4).expect_error("has tables");
         lab.place.ennead(&["database", "drop", name]).expect_code(2);
-        lab.place.ennead(&["database", "drop", name, "--yes"]).expect_code(0);
+        lab.place.ennead(&["database", "drop", name, "--confirm", name]).expect_code(0);
     }
 
     assert_eq!(lab.place.ennead(&["database", "list"]).expect_code(0).out.lines().count(), 2);
@@ -306,7 +306,7 @@ fn follow(lab: &TestLab) {
 fn use_the_tables(lab: &TestLab) {
     deploy(lab);
     assert_eq!(visit_at(&lab.address(), 60), "4 visits\n");
-    let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
+    let shell = ["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
     assert_eq!(
         lab.place.ennead(&shell).expect_code(0).out,
         "jdbc:postgresql://pooler.core.internal:5003/visits\n"

@@ -30,7 +30,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("the search page shows a request", TestLab::expect_request_on_page);
     checks.run("the report has the deploy, and the nodes confirm the audit log", |lab| {
-        lab.place.ennead(&["report"]).expect_code(0);
+        lab.place.ennead(&["audit", "report"]).expect_code(0);
         let page = lab.place.get("report.html");
         assert!(page.contains("<td>deploy visits"), "{page}");
         lab.place.ennead(&["audit", "verify", "--nodes"]).expect_code(0);

@@ -167,9 +167,9 @@ fn back_up(lab: &TestLab, nodes: &[&str]) {
     wait_for_a_backup(lab);
 
     while_writing(lab, || {
-        interrupt(lab, &["backup", "--full"], "backing up to", nodes);
+        interrupt(lab, &["backup", "create", "--full"], "backing up to", nodes);
         expect_healing(lab);
-        lab.place.ennead(&["backup", "--full"]).expect_code(0);
+        lab.place.ennead(&["backup", "create", "--full"]).expect_code(0);
 
         let newest = last_finished();
         lab.cut_power(&[WORKER]);
@@ -178,12 +178,12 @@ fn back_up(lab: &TestLab, nodes: &[&str]) {
     });
 
     lab.place.ennead(&["backup", "verify"]).expect_code(0);
-    lab.place.ennead(&["backup", "prove"]).expect_code(0);
+    lab.place.ennead(&["backup", "test"]).expect_code(0);
 }
 
 /// Rotates all secrets, and cuts power as soon as the first node has the component's new ones.
 fn rotate(lab: &TestLab, component: &str, nodes: &[&str]) {
-    lab.place.ennead(&["secrets", "rotate", "--all"]).expect_code(0);
+    lab.place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
 
     while_writing(lab, || {
         interrupt(lab, &["up"], &format!("done converge {component}"), nodes);
@@ -203,13 +203,13 @@ fn update(lab: &TestLab, node: &str, nodes: &[&str]) {
     lab.on_ok(node, &format!("{publish}; sync -f /"));
 
     while_writing(lab, || {
-        let running = lab.place.start(&["update"]);
+        let running = lab.place.start(&["node", "update"]);
         wait_until("dpkg runs", || lab.on(node, "test -e /run/stalls").code == 0);
         lab.on_ok(node, "touch /root/go-on; sync /root");
         lab.cut_power(nodes);
         println!("`update` ended with {}", running.end().code);
 
-        lab.place.ennead(&["update"]).expect_code(0);
+        lab.place.ennead(&["node", "update"]).expect_code(0);
         expect_healing(lab);
     });
 
@@ -224,7 +224,7 @@ fn restore(lab: &TestLab, line: &str, nodes: &[&str]) {
     let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
     sql(lab, "DROP TABLE visits");
 
-    let restore = ["restore", "--to", time.trim(), "--yes", "core"];
+    let restore = ["restore", "--to", time.trim(), "--confirm", "core"];
     interrupt(lab, &restore, line, nodes);
     lab.place.ennead(&restore).expect_code(0);
 

@@ -69,7 +69,7 @@ pub(super) fn checks() -> Checks {
     });
 
     checks.after(&updated, "the report has what was recorded, and says what was not", |lab| {
-        lab.place.ennead(&["report"]).expect_code(0);
+        lab.place.ennead(&["audit", "report"]).expect_code(0);
         let page = lab.place.get("report.html");
         for part in [
             "<td>Load balancers, entry public",

@@ -17,16 +17,16 @@ pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
     lab.place.ennead(&restore).expect_code(2).expect_error("not confirmed");
     assert_eq!(sql(primary, "SELECT to_regclass('orders') IS NULL"), "t\n");
 
-    let mut restoring = lab.place.start(&[&restore[..], &["--yes", "crm"]].concat());
+    let mut restoring = lab.place.start(&[&restore[..], &["--confirm", "crm"]].concat());
     restoring.wait_for(": finish restore (");
     // A colleague's command would start the old database.
-    lab.place.ennead(&["up"]).expect_code(4).expect_error("`ennead restore` by");
+    lab.place.ennead(&["up"]).expect_code(4).expect_error("`restore` by");
     restoring.wait_for(": replace database (");
     restoring.kill();
 
     // The same command finishes the restore, and does not start another one.
     sql(primary, "CREATE TABLE later (number int)");
-    lab.place.ennead(&[&restore[..], &["--yes", "crm"]].concat()).expect_code(0);
+    lab.place.ennead(&[&restore[..], &["--confirm", "crm"]].concat()).expect_code(0);
 
     for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
         assert_eq!(sql(node, "SELECT to_regclass('later') IS NULL"), "f\n", "{node}");

@@ -90,15 +90,15 @@ pub(super) fn restore_beside(lab: &TestLab) {
         .expect_code(2)
         .expect_error("already exists");
     restore(lab, &["--database", "nowhere"]).expect_code(2).expect_error("has no database");
-    lab.place.ennead(&["database", "drop", "earlier", "--yes"]).expect_code(0);
+    lab.place.ennead(&["database", "drop", "earlier", "--confirm", "earlier"]).expect_code(0);
 }
 
 pub(super) fn restore_a_damaged_table(lab: &TestLab) {
     restore(lab, &["--table", "shop.public.orders"]).expect_code(2).expect_error("not confirmed");
     assert_eq!(sql(lab, "shop", "TABLE revenue"), "0");
 
-    let restored =
-        restore(lab, &["--table", "shop.public.orders", "--yes", "public.orders"]).expect_code(3);
+    let restored = restore(lab, &["--table", "shop.public.orders", "--confirm", "public.orders"])
+        .expect_code(3);
 
     let old_table = between(&restored, "previous rows are in ", ". Drop");
     let query = format!(
@@ -116,7 +116,7 @@ pub(super) fn restore_a_damaged_table(lab: &TestLab) {
     assert_ne!(try_sql(lab, "shop", validate).code, 0);
     sql(lab, "shop", &format!("DELETE FROM items WHERE order_id = 100; {validate}"));
 
-    restore(lab, &["--table", "shop.public.people", "--yes", "public.people"]).expect_code(0);
+    restore(lab, &["--table", "shop.public.people", "--confirm", "public.people"]).expect_code(0);
     assert_eq!(sql(lab, "shop", "SELECT name FROM people"), "Ann");
     assert_eq!(sql(lab, "shop", "SET ROLE NONE; SELECT count(*) FROM people"), "2");
 
@@ -132,7 +132,7 @@ pub(super) fn restore_a_dropped_table(lab: &TestLab) {
     sql(lab, "shop", "ALTER TABLE old_items RENAME TO items");
 
     let parent =
-        restore(lab, &["--table", "shop.public.items", "--yes", "public.items"]).expect_code(3);
+        restore(lab, &["--table", "shop.public.items", "--confirm", "public.items"]).expect_code(3);
     assert!(
         parent.err.contains("public.gifts, which inherits") && parent.err.contains("public.sizes")
     );
@@ -188,7 +188,7 @@ pub(super) fn restore_in_place(lab: &TestLab) {
         .start(&[&read[..], &["-c", "\\warn connected", "-c", "SELECT pg_sleep(600)"]].concat());
     reader.wait_for("connected");
 
-    let restored = restore(lab, &["--database", "shop", "--yes", "shop"]).expect_code(3);
+    let restored = restore(lab, &["--database", "shop", "--confirm", "shop"]).expect_code(3);
 
     assert_eq!(sql(lab, "shop", STATE), AS_IT_WAS);
 
@@ -203,9 +203,11 @@ pub(super) fn restore_in_place(lab: &TestLab) {
     assert_eq!(sql(lab, old_name, "SELECT customer FROM orders WHERE id = 102"), "eve");
 
     // The database that the restore set aside must not block the name.
-    for command in
-        [&["drop", "shop", "--yes"][..], &["create", "shop"], &["drop", old_name, "--yes"]]
-    {
+    for command in [
+        &["drop", "shop", "--confirm", "shop"][..],
+        &["create", "shop"],
+        &["drop", old_name, "--confirm", old_name],
+    ] {
         lab.place.ennead(&[&["database"], command].concat()).expect_code(0);
     }
 }
@@ -219,13 +221,13 @@ pub(super) fn restore_to_before_a_drop(lab: &TestLab) {
     };
 
     let time = fill("by_command");
-    lab.place.ennead(&["database", "drop", "by_command", "--yes"]).expect_code(0);
+    lab.place.ennead(&["database", "drop", "by_command", "--confirm", "by_command"]).expect_code(0);
     restore(lab, &["--database", "by_command", "--to", &time]).expect_code(0);
     assert_eq!(sql(lab, "by_command", "TABLE notes"), "keep me");
 
     let time = fill("by_hand");
     sql(lab, "postgres", "DROP DATABASE by_hand");
-    restore(lab, &["--to", &time, "--yes", "seed"]).expect_code(0);
+    restore(lab, &["--to", &time, "--confirm", "seed"]).expect_code(0);
     assert_eq!(sql(lab, "by_hand", "TABLE notes"), "keep me");
     lab.expect_settled();
 }

@@ -15,7 +15,7 @@ pub(super) fn checks() -> Checks {
         make_primary(lab, "crm-ctrl-ash-1");
         rename(lab, ["crm-ctrl-ash-1", "crm-ctrl-ash-3"], ["10.2.0.11", "10.2.0.13"]);
         while_writing(lab, || {
-            let up = ["up", "--allow-destroy", "crm-ctrl-ash-1"];
+            let up = ["up", "--confirm", "crm-ctrl-ash-1"];
             let mut first = lab.place.start(&up);
             first.wait_for("done crm-ctrl-ash-1: hand over primary");
             first.interrupt();
@@ -27,7 +27,9 @@ pub(super) fn checks() -> Checks {
     checks.require("a worker with backups and images gets a fresh server", |lab| {
         wait_for_a_backup(lab);
         while_writing(lab, || {
-            lab.place.ennead(&["replace", "crm-app-ash-1", "--yes"]).expect_code(0);
+            lab.place
+                .ennead(&["node", "replace", "crm-app-ash-1", "--confirm", "crm-app-ash-1"])
+                .expect_code(0);
         });
     });
 
@@ -35,14 +37,16 @@ pub(super) fn checks() -> Checks {
     checks.require("the only control plane is replaced", |lab| {
         rename(lab, ["crm-ctrl-ash-2", "crm-ctrl-ash-4"], ["10.2.0.12", "10.2.0.14"]);
         while_writing(lab, || {
-            lab.place.ennead(&["up", "--allow-destroy", "crm-ctrl-ash-2"]).expect_code(0);
+            lab.place.ennead(&["up", "--confirm", "crm-ctrl-ash-2"]).expect_code(0);
         });
     });
 
     checks.require("a database node and load balancer gets a fresh server, out of stock", |lab| {
         sell_out(lab, "ccx23");
         while_writing(lab, || {
-            lab.place.ennead(&["replace", "crm-ctrl-hil-1", "--yes"]).expect_code(0);
+            lab.place
+                .ennead(&["node", "replace", "crm-ctrl-hil-1", "--confirm", "crm-ctrl-hil-1"])
+                .expect_code(0);
         });
         lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
     });
@@ -50,7 +54,7 @@ pub(super) fn checks() -> Checks {
     checks.require("the last of the first backup repositories is replaced", |lab| {
         rename(lab, ["crm-app-hil-1", "crm-app-hil-2"], ["10.1.0.21", "10.1.0.22"]);
         while_writing(lab, || {
-            lab.place.ennead(&["up", "--allow-destroy", "crm-app-hil-1"]).expect_code(0);
+            lab.place.ennead(&["up", "--confirm", "crm-app-hil-1"]).expect_code(0);
         });
     });
 
@@ -60,7 +64,7 @@ pub(super) fn checks() -> Checks {
             lab.expect_settled();
             assert_eq!(lab.place.servers().len(), 5);
             wait_for_a_backup(lab);
-            lab.place.ennead(&["backup", "prove"]).expect_code(0);
+            lab.place.ennead(&["backup", "test"]).expect_code(0);
 
             // Both repositories are younger than the first switchovers.
             let now = ennead_host::clock::now().strftime("%Y-%m-%d %H:%M:%S").to_string();
@@ -85,9 +89,10 @@ fn refuse_sold_out(lab: &TestLab) {
 
     lab.place
         .edit_spec("[nodes.crm-ctrl-hil-1]", "[nodes.crm-ctrl-hil-1]\nserver_type = \"ccx33\"");
-    let replaced = lab.place.ennead(&["replace", "crm-ctrl-hil-1", "--yes"]);
+    let replaced =
+        lab.place.ennead(&["node", "replace", "crm-ctrl-hil-1", "--confirm", "crm-ctrl-hil-1"]);
     lab.place.put("ennead.toml", &spec.replace("crm-ctrl-hil-1", "crm-ctrl-hil-2"));
-    let renamed = lab.place.ennead(&["up", "--allow-destroy", "crm-ctrl-hil-1"]);
+    let renamed = lab.place.ennead(&["up", "--confirm", "crm-ctrl-hil-1"]);
     lab.place.put("ennead.toml", &spec);
     lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
 

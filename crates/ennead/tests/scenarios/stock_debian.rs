@@ -95,7 +95,7 @@ fn lose_the_private_address(lab: &TestLab) {
 fn update(lab: &TestLab) {
     let kernel = || lab.on_ok(DATABASE, "uname -r");
     let before = kernel();
-    lab.place.ennead(&["update"]).expect_code(0);
+    lab.place.ennead(&["node", "update"]).expect_code(0);
 
     if kernel() == before {
         let newest = lab.on_ok(DATABASE, "ls -v /boot/vmlinuz-* | tail -n 1");

@@ -28,7 +28,8 @@ pub(super) fn checks() -> Checks {
     checks.require("clients on the worker get the application's login", |lab| {
         // The worker may just have lost power in `disks`.
         wait_until("visits are counted", || visit_at(&lab.address(), 10).ends_with(" visits\n"));
-        let shell = ["exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
+        let shell =
+            ["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
         let login = lab.place.ennead(&shell).expect_code(0).out + "PGHOSTADDR=169.254.20.10\n";
         let store = ["ssh", WORKER, "--", "tee", "/root/login"];
         lab.place.ennead_with_input(&store, &login).expect_code(0);

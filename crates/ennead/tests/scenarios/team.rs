@@ -57,8 +57,8 @@ pub(super) fn checks() -> Checks {
     });
     checks.after(&shipped, "a key rolls back", |lab| {
         let ci = Ci::new(lab, "github");
-        ci.ennead(&["rollback", "counter"]).expect_code(0);
-        let versions = ci.ennead(&["apps", "counter", "--json"]).expect_code(0).json();
+        ci.ennead(&["app", "rollback", "counter"]).expect_code(0);
+        let versions = ci.ennead(&["app", "list", "counter", "--json"]).expect_code(0).json();
         assert_eq!(versions[1]["is_current"], true, "{versions}");
         assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
     });
@@ -71,10 +71,14 @@ pub(super) fn checks() -> Checks {
     });
     checks.run("a key opens no other application", |lab| {
         let ci = Ci::new(lab, "github");
-        for command in ["deploy", "rollback", "apps", "logs", "run"] {
-            ci.ennead(&[command, "other"]).expect_code(2).expect_error("is not for other");
+        for command in
+            [&["deploy"][..], &["app", "rollback"], &["app", "list"], &["logs"], &["app", "run"]]
+        {
+            ci.ennead(&[command, &["other"]].concat())
+                .expect_code(2)
+                .expect_error("is not for other");
         }
-        assert!(!ci.ennead(&["apps"]).expect_code(0).out.contains("other"));
+        assert!(!ci.ennead(&["app", "list"]).expect_code(0).out.contains("other"));
     });
     checks.run("a key opens no shell and no tunnel", |lab| break_out(&Ci::new(lab, "github")));
 
@@ -95,24 +99,24 @@ pub(super) fn checks() -> Checks {
         checks.run("a removed key stops working, also in the middle of a command", |lab| {
             let ci = Ci::new(lab, "github");
             let mut follow = ci.command(&["logs", "counter", "--follow"]).spawn().unwrap();
-            ci.ennead(&["apps"]).expect_code(0);
+            ci.ennead(&["app", "list"]).expect_code(0);
 
-            lab.place.ennead(&["deploy-keys", "remove", "github"]).expect_code(0);
-            ci.ennead(&["apps"]).expect_code(2).expect_error("deploy key");
+            lab.place.ennead(&["app", "deploy-key", "remove", "github"]).expect_code(0);
+            ci.ennead(&["app", "list"]).expect_code(2).expect_error("deploy key");
             wait_until("the command ends", || follow.try_wait().unwrap().is_some());
         });
     checks.after(&removed, "an expired key stops working", |lab| {
         Ci::add(lab, "late");
         let late = Ci::new(lab, "late");
 
-        let mut grant = lab.place.ennead(&["deploy-keys", "list", "--json"]).json()[0].take();
+        let mut grant = lab.place.ennead(&["app", "deploy-key", "list", "--json"]).json()[0].take();
         grant["expires"] = "2020-01-01T00:00:00Z".into();
         let patch = json!({ "data": { "grant": grant.to_string() } }).to_string();
         lab.place
             .ennead(&["kubectl", "patch", "configmap", "deploy-key.late", "-p", &patch])
             .expect_code(0);
 
-        late.ennead(&["apps"]).expect_code(2).expect_error("no node accepts");
+        late.ennead(&["app", "list"]).expect_code(2).expect_error("no node accepts");
     });
 
     checks
@@ -125,12 +129,12 @@ fn import(lab: &TestLab) {
     place.put("visits.env", include_str!("../compose/visits.env"));
 
     let import =
-        ["import-compose", "compose.yaml", "--name", "counter", "--public", "counter=/visits"];
+        ["app", "import", "compose.yaml", "--name", "counter", "--public", "counter=/visits"];
     let tables = place.ennead(&import).expect_code(0).out;
     place.put("ennead.toml", &format!("{}{tables}\n{OTHERS}", place.spec()));
 
     place
-        .ennead_with_input(&["secrets", "import", "counter"], &place.get("visits.env"))
+        .ennead_with_input(&["secret", "import", "counter"], &place.get("visits.env"))
         .expect_code(0);
     place.ennead(&["deploy"]).expect_code(0);
     assert_eq!(visit_at(&lab.address(), 60), "1 visits\n");
@@ -147,7 +151,7 @@ fn plain_server(lab: &TestLab) {
 
     let script = "for to in plain:7000 routed:7001 routed; do \
         /ennead/busybox wget -qO- http://$to/; done; echo ${DATABASE_URL%%:*}";
-    let ran = place.ennead(&[&["run", "plain"], &SHELL[..], &[script]].concat());
+    let ran = place.ennead(&[&["app", "run", "plain"], &SHELL[..], &[script]].concat());
     assert_eq!(ran.expect_code(0).out, "plain\nplain\nplain\npostgres\n");
 
     let node_ports = "--output=jsonpath={.items[*].spec.ports[?(@.port!=80)].nodePort}";
@@ -182,7 +186,7 @@ fn ship(ci: &Ci) {
     ci.ennead(&["deploy", "--dry-run"]).expect_code(2).expect_error("cannot show a plan");
     ci.ennead(&["deploy"]).expect_code(0);
 
-    let version = &ci.ennead(&["apps", "counter", "--json"]).expect_code(0).json()[0];
+    let version = &ci.ennead(&["app", "list", "counter", "--json"]).expect_code(0).json()[0];
     assert_eq!(
         (&version["subject"], &version["by"]),
         (&json!("Count faster"), &json!("deploy key github"))
@@ -192,11 +196,13 @@ fn ship(ci: &Ci) {
 
 fn run_commands(ci: &Ci) {
     let script = r#"echo "$EDITION $API_TOKEN"; exit 7"#;
-    let ran =
-        ci.ennead(&[&["run", "counter", "--memory-mib", "600"], &SHELL[..], &[script]].concat());
+    let ran = ci.ennead(
+        &[&["app", "run", "counter", "--memory-mib", "600"], &SHELL[..], &[script]].concat(),
+    );
     assert_eq!(ran.expect_code(7).out, "second to$ken from the file\n");
-    ci.ennead(&[&["run", "counter", "--detach"], &SHELL[..], &["true"]].concat()).expect_code(0);
-    assert_eq!(ci.ennead(&["run", "nightly"]).expect_code(0).out, "night work\n");
+    ci.ennead(&[&["app", "run", "counter", "--detach"], &SHELL[..], &["true"]].concat())
+        .expect_code(0);
+    assert_eq!(ci.ennead(&["app", "run", "nightly"]).expect_code(0).out, "night work\n");
     assert!(ci.ennead(&["logs", "nightly"]).expect_code(0).out.contains("night work"));
 }
 
@@ -230,8 +236,16 @@ fn break_out(ci: &Ci) {
 impl Ci {
     /// Adds a key, and stores it for [`Ci::new`].
     fn add(lab: &TestLab, name: &str) {
-        let added =
-            lab.place.ennead(&["deploy-keys", "add", name, "--app", "counter", "--app", "nightly"]);
+        let added = lab.place.ennead(&[
+            "app",
+            "deploy-key",
+            "add",
+            name,
+            "--app",
+            "counter",
+            "--app",
+            "nightly",
+        ]);
         lab.place.put(&format!("{name}.key"), added.expect_code(0).out.trim());
     }
 

@@ -11,7 +11,7 @@ pub(super) fn lay(lab: &TestLab, database: &str) {
     let load = ["psql", "-d", database, "--", "--set=ON_ERROR_STOP=1", "--single-transaction"];
     lab.place.ennead_with_input(&[&load[..], &["--file=-"]].concat(), TRAPS).expect_code(0);
     wait_for_a_backup(lab);
-    lab.place.ennead(&["backup"]).expect_code(0);
+    lab.place.ennead(&["backup", "create"]).expect_code(0);
 }
 
 /// Runs a command that must succeed, and returns its output.
@@ -57,7 +57,10 @@ pub(super) fn restore_a_table(lab: &TestLab, database: &str) {
 pub(super) fn restore_the_database(lab: &TestLab, database: &str) {
     let time = drop_the_bait(lab, database);
 
-    expect_no_strike(lab, &["restore", "--database", database, "--to", &time, "--yes", database]);
+    expect_no_strike(
+        lab,
+        &["restore", "--database", database, "--to", &time, "--confirm", database],
+    );
 
     assert_eq!(as_owner(lab, database, "SELECT count(*) FROM bait"), "1\n");
 }
@@ -73,7 +76,7 @@ pub(super) fn export_and_import(lab: &TestLab, database: &str) {
     assert!(imported.err.contains("missing here: publication trapped"), "{imported:?}");
 
     assert_eq!(as_owner(lab, "imported", "SELECT count(*) FROM bait"), "1\n");
-    expect_no_strike(lab, &["database", "drop", "imported", "--yes"]);
+    expect_no_strike(lab, &["database", "drop", "imported", "--confirm", "imported"]);
 }
 
 pub(super) fn run_the_hourly_checks(lab: &TestLab) {

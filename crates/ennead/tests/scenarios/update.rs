@@ -47,21 +47,21 @@ impl TestLab {
         let boot = || self.on_ok(&primary, "cat /proc/1/stat | cut -d' ' -f22");
         let booted = boot();
 
-        let mut update = self.place.start(&["update"]);
+        let mut update = self.place.start(&["node", "update"]);
         update.wait_for(&format!("done {primary}: hand over primary"));
         update.kill();
         let status = self.place.ennead(&["status"]).out;
         assert!(
-            status.contains(&format!("{primary} is out of use for `ennead update`")),
+            status.contains(&format!("{primary} is out of use for `ennead node update`")),
             "{status}"
         );
 
-        self.place.ennead(&["update"]).expect_code(0);
+        self.place.ennead(&["node", "update"]).expect_code(0);
         self.expect_settled();
         assert_eq!(self.on_ok(&primary, "dpkg-query -W -f '${Version}' small"), "2");
         assert_ne!(boot(), booted, "{primary} was not rebooted");
 
-        let again = self.place.ennead(&["update"]).expect_code(0);
+        let again = self.place.ennead(&["node", "update"]).expect_code(0);
         assert!(!again.err.contains("plan for"), "{}", again.err);
     }
 
@@ -70,22 +70,22 @@ impl TestLab {
         let node = "small-nbg-1";
         self.on_ok(node, "echo 192.0.2.1 other >> /etc/cloud/templates/hosts.debian.tmpl; touch /run/reboot-required");
         self.place.ennead(&["status"]).expect_code(3);
-        self.place.ennead(&["update"]).expect_code(4).expect_hint("ennead up");
+        self.place.ennead(&["node", "update"]).expect_code(4).expect_hint("ennead up");
         self.expect_up();
 
         self.on_ok(node, "echo '@reboot root rm /etc/apt/apt.conf.d/99ennead /etc/cron.d/harm' > /etc/cron.d/harm");
-        let stopped = self.place.ennead(&["update"]).expect_code(5);
+        let stopped = self.place.ennead(&["node", "update"]).expect_code(5);
         stopped.expect_error("/etc/apt/apt.conf.d/99ennead is gone").expect_hint("`ennead up`");
 
         self.expect_up();
-        self.place.ennead(&["update"]).expect_code(0);
+        self.place.ennead(&["node", "update"]).expect_code(0);
     }
 
     /// A node that is out of use does not become the primary, and `up` does not change that.
     #[track_caller]
     fn expect_maintenance(&self) {
         let primary = self.primary();
-        self.place.ennead(&["maintenance", &primary]).expect_code(0);
+        self.place.ennead(&["node", "maintenance", &primary]).expect_code(0);
         assert_ne!(self.primary(), primary);
         self.expect_settled();
 
@@ -93,7 +93,7 @@ impl TestLab {
         let may_lead = || !self.on_ok(&primary, tags).contains("nofailover");
         assert!(!may_lead());
 
-        self.place.ennead(&["maintenance", &primary, "--end"]).expect_code(0);
+        self.place.ennead(&["node", "maintenance", &primary, "--end"]).expect_code(0);
         wait_until("it may become the primary again", may_lead);
         self.expect_settled();
     }

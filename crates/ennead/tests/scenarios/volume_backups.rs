@@ -31,11 +31,11 @@ pub(super) fn add(checks: &mut Checks) {
 }
 
 fn back_up(lab: &TestLab) {
-    lab.place.ennead(&["volume", "backup", "notes"]).expect_code(0);
+    lab.place.ennead(&["backup", "create", "--volume", "notes"]).expect_code(0);
 }
 
 fn in_pod(lab: &TestLab, script: &str) -> String {
-    lab.place.ennead(&["exec", "notebook", "--", "sh", "-ec", script]).expect_code(0).out
+    lab.place.ennead(&["app", "exec", "notebook", "--", "sh", "-ec", script]).expect_code(0).out
 }
 
 fn back_up_while_writing(lab: &TestLab) {
@@ -47,8 +47,16 @@ fn back_up_while_writing(lab: &TestLab) {
     );
 
     lab.on_ok(&worker, CHECK_ALL);
-    let verdicts =
-        lab.place.ennead(&["run", "reader", "--memory-mib=128", "--", "python", "-c", INTEGRITY]);
+    let verdicts = lab.place.ennead(&[
+        "app",
+        "run",
+        "reader",
+        "--memory-mib=128",
+        "--",
+        "python",
+        "-c",
+        INTEGRITY,
+    ]);
     let verdicts = verdicts.expect_code(0).out;
     assert!(verdicts.lines().count() >= 5 && verdicts.lines().all(|it| it == "ok"), "{verdicts}");
     lab.on_ok(&worker, "rm -r /var/lib/ennead-volumes/spare/*/");
@@ -56,7 +64,7 @@ fn back_up_while_writing(lab: &TestLab) {
 
 fn restore(lab: &TestLab) {
     let restore =
-        |more: &[&str]| lab.place.ennead(&[&["volume", "restore", "notes"], more].concat());
+        |more: &[&str]| lab.place.ennead(&[&["restore", "--volume", "notes"], more].concat());
 
     store(lab, "a*", "kept");
     store(lab, "also", "old");
@@ -65,25 +73,25 @@ fn restore(lab: &TestLab) {
     store(lab, "also", "new");
     store(lab, "later", "newer than the backup");
 
-    restore(&["--yes", "spare"]).expect_error("not confirmed");
-    restore(&["--path", "/data/../etc", "--yes", "notes"]).expect_error("is not in the volume");
-    restore(&["--path", "files/later", "--yes", "notes"])
+    restore(&["--confirm", "spare"]).expect_error("not confirmed");
+    restore(&["--path", "/data/../etc", "--confirm", "notes"]).expect_error("is not in the volume");
+    restore(&["--path", "files/later", "--confirm", "notes"])
         .expect_error("does not have /files/later");
-    restore(&["--path", "/data/files/a*", "--yes", "notes"]).expect_code(0);
+    restore(&["--path", "/data/files/a*", "--confirm", "notes"]).expect_code(0);
     expect_file(lab, "a*", "kept");
     assert_eq!([get(lab, "also"), get(lab, "later")], ["new", "newer than the backup"]);
 
-    restore(&["--yes", "notes"]).expect_code(0);
+    restore(&["--confirm", "notes"]).expect_code(0);
     expect_file(lab, "also", "old");
     assert_eq!(get(lab, "later"), "missing");
 
-    let backups = lab.place.ennead(&["volume", "backups", "notes", "--json"]).json();
+    let backups = lab.place.ennead(&["backup", "list", "--volume", "notes", "--json"]).json();
     let replaced = backups.as_array().unwrap().last().unwrap();
-    restore(&["--to", replaced["time"].as_str().unwrap(), "--yes", "notes"]).expect_code(0);
+    restore(&["--to", replaced["time"].as_str().unwrap(), "--confirm", "notes"]).expect_code(0);
     expect_file(lab, "later", "newer than the backup");
 
-    restore(&["--id", "0", "--yes", "notes"]).expect_error("has no backup 0");
-    restore(&["--id", replaced["id"].as_str().unwrap(), "--yes", "notes"]).expect_code(0);
+    restore(&["--id", "0", "--confirm", "notes"]).expect_error("has no backup 0");
+    restore(&["--id", replaced["id"].as_str().unwrap(), "--confirm", "notes"]).expect_code(0);
     expect_file(lab, "later", "newer than the backup");
 }
 
@@ -95,8 +103,14 @@ fn restore_through_a_link(lab: &TestLab) {
     in_pod(lab, "rm -r /data/trap; ln -s /srv /data/trap");
 
     // This restore may fail. What matters is that the worker's own directory stays untouched.
-    lab.place.ennead(&["volume", "restore", "notes", "--path=trap/deep/planted", "--yes=notes"]);
-    lab.place.ennead(&["volume", "restore", "notes", "--yes=notes"]).expect_code(0);
+    lab.place.ennead(&[
+        "restore",
+        "--volume",
+        "notes",
+        "--path=trap/deep/planted",
+        "--confirm=notes",
+    ]);
+    lab.place.ennead(&["restore", "--volume", "notes", "--confirm=notes"]).expect_code(0);
     assert_eq!(lab.on_ok(&worker, "ls /srv/deep"), "kept\n");
     assert_eq!(in_pod(lab, "cat /data/trap/deep/planted"), "planted\n");
 }
@@ -122,7 +136,7 @@ fn attack_the_repository(lab: &TestLab) {
 
 fn damage(lab: &TestLab) {
     back_up(lab);
-    lab.place.ennead(&["backup", "prove"]).expect_code(0);
+    lab.place.ennead(&["backup", "test"]).expect_code(0);
 
     let pack =
         lab.on_ok(WORKERS[1], "find /var/lib/pgbackrest/.volumes/notes/data -type f | head -n 1");
@@ -132,7 +146,7 @@ fn damage(lab: &TestLab) {
         &format!("cp {pack} /root/pack; printf damage | dd of={pack} conv=notrunc"),
     );
 
-    let proof = lab.place.ennead(&["backup", "prove"]).expect_error(WORKERS[1]);
+    let proof = lab.place.ennead(&["backup", "test"]).expect_error(WORKERS[1]);
     assert!(proof.out.contains("the volume notes"), "{}", proof.out);
 
     lab.on_ok(WORKERS[1], "systemctl start ennead-metrics");
@@ -141,7 +155,7 @@ fn damage(lab: &TestLab) {
     });
 
     lab.on_ok(WORKERS[1], &format!("cat /root/pack > {pack}"));
-    lab.place.ennead(&["backup", "prove"]).expect_code(0);
+    lab.place.ennead(&["backup", "test"]).expect_code(0);
 }
 
 pub(super) fn lose_all(lab: &TestLab) {
@@ -149,9 +163,9 @@ pub(super) fn lose_all(lab: &TestLab) {
     lab.place.put("ennead.toml", &(lab.place.spec() + bucket));
     lab.expect_up();
     store(lab, "final", "in the bucket");
-    lab.place.ennead(&["volume", "backup"]).expect_code(0);
+    lab.place.ennead(&["backup", "create", "--all-volumes"]).expect_code(0);
 
-    lab.place.ennead(&["down", "--yes", "starter"]).expect_code(0);
+    lab.place.ennead(&["down", "--confirm", "starter"]).expect_code(0);
 
     lab.place.ennead(&["up", "--restore"]).expect_code(0);
     lab.place.ennead(&["deploy"]).expect_code(0);

@@ -76,9 +76,10 @@ fn deploy(lab: &TestLab) {
     store(lab, "first", "a file");
 
     let read = "cat /notes/files/first /notes/from-the-image /notes/migrated; touch /spare/file";
-    let output = lab.place.ennead(&["run", "reader", "--", "sh", "-ec", read]).expect_code(0).out;
+    let output =
+        lab.place.ennead(&["app", "run", "reader", "--", "sh", "-ec", read]).expect_code(0).out;
     assert_eq!(output, "a fileshipped\n");
-    lab.place.ennead(&["run", "notebook", "--", "ls", "/data/files/first"]).expect_code(0);
+    lab.place.ennead(&["app", "run", "notebook", "--", "ls", "/data/files/first"]).expect_code(0);
 
     let flags = lab.on_ok(&holder(lab), "lsattr -l /var/lib/ennead-volumes/notes/files");
     assert!(flags.contains("Encrypted"), "{flags}");
@@ -100,11 +101,11 @@ fn move_on_purpose(lab: &TestLab) {
     assert_ne!(first, second);
     expect_file(lab, "first", "a file");
 
-    lab.place.ennead(&["maintenance", &second]).expect_code(0);
+    lab.place.ennead(&["node", "maintenance", &second]).expect_code(0);
     assert_eq!(holder(lab), first);
     expect_file(lab, "first", "a file");
     lab.place.ennead(&["volume", "move", "notes"]).expect_error("no other worker");
-    lab.place.ennead(&["maintenance", &second, "--end"]).expect_code(0);
+    lab.place.ennead(&["node", "maintenance", &second, "--end"]).expect_code(0);
     lab.expect_settled();
 }
 
@@ -167,34 +168,34 @@ fn lose_the_host(lab: &TestLab) {
 
 fn replace_the_worker(lab: &TestLab) {
     let worker = holder(lab);
-    lab.place.ennead(&["volume", "backup", "notes"]).expect_code(0);
-    lab.place.ennead(&["replace", &worker, "--yes"]).expect_code(0);
+    lab.place.ennead(&["backup", "create", "--volume", "notes"]).expect_code(0);
+    lab.place.ennead(&["node", "replace", &worker, "--confirm", &worker]).expect_code(0);
     assert_ne!(holder(lab), worker);
     expect_file(lab, "first", "a file");
 
     // The next backup gives the new server the earlier ones too.
-    lab.place.ennead(&["volume", "backup", "notes"]).expect_code(0);
-    let backups = lab.place.ennead(&["volume", "backups", "notes", "--json"]).json();
+    lab.place.ennead(&["backup", "create", "--volume", "notes"]).expect_code(0);
+    let backups = lab.place.ennead(&["backup", "list", "--volume", "notes", "--json"]).json();
     assert_eq!(backups[0]["repositories"].as_array().unwrap().len(), 2, "{backups}");
 }
 
 fn delete_and_add(lab: &TestLab) {
     let spec = lab.place.spec();
-    lab.place.ennead(&["volume", "backup", "spare"]).expect_code(0);
+    lab.place.ennead(&["backup", "create", "--volume", "spare"]).expect_code(0);
 
     lab.place.edit_spec(r#", spare = "/spare""#, "");
     lab.place.ennead(&["deploy", "reader"]).expect_code(0);
-    lab.place.ennead(&["up"]).expect_hint("--allow-destroy starter-spare");
-    lab.place.ennead(&["up", "--allow-destroy", "starter-spare"]).expect_code(0);
+    lab.place.ennead(&["up"]).expect_hint("--confirm starter-spare");
+    lab.place.ennead(&["up", "--confirm", "starter-spare"]).expect_code(0);
 
     lab.place.put("ennead.toml", &(spec + "# The volume is back.\n"));
     lab.place.ennead(&["deploy"]).expect_hint("run `ennead up`");
     // It has backups, so no application gets it empty.
-    lab.place.ennead(&["up"]).expect_hint("ennead volume restore spare");
+    lab.place.ennead(&["up"]).expect_hint("ennead restore --volume spare");
     lab.place.ennead(&["deploy"]).expect_error("waits for a restore");
-    lab.place.ennead(&["volume", "restore", "spare", "--yes", "spare"]).expect_code(0);
+    lab.place.ennead(&["restore", "--volume", "spare", "--confirm", "spare"]).expect_code(0);
     lab.place.ennead(&["deploy", "reader"]).expect_code(0);
-    lab.place.ennead(&["exec", "reader", "--", "ls", "/spare/file"]).expect_code(0);
+    lab.place.ennead(&["app", "exec", "reader", "--", "ls", "/spare/file"]).expect_code(0);
 }
 
 /// Returns the worker that the volumes are attached to, according to the cloud.

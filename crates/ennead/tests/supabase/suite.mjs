@@ -16,7 +16,7 @@ const sql = (text) => ennead('psql', '-d', 'supabase', '--', '-qAtX', '-v', 'ON_
 const env = Object.fromEntries(ennead('supabase', 'keys').trim().split('\n').map((line) => line.split(/=(.*)/s)))
 const { SUPABASE_URL: url, SUPABASE_ANON_KEY: anonKey, SUPABASE_SERVICE_ROLE_KEY: serviceKey } = env
 const show = ['/ennead/busybox', 'sh', '-c', 'echo "$PGRST_JWT_SECRET"']
-const { keys: accepted } = JSON.parse(ennead('exec', 'supabase-rest', '--', ...show))
+const { keys: accepted } = JSON.parse(ennead('app', 'exec', 'supabase-rest', '--', ...show))
 const secret = Buffer.from(accepted.find((key) => key.kty === 'oct').k, 'base64url')
 
 // The lab's DNS names exist only in the lab.

@@ -84,19 +84,21 @@ impl Soak<'_> {
                 self.hold_fault(step, &LabFault::Partition { from, to }).await
             }
             (Kind::Maintenance, Some(node)) => {
-                let taken = operate(&["maintenance", node.as_str()]).await;
+                let taken = operate(&["node", "maintenance", node.as_str()]).await;
                 let held = self.hold(step).await;
-                let end = ["maintenance", node.as_str(), "--end"];
+                let end = ["node", "maintenance", node.as_str(), "--end"];
                 let ended = wait_until(REPAIR_MAX, PAUSE, || self.ennead(&end)).await;
                 ended.or_exit(Exit::DrillFailed).and(taken).and(held)
             }
             (Kind::Switchover, _) => operate(&["database", "switchover"]).await,
             (Kind::Deploy, _) => operate(&["deploy", self.app.name.as_str()]).await,
-            (Kind::Backup, _) => operate(&["backup"]).await,
+            (Kind::Backup, _) => operate(&["backup", "create"]).await,
             (Kind::CutInDeploy, Some(node)) => {
                 self.cut_during(&["deploy", self.app.name.as_str()], node, step).await
             }
-            (Kind::CutInBackup, Some(node)) => self.cut_during(&["backup"], node, step).await,
+            (Kind::CutInBackup, Some(node)) => {
+                self.cut_during(&["backup", "create"], node, step).await
+            }
             (_, None) => Ok(()),
         }
     }

@@ -1,21 +1,10 @@
-//! Prompts and messages that all kinds of restores share.
+//! Checks and messages that restores of a database and of a table share.
 
 use ennead_database::{Identifier, Text};
 
-use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui::{self, Tone};
-
-/// Fails unless the operator types the name of what is replaced, or has given it with `--yes`.
-pub(super) fn confirm(name: &str, args: &RestoreArgs) -> Result<(), CommandError> {
-    let answer = args.yes.clone().or_else(|| ui::prompt(&format!("Type {name} to continue:")));
-    if answer.as_deref() == Some(name) {
-        return Ok(());
-    }
-    Err(CommandError::usage("not confirmed; nothing was changed")
-        .hint(format!("type {name}, or pass --yes {name}")))
-}
 
 /// Returns the role that loads the data, given the answer to `Request::StandIn`. Returns `None`,
 /// which means the superuser, only with `--superuser`.

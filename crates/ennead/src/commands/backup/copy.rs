@@ -17,7 +17,7 @@ use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui;
 
-/// Creates a copy, restores a database or a table from it, or removes it.
+/// Creates a copy, or restores a database or a table from it.
 pub(super) async fn run(
     global: &Global,
     args: &RestoreArgs,
@@ -30,11 +30,6 @@ pub(super) async fn run(
 
     // Another restore would replace the copy, and a deploy's migration could be lost.
     let _lock = session.lock("restore", false).await?;
-    if args.remove_copy {
-        remove(session, &names).await?;
-        ui::say("No copy is left.");
-        return Ok(Exit::Done);
-    }
 
     let is_partial = args.database.is_some() || table.is_some();
     let existing = if is_partial && time.is_none() { Some(existing(session).await?) } else { None };
@@ -66,7 +61,7 @@ pub(super) async fn run(
     };
 
     let exit = session.audited(&format!("restore {what}"), 1, Box::pin(work)).await?;
-    ui::say("The copy is removed after a day, or with: ennead restore --remove-copy");
+    ui::say("The copy is removed after a day, or with: ennead backup remove-copy");
     Ok(exit)
 }
 
@@ -90,11 +85,16 @@ async fn host(session: &Session, name: &NodeName) -> Result<SshHost, CommandErro
     session.pool().host(name).await.or_exit(Exit::ApplyFailed)
 }
 
-async fn remove(session: &Session, names: &[NodeName]) -> Result<(), CommandError> {
-    for name in names {
+/// Removes the copy, on whichever node it is.
+pub(super) async fn remove(session: &Session) -> Result<Exit, CommandError> {
+    let names = repository_names(session.spec())?;
+    let _lock = session.lock("restore", false).await?;
+    for name in &names {
         copy_of(session).remove(&host(session, name).await?).await.or_exit(Exit::ApplyFailed)?;
     }
-    Ok(())
+
+    ui::say("No copy is left.");
+    Ok(Exit::Done)
 }
 
 /// Creates a copy on the first node with a suitable backup.

@@ -15,10 +15,11 @@ use ennead_platform::import::refuse_unfinished;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
 use ennead_platform::{relay, restore, supabase};
+use ennead_terminal::confirm::require_name;
 use ennead_transfer::restore::database::{Verdict, check, choose};
 use futures::future::join_all;
 
-use super::confirm::{confirm, loader, report_gaps};
+use super::confirm::{loader, report_gaps};
 use crate::cli::backup::RestoreArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -69,7 +70,7 @@ impl<'a> Restore<'a> {
                  replaced database is kept under another name; only it will contain what was \
                  written since that time."
             ));
-            confirm(name.as_str(), args)?;
+            require_name(name.as_str(), args.confirm.as_deref())?;
         }
 
         Ok(Self { session, original, name, replaces, is_superuser: args.superuser })

@@ -1,11 +1,12 @@
-//! `ennead backup`: creates, lists and verifies backups.
+//! The commands under `backup`, and `ennead restore`: backups of databases and volumes.
 
 mod confirm;
 mod copy;
 mod database;
+mod repair;
 pub(crate) mod restore;
-mod revert;
 mod table;
+mod volume;
 
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ use ennead_terminal::units::{ago, size};
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use crate::cli::backup::{BackupArgs, BackupCommand};
+use crate::cli::backup::{BackupCommand, ListArgs};
 use crate::error::{CommandError, chain};
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell, Tone};
@@ -33,22 +34,48 @@ use crate::ui::{self, Cell, Tone};
 /// Timeout for a node to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// Creates a backup, or runs a subcommand.
-pub(crate) async fn run(global: &Global, args: &BackupArgs) -> Result<Exit, CommandError> {
+/// Runs one of the commands for backups.
+pub(crate) async fn run(global: &Global, command: &BackupCommand) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
+    match command {
+        BackupCommand::Create(args) if args.all_volumes || !args.volumes.is_empty() => {
+            session.observe_cloud().await?;
+            let work = Box::pin(volume::back_up(&session, &args.volumes));
+            session.audited("volume backup", 1, work).await.map(|()| Exit::Done)
+        }
+        BackupCommand::Create(args) => {
+            let all = find_repositories(&session).await?;
+            session.audited("backup", 1, back_up(&session, &all, args.full)).await
+        }
+        BackupCommand::List(ListArgs { volume: Some(name), all, json }) => {
+            volume::list_backups(&session, name, *all, *json).await.map(|()| Exit::Done)
+        }
+        BackupCommand::List(args) => {
+            list(&session, &find_repositories(&session).await?, args.json).await
+        }
+        BackupCommand::Verify => verify(&session, &find_repositories(&session).await?).await,
+        BackupCommand::Test => {
+            let names = repository_names(session.spec())?;
+            session.observe_cloud().await?;
+            prove(&session, &names).await
+        }
+        BackupCommand::Repair { to } => {
+            let all = find_repositories(&session).await?;
+            let before = to.as_deref().map(|text| parse_time(text, clock::now())).transpose()?;
+            session.audited("backup revert", 1, repair::run(&session, &all, before)).await
+        }
+        BackupCommand::RemoveCopy => {
+            session.observe_cloud().await?;
+            copy::remove(&session).await
+        }
+    }
+}
+
+/// Returns the repositories of the databases, once the session knows how to reach their nodes.
+async fn find_repositories(session: &Session) -> Result<Vec<Repository<'_>>, CommandError> {
     let all = repositories(session.spec())?;
     session.observe_cloud().await?;
-
-    match &args.command {
-        None => session.audited("backup", 1, back_up(&session, &all, args.full)).await,
-        Some(BackupCommand::List { json }) => list(&session, &all, *json).await,
-        Some(BackupCommand::Verify) => verify(&session, &all).await,
-        Some(BackupCommand::Revert { to }) => {
-            let before = to.as_deref().map(|text| parse_time(text, clock::now())).transpose()?;
-            session.audited("backup revert", 1, revert::run(&session, &all, before)).await
-        }
-        Some(BackupCommand::Prove) => prove(&session, &repository_names(session.spec())?).await,
-    }
+    Ok(all)
 }
 
 async fn list(
@@ -106,7 +133,7 @@ fn print(listed: &[Listed<'_>]) {
                 .last_proof
                 .as_ref()
                 .map(|proof| format!("{}, {} ago", proof_text(proof), age(proof.at)));
-            let text = proof.unwrap_or_else(|| "never; run `ennead backup prove`".to_owned());
+            let text = proof.unwrap_or_else(|| "never; run `ennead backup test`".to_owned());
             ui::line(format!("  last proof: {text}"));
         }
         if let Some(since) = repo.kept_since {
@@ -164,9 +191,10 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
     if failed.is_empty() {
         return Ok(Exit::Done);
     }
-    let message = format!("backups on {} are not proved", failed.join(", "));
-    Err(CommandError::new(Exit::Findings, message)
-        .hint("`ennead backup verify` checks every backup; `ennead backup --full` adds a new one"))
+    let message = format!("backups on {} failed the test", failed.join(", "));
+    Err(CommandError::new(Exit::Findings, message).hint(
+        "`ennead backup verify` checks every backup; `ennead backup create --full` adds a new one",
+    ))
 }
 
 async fn verify(session: &Session, repositories: &[Repository<'_>]) -> Result<Exit, CommandError> {
@@ -195,6 +223,6 @@ async fn verify(session: &Session, repositories: &[Repository<'_>]) -> Result<Ex
     }
     let message = format!("backups on {} cannot be relied on", damaged.join(", "));
     Err(CommandError::new(Exit::Findings, message).hint(
-        "`ennead restore` uses another repository automatically; `ennead backup --full` adds a new backup",
+        "`ennead restore` uses another repository automatically; `ennead backup create --full` adds a new backup",
     ))
 }

@@ -1,4 +1,4 @@
-//! `ennead restore`: restores the whole database cluster to an earlier time.
+//! `ennead restore`: chooses what to restore, and restores the whole database cluster.
 
 use ennead_components::backup::restore::goal;
 use ennead_host::clock;
@@ -9,21 +9,27 @@ use ennead_platform::operation::announce;
 use ennead_platform::restore::{decide, execute};
 use ennead_platform::restore_target::{parse_time, target};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_terminal::confirm::require_name;
 use ennead_terminal::units::ago;
 use jiff::Timestamp;
 
-use super::{confirm, copy};
+use super::{copy, volume};
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
 use crate::ui;
 
-/// Restores the database after the operator has typed the platform's name.
+/// Restores what the options name. Without any, restores all databases after the operator has typed
+/// the platform's name.
 pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, CommandError> {
+    if let Some(name) = &args.volume {
+        return Box::pin(volume::restore(global, name, args)).await;
+    }
+
     let now = clock::now();
     let time = args.to.as_deref().map(|text| parse_time(text, now)).transpose()?;
-    if args.into_copy || args.remove_copy || args.table.is_some() || args.database.is_some() {
+    if args.into_copy || args.table.is_some() || args.database.is_some() {
         return Box::pin(copy::run(global, args, time)).await;
     }
 
@@ -74,6 +80,6 @@ fn confirm(
             format!("All databases of {platform} are replaced by the newest state in the backups.")
         }
     });
-    ui::say("To restore a single database, use `--database NAME`.");
-    confirm::confirm(platform, args)
+    ui::say("To restore a single database, use `--database NAME`; for a volume, `--volume NAME`.");
+    require_name(platform, args.confirm.as_deref())
 }

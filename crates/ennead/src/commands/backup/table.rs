@@ -11,9 +11,10 @@ use ennead_platform::database::{ask, ask_copy, identifier, primary};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::relay;
 use ennead_platform::session::Session;
+use ennead_terminal::confirm::require_name;
 use ennead_transfer::restore::table::{self, Restored};
 
-use super::confirm::{confirm, loader, report_gaps};
+use super::confirm::{loader, report_gaps};
 use crate::cli::backup::RestoreArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
@@ -115,7 +116,7 @@ pub(super) async fn restore(
             "This replaces all rows of {name} in {database}, and saves the current rows in \
              another table."
         ));
-        confirm(&name.to_string(), args)?;
+        require_name(&name.to_string(), args.confirm.as_deref())?;
     } else {
         let dumped = session.run_on(node, copy.definition(&database, name, reader.as_ref())).await;
         definition = dumped.map_err(|error| error.hint(PRIVILEGE))?;

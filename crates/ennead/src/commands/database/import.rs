@@ -92,7 +92,7 @@ pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, Co
     if let (true, Ok(all)) = (args.finish, repositories(session.spec())) {
         let backup = session.audited("backup", 1, Box::pin(back_up(session, &all, false))).await;
         backup.map_err(|error| {
-            error.hint(format!("{name} is imported, but not backed up; run `ennead backup`"))
+            error.hint(format!("{name} is imported, but not backed up; run `ennead backup create`"))
         })?;
     }
     Ok(Exit::Done)
@@ -299,7 +299,7 @@ async fn conclude(
 
     let message = match comparison {
         Some(0) => {
-            let backup = if args.finish { "" } else { ", and `ennead backup`" };
+            let backup = if args.finish { "" } else { ", and `ennead backup create`" };
             ui::say(format!("{name} is imported. Next: `ennead deploy`{backup}."));
             return Ok(());
         }
@@ -310,7 +310,7 @@ async fn conclude(
     };
     Err(CommandError::failed(message)
         .hint(format!(
-            "`ennead psql -d {name}` lets you inspect and repair it; then run `ennead backup` and \
+            "`ennead psql -d {name}` lets you inspect and repair it; then run `ennead backup create` and \
              `ennead deploy`"
         ))
         .hint(format!("`ennead database drop {name}` discards it")))

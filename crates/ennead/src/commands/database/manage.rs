@@ -6,9 +6,9 @@ use ennead_host::{Command, terminal};
 use ennead_model::{DatabaseName, NodeName};
 use ennead_platform::database::{ask, exists, owner, primary, query, shares};
 use ennead_platform::import::Job;
-use ennead_platform::operation::confirm;
 use ennead_platform::session::Session;
 use ennead_platform::tunnel::Tunnel;
+use ennead_terminal::confirm::require_name;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::{CommandError, OrExit as _};
@@ -82,16 +82,16 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
 pub(super) async fn drop_database(
     session: &Session,
     name: &DatabaseName,
-    yes: bool,
+    confirm: Option<&str>,
 ) -> Result<(), CommandError> {
     let node = find(session, name).await?;
-    if !yes {
+    if confirm.is_none() {
         let mut users =
             session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
         let user = users.next().map(|app| format!(" {} uses it.", app.name)).unwrap_or_default();
         ui::say(format!("This deletes all data of {name}.{user}"));
-        confirm(name.as_str())?;
     }
+    require_name(name.as_str(), confirm)?;
 
     let run = async {
         let job = Job { session, node: &node, name };

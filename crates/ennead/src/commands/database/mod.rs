@@ -91,8 +91,8 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
         DatabaseCommand::Tunnel { name, write } => {
             manage::tunnel(&open(name).await?, name, *write).await?;
         }
-        DatabaseCommand::Drop { name, yes } => {
-            manage::drop_database(&open(name).await?, name, *yes).await?;
+        DatabaseCommand::Drop { name, confirm } => {
+            manage::drop_database(&open(name).await?, name, confirm.as_deref()).await?;
         }
         DatabaseCommand::Create { name } => {
             let session = open(name).await?;

@@ -54,7 +54,7 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
         DrillCommand::Soak(args) => {
             soak::run(global, args.duration, args.seed, args.app.as_ref(), show).await
         }
-        // The database's drills were handled above.
+        // The database's drills were handled above, and `new-project` in `main.rs`.
         _ => Ok(Exit::Done),
     }
 }

@@ -1,4 +1,5 @@
-//! `ennead first-run`: tries a cloud with a platform that exists for one run, and writes a report.
+//! `ennead drill new-project`: tries a cloud with a platform that exists for one run, and writes a
+//! report.
 //!
 //! Every step runs the commands that an operator would type, so the run tests exactly those.
 
@@ -133,7 +134,7 @@ async fn delete(platform: &Platform, report: &mut Report<'_>) -> bool {
     let shared = Mutex::new(&mut *report);
     let deleted = wait_until(DELETE_MAX, DELETE_PAUSE, || async {
         // The remaining objects decide, not the exit code.
-        let _ = shared.lock().await.run(&["down", "--wait", "--yes", &platform.name]).await;
+        let _ = shared.lock().await.run(&["down", "--wait", "--confirm", &platform.name]).await;
         let why = match count_objects(platform).await {
             Ok(0) => return Ok(()),
             Ok(count) => format!("{count} objects are left"),

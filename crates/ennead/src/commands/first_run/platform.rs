@@ -140,7 +140,7 @@ fn parse(document: &Table) -> Result<Spec, CommandError> {
     let parsed = parse_spec(&document.to_string(), Catalogue::embedded());
     parsed.spec.ok_or_else(|| {
         let why: Vec<&str> = parsed.findings.iter().map(|it| it.message.as_str()).collect();
-        CommandError::usage(why.join("; ")).hint("see `ennead first-run --help`")
+        CommandError::usage(why.join("; ")).hint("see `ennead drill new-project --help`")
     })
 }
 

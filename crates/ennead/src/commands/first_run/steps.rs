@@ -83,12 +83,12 @@ async fn power_loss(report: &mut Report<'_>) -> StepResult {
 }
 
 async fn restore(platform: &Platform, report: &mut Report<'_>) -> StepResult {
-    report.run_ok(&["backup"]).await?;
+    report.run_ok(&["backup", "create"]).await?;
     sql(report, &format!("CREATE TABLE kept AS SELECT generate_series(1, {ROWS})")).await?;
     let time = sql(report, "SELECT clock_timestamp() AT TIME ZONE 'UTC'").await?;
     sql(report, "DROP TABLE kept").await?;
 
-    report.run_ok(&["restore", "--to", &time, "--yes", &platform.name]).await?;
+    report.run_ok(&["restore", "--to", &time, "--confirm", &platform.name]).await?;
     match sql(report, "SELECT count(*) FROM kept").await? {
         rows if rows == ROWS => Ok(String::new()),
         rows => Err(format!("the table has {rows} of {ROWS} rows")),
@@ -96,7 +96,8 @@ async fn restore(platform: &Platform, report: &mut Report<'_>) -> StepResult {
 }
 
 async fn replace(platform: &Platform, report: &mut Report<'_>) -> StepResult {
-    report.run_ok(&["replace", &platform.database_node, "--yes"]).await?;
+    let node = platform.database_node.as_str();
+    report.run_ok(&["node", "replace", node, "--confirm", node, "--yes"]).await?;
 
     report.run_ok(&["status"]).await?;
     expect_the_page(platform).await?;

@@ -1,4 +1,5 @@
-//! `ennead report`: one page for a manager or an auditor, from what the platform has recorded.
+//! `ennead audit report`: one page for a manager or an auditor, from what the platform has
+//! recorded.
 
 mod availability;
 
@@ -18,7 +19,7 @@ use ennead_platform::{Global, backups};
 use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
-use crate::cli::ReportArgs;
+use crate::cli::audit::ReportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;

@@ -1,4 +1,4 @@
-//! `ennead certs`: lists certificates with their expiry, and renews them.
+//! `ennead cert`: lists certificates with their expiry, and renews them.
 
 use ennead_components::Usage;
 use ennead_host::clock;
@@ -111,7 +111,7 @@ fn list(vault: &Vault, json: bool) {
 
     if vault.trust_phase() != TrustPhase::Single {
         let word = ui::paint("CA", Tone::Warn);
-        let next = "continue with `ennead up`, then `ennead certs rotate --ca`";
+        let next = "continue with `ennead up`, then `ennead cert rotate --ca`";
         ui::line(format!("{word}: {}; {next}.", vault.trust_phase().meaning()));
     }
 }
@@ -139,7 +139,7 @@ fn rotate(global: &Global, args: &CertsRotateArgs) -> Result<(), CommandError> {
 
     if count == 0 {
         return Err(CommandError::usage("no certificate has this name and node")
-            .hint("`ennead certs list` shows all"));
+            .hint("`ennead cert list` shows all"));
     }
     ui::say(format!("{count} certificates are renewed; `ennead up` rolls them out."));
     Ok(())

@@ -1,4 +1,4 @@
-//! `ennead secrets import`: sets the secrets of an application from an `.env` file.
+//! `ennead secret import`: sets the secrets of an application from an `.env` file.
 
 use ennead_compose::{read_env, shared_secret};
 use ennead_deploy::find;
@@ -20,7 +20,7 @@ pub(super) fn run(
     let (spec, _) = check_spec(&global.spec)?.accepted()?;
     let app = find(&spec, name)?;
 
-    let usage = format!("ennead secrets import {name} < .env");
+    let usage = format!("ennead secret import {name} < .env");
     if terminal::is_typed() {
         return Err(CommandError::usage("the file must come on standard input").hint(usage));
     }

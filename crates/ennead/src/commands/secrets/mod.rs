@@ -1,4 +1,4 @@
-//! `ennead secrets`: lists secrets without their values, and changes them.
+//! `ennead secret`: lists secrets without their values, and changes them.
 
 pub(crate) mod certs;
 mod import;

@@ -1,4 +1,4 @@
-//! `ennead secrets rotate --all`: after a leak, renews all secrets that can change without
+//! `ennead secret rotate --all`: after a leak, renews all secrets that can change without
 //! downtime, and lists the rest.
 
 use ennead_components::{ALL, SecretKind, supabase};
@@ -45,7 +45,7 @@ pub(super) fn run(vault: &mut OperatorVault) -> Result<(), CommandError> {
 fn remaining(vault: &Vault) -> Vec<(&str, String)> {
     let rounds = if vault.trust_phase() == TrustPhase::Introduced { "twice" } else { "once" };
     let ca = format!(
-        "nodes must first trust the new one; after `ennead up`, run `ennead certs rotate --ca && ennead up` {rounds}"
+        "nodes must first trust the new one; after `ennead up`, run `ennead cert rotate --ca && ennead up` {rounds}"
     );
     let wireguard = "sites would lose their connection during the change; replace each node with one that has a new name";
     let mut rows = vec![("certificate authority", ca), ("WireGuard keys", wireguard.to_owned())];
@@ -54,7 +54,7 @@ fn remaining(vault: &Vault) -> Vec<(&str, String)> {
         let again = || {
             let name = secret.name.strip_prefix("database-")?;
             Some(format!(
-                "the old password works until the next change; after `ennead deploy`, run `ennead secrets rotate \
+                "the old password works until the next change; after `ennead deploy`, run `ennead secret rotate \
                  database-{name} && ennead deploy`"
             ))
         };
@@ -67,14 +67,14 @@ fn remaining(vault: &Vault) -> Vec<(&str, String)> {
 fn why_skipped(secret: &SecretFacts<'_>) -> Option<String> {
     let name = secret.name;
     if !matches!(secret.kind, SecretKind::Generated(_)) {
-        return Some(format!("replace it at its issuer, then `ennead secrets set {name}`"));
+        return Some(format!("replace it at its issuer, then `ennead secret set {name}`"));
     }
     if let Some(why) = why_immutable(name) {
         return Some(why.to_owned());
     }
 
     let quiet = format!(
-        "at a quiet time, run `ennead secrets rotate {name}`, `ennead up` and `ennead deploy`"
+        "at a quiet time, run `ennead secret rotate {name}`, `ennead up` and `ennead deploy`"
     );
     if name == supabase::JWT_SECRET {
         return Some(format!("ends all sessions and the keys in your frontends; {quiet}"));

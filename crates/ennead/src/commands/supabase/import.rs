@@ -8,11 +8,11 @@ use ennead_database::Password;
 use ennead_host::environment;
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_platform::database::primary;
-use ennead_platform::operation::confirm;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
 use ennead_platform::supabase::database;
 use ennead_platform::tunnel::Tunnel;
+use ennead_terminal::confirm::require_name;
 use ennead_transfer::Source;
 use ennead_transfer::supabase::{Copied, Project, Storage, import};
 use reqwest::{Certificate, Client};
@@ -21,12 +21,12 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;
 
-pub(super) async fn run(session: &Session, yes: bool) -> Result<Exit, CommandError> {
+pub(super) async fn run(session: &Session, confirm: Option<&str>) -> Result<Exit, CommandError> {
     let (source, storage) = (source()?, platform_storage(session).await?);
-    if !yes {
+    if confirm.is_none() {
         ui::say(format!("This replaces all rows of the database {DATABASE}, its users included."));
-        confirm(DATABASE)?;
     }
+    require_name(DATABASE, confirm)?;
 
     let tunnel = Tunnel::open(session, primary(session).await?, &database(), true).await?;
     let url = tunnel.url();

@@ -41,7 +41,9 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
 
     match command {
         SupabaseCommand::Test => return test(global, &session).await,
-        SupabaseCommand::Import { yes } => return Box::pin(import::run(&session, *yes)).await,
+        SupabaseCommand::Import { confirm } => {
+            return Box::pin(import::run(&session, confirm.as_deref())).await;
+        }
         SupabaseCommand::Keys => {}
     }
 
@@ -102,5 +104,5 @@ async fn test(global: &Global, session: &Session) -> Result<Exit, CommandError> 
     }
     let message = format!("Supabase's tests failed: {}", output.stderr_tail());
     Err(CommandError::new(Exit::Findings, message.trim_end_matches([':', ' ']).to_owned())
-        .hint("see `ennead apps` and `ennead logs supabase-rest`"))
+        .hint("see `ennead app list` and `ennead logs supabase-rest`"))
 }

@@ -1,4 +1,4 @@
-//! `ennead node`: commands that run on a node, called over SSH.
+//! The agent: commands that run on a node, called over SSH or by its units.
 
 use std::io::Read as _;
 use std::process::ExitCode;
@@ -18,25 +18,25 @@ use tokio::net::UnixStream;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::node::{NodeAuditCommand, NodeCommand, NodeDisksCommand, NodeVolumesCommand};
+use crate::cli::agent::{AgentCommand, NodeAuditCommand, NodeDisksCommand, NodeVolumesCommand};
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::output::{print_apps, print_versions};
 use crate::ui;
 
 /// Runs one of the node's commands.
-pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError> {
+pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError> {
     match command {
-        NodeCommand::AuthorizeKey { user, key } => authorize_key(user, key).await?,
-        NodeCommand::ServeKey { id } => return serve_key(id).await,
-        NodeCommand::Apply => commands::apply().await.or_exit(Exit::Internal)?,
-        NodeCommand::Confirm => commands::confirm().await.or_exit(Exit::Internal)?,
-        NodeCommand::Observe => commands::observe().await.or_exit(Exit::Internal)?,
-        NodeCommand::Health => {
+        AgentCommand::AuthorizeKey { user, key } => authorize_key(user, key).await?,
+        AgentCommand::ServeKey { id } => return serve_key(id).await,
+        AgentCommand::Apply => commands::apply().await.or_exit(Exit::Internal)?,
+        AgentCommand::Confirm => commands::confirm().await.or_exit(Exit::Internal)?,
+        AgentCommand::Observe => commands::observe().await.or_exit(Exit::Internal)?,
+        AgentCommand::Health => {
             ui::line(commands::health().await.or_exit(Exit::Internal)?.trim_end());
         }
-        NodeCommand::Test => commands::test().await.or_exit(Exit::Internal)?,
-        NodeCommand::Act { component, verb, arguments } => {
+        AgentCommand::Test => commands::test().await.or_exit(Exit::Internal)?,
+        AgentCommand::Act { component, verb, arguments } => {
             let Some(component) = ennead_components::find(component) else {
                 let message = format!("this version has no component {component:?}");
                 return Err(CommandError::usage(message));
@@ -44,54 +44,54 @@ pub(crate) async fn run(command: &NodeCommand) -> Result<ExitCode, CommandError>
             let host = LocalHost::new("this node");
             component.apply(&host, verb, arguments).await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Audit(NodeAuditCommand::Read) => {
+        AgentCommand::Audit(NodeAuditCommand::Read) => {
             commands::audit_read().await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Audit(NodeAuditCommand::Append) => {
+        AgentCommand::Audit(NodeAuditCommand::Append) => {
             commands::audit_append().await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
-        NodeCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
-        NodeCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
-        NodeCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
-        NodeCommand::Database { socket_directory } => {
+        AgentCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
+        AgentCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
+        AgentCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
+        AgentCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
+        AgentCommand::Database { socket_directory } => {
             let request: Request = read_input()?;
             ui::line(
                 request.execute(socket_directory).await.or_exit(Exit::ApplyFailed)?.to_string(),
             );
         }
-        NodeCommand::Relay { socket } => relay(socket).await.or_exit(Exit::ApplyFailed)?,
-        NodeCommand::Pools { database, console, certificate, key } => {
+        AgentCommand::Relay { socket } => relay(socket).await.or_exit(Exit::ApplyFailed)?,
+        AgentCommand::Pools { database, console, certificate, key } => {
             let certificate = certificate.as_deref().zip(key.as_deref());
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
-        NodeCommand::Import => {
+        AgentCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {
                 return Ok(Exit::ApplyFailed.into());
             }
         }
-        NodeCommand::Tunnel { .. } => {
+        AgentCommand::Tunnel { .. } => {
             let message = "a tunnel cannot run inside the runtime";
             return Err(CommandError::new(Exit::Internal, message));
         }
-        NodeCommand::Probe => {
+        AgentCommand::Probe => {
             let input = BufReader::new(tokio::io::stdin());
             let host = LocalHost::new("this node");
             probe::run(&host, input, tokio::io::stdout()).await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Realtime => run_service(ennead_supabase::realtime::run).await?,
-        NodeCommand::Webhooks => run_service(ennead_supabase::webhooks::run).await?,
-        NodeCommand::Entry { status: true, .. } => entry_status()?,
-        NodeCommand::Entry { config, .. } => {
+        AgentCommand::Realtime => run_service(ennead_supabase::realtime::run).await?,
+        AgentCommand::Webhooks => run_service(ennead_supabase::webhooks::run).await?,
+        AgentCommand::Entry { status: true, .. } => entry_status()?,
+        AgentCommand::Entry { config, .. } => {
             entry::run(config).await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Guard { status: true, .. } => guard_status()?,
-        NodeCommand::Guard { config, forget_acts: true, .. } => {
+        AgentCommand::Guard { status: true, .. } => guard_status()?,
+        AgentCommand::Guard { config, forget_acts: true, .. } => {
             let config = guard::load(config).or_exit(Exit::Internal)?;
             guard::forget_acts(&config).await.or_exit(Exit::Internal)?;
         }
-        NodeCommand::Guard { config, .. } => run_guard(config).await?,
+        AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
 }

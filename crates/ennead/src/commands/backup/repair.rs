@@ -1,4 +1,4 @@
-//! `ennead backup revert`: returns repositories to an earlier, protected state, which database
+//! `ennead backup repair`: returns repositories to an earlier, protected state, which database
 //! nodes cannot change.
 
 use ennead_components::backup::keep::revert;
@@ -48,9 +48,9 @@ pub(super) async fn run(
         ui::say(
             "`ennead backup list` shows what can be restored; `ennead restore --to TIME` restores it.",
         );
-        ui::say("If a restore finds damage, go back further: ennead backup revert --to TIME");
+        ui::say("If a restore finds damage, go back further: ennead backup repair --to TIME");
         return Ok(Exit::Done);
     }
     Err(CommandError::failed(failed.join("; "))
-        .hint(format!("{done} repositories are reverted; `ennead status` shows every node")))
+        .hint(format!("{done} repositories are repaired; `ennead status` shows every node")))
 }

@@ -1,14 +1,44 @@
-//! `ennead node`: the commands that run on nodes and in pods.
+//! The agent: the commands that run on nodes and in pods.
+//!
+//! They begin with `node`, like the operator's commands for nodes, but have a parser of their own.
+//! So they appear in no help, completion or suggestion. Units on running platforms call them: do
+//! not rename them.
 
 use camino::Utf8PathBuf;
-use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Parser, Subcommand};
 use ennead_components::volume_backup::Task;
 use ennead_model::VolumeName;
 
+use super::{GlobalArgs, split_at_command};
+
+/// The agent's command line.
+#[derive(Debug, Parser)]
+#[command(name = "ennead", disable_help_subcommand = true)]
+pub(crate) struct AgentCli {
+    #[command(flatten)]
+    pub(crate) global: GlobalArgs,
+    #[command(subcommand)]
+    pub(crate) noun: AgentNoun,
+}
+
+/// The first word of every command of the agent.
+#[derive(Debug, Subcommand)]
+pub(crate) enum AgentNoun {
+    /// Commands that ennead runs on nodes
+    #[command(subcommand)]
+    Node(AgentCommand),
+}
+
+/// Returns whether the arguments after the program's name call the agent.
+pub(crate) fn is_called(words: &[String]) -> bool {
+    let (_, command) = split_at_command(words);
+    matches!(command, [noun, verb, ..] if noun == "node" && AgentCommand::has_subcommand(verb))
+}
+
 /// What runs on a node.
 #[derive(Debug, Subcommand)]
-pub(crate) enum NodeCommand {
+pub(crate) enum AgentCommand {
     /// Apply the order on standard input
     Apply,
     /// Confirm an applied order over a new connection
@@ -113,7 +143,7 @@ pub(crate) enum NodeCommand {
     },
 }
 
-impl NodeCommand {
+impl AgentCommand {
     /// Returns whether it runs unattended, and so logs what it does.
     pub(crate) fn is_daemon(&self) -> bool {
         matches!(
@@ -210,4 +240,20 @@ pub(crate) enum NodeDisksCommand {
     },
     /// Print the state of the disks
     Observe,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+    use crate::cli::Cli;
+
+    #[test]
+    fn no_verb_of_the_operator_calls_the_agent() {
+        AgentCli::command().debug_assert();
+        for verb in Cli::command().find_subcommand("node").unwrap().get_subcommands() {
+            assert!(!AgentCommand::has_subcommand(verb.get_name()), "{verb}");
+        }
+    }
 }

@@ -1,0 +1,108 @@
+//! Tests former names, the rule for confirmation, and options that must not be ignored.
+
+use crate::support::{Answer, Place};
+
+/// Runs a command line without a spec, so that only a mistake in the line itself is reported.
+fn refused(line: &str) -> Answer {
+    let words: Vec<&str> = line.split(' ').collect();
+    let answer = Place::new("cli", "").ennead(&words).expect_code(2);
+    assert!(!answer.err.contains("ennead.toml"), "{line} was accepted: {answer:?}");
+    answer
+}
+
+#[test]
+fn a_former_command_fails_with_the_whole_new_command_line() {
+    for (old, new) in [
+        ("apps shop --json", "app list shop --json"),
+        ("--spec run -v run shop -- ls --yes *", "--spec run -v app run shop -- ls --yes '*'"),
+        ("deploy-keys list", "app deploy-key list"),
+        ("maintenance db-1 --end", "node maintenance db-1 --end"),
+        ("etcd recover db-1 --yes", "node recover-etcd db-1 --confirm NAME"),
+        ("secrets rotate --all", "secret rotate --all"),
+        ("backup", "backup create"),
+        ("backup --full", "backup create --full"),
+        ("backup revert", "backup repair"),
+        ("restore --remove-copy", "backup remove-copy"),
+        ("volume backup", "backup create --all-volumes"),
+        ("volume backup a b", "backup create --volume a b"),
+        ("volume backups a --all", "backup list --volume a --all"),
+        ("volume restore a --yes=a", "restore --volume a --confirm a"),
+        ("up --allow-destroy a --yes --allow-destroy b", "up --confirm a --yes --confirm b"),
+    ] {
+        let answer = refused(old);
+        assert!(answer.err.ends_with(&format!("use: ennead {new}\n")), "{answer:?}");
+    }
+
+    refused("volume restore --to now a").expect_error("`restore --volume`").expect_hint("cli.");
+    assert!(refused("backup lsit").err.contains("'list'"));
+}
+
+#[test]
+fn yes_does_not_confirm_the_loss_of_data() {
+    for command in [
+        "down",
+        "restore",
+        "restore --database shop",
+        "restore --table public.orders",
+        "restore --volume media",
+        "database drop shop",
+        "database promote db-1",
+        "node recover-etcd db-1",
+        "supabase import",
+        "volume move media --power-off",
+    ] {
+        refused(&format!("{command} --yes")).expect_error("--confirm");
+    }
+
+    // These have `--yes` for purchases. Everywhere, `--confirm` needs a name.
+    for command in ["up", "node replace db-1", "down", "restore", "database drop shop"] {
+        refused(&format!("{command} --confirm"));
+        refused(&format!("{command} --yes db-1"));
+    }
+}
+
+#[test]
+fn options_for_volumes_and_for_databases_do_not_mix() {
+    let for_databases =
+        ["--database a", "--as a", "--table a.b", "--superuser", "--dry-run", "--into-copy"];
+    for for_volumes in ["--volume media", "--id 1", "--path a", "--skip"] {
+        for option in for_databases {
+            refused(&format!("restore {for_volumes} {option}"));
+        }
+    }
+
+    for line in [
+        "restore media",
+        "restore --volume",
+        "restore --id 1",
+        "restore --path a",
+        "restore --skip",
+        "restore --as a --table a.b",
+        "backup create media",
+        "backup create --full --volume media",
+        "backup create --full --all-volumes",
+        "backup list --all",
+        "backup verify --volume media",
+        "backup test --volume media",
+        "backup repair --volume media",
+    ] {
+        refused(line);
+    }
+}
+
+#[test]
+fn a_noun_without_a_verb_prints_its_help() {
+    for noun in ["app", "node", "backup", "secret", "app deploy-key"] {
+        assert!(refused(noun).err.contains("Commands:"), "{noun}");
+    }
+}
+
+#[test]
+fn the_agent_runs_but_is_not_advertised() {
+    let place = Place::new("cli", "");
+    place.ennead(&["node", "serve-key", "--help"]).expect_code(0);
+
+    assert!(!place.ennead(&["completions", "bash"]).expect_code(0).out.contains("serve-key"));
+    assert!(!refused("node").err.contains("serve-key"));
+    assert!(!refused("node serve-kei").err.contains("serve-key"));
+}
