@@ -12,6 +12,9 @@ pub(crate) mod drill;
 pub(crate) mod first_run;
 pub(crate) mod groups;
 pub(crate) mod logs;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod mentions;
 pub(crate) mod nodes;
 pub(crate) mod renamed;
 pub(crate) mod secrets;
