@@ -19,7 +19,7 @@ const MAY_START_PSQL: [(&str, &str); 14] = [
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
     ("ennead-platform/src/supabase/project/migrate.sh", "as a stand-in, in the sandbox"),
     ("ennead-transfer/src/job/scratch.rs", "a scratch instance, in the sandbox"),
-    ("ennead/src/commands/first_run/steps.rs", "ennead's own command"),
+    ("ennead/src/commands/new_project/steps.rs", "ennead's own command"),
 ];
 
 /// Returns the path and the code of each file of the product, without comments and tests.

@@ -153,7 +153,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Secret(command) => commands::secrets::run(&global, &command).await?,
         Command::Cert(command) => commands::secrets::certs::run(&global, &command).await?,
         Command::Drill(DrillCommand::NewProject(args)) => {
-            Box::pin(commands::first_run::run(&global, &args)).await?
+            Box::pin(commands::new_project::run(&global, &args)).await?
         }
         Command::Drill(command) => commands::drill::run(&global, &command).await?,
         Command::Backup(command) => commands::backup::run(&global, &command).await?,
@@ -164,7 +164,9 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Audit(AuditCommand::Verify(args)) => {
             commands::audit::verify(&global, &args).await?
         }
-        Command::Audit(AuditCommand::Report(args)) => commands::report::run(&global, &args).await?,
+        Command::Audit(AuditCommand::Report(args)) => {
+            commands::audit_report::run(&global, &args).await?
+        }
         Command::Vpn(VpnCommand::Add(args)) => commands::vpn::add(&global, &args).await?,
         Command::Vpn(VpnCommand::List { json }) => commands::vpn::list(&global, json)?,
         Command::Vpn(VpnCommand::Remove { name }) => commands::vpn::remove(&global, &name).await?,
@@ -193,7 +195,7 @@ async fn dispatch_app(global: &Global, command: &AppCommand) -> Result<ExitCode,
         AppCommand::Scale(args) => commands::apps::scale(global, args).await?,
         AppCommand::Exec(args) => return commands::apps::exec(global, args).await,
         AppCommand::Run(args) => return commands::apps::run(global, args).await,
-        AppCommand::Import(args) => commands::import::run(global, args)?,
+        AppCommand::Import(args) => commands::app_import::run(global, args)?,
         AppCommand::DeployKey(command) => commands::deploy_keys::run(global, command).await?,
     };
     Ok(exit.into())

@@ -10,7 +10,7 @@ use ennead_drill::drills::database::Asked;
 use ennead_drill::{Drill, Fault, Process, Target};
 use ennead_model::{AppName, NodeName, SiteName};
 
-use super::first_run::FirstRunArgs;
+use super::new_project::NewProjectArgs;
 
 /// What to rehearse.
 #[derive(Debug, Subcommand)]
@@ -95,7 +95,7 @@ pub(crate) enum DrillCommand {
     ///
     /// It needs no spec, and touches no existing platform. Give Hetzner's API with --endpoint, and
     /// the project's token in `HCLOUD_TOKEN`. Without --endpoint, it runs in the lab.
-    NewProject(FirstRunArgs),
+    NewProject(NewProjectArgs),
 }
 
 /// The limit of a drill that sends requests.

@@ -9,12 +9,12 @@ pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod database;
 pub(crate) mod drill;
-pub(crate) mod first_run;
 pub(crate) mod groups;
 pub(crate) mod logs;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod mentions;
+pub(crate) mod new_project;
 pub(crate) mod nodes;
 pub(crate) mod renamed;
 pub(crate) mod secrets;

@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 use self::platform::Platform;
 use self::report::{Ending, Report};
 use self::steps::{STEPS, Step};
-use crate::cli::first_run::FirstRunArgs;
+use crate::cli::new_project::NewProjectArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;
@@ -38,7 +38,7 @@ const DELETE_PAUSE: Duration = Duration::from_secs(20);
 
 /// Shows the price, asks for confirmation, runs the steps, and deletes the platform whatever
 /// happens.
-pub(crate) async fn run(global: &Global, args: &FirstRunArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(global: &Global, args: &NewProjectArgs) -> Result<Exit, CommandError> {
     let platform = Platform::prepare(global, args).await?;
     let mut report = Report::new(&platform);
     if let Err(error) = approve(&platform, &mut report, args.yes).await {

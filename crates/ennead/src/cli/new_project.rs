@@ -4,7 +4,7 @@ use clap::Args;
 
 /// Arguments of `drill new-project`.
 #[derive(Debug, Args)]
-pub(crate) struct FirstRunArgs {
+pub(crate) struct NewProjectArgs {
     /// Spare domain whose name servers are Hetzner's; the platform gets a random name in it
     #[arg(long, value_parser = plain)]
     pub(crate) domain: String,

@@ -12,7 +12,7 @@ use ennead_spec::{Spec, parse_spec, preset};
 use secrecy::SecretString;
 use toml::{Table, Value, toml};
 
-use crate::cli::first_run::FirstRunArgs;
+use crate::cli::new_project::NewProjectArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 
@@ -51,7 +51,7 @@ impl Platform {
     /// from the cloud.
     pub(super) async fn prepare(
         global: &Global,
-        args: &FirstRunArgs,
+        args: &NewProjectArgs,
     ) -> Result<Self, CommandError> {
         let name = format!("trial-{:06x}", rand::random::<u32>() >> 8);
         let authority = match (&args.acme_directory, &global.endpoint) {
@@ -96,7 +96,7 @@ impl Platform {
 
 fn document(
     name: &str,
-    args: &FirstRunArgs,
+    args: &NewProjectArgs,
     endpoint: Option<&str>,
     authority: Authority,
 ) -> Result<Table, CommandError> {
