@@ -92,7 +92,7 @@ pub(crate) struct RestoreArgs {
     pub(crate) confirm: Option<String>,
     /// Restore into a separate copy, which `ennead psql --copy` opens, and keep the database as it
     /// is
-    #[arg(long, conflicts_with = "database")]
+    #[arg(long, conflicts_with = "part")]
     pub(crate) into_copy: bool,
     /// Restore this volume, and no database
     ///

@@ -78,6 +78,7 @@ fn options_for_volumes_and_for_databases_do_not_mix() {
         "restore --path a",
         "restore --skip",
         "restore --as a --table a.b",
+        "restore --into-copy --table a.b",
         "backup create media",
         "backup create --full --volume media",
         "backup create --full --all-volumes",

@@ -82,10 +82,10 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     sql(primary, "DROP TABLE orders; CREATE TABLE mistakes (number int)");
 
     // The table belongs to the superuser, and the database's owner may not read it.
-    let as_owner = ["restore", "--into-copy", "--table", "public.orders", "--to", time.trim()];
+    let as_owner = ["restore", "--table", "public.orders", "--to", time.trim()];
     lab.place.ennead(&as_owner).expect_hint("--superuser");
 
-    let from_copy = ["restore", "--into-copy", "--table", "public.orders", "--superuser"];
+    let from_copy = ["restore", "--table", "public.orders", "--superuser"];
     lab.place.ennead(&from_copy).expect_code(0);
     assert_eq!(sql(primary, "SELECT count(*) FROM orders"), "50\n");
     assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");

@@ -46,7 +46,7 @@ pub(super) fn restore_a_table(lab: &TestLab, database: &str) {
     let time = drop_the_bait(lab, database);
 
     let table = format!("{database}.public.bait");
-    expect_no_strike(lab, &["restore", "--into-copy", "--table", &table, "--to", &time]);
+    expect_no_strike(lab, &["restore", "--table", &table, "--to", &time]);
 
     let count = "SELECT count(*) FROM bait";
     assert_eq!(as_owner(lab, database, count), "1\n");
