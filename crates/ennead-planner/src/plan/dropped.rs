@@ -141,7 +141,7 @@ fn refuse(name: &str, loss: &Loss, heir_cost: Option<&str>) -> Blocked {
         why: format!("{}: deleting it cannot be undone", why(loss, heir_cost)),
         hint: format!(
             "put {name} back into the spec (a new name is a new server), or permit the loss with \
-             `--confirm {name}`"
+             `ennead up --confirm {name}`"
         ),
         destroys: Some(name.to_owned()),
     }

@@ -262,7 +262,9 @@ pub(super) fn plan_backups(
             what: format!("server/{name}"),
             why: "the spec wants no backups of it, and disabling them deletes the existing ones"
                 .to_owned(),
-            hint: format!("set backups = true, or permit the loss with `--confirm {name}`"),
+            hint: format!(
+                "set backups = true, or permit the loss with `ennead up --confirm {name}`"
+            ),
             destroys: Some(name.to_string()),
         });
     }
@@ -311,7 +313,7 @@ pub(super) fn plan_dropped_objects(input: &PlanInput<'_>) -> (Vec<Step>, Vec<Blo
                 why: format!("{why}: deleting it cannot be undone"),
                 hint: format!(
                     "put it back into the spec (a new name is a new {}), or permit the loss with \
-                     `--confirm {name}`",
+                     `ennead up --confirm {name}`",
                     if kind == "volume" { "volume" } else { "address" }
                 ),
                 destroys: Some(name.clone()),

@@ -46,7 +46,7 @@ pub(super) fn refuse(input: &PlanInput<'_>, components: &[&'static Component]) -
         } else if has_cluster && fleet.running(name).next().is_none() {
             ("no other node runs it, so none could take over", revert, None)
         } else if component.holds_data && !input.allow_destroy.contains(&node) {
-            let hint = format!("{revert}, or permit the loss with `--confirm {node}`");
+            let hint = format!("{revert}, or permit the loss with `ennead up --confirm {node}`");
             ("its data there is given up", hint, Some(node.to_string()))
         } else {
             return None;
