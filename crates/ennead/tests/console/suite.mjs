@@ -3,7 +3,8 @@
 import { address, app, finish, look, minutes, open, page } from "./browser.mjs";
 
 await page.goto(address);
-await page.getByText("One more server may fail: yes").waitFor(minutes(5));
+// The platform has only one worker.
+await page.getByText(/One more server may fail: no; without .*core-4/).waitFor(minutes(5));
 await page.getByRole("heading", { name: "Last hour" }).waitFor(minutes(5));
 await look("the platform");
 

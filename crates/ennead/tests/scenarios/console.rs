@@ -1,4 +1,7 @@
 //! Tests the console in a browser: cuts power to a server, and rolls an application back.
+//!
+//! The platform is that of `disks`. Beside a larger one, a browser leaves two CPUs no time for the
+//! drill's health checks.
 
 use std::fs::File;
 use std::path::Path;
@@ -6,9 +9,22 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use super::checks::Checks;
 use super::core::DOCKERFILE;
+use super::disks::begin;
 use super::lab::{TestLab, require_packages, wait_until};
 use crate::support::command_output;
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
+    checks.run("the console cuts power and rolls back", |lab| {
+        // Servers may just have lost power in `disks`.
+        wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+        lab.expect_console();
+        wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+    });
+    checks
+}
 
 impl TestLab {
     /// Runs a script of `tests/console` with the address of a console and an application's name.
@@ -39,7 +55,7 @@ impl TestLab {
 
     /// Needs the application `visits`, and leaves it at the version that it had.
     #[track_caller]
-    pub(super) fn expect_console(&self) {
+    fn expect_console(&self) {
         // Deploy a second version, so that there is one to roll back to.
         self.place.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=console\n"));
         let deployed = self.place.ennead(&["deploy", "visits"]);

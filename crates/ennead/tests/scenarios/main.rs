@@ -83,6 +83,7 @@ const SCENARIOS: &[Scenario] = &[
     ("changes", changes::checks),
     ("backups", backups::checks),
     ("disks", disks::checks),
+    ("console", console::checks),
     ("switchover", switchover::checks),
     ("power", power::checks),
     ("drivers", drivers::checks),

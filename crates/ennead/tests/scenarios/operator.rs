@@ -1,5 +1,5 @@
 //! What an operator does with a running platform: reads logs and reports, gets alerts, lets people
-//! in, restores the database, and uses the console. `drills` goes on with the same platform.
+//! in, and restores the database. `drills` goes on with the same platform.
 
 use super::checks::Checks;
 use super::core::{deploy, visit_at};
@@ -45,15 +45,15 @@ pub(super) fn checks() -> Checks {
         wait_for_recovery(lab);
     });
 
-    let cut = checks.run("the console cuts power and rolls back", |lab| {
-        lab.place.ennead(&["redis-cli", "--", "SET", "job", "kept"]).expect_code(0);
-        lab.expect_console();
-        wait_for_recovery(lab);
-    });
-    checks.after(
-        &cut,
-        "the console's power cut leaves one primary, and the cache's data",
-        expect_no_harm,
+    checks.around_drill(
+        "a power cut leaves one primary, and the cache's data",
+        "power-loss --rto-limit 300",
+        |lab, drill| {
+            lab.place.ennead(&["redis-cli", "--", "SET", "job", "kept"]).expect_code(0);
+            drill();
+            wait_for_recovery(lab);
+            expect_no_harm(lab);
+        },
     );
 
     checks
