@@ -22,7 +22,7 @@ const REST_MAX: Duration = Duration::from_secs(5);
 const RESTARTS_MAX: u32 = 4;
 
 tokio::task_local! {
-    static PATIENT: ();
+    static PATIENT: bool;
 }
 
 /// A condition that did not hold in time.
@@ -59,12 +59,17 @@ impl Stopwatch {
 /// Runs work that gets more time on a busy machine. Within it, a [`timeout`] or [`wait_until`] that
 /// expires restarts, up to four times, if this machine's CPUs were busy: the work may just be slow.
 pub async fn patiently<F: Future>(work: F) -> F::Output {
-    PATIENT.scope((), work).await
+    PATIENT.scope(true, work).await
+}
+
+/// Runs work whose limits hold on a busy machine too, even within [`patiently`].
+pub async fn strictly<F: Future>(work: F) -> F::Output {
+    PATIENT.scope(false, work).await
 }
 
 /// Runs work until it ends, or cancels it after `limit` and returns `None`. See also [`patiently`].
 pub async fn timeout<F: Future>(limit: Duration, work: F) -> Option<F::Output> {
-    let is_patient = PATIENT.try_with(|()| ()).is_ok();
+    let is_patient = PATIENT.try_with(|is_patient| *is_patient).unwrap_or(false);
     let ticks = || is_patient.then(CpuTicks::read).flatten();
     tokio::select! {
         biased;

@@ -10,7 +10,7 @@ use ennead_executor::cloud::apply_cloud;
 use ennead_executor::nodes::{NodeError, NodePool, Reached};
 use ennead_executor::walk::{EffectError, Effects};
 use ennead_hcloud::Client;
-use ennead_host::clock::Stopwatch;
+use ennead_host::clock::{Stopwatch, strictly};
 use ennead_host::{Command, Host as _, environment};
 use ennead_model::RefResolver as _;
 use ennead_model::{
@@ -178,13 +178,14 @@ impl Effects for RealEffects<'_> {
     async fn reach(&self, node: &NodeName) -> Result<(), EffectError> {
         self.learn_address(node).await?;
 
-        let mut time = FIRST_TRY;
-        while let Err(error) = self.pool.answers(node, time).await {
+        // On a busy machine too, the reason must be known before a Ctrl-C ends the step.
+        let mut answer = strictly(self.pool.answers(node, FIRST_TRY)).await;
+        while let Err(error) = answer {
             self.record_error(node, &error);
             if !error.may_pass() {
                 return Err(node_error(&error));
             }
-            time = REACH_TRY;
+            answer = self.pool.answers(node, REACH_TRY).await;
         }
 
         if let Ok(mut answered) = self.answered.lock() {

@@ -302,10 +302,12 @@ fn a_silent_node_is_waited_for(lab: &TestLab) {
     up.interrupt();
     up.wait_for("Stopping");
 
-    let answer = up.end().expect_code(5);
-    answer.expect_error("seed-2").expect_error("refused").expect_hint("same command again");
-
+    let answer = up.end();
+    // First, because later checks need the node.
     std::fs::write(trigger, "").unwrap();
+
+    let answer = answer.expect_code(5);
+    answer.expect_error("seed-2").expect_error("refused").expect_hint("same command again");
     lab.up();
 }
 
