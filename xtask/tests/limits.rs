@@ -45,6 +45,7 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
          keepalived/ennead-entry.service kubelet/kube-dns-follow.service kubelet/kube-pods.service
          kubernetes/ennead-spread.service metrics/ennead-metrics.service metrics/exporter.conf
          pgbouncer/renew.service pooler/hold.service postgres/ennead-slots.service
+         postgres/ennead-rejoin.service
          postgres/ennead-survey.service prometheus/ask-database.service prometheus/grafana.conf
          tang/ennead-tang@.service valkey/ennead-sentinel.service volumes/ennead-volumes.service
          vpn/ennead-vpn-expire.service vpn/ennead-vpn.service wireguard/ennead-wireguard.service

@@ -18,8 +18,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     }
 
     findings.extend(check_bucket(context));
-    if options.retention_days == 0 || options.queue_gib == 0 {
-        let message = "retention_days and queue_gib must be at least 1";
+    if options.retention_days == 0 {
+        let message = "retention_days must be at least 1";
         findings.push(Finding::error("backup-options", place, message));
     }
     if context.fleet.running(components::POSTGRES).next().is_none() {

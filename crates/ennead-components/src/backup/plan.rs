@@ -1,6 +1,7 @@
 //! The configuration of backups on repository nodes and on database nodes.
 
 use askama::Template;
+use ennead_database::superuser::DROP_QUEUE;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume, components};
 
 use super::action::Action;
@@ -15,6 +16,7 @@ use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
 use crate::render::render;
 use crate::wal_archive::is_repository;
+use crate::wal_limits::WalLimits;
 use crate::{ComponentAction as _, Context, Declaration, SecretRequest, Usage, bucket};
 
 /// The secret that encrypts the repositories.
@@ -83,6 +85,7 @@ struct Config<'a> {
     databases: Vec<&'a str>,
     /// Whether these settings are for pushing WAL to one repository.
     is_push: bool,
+    queue_gib: u32,
     spool: String,
     data_directory: String,
     socket_directory: &'a str,
@@ -321,6 +324,10 @@ fn config<'a>(
         repos,
         databases,
         is_push: false,
+        queue_gib: match context.options.backup.queue_gib {
+            0 => WalLimits::of(context).kept_gib,
+            chosen => chosen,
+        },
         spool: String::new(),
         data_directory: data_directory(context.options.postgres.version),
         socket_directory: SOCKET_DIRECTORY,

@@ -11,8 +11,8 @@ pub struct Options {
     /// that store backups, and a backup in progress starts over.
     pub retention_days: u32,
     /// Limit for WAL that waits on the primary's disk for a repository that is down, in GiB. WAL
-    /// beyond it is dropped, for that repository only. Default 8: more than eight hours, if one
-    /// segment of 16 MiB is written each minute. Effect of a change: none.
+    /// beyond it is dropped, for that repository only. Default 0: a third of the room that the
+    /// database has. A nearly full disk drops it earlier. Effect of a change: none.
     pub queue_gib: u32,
     /// The name of a bucket in `[buckets]` that holds a repository. No other repository is
     /// required. Several platforms may share the bucket: each uses a directory with its name.
@@ -30,6 +30,6 @@ impl Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { retention_days: 14, queue_gib: 8, bucket: None }
+        Self { retention_days: 14, queue_gib: 0, bucket: None }
     }
 }

@@ -19,6 +19,10 @@ pub enum Action {
     Configure(Configure),
     /// Waits until the instance leads or follows. A primary creates the platform's roles.
     BootstrapDatabase(Database),
+    /// Waits until the instance leads, or follows closely.
+    CatchUp,
+    /// Copies the database again if this replica can never follow the primary.
+    Rejoin(Member),
     /// Restarts PostgreSQL if its settings need that.
     RestartPending(Restart),
     /// Makes a replica the primary, if this instance is the primary.
@@ -46,11 +50,12 @@ impl ComponentAction for Action {
             Self::AwaitFounder(_) | Self::Configure(_) | Self::CountChecksumFailures => 90,
             // A replica may have to catch up first.
             Self::HandOverPrimary(_) | Self::ReturnHome(_) | Self::TakeOver(_) => 120,
-            Self::RestartPending(_) | Self::Promote(_) => 200,
+            Self::RestartPending(_) | Self::Promote(_) | Self::Rejoin(_) => 200,
             // These take longer the more data there is.
-            Self::BootstrapDatabase(_) | Self::DiscardUnstartedCopy(_) | Self::Survey => {
-                COPY_DEADLINE_S
-            }
+            Self::BootstrapDatabase(_)
+            | Self::CatchUp
+            | Self::DiscardUnstartedCopy(_)
+            | Self::Survey => COPY_DEADLINE_S,
         }
     }
 
@@ -93,6 +98,11 @@ pub struct Database {
     pub pooler_sql: String,
     /// Statements for other roles, which print something only if they change something.
     pub roles_sql: String,
+}
+
+/// Arguments of `rejoin`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Member {
     /// Patroni's name of the cluster.
     pub scope: String,
     /// Patroni's name of this member.

@@ -45,7 +45,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "PostgreSQL on {{ $labels.instance }} does not run, or does not follow the primary: one more failure may stop writes"
-          runbook: "`ennead up` repairs it; `ennead ssh {{ $labels.instance }} -- journalctl -u patroni -n 50` shows why"
+          runbook: "`ennead status` shows whether it is copying the database or catching up; if not, `ennead up` repairs it, and `ennead ssh {{ $labels.instance }} -- journalctl -u patroni -n 50` shows why"
       - alert: ReplicaBehind
         # It lacks what the primary had a minute ago. Its own sample can be older than the primary's last one.
         expr: (patroni_replica == 1) * (scalar(max(min_over_time(patroni_xlog_location[1m]))) - patroni_xlog_replayed_location) > 0
@@ -110,8 +110,8 @@ groups:
           summary: "the sequences and collations of {{ $labels.database }} cannot be checked on {{ $labels.instance }}"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u ennead-survey -n 20` shows why"
       - alert: SlotBehind
-        # At 10 GiB, the slot is lost.
-        expr: max by (slot) (ennead_slot_bytes) > 2 * 1024 * 1024 * 1024
+        # At the limit, the slot is lost.
+        expr: max by (slot) (ennead_slot_bytes > on (instance) group_left ennead_slot_limit_bytes / 5)
         labels: { severity: warning }
         annotations:
           summary: "the slot {{ $labels.slot }} holds back {{ $value | humanize1024 }}B of WAL"

@@ -156,6 +156,7 @@ tests:
     input_series:
       - { series: 'ennead_database_xid_age{instance="d1"}', values: "2e8 1.1e9" }
       - { series: 'ennead_slot_bytes{instance="d1", slot="feed"}', values: "1e8 3e9" }
+      - { series: 'ennead_slot_limit_bytes{instance="d1"}', values: "1e10 1e10" }
     alert_rule_test:
       - { alertname: TransactionIdsOld, eval_time: 30s, exp_alerts: [] }
       - { alertname: SlotBehind, eval_time: 30s, exp_alerts: [] }
@@ -184,6 +185,7 @@ tests:
       - { series: 'patroni_replica{instance="d2"}', values: "1x5" }
       - { series: 'ennead_slot_lost{instance="d2", slot="feed"}', values: "1x5" }
       - { series: 'ennead_slot_bytes{instance="d2", slot="old"}', values: "3e9x5" }
+      - { series: 'ennead_slot_limit_bytes{instance="d2"}', values: "1e10x5" }
     promql_expr_test:
       - expr: ALERTS{alertname=~"SlotLost|SlotBehind"}
         eval_time: 1m

@@ -1,8 +1,6 @@
 //! Node-side actions, such as changing the cluster's settings and creating the application's
 //! database.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_database::Password;
@@ -12,8 +10,8 @@ use ennead_host::{Command, Host};
 use serde_json::{Value, json};
 
 use super::action::{Action, Configure, Database};
+use super::catch_up::{until_near, until_settled};
 use super::client::{patronictl, query, request, script};
-use super::copy::while_copying;
 use super::plan::{PATRONI, USER};
 use super::restart::{hand_over, promote, restart_pending};
 use super::{NAME, SETTLED_ROLE};
@@ -25,9 +23,6 @@ use crate::etcd;
 const FOUNDED_DEADLINE: Duration = Duration::from_secs(85);
 /// How long an instance outside the home site waits for one inside it to create the cluster.
 const FOUNDER_DEADLINE: Duration = Duration::from_mins(1);
-/// How long to wait until there is a primary and this instance follows it, unless a copy of the
-/// data advances.
-const PRIMARY_DEADLINE: Duration = Duration::from_secs(590);
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -40,6 +35,8 @@ pub(super) async fn apply(
         Action::AwaitFounder(cluster) => await_founder(host, cluster).await,
         Action::Configure(wanted) => configure(host, wanted).await,
         Action::BootstrapDatabase(database) => bootstrap_database(host, database).await,
+        Action::CatchUp => catch_up(host).await,
+        Action::Rejoin(member) => super::rejoin::rejoin(host, &member).await,
         Action::RestartPending(wanted) => restart_pending(host, wanted).await,
         Action::HandOverPrimary(wanted) => hand_over(host, &wanted).await,
         Action::Promote(replica) => promote(host, replica.node.as_str()).await,
@@ -122,40 +119,27 @@ enum Role {
 }
 
 async fn bootstrap_database(host: &dyn Host, database: Database) -> Result<bool, ComponentError> {
-    let copied = AtomicBool::new(false);
-    let last_error = Mutex::new(String::new());
-    let attempt = || async {
-        let settled_role = match settled_role(host).await {
-            Err(why) if !copied.load(Ordering::Relaxed) && lacks_wal(host).await => {
-                copy_again(host, &database).await.map_err(|error| error.to_string())?;
-                copied.store(true, Ordering::Relaxed);
-                return Err(format!("{why}: its data is copied again"));
-            }
-            settled_role => settled_role?,
-        };
-
-        match settled_role {
-            Role::Replica => Ok(copied.load(Ordering::Relaxed)),
+    let created = until_settled(host, || async {
+        match settled_role(host).await? {
+            Role::Replica => Ok(None),
             // A primary that has since lost its role refuses to write, and this retries.
             Role::Primary => {
-                create_missing(host, &database).await.map_err(|error| error.to_string())
+                create_missing(host, &database).await.map(Some).map_err(|error| error.to_string())
             }
         }
-    };
-
-    let settled = wait_until(Duration::from_secs(crate::COPY_DEADLINE_S.into()), PAUSE, || async {
-        attempt().await.inspect_err(|why: &String| {
-            why.clone_into(&mut last_error.lock().unwrap_or_else(PoisonError::into_inner));
-        })
-    });
-
-    while_copying(host, PRIMARY_DEADLINE, settled).await.and_then(Result::ok).ok_or_else(|| {
-        let why = last_error.lock().unwrap_or_else(PoisonError::into_inner);
-        failure(format!(
-            "it is neither the primary nor a replica, and is making no progress in copying the \
-             database; last seen: {why}"
-        ))
     })
+    .await?;
+
+    if created.is_none() {
+        until_near(host).await;
+    }
+    Ok(created == Some(true))
+}
+
+async fn catch_up(host: &dyn Host) -> Result<bool, ComponentError> {
+    until_settled(host, || settled_role(host)).await?;
+    until_near(host).await;
+    Ok(false)
 }
 
 async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, ComponentError> {
@@ -180,23 +164,6 @@ async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, Co
     let roles = host.run_ok(&script(&database.roles_sql)).await?;
     host.run_ok(&request(&Request::Harden(None))).await?;
     Ok(lacks_lookup || lacks_login || !roles.stdout.is_empty())
-}
-
-/// Returns whether the replica requests WAL that the primary no longer has: it would retry forever.
-async fn lacks_wal(host: &dyn Host) -> bool {
-    // Searches by the process name: the process that logs this exits at once, often before the
-    // journal finds its unit.
-    let log = Command::new("journalctl").args(["--identifier", "postgres", "--since", "-20s"]);
-    let log = host
-        .run(&log.args(["--quiet", "--grep", "requested WAL segment .* has already been removed"]))
-        .await;
-    log.is_ok_and(|output| output.success() && !output.stdout.is_empty())
-}
-
-async fn copy_again(host: &dyn Host, database: &Database) -> Result<(), ComponentError> {
-    let command = patronictl().args(["reinit", "--force"]);
-    host.run_ok(&command.args([&database.scope, &database.member])).await?;
-    Ok(())
 }
 
 /// Returns the instance's role once it is settled: the primary, or a replica that receives WAL.
@@ -241,7 +208,7 @@ mod tests {
         let socket = "psql --no-psqlrc --quiet --host /var/run/postgresql";
         let arguments = json!({
             "role": "app", "passfile": "/pass",
-            "pooler_sql": "", "roles_sql": "", "scope": "shop", "member": "n1",
+            "pooler_sql": "", "roles_sql": "",
         });
 
         for (status, changes) in [(2, true), (0, false)] {

@@ -2,6 +2,7 @@
 
 use ennead_model::{Finding, components};
 
+use super::settings::{slot_name, text};
 use super::{NAME, extensions};
 use crate::Context;
 
@@ -16,10 +17,10 @@ const RESERVED: &[&str] = &[
     "archive_", "authentication_timeout", "cluster_name", "config_file", "cron.database_name",
     "cron.use_", "data_", "default_transaction_read_only", "fsync", "full_page_writes", "hba_file",
     "ident_file", "listen_addresses", "local_preload_", "log_destination", "logging_collector",
-    "max_connections", "max_replication_slots", "max_slot_wal_keep_size", "max_wal_senders",
+    "max_connections", "max_replication_slots", "max_wal_senders",
     "password_encryption", "port", "primary_", "recovery_", "restore_command", "session_preload_",
-    "shared_buffers", "shared_preload_", "ssl", "synchronous_", "unix_socket_", "wal_keep_size",
-    "wal_level", "wal_log_hints", "wal_receiver_", "wal_sender_",
+    "shared_buffers", "shared_preload_", "ssl", "synchronous_", "unix_socket_",
+    "update_process_title", "wal_keep_size", "wal_level", "wal_log_hints", "wal_receiver_", "wal_sender_",
 ];
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -115,11 +116,22 @@ fn settings(context: &Context<'_>) -> Vec<Finding> {
                 place,
                 "ennead sets this itself, because failover, backups, security or logs rely on it",
             );
+        } else if name == "max_slot_wal_keep_size" && text(value).starts_with('-') {
+            refuse(place, "needs a limit, such as \"50GB\"");
         }
     }
 
     for name in options.slots.keys().filter(|it| !is_name(it) || it.contains('.')) {
         refuse(format!("slots.{name}"), "needs a name of a-z, 0-9 and _");
+    }
+
+    for name in context.fleet.running(NAME).map(slot_name) {
+        if options.slots.contains_key(&name) {
+            refuse(
+                format!("slots.{name}"),
+                "needs another name: a database node's slot has this one",
+            );
+        }
     }
 
     let is_locale = |name: &str| {

@@ -29,6 +29,15 @@ pub fn query_in(database: &Identifier, sql: &'static str) -> Command {
     query(sql).env("PGDATABASE", database.as_str()).env("PGOPTIONS", OWN_FUNCTIONS_ONLY)
 }
 
+/// Returns the command that runs fixed SQL on another member, as the role of `pg_rewind`.
+/// `connection` is a replica's `primary_conninfo`, which names Patroni's certificate.
+pub(super) fn query_primary(connection: &str, sql: &'static str) -> Command {
+    let connection = format!("{connection} user=rewind dbname=postgres connect_timeout=2");
+    let psql = Command::new("psql").args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align"]);
+    let psql = psql.args(["--dbname", &connection, "--command", sql]);
+    psql.env("PGOPTIONS", OWN_FUNCTIONS_ONLY).user(USER)
+}
+
 /// Returns the command that runs the script of an order. Its template has only constants.
 pub(super) fn script(script: &str) -> Command {
     superuser().stdin(script)

@@ -1,16 +1,6 @@
 //! The progress of a replica that copies its data from the primary.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
-
-use ennead_host::clock::{pause_for, while_it_advances};
-use ennead_host::{Command, FileWrite, Host};
-
-use super::NAME;
-use crate::PROGRESS_DIR;
-
-/// Pause between two checks of a copy's progress.
-const PAUSE: Duration = Duration::from_secs(5);
+use ennead_host::{Command, Host};
 
 /// A copy in progress.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,7 +8,7 @@ pub(super) struct Copy {
     is_rewind: bool,
     seconds: u64,
     /// Bytes written so far.
-    done: u64,
+    pub(super) done: u64,
     /// Total bytes; 0 if unknown.
     total: u64,
 }
@@ -52,39 +42,6 @@ impl Copy {
             }
             _ => format!("{mib} MiB copied"),
         }
-    }
-}
-
-/// Runs work for as long as a copy advances, and for `limit` after that. Reports the copy's
-/// progress to `up`.
-pub(super) async fn while_copying<T>(
-    host: &dyn Host,
-    limit: Duration,
-    work: impl Future<Output = T>,
-) -> Option<T> {
-    let advances = AtomicUsize::new(0);
-    let watch = async {
-        let mut done = 0;
-        loop {
-            pause_for(PAUSE).await;
-            let Some(copy) = Copy::find(host).await.filter(|copy| copy.done != done) else {
-                continue;
-            };
-            done = copy.done;
-            advances.fetch_add(1, Ordering::Relaxed);
-
-            let (path, root) = (format!("{PROGRESS_DIR}/{NAME}").into(), || "root".to_owned());
-            let content = copy.describe().into();
-            let file = FileWrite { path, content, owner: root(), group: root(), mode: 0o644 };
-            // The copy continues even if its progress cannot be reported.
-            let _ = host.make_directory(PROGRESS_DIR.into(), "root", "root", 0o755).await;
-            let _ = host.write(&file).await;
-        }
-    };
-
-    tokio::select! {
-        output = while_it_advances(limit, &advances, work) => output,
-        never = watch => never,
     }
 }
 

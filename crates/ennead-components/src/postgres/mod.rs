@@ -2,6 +2,7 @@
 
 mod action;
 mod apply;
+mod catch_up;
 mod check;
 mod checksums;
 mod client;
@@ -16,6 +17,8 @@ mod memory;
 mod metrics;
 mod observe;
 mod plan;
+mod rejoin;
+mod replay;
 mod restart;
 mod settings;
 mod shares;

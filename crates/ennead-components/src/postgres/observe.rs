@@ -6,13 +6,18 @@ use ennead_host::{Command, Host};
 use ennead_model::Role;
 use serde::Deserialize;
 
+use super::catch_up::{NEAR, describe};
 use super::client::query;
 use super::copy::Copy;
+use super::replay::Replay;
 use super::{NAME, restart};
 use crate::component::{ComponentError, Facts, Observed};
 
 /// Query that returns one row of JSON, so that the order of columns does not matter.
 const SQL: &str = include_str!("observe.sql");
+
+/// The fact with a sentence about a replica that is far behind.
+const CATCHING_UP: &str = "catching_up";
 
 pub(super) const SUBSCRIPTION_ERROR: &str = "/etc/patroni/subscription-error";
 
@@ -30,6 +35,11 @@ struct Row {
     streaming: bool,
     received_timeline: Option<u32>,
     lag_bytes: Option<i64>,
+    /// Whether it is a replica that has not asked the primary for WAL yet.
+    #[serde(default)]
+    replays_own_wal: bool,
+    /// A sentence about the WAL for replicas that are away.
+    kept: Option<String>,
     replicas: u32,
     synchronous: Option<String>,
     /// The WAL segment that could not be archived, if the last attempt failed.
@@ -47,8 +57,11 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
     let text = match host.run_ok(&both).await {
         Ok(output) => output.stdout_text(),
         Err(error) => {
-            let copy = Copy::find(host).await.ok_or(error)?;
-            let facts = [("copy".to_owned(), copy.describe())].into();
+            let fact = match Copy::find(host).await {
+                Some(copy) => ("copy".to_owned(), copy.describe()),
+                None => (CATCHING_UP.to_owned(), describe(behind(host).await.ok_or(error)?)),
+            };
+            let facts = [fact].into();
             return Ok(Observed { facts, ..Observed::default() });
         }
     };
@@ -65,8 +78,17 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
         *following = format!("{following}; it fails: {}", error.stdout_text().trim());
     }
 
+    if row.replays_own_wal {
+        row.lag_bytes = behind(host).await.and_then(|bytes| bytes.try_into().ok());
+    }
+
     let drift = lines.map(str::to_owned).collect();
     Ok(Observed { drift, ..observed(row) })
+}
+
+/// Returns the bytes of WAL that a replica lacks while it receives none.
+async fn behind(host: &dyn Host) -> Option<u64> {
+    Replay::find(host).await?.behind(host).await
 }
 
 fn observed(row: Row) -> Observed {
@@ -80,13 +102,15 @@ fn observed(row: Row) -> Observed {
 
     if row.in_recovery {
         facts.insert("streaming".to_owned(), row.streaming.to_string());
-        if let Some(lag) = row.lag_bytes {
-            facts.insert("lag_bytes".to_owned(), lag.max(0).to_string());
+        if let Some(lag) = row.lag_bytes.map(|lag| u64::try_from(lag).unwrap_or(0)) {
+            facts.insert("lag_bytes".to_owned(), lag.to_string());
+            facts.extend((lag > NEAR).then(|| (CATCHING_UP.to_owned(), describe(lag))));
         }
     } else {
         facts.insert("replicas".to_owned(), row.replicas.to_string());
         facts.insert("synchronous".to_owned(), row.synchronous.unwrap_or_default());
         facts.extend(row.unarchived.map(|segment| ("unarchived".to_owned(), segment)));
+        facts.extend(row.kept.map(|text| ("kept".to_owned(), text)));
         facts.extend(row.following.map(|text| ("following".to_owned(), text)));
     }
 
@@ -99,7 +123,8 @@ pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
     let unarchived = facts
         .get("unarchived")
         .map(|_| format!("the newest WAL on {node} does not reach the backups; {hint}"));
-    let copy = facts.get("copy").map(|copy| format!("postgres on {node}: {copy}"));
+    let [copy, catching_up, kept] = ["copy", CATCHING_UP, "kept"]
+        .map(|name| facts.get(name).map(|text| format!("postgres on {node}: {text}")));
     let overridden = facts.get("overridden").map(|names| {
         format!(
             "postgres on {node}: ALTER SYSTEM overrides {names}; in `ennead ssh {node}`, run `runuser \
@@ -107,7 +132,10 @@ pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
              `settings` in [components.postgres] instead"
         )
     });
-    [unarchived, copy, overridden, facts.get("following").cloned()].into_iter().flatten().collect()
+    [unarchived, copy, catching_up, kept, overridden, facts.get("following").cloned()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 #[cfg(test)]

@@ -7,6 +7,11 @@ SELECT row_to_json(seen) FROM (SELECT
     CASE WHEN pg_is_in_recovery()
         THEN pg_wal_lsn_diff((SELECT latest_end_lsn FROM pg_stat_wal_receiver), pg_last_wal_replay_lsn())::bigint
     END AS lag_bytes,
+    pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL AS replays_own_wal,
+    (SELECT string_agg(format('it keeps %s of WAL for %s, which is away; beyond %s, that replica has to copy the database again',
+            pg_size_pretty(pg_current_wal_lsn() - restart_lsn), replace(slot_name, '_', '-'), current_setting('max_slot_wal_keep_size')), '; ')
+        FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active
+            AND CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - restart_lsn > 2 ^ 26 END) AS kept,
     (SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming') AS replicas,
     (SELECT string_agg(application_name, ',' ORDER BY application_name)
         FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')) AS synchronous,

@@ -11,7 +11,7 @@ use super::action::{Action, Configure, Database, HandOver, Restart};
 use super::memory::{Memory, memory};
 use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::observe::SUBSCRIPTION_ERROR;
-use super::settings::{KEPT_WAL_GIB, cluster_settings, own_settings, text};
+use super::settings::{cluster_settings, own_settings, slot_name, text};
 use super::{
     APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
     SOCKET_DIRECTORY, connections_max, extensions,
@@ -22,6 +22,7 @@ use crate::action::{
 };
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::render::render;
+use crate::wal_limits::WalLimits;
 use crate::{
     ComponentAction as _, Context, Declaration, Disruption, Peers, Priority, SecretRequest, Usage,
     etcd, pooling,
@@ -40,8 +41,8 @@ pub(super) const HOLD_PATH: &str = "/etc/patroni/hold-clients";
 /// The system user that PostgreSQL, Patroni and PgBouncer run as.
 pub(crate) const USER: &str = "postgres";
 
-/// WAL between two checkpoints, in GiB. Source: PostgreSQL 17, `max_wal_size`.
-const WAL_GIB: u32 = 1;
+/// How much kept WAL a server must have room for, in GiB. More is kept only while there is room.
+const KEPT_WAL_NEEDED_GIB: u32 = 10;
 /// How long the instance may take to become healthy after its order, in seconds.
 const HEALTH_DEADLINE_S: u32 = 90;
 
@@ -76,6 +77,8 @@ struct Config<'a> {
     program_directory: String,
     socket_directory: &'a str,
     role_changed: &'a str,
+    /// This member's slot on the others.
+    slot: String,
     memory: Memory,
     peers: Vec<String>,
     /// The sites' prefixes, from which members may replicate. A list of addresses would lock out a
@@ -178,7 +181,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         units: units(),
         finish: vec![
             Action::Configure(configure(context)).to_node_action(),
-            bootstrap(context, node),
+            bootstrap(),
             Action::RestartPending(restart(context, node)).to_node_action(),
         ],
         leave: vec![Action::HandOverPrimary(HandOver::of(node)).to_node_action()],
@@ -205,7 +208,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         health_deadline_s: HEALTH_DEADLINE_S,
         disruption: Disruption::OneAtATime,
         memory_mib: memory_mib(context, node),
-        disk_gib: WAL_GIB + KEPT_WAL_GIB,
         ..Declaration::default()
     };
 
@@ -213,6 +215,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration.files.extend(extensions::files(context));
     add_data(&mut declaration, context, node);
     super::slots::add(&mut declaration);
+    super::rejoin::add(&mut declaration, context, node);
     super::survey::add(&mut declaration);
 
     if context.fleet.is_away(NAME, node) {
@@ -227,6 +230,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 /// Adds the directories with data. A primary hands over before they move.
 fn add_data(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     to.data = vec!["/var/lib/postgresql".to_owned()];
+    if context.options.postgres.disk_gb == 0 {
+        let wal = WalLimits::of(context);
+        to.disk_gib = wal.between_checkpoints_gib + wal.kept_gib.min(KEPT_WAL_NEEDED_GIB);
+    }
 
     let hand_over = Action::HandOverPrimary(HandOver::of(node));
     let has_others = context.fleet.running(NAME).count() > 1;
@@ -311,7 +318,11 @@ fn units() -> Vec<NodeAction> {
 }
 
 fn bin_directory(context: &Context<'_>) -> String {
-    format!("/usr/lib/postgresql/{}/bin", context.options.postgres.version)
+    program_directory(context.options.postgres.version)
+}
+
+pub(super) fn program_directory(version: u32) -> String {
+    format!("/usr/lib/postgresql/{version}/bin")
 }
 
 /// Returns a `psql` that takes precedence over Debian's, which is a Perl script that looks for the
@@ -323,7 +334,7 @@ fn psql(context: &Context<'_>) -> NodeAction {
 }
 
 /// Returns the action that creates what the application and the pooler need in the database.
-pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
+pub fn bootstrap() -> NodeAction {
     let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
     // It prints something only if it changes something.
     let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooling::USER });
@@ -332,8 +343,6 @@ pub fn bootstrap(context: &Context<'_>, node: &Node) -> NodeAction {
         passfile: APP_PASSFILE.to_owned(),
         pooler_sql,
         roles_sql,
-        scope: context.fleet.platform.clone(),
-        member: node.name.to_string(),
     };
     Action::BootstrapDatabase(database).to_node_action()
 }
@@ -377,6 +386,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         program_directory: bin_directory(context),
         socket_directory: SOCKET_DIRECTORY,
         role_changed: ROLE_CHANGED_PATH,
+        slot: slot_name(node),
         memory: memory(options, node, connections_max(context)),
         peers: addresses(NAME),
         prefixes: context.fleet.sites.values().map(|it| it.private_prefix.to_string()).collect(),

@@ -5,12 +5,15 @@
 
 use std::collections::BTreeMap;
 
+use ennead_model::Node;
 use serde_json::{Value, json};
 
+use super::NAME;
 use super::limits::{Limits, STREAMS_MAX};
 use super::spec::Slot;
 use crate::Context;
 use crate::wal_archive::{ARCHIVE_COMMAND, has_repository};
+use crate::wal_limits::WalLimits;
 
 /// How many bytes a replica may lag behind and still be promoted: practically unlimited. The
 /// synchronous mode protects acknowledged commits, and a primary that dies during a bulk load is
@@ -26,10 +29,6 @@ const OF_CLUSTER: [(&str, &str); 4] = [
     ("max_worker_processes", "16"),
     ("track_commit_timestamp", "off"),
 ];
-/// Limit for WAL that the primary keeps for a disconnected replica, in GiB. Without a limit, a
-/// replica that is down would fill the primary's disk. A replica that lacks more WAL is copied
-/// again.
-pub(super) const KEPT_WAL_GIB: u32 = 10;
 /// Maximum time until a write is archived, even if its WAL segment is not full.
 const ARCHIVE_TIMEOUT: &str = "60s";
 
@@ -46,14 +45,20 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
     };
 
     let slot = |slot: &Slot| json!({ "type": "logical", "database": slot.database, "plugin": slot.plugin.as_deref().unwrap_or("pgoutput") });
-    let slots: BTreeMap<_, _> = options.slots.iter().map(|(name, it)| (name, slot(it))).collect();
-    let limits = Limits::of(context);
+    let logical = options.slots.iter().map(|(name, it)| (name.clone(), slot(it)));
+    // Every instance keeps the WAL that another member lacks, however long that one is away.
+    let members =
+        context.fleet.running(NAME).map(|it| (slot_name(it), json!({ "type": "physical" })));
+    let slots: BTreeMap<_, _> = logical.chain(members).collect();
+    let (limits, wal) = (Limits::of(context), WalLimits::of(context));
 
     let mut settings = json!({
         "slots": slots,
         // Otherwise, Patroni drops the slots that it does not know. `ennead-slots.service` drops
         // those that were removed from the spec.
         "ignore_slots": [{ "type": "logical" }],
+        // The slot of a member that has left the spec goes as soon as the member does.
+        "member_slots_ttl": 0,
         "ttl": options.ttl_s,
         "loop_wait": options.loop_wait_s,
         "retry_timeout": options.retry_timeout_s,
@@ -75,8 +80,9 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
                 "hot_standby": "on",
                 "max_connections": limits.max_connections,
                 "max_replication_slots": STREAMS_MAX,
-                "max_slot_wal_keep_size": format!("{KEPT_WAL_GIB}GB"),
+                "max_slot_wal_keep_size": format!("{}GB", wal.kept_gib),
                 "max_wal_senders": limits.max_wal_senders,
+                "max_wal_size": format!("{}GB", wal.between_checkpoints_gib),
                 "wal_level": "logical",
                 "wal_log_hints": "on",
             },
@@ -88,6 +94,11 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
         settings["postgresql"]["parameters"][name] = value.as_deref().unwrap_or(default).into();
     }
     settings
+}
+
+/// Returns the name that Patroni gives to a member's slot.
+pub(super) fn slot_name(member: &Node) -> String {
+    member.name.as_str().replace('-', "_")
 }
 
 /// Returns the settings of the spec that belong in each instance's own file, with their values as

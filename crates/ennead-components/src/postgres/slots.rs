@@ -1,4 +1,4 @@
-//! What logical replication slots need on a node, besides Patroni.
+//! What replication slots need on a node, besides Patroni.
 
 use askama::Template;
 use ennead_database::superuser::Request;

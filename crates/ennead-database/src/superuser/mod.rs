@@ -10,6 +10,7 @@ mod extensions;
 mod hardening;
 mod imports;
 mod jobs;
+mod kept_wal;
 mod privileges;
 mod restores;
 mod roles;
@@ -30,6 +31,7 @@ use tokio_postgres::{Config, NoTls};
 pub use self::databases::{Application, OldPassword};
 pub use self::extensions::Extension;
 pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
+pub use self::kept_wal::DROP_QUEUE;
 pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
 pub use self::subscriptions::Followed;
@@ -94,8 +96,8 @@ pub enum Request {
     UnloggedTables,
     /// Answers with [`Risks`], as a list of [`Surveyed`] databases.
     Risks,
-    /// Keeps logical slots in step with the cluster's settings and its quorum, and stops imports
-    /// before they fill the disk. Never answers.
+    /// Keeps logical slots in step with the cluster's settings and its quorum, and keeps
+    /// imports and kept WAL from filling the disk. Never answers.
     KeepSlots,
     /// Answers with the database's [`ImportState`].
     ImportState(DatabaseName),
@@ -138,7 +140,7 @@ impl Request {
     pub async fn execute(&self, socket_directory: &str) -> Result<Value, Error> {
         if matches!(self, Self::KeepSlots) {
             let (slots, brake) = (slots::keep(socket_directory), brake::keep(socket_directory));
-            match futures::future::join(slots, brake).await {}
+            match futures::future::join3(slots, brake, kept_wal::keep(socket_directory)).await {}
         }
 
         match Instance::open(socket_directory).await {

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 
 use super::connect;
-use crate::{Connection, Error, Identifier, Text, sql};
+use crate::{Connection, Error, Identifier, Sql, Text, sql};
 
 const PERIOD: Duration = Duration::from_secs(1);
 /// A slot that does not exist. After a promotion, readers wait for it until the quorum is known.
@@ -23,7 +23,7 @@ const NO_QUORUM_YET: &str = "ennead_no_quorum_yet";
 #[derive(Deserialize)]
 struct State {
     is_replica: bool,
-    /// The slots in the cluster's settings. A node's own order may be older than those.
+    /// The logical slots in the cluster's settings. A node's own order may be older than those.
     declared: BTreeSet<Identifier>,
     /// `synchronous_standby_names`.
     quorum: String,
@@ -110,36 +110,54 @@ impl State {
 }
 
 /// Disconnects a slot's reader, because PostgreSQL refuses to change a slot that is in use.
-async fn end_reader(postgres: &Connection, slot: &Identifier) -> Result<(), Error> {
+pub(super) async fn end_reader(postgres: &Connection, slot: &Identifier) -> Result<(), Error> {
     let end = "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots
         WHERE slot_name = $1";
     postgres.execute(end, &[slot.as_str()]).await
 }
 
-/// Only a replication connection can set the flag, and `tokio-postgres` cannot open one. The socket
-/// asks for no password, so the whole conversation can be sent at once.
+/// Only a replication connection can set the flag.
 async fn set_failover(
     postgres: &Connection,
     socket_directory: &str,
     port: u16,
     slot: &Identifier,
 ) -> Result<(), Error> {
-    let login = "\0\x03\0\0user\0postgres\0database\0postgres\0replication\0database\0\0";
-    let alter = format!("{}\0", sql!("ALTER_REPLICATION_SLOT {} (FAILOVER)", slot).as_str());
-
-    let conversation = async {
-        let mut socket = UnixStream::connect(format!("{socket_directory}/.s.PGSQL.{port}")).await?;
-        for (kind, body) in [("", login), ("Q", &alter), ("X", "")] {
-            let length = u32::try_from(body.len() + 4).unwrap_or(u32::MAX).to_be_bytes();
-            socket.write_all(&[kind.as_bytes(), &length, body.as_bytes()].concat()).await?;
-        }
-        socket.read_to_end(&mut Vec::new()).await
-    };
-    conversation.await.map_err(|error| Error::new(error).context(format!("the slot {slot}")))?;
+    let alter = sql!("ALTER_REPLICATION_SLOT {} (FAILOVER)", slot);
+    let sent = replicate(socket_directory, port, &alter, None).await;
+    sent.map_err(|error| error.context(format!("the slot {slot}")))?;
 
     let is_set = "SELECT FROM pg_replication_slots WHERE slot_name = $1 AND failover";
     if postgres.finds(is_set, &[slot.as_str()]).await? {
         return Ok(());
     }
     Err(Error::new(format!("the slot {slot} lacks `failover`: `journalctl -t postgres` shows why")))
+}
+
+/// Sends a command of the replication protocol, and then a message within the stream that it
+/// starts. Does not read the answer. `tokio-postgres` cannot open such a connection, but the socket
+/// asks for no password, so the whole conversation can be sent at once.
+pub(super) async fn replicate(
+    socket_directory: &str,
+    port: u16,
+    command: &Sql,
+    message: Option<&str>,
+) -> Result<(), Error> {
+    let login = "\0\x03\0\0user\0postgres\0database\0postgres\0replication\0database\0\0";
+    let command = format!("{}\0", command.as_str());
+
+    let mut bytes = Vec::new();
+    for (kind, body) in [("", Some(login)), ("Q", Some(&*command)), ("d", message), ("X", Some(""))]
+    {
+        let Some(body) = body else { continue };
+        let length = u32::try_from(body.len() + 4).unwrap_or(u32::MAX).to_be_bytes();
+        bytes.extend([kind.as_bytes(), &length, body.as_bytes()].concat());
+    }
+
+    let conversation = async {
+        let mut socket = UnixStream::connect(format!("{socket_directory}/.s.PGSQL.{port}")).await?;
+        socket.write_all(&bytes).await?;
+        socket.read_to_end(&mut Vec::new()).await
+    };
+    conversation.await.map(drop).map_err(Error::new)
 }

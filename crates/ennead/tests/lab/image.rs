@@ -118,6 +118,15 @@ fn logical_readers_and_their_slots_outlast_failures() {
 }
 
 #[test]
+fn a_replica_that_was_away_follows_again_by_itself() {
+    let files = [
+        "../ennead-components/src/postgres/templates/copy-primary",
+        "../ennead-components/src/postgres/replay.sh",
+    ];
+    run_in_image("replicas.py", &files);
+}
+
+#[test]
 fn reads_avoid_replicas_that_are_behind() {
     let files = [
         "../ennead-components/src/haproxy/templates/haproxy.cfg",

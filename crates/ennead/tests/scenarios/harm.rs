@@ -205,6 +205,14 @@ fn a_replica_whose_wal_is_gone_is_copied_again(lab: &TestLab) {
     let gone = "journalctl --identifier postgres --grep 'segment .* has already been removed'";
     wait_until("the replica requests deleted WAL", || lab.on(&replica, gone).code == 0);
 
+    // The timer would do this within a minute.
+    lab.on_ok(&replica, "systemctl is-active ennead-rejoin.timer && systemctl start ennead-rejoin");
+    let follows =
+        "cd /; runuser -u postgres -- psql -d app -Atc \"SELECT to_regclass('public.kept')\"";
+    lab.sql_on(&primary, "CREATE TABLE public.kept ()");
+    wait_until("it follows without `up`", || lab.on(&replica, follows).out.trim() == "public.kept");
+    lab.sql_on(&primary, "DROP TABLE public.kept");
+
     lab.up();
     lab.expect_settled();
 }

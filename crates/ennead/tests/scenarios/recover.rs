@@ -2,6 +2,10 @@
 
 use super::lab::{TestLab, wait_until};
 
+/// Whether an instance has settings with which it would read from a repository, or stop replaying.
+const HAS_RECOVERY_SETTINGS: &str = "SELECT current_setting('restore_command') <> '' \
+    OR pg_read_file('postgresql.auto.conf') ~ '(?n)^ *(restore_command|recovery_)'";
+
 /// After a table was dropped, a restore brings its rows back on every database node.
 #[track_caller]
 pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
@@ -32,6 +36,7 @@ pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
         assert_eq!(sql(node, "SELECT to_regclass('later') IS NULL"), "f\n", "{node}");
         assert_eq!(sql(node, "SELECT count(*) FROM orders"), "50\n", "{node}");
         assert_eq!(sql(node, "SELECT to_regclass('mistakes') IS NULL"), "t\n", "{node}");
+        assert_eq!(sql(node, HAS_RECOVERY_SETTINGS), "f\n", "{node}");
     }
     lab.expect_settled();
 }

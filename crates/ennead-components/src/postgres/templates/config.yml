@@ -63,9 +63,13 @@ postgresql:
     on_start: {{ role_changed }}
     on_stop: {{ role_changed }}
     on_role_change: {{ role_changed }}
-  basebackup:
-    - checkpoint: fast
-    - progress
+  # Never from a repository: a node that keeps backups could forge them.
+  create_replica_methods:
+    - copy_primary
+  copy_primary:
+    command: {{ super::rejoin::COPY_PATH }}
+    programs: '{{ program_directory }}'
+    slot: '{{ slot }}'
   authentication:
     superuser:
       username: postgres

@@ -1,0 +1,167 @@
+//! Limits the harm of WAL that an instance keeps for others: for replicas and logical readers that
+//! are away, and for repositories that are down.
+//!
+//! PostgreSQL and pgBackRest have fixed limits for it, and do not know how full the disk is.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use ennead_host::clock::pause_for;
+use ennead_host::{Command, Host as _, LocalHost};
+use serde::Deserialize;
+
+use super::connect;
+use super::slots::{end_reader, replicate};
+use crate::{Connection, Disk, Error, Identifier, Text, sql};
+
+/// A file beside the instance's socket. While it exists, the archive command drops its queue.
+pub const DROP_QUEUE: &str = "drop-queued-wal";
+
+const PERIOD: Duration = Duration::from_secs(5);
+/// This much WAL is kept even on a full disk, in bytes: a reader that works may be as far behind.
+const KEPT_MIN: u64 = 1 << 30;
+
+const IS_LOWERED: &str = "SELECT FROM pg_settings
+    WHERE name = 'max_slot_wal_keep_size' AND sourcefile LIKE '%/postgresql.auto.conf'";
+
+#[derive(Deserialize)]
+struct State {
+    port: u16,
+    directory: String,
+    /// Bytes of WAL that the slot furthest behind holds.
+    held: u64,
+    /// Bytes of WAL that wait for a repository.
+    queued: u64,
+    /// Slots of replicas that have lost their WAL.
+    lost: Vec<Identifier>,
+    /// Slots of replicas that left a minute ago, and still hold back vacuum.
+    away: Vec<Identifier>,
+}
+
+/// What a nearly full disk gives up next.
+#[derive(Debug, PartialEq, Eq)]
+enum Sacrifice {
+    /// The slots that hold more than this many bytes.
+    Slots(u64),
+    Queue,
+}
+
+impl State {
+    /// All hold the end of the same WAL, so only the one that holds most can free any space.
+    fn sacrifice(&self) -> Option<Sacrifice> {
+        if self.held.max(self.queued) <= KEPT_MIN {
+            None
+        } else if self.queued > self.held {
+            Some(Sacrifice::Queue)
+        } else {
+            Some(Sacrifice::Slots((self.held / 2).max(KEPT_MIN)))
+        }
+    }
+}
+
+/// Runs until the process ends, also while the instance is down.
+pub(super) async fn keep(socket_directory: &str) -> Infallible {
+    let mut reported = None;
+    loop {
+        let Err(error) = watch(socket_directory).await;
+        if reported.as_ref() != Some(&error.message) {
+            tracing::warn!("cannot watch the WAL that is kept, and will try again: {error}");
+        }
+
+        reported = Some(error.message);
+        pause_for(PERIOD).await;
+    }
+}
+
+async fn watch(socket_directory: &str) -> Result<Infallible, Error> {
+    let postgres = connect(socket_directory, "postgres").await?;
+    let host = LocalHost::new("this node");
+    let drop_queue = format!("{socket_directory}/{DROP_QUEUE}");
+
+    // An earlier run was interrupted, or a copy has brought the setting from the primary.
+    if postgres.finds(IS_LOWERED, &[]).await? {
+        reset_limit(&postgres).await?;
+    }
+
+    loop {
+        let state: State = postgres.value(include_str!("kept_wal.sql"), &[]).await?;
+
+        let mut sacrifice = state.sacrifice();
+        if sacrifice.is_some() && Disk::of(&host, &state.directory).await?.fits(0) {
+            sacrifice = None;
+        }
+        if let Some(Sacrifice::Slots(bytes)) = sacrifice {
+            give_up_slots(&postgres, bytes).await?;
+        }
+        if sacrifice == Some(Sacrifice::Queue) {
+            tracing::warn!("the disk is nearly full, so WAL no longer waits for repositories");
+            host.run_ok(&Command::new("touch").arg(&drop_queue)).await?;
+        } else if host.remove(drop_queue.as_str().into()).await? {
+            // Only a checkpoint deletes WAL.
+            postgres.run("CHECKPOINT").await?;
+        }
+
+        // Such a slot never holds WAL again, even while it is in use. Patroni creates a new one.
+        for slot in &state.lost {
+            end_reader(&postgres, slot).await?;
+            postgres.execute("SELECT pg_drop_replication_slot($1::name)", &[slot.as_str()]).await?;
+        }
+        for slot in &state.away {
+            let_vacuum_go_on(socket_directory, state.port, slot).await?;
+        }
+        pause_for(PERIOD).await;
+    }
+}
+
+/// Lets PostgreSQL invalidate the slots that hold more than `bytes`. If a logical slot was dropped
+/// instead, Patroni would create it again, and nobody would learn that its reader missed changes.
+async fn give_up_slots(postgres: &Connection, bytes: u64) -> Result<(), Error> {
+    let limit = format!("{}MB", bytes >> 20);
+    tracing::warn!("the disk is nearly full, so slots that hold more than {limit} lose their WAL");
+
+    postgres.run(sql!("ALTER SYSTEM SET max_slot_wal_keep_size = {}", Text::new(limit)?)).await?;
+    postgres.run("SELECT pg_reload_conf()").await?;
+    // If the checkpoint begins before the new limit has arrived, the next round repeats this.
+    postgres.run("CHECKPOINT").await?;
+    reset_limit(postgres).await
+}
+
+async fn reset_limit(postgres: &Connection) -> Result<(), Error> {
+    postgres.run("ALTER SYSTEM RESET max_slot_wal_keep_size").await?;
+    postgres.run("SELECT pg_reload_conf()").await
+}
+
+/// Reports in a replica's place that it runs no query. Its slot remembers its last report, so
+/// vacuum would keep every dead row until it returns. No SQL function can clear that.
+async fn let_vacuum_go_on(
+    socket_directory: &str,
+    port: u16,
+    slot: &Identifier,
+) -> Result<(), Error> {
+    // The sender reads the feedback and the end of the session before it looks for any WAL.
+    let start = sql!("START_REPLICATION SLOT {} PHYSICAL 0/0", slot);
+    // "Hot standby feedback": a time, and two transaction IDs with their epochs.
+    let feedback = format!("h{}", "\0".repeat(24));
+    let sent = replicate(socket_directory, port, &start, Some(&feedback)).await;
+    sent.map_err(|error| error.context(format!("the slot {slot}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_disk_gives_up_only_what_frees_space() {
+        const GIB: u64 = 1 << 30;
+        for (held, queued, expected) in [
+            (1, 1, None),
+            (40, 0, Some(Sacrifice::Slots(20 * GIB))),
+            (30, 30, Some(Sacrifice::Slots(15 * GIB))),
+            (2, 30, Some(Sacrifice::Queue)),
+        ] {
+            let (held, queued, directory) = (held * GIB, queued * GIB, String::new());
+            let state = State { port: 0, directory, held, queued, lost: vec![], away: vec![] };
+            assert_eq!(state.sacrifice(), expected, "{held}, {queued}");
+        }
+    }
+}
