@@ -48,17 +48,27 @@ impl HealthChecks {
 
     /// Returns a gate that waits until the node has rebooted, if it had to, and is healthy.
     pub(super) fn is_back(&self, node: &Node) -> Gates {
-        let has_rebooted = Condition::Command {
-            argv: ["sh", "-c", REBOOTS].map(str::to_owned).to_vec(),
-            user: "root".to_owned(),
-            stdout_contains: None,
-        };
-        let mut of = vec![has_rebooted];
+        let mut of = vec![no_reboot_is_due()];
         of.extend(self.0.get(&node.name).cloned());
 
         let why = format!("{} is healthy again", node.name);
         let gate = Gate { node: node.name.clone(), condition: Condition::All { of }, why };
         Gates { all: vec![gate], timeout_s: BACK_S }
+    }
+}
+
+/// Returns a gate that waits until the node has rebooted, if it had to.
+pub(super) fn has_rebooted(node: &Node) -> Gates {
+    let why = format!("{} is running again", node.name);
+    let gate = Gate { node: node.name.clone(), condition: no_reboot_is_due(), why };
+    Gates { all: vec![gate], timeout_s: BACK_S }
+}
+
+fn no_reboot_is_due() -> Condition {
+    Condition::Command {
+        argv: ["sh", "-c", REBOOTS].map(str::to_owned).to_vec(),
+        user: "root".to_owned(),
+        stdout_contains: None,
     }
 }
 

@@ -8,8 +8,8 @@
 //!    pods. A crash leaves a labelled node that does only part of its work; the others do the rest.
 //! 3. Install the updates. Wait for the others again, then reboot or change the type. A crash
 //!    leaves a labelled node that may be half updated, booting, or off.
-//! 4. Wait until the node is healthy, and check that nothing on it has drifted. If that fails, it
-//!    stays out of use, and no other node is touched.
+//! 4. Wait until its database has caught up and the node is healthy, and check that nothing on it
+//!    has drifted. If that fails, it stays out of use, and no other node is touched.
 //! 5. Offer it the floating IP and pods again, end the silence, and remove the label last. A crash
 //!    leaves a working node that still has its label.
 //!
@@ -20,14 +20,14 @@
 //! is refused while a partner of the node is missing. In between, the node cannot become primary.
 
 use ennead_components::base::{self, Updates};
-use ennead_components::{ALL, Component, Subject};
+use ennead_components::{ALL, Component, Subject, postgres};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, Fleet, Inventory, Node, NodeAction, NodeName, Observation,
     Plan, Step, components,
 };
 
 use super::PlanInput;
-use super::gates::HealthChecks;
+use super::gates::{HealthChecks, has_rebooted};
 use super::leave::leaving;
 use super::price::type_change_cost;
 use super::retire::with_departing;
@@ -204,6 +204,11 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
 
         // Another node may have failed in the meantime.
         restart(&mut steps, node, operation, health.others_are_healthy(node));
+
+        // A gate has a fixed deadline, but replaying WAL takes as long as it takes.
+        if node.components.contains(components::POSTGRES) {
+            steps.run(node, &postgres::Action::CatchUp).after(has_rebooted(node));
+        }
 
         let check = steps.one_time_order(&node.name, components::BASE, vec![NodeAction::NoDrift]);
         steps.send(node, "check-drift", check).after(health.is_back(node));

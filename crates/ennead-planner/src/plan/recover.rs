@@ -21,8 +21,6 @@ use super::sequence::{Gates, Steps};
 
 /// Timeout in seconds for restoring a large backup.
 const RESTORE_S: u32 = ennead_components::COPY_DEADLINE_S;
-/// Timeout in seconds for copying the restored database to the replicas.
-const FOLLOW_S: u32 = ennead_components::COPY_DEADLINE_S;
 /// Timeout in seconds for switching a server off.
 const POWER_OFF_S: u32 = 120;
 
@@ -57,7 +55,7 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     }
 
     "the restored database may have older passwords".clone_into(&mut steps.why);
-    let roles = postgres::bootstrap(&steps.context, leader);
+    let roles = postgres::bootstrap();
     let order = steps.one_time_order(&leader.name, components::POSTGRES, vec![roles]);
     steps.send(leader, "set-passwords", order);
 
@@ -66,16 +64,19 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
         steps.run(node, &backup::Action::StartDatabase(restore.clone()));
     }
 
-    // The next step waits for the replicas: the first backup, or else the last step.
-    let mut gates = have_copied(&steps, &others);
+    // Before the replicas are back, which may take hours.
     "the restored database needs new backups".clone_into(&mut steps.why);
     for (node, backup) in full_backups(&steps) {
-        steps.run(node, &backup).after(gates);
-        gates = Gates::default();
+        steps.run(node, &backup);
+    }
+
+    "it follows the restored database".clone_into(&mut steps.why);
+    for node in &others {
+        steps.run(node, &postgres::Action::CatchUp);
     }
 
     "the restore is finished".clone_into(&mut steps.why);
-    steps.run(leader, &backup::Action::CleanUp(restore)).after(gates);
+    steps.run(leader, &backup::Action::CleanUp(restore));
     steps.plan()
 }
 
@@ -315,18 +316,6 @@ fn has_ended(node: &Node) -> Gates {
     let gate =
         Gate { node: node.name.clone(), condition, why: "the backup is restored".to_owned() };
     Gates { all: vec![gate], timeout_s: RESTORE_S }
-}
-
-/// Returns gates that wait until the replicas have copied the restored database.
-fn have_copied(steps: &Steps<'_>, replicas: &[&Node]) -> Gates {
-    let mut all = Vec::new();
-    for node in replicas {
-        if let Some(condition) = postgres::COMPONENT.declare(&steps.context, node).health {
-            let why = format!("{} has copied the restored database", node.name);
-            all.push(Gate { node: node.name.clone(), condition, why });
-        }
-    }
-    Gates { all, timeout_s: FOLLOW_S }
 }
 
 /// Returns the action that starts new backups for each node that answers and has a repository.
