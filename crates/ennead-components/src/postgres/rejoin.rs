@@ -115,9 +115,12 @@ async fn look(host: &dyn Host) -> Option<(Stuck, Replica)> {
         return None;
     }
 
-    // In this order, or a replica that has just begun to follow would seem ahead of the primary.
+    // In this order, or the replica could know a timeline that is newer than the primary's answer.
     let replica = Replica::read(host, &replay).await?;
     let primary = replay.primary(host).await?;
+    if primary.is_damaged {
+        tracing::warn!("the primary has a damaged page, so this replica keeps its data");
+    }
     Some((replica.stuck(&primary)?, replica))
 }
 
@@ -168,7 +171,9 @@ impl Replica {
 
         let timelines = timelines(&primary.history, primary.timeline)?;
         let (timeline, reached) = self.reached;
-        let ends = timelines.iter().skip(1).map(|(_, begin)| *begin).chain([primary.position]);
+        // Not the primary's position: if a replica is ahead on the primary's own timeline, then the
+        // primary has lost WAL, and the replica may have the only copy of acknowledged writes.
+        let ends = timelines.iter().skip(1).map(|(_, begin)| *begin).chain([u64::MAX]);
         let is_on_the_way =
             timelines.iter().zip(ends).any(|(it, end)| it.0 == timeline && reached <= end);
         // After a restore, a timeline can have the number of an abandoned one, but not its start.
@@ -260,6 +265,13 @@ mod tests {
     #[test]
     fn a_replica_that_still_replays_its_own_wal_is_left_alone() {
         assert_eq!(Replica { requested: None, ..returned() }.stuck(&primary(30)), None);
+    }
+
+    #[test]
+    fn a_replica_keeps_writes_that_the_primary_has_lost() {
+        let (reached, requested) = ((3, 33 * SEGMENT), Some(33 * SEGMENT));
+        let replica = Replica { reached, requested, target: (3, FORK), ..returned() };
+        assert_eq!(replica.stuck(&primary(30)), None);
     }
 
     #[test]
