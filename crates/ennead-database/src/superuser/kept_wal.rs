@@ -6,7 +6,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use ennead_host::clock::pause_for;
+use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::{Command, Host as _, LocalHost};
 use serde::Deserialize;
 
@@ -18,6 +18,7 @@ use crate::{Connection, Disk, Error, Identifier, Text, sql};
 pub const DROP_QUEUE: &str = "drop-queued-wal";
 
 const PERIOD: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(100);
 /// This much WAL is kept even on a full disk, in bytes: a reader that works may be as far behind.
 const KEPT_MIN: u64 = 1 << 30;
 
@@ -103,14 +104,21 @@ async fn watch(socket_directory: &str) -> Result<Infallible, Error> {
 
         // Such a slot never holds WAL again, even while it is in use. Patroni creates a new one.
         for slot in &state.lost {
-            end_reader(&postgres, slot).await?;
-            postgres.execute("SELECT pg_drop_replication_slot($1::name)", &[slot.as_str()]).await?;
+            // A replica reconnects at once the first time, and only after a pause the second time.
+            if drop_slot(&postgres, slot).await.is_err() {
+                drop_slot(&postgres, slot).await?;
+            }
         }
         for slot in &state.away {
             let_vacuum_go_on(socket_directory, state.port, slot).await?;
         }
         pause_for(PERIOD).await;
     }
+}
+
+async fn drop_slot(postgres: &Connection, slot: &Identifier) -> Result<(), Error> {
+    end_reader(postgres, slot).await?;
+    postgres.execute("SELECT pg_drop_replication_slot($1::name)", &[slot.as_str()]).await
 }
 
 /// Lets PostgreSQL invalidate the slots that hold more than `bytes`. If a logical slot was dropped
@@ -121,7 +129,13 @@ async fn give_up_slots(postgres: &Connection, bytes: u64) -> Result<(), Error> {
 
     postgres.run(sql!("ALTER SYSTEM SET max_slot_wal_keep_size = {}", Text::new(limit)?)).await?;
     postgres.run("SELECT pg_reload_conf()").await?;
-    // If the checkpoint begins before the new limit has arrived, the next round repeats this.
+    // Otherwise, the checkpoint may begin before the new limit has arrived.
+    let arrived = wait_until(PERIOD, PAUSE, || async {
+        let is_lowered = postgres.finds(IS_LOWERED, &[]).await.map_err(|error| error.message)?;
+        is_lowered.then_some(()).ok_or_else(|| "PostgreSQL has not read the new limit".to_owned())
+    });
+    arrived.await.map_err(|late| Error::new(late.to_string()))?;
+
     postgres.run("CHECKPOINT").await?;
     reset_limit(postgres).await
 }
