@@ -64,15 +64,14 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
         steps.run(node, &backup::Action::StartDatabase(restore.clone()));
     }
 
-    // Before the replicas are back, which may take hours.
+    for node in &others {
+        steps.run(node, &postgres::Action::CatchUp);
+    }
+
+    // Only now: a backup reads from a replica, which until then may be on the abandoned timeline.
     "the restored database needs new backups".clone_into(&mut steps.why);
     for (node, backup) in full_backups(&steps) {
         steps.run(node, &backup);
-    }
-
-    "it follows the restored database".clone_into(&mut steps.why);
-    for node in &others {
-        steps.run(node, &postgres::Action::CatchUp);
     }
 
     "the restore is finished".clone_into(&mut steps.why);
