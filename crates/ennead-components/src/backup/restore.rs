@@ -76,6 +76,11 @@ const RECOVERY_SETTINGS: &str = include_str!("scripts/reset-recovery.sql");
 /// needs a connection to each database, which its owner can prevent.
 const STOP_FOLLOWING: &str = "UPDATE pg_subscription SET subenabled = false WHERE subenabled";
 
+/// Drops the slots that hold more than 1 GiB for replicas that are away. Patroni creates new ones.
+const DROP_KEPT_WAL: &str = "SELECT slot_name, pg_drop_replication_slot(slot_name) \
+    FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active \
+    AND pg_current_wal_lsn() - restart_lsn > 2 ^ 30";
+
 const HAS_TABLES: &str = "SELECT EXISTS (SELECT FROM pg_class WHERE relkind IN ('r', 'p') AND \
     relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace))";
 
@@ -117,6 +122,16 @@ pub fn goal(target: Option<Target>) -> String {
 
 fn systemctl(verb: &str, unit: &str) -> Command {
     Command::new("systemctl").args([verb, unit]).deadline(SWITCHED)
+}
+
+/// Frees the room of the WAL that the primary keeps for replicas that are away. They cannot use it
+/// after a restore, and it would stay in the old data directory.
+async fn drop_kept_wal(host: &dyn Host) -> Result<(), ComponentError> {
+    if !host.run_ok(&query(DROP_KEPT_WAL)).await?.stdout.is_empty() {
+        // Only a checkpoint deletes WAL.
+        host.run_ok(&query("CHECKPOINT").deadline(SWITCHED)).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn start_database(host: &dyn Host) -> Result<bool, ComponentError> {
@@ -270,6 +285,11 @@ impl Restore {
 
     /// Does the work of [`UNIT`]: creates the restored database and reports the result.
     pub(super) async fn make(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+        // The old database may be down.
+        if let Err(error) = drop_kept_wal(host).await {
+            tracing::info!("cannot drop the WAL that is kept for replicas: {error}");
+        }
+
         let result = self.prepare(host).await;
         let newest = result.as_ref().map(String::clone).map_err(ToString::to_string);
         self.write_report(host, Some(newest), None).await?;
