@@ -59,7 +59,11 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
         Err(error) => {
             let fact = match Copy::find(host).await {
                 Some(copy) => ("copy".to_owned(), copy.describe()),
-                None => (CATCHING_UP.to_owned(), describe(behind(host).await.ok_or(error)?)),
+                None => {
+                    // A replica that is near the primary refuses for another reason.
+                    let bytes = behind(host).await.filter(|bytes| *bytes > NEAR);
+                    (CATCHING_UP.to_owned(), describe(bytes.ok_or(error)?))
+                }
             };
             let facts = [fact].into();
             return Ok(Observed { facts, ..Observed::default() });
