@@ -207,10 +207,9 @@ fn a_replica_whose_wal_is_gone_is_copied_again(lab: &TestLab) {
 
     // The timer would do this within a minute.
     lab.on_ok(&replica, "systemctl is-active ennead-rejoin.timer && systemctl start ennead-rejoin");
-    let follows =
-        "cd /; runuser -u postgres -- psql -d app -Atc \"SELECT to_regclass('public.kept')\"";
+    let follows = "cd /; runuser -u postgres -- psql -d app -Atc \"SELECT to_regclass('public.kept') IS NULL\"";
     lab.sql_on(&primary, "CREATE TABLE public.kept ()");
-    wait_until("it follows without `up`", || lab.on(&replica, follows).out.trim() == "public.kept");
+    wait_until("it follows without `up`", || lab.on(&replica, follows).out.trim() == "f");
     lab.sql_on(&primary, "DROP TABLE public.kept");
 
     lab.up();
