@@ -131,10 +131,11 @@ async fn give_up_slots(postgres: &Connection, bytes: u64) -> Result<(), Error> {
     postgres.run("SELECT pg_reload_conf()").await?;
     // Otherwise, the checkpoint may begin before the new limit has arrived.
     let arrived = wait_until(PERIOD, PAUSE, || async {
-        let is_lowered = postgres.finds(IS_LOWERED, &[]).await.map_err(|error| error.message)?;
+        let is_lowered =
+            postgres.finds(IS_LOWERED, &[]).await.map_err(|error| error.to_string())?;
         is_lowered.then_some(()).ok_or_else(|| "PostgreSQL has not read the new limit".to_owned())
     });
-    arrived.await.map_err(|late| Error::new(late.to_string()))?;
+    arrived.await.map_err(Error::new)?;
 
     postgres.run("CHECKPOINT").await?;
     reset_limit(postgres).await
