@@ -8,17 +8,27 @@ done
 mkdir -p -m 0700 "$kept"
 [ "$(stat -c %u "$kept")" = 0 ] || { echo "$kept does not belong to root: find out who made it, then remove it" >&2; exit 1; }
 exec 9< "$kept"; flock 9; cd "$kept"
-own() { find "$1" -type f -user postgres -exec sh -c 'chown root:postgres "$@" && chmod 0640 "$@"' sh {} +; }
+own() { find "$@" -type f -user postgres -exec sh -c 'chown root:postgres "$@" && chmod 0640 "$@"' sh {} +; }
+# Prints the directories of WAL that have changed since the last run. Each has up to 256 segments.
+changed() {
+  cd "$live"; find "archive/$stanza" -maxdepth 2 -regextype posix-extended -type d -cnewer "$kept/.looked" \
+    -regex "archive/$stanza/[0-9]+-[0-9]+(/[0-9A-F]{16})?"
+}
 wal() {
-  cd "$1"; find "archive/$stanza" -regextype posix-extended -type f -regex \
+  cd "$1"; [ ! -d "$2" ] || find "$2" -maxdepth 1 -regextype posix-extended -type f -regex \
     '.*/([0-9A-F]{8}\.history|[0-9A-F]{16}/[0-9A-F]{24}(\.partial)?-[0-9a-f]{40}(\.[a-z0-9]+)?)'
 }
+[ -e .looked ] || touch -d @0 .looked
+touch -d '-1 minute' .looking
 newest=$(ls | tail -n 1)
 if [ "$live/$info" -ef "$newest/$info" ]; then
-  { (wal "$newest"); echo; (wal "$live"); } |
-    awk '!NF { new = 1; next } { name = $0; sub(/-[0-9a-f]+(\.[a-z0-9]+)?$/, "", name) } !seen[name]++ && new' |
-    (cd "$live"; xargs -r -d '\n' cp -l --parents -t "$kept/$newest" --)
-  own "$newest"
+  dirs=$(changed)
+  for dir in $dirs; do
+    { (wal "$newest" "$dir"); echo; (wal "$live" "$dir"); } |
+      awk '!NF { new = 1; next } { name = $0; sub(/-[0-9a-f]+(\.[a-z0-9]+)?$/, "", name) } !seen[name]++ && new' |
+      (cd "$live"; xargs -r -d '\n' cp -l --parents -t "$kept/$newest" --)
+    [ ! -d "$newest/$dir" ] || own "$newest/$dir" -maxdepth 1
+  done
 else
   rm -rf .new
   # Files may appear and disappear meanwhile.
@@ -30,6 +40,7 @@ else
   own .new
   mv -T .new "$(date -u +%Y%m%dT%H%M%SZ)"
 fi
+mv .looking .looked
 end=$(date -u -d "-$days days" +%Y%m%dT%H%M%SZ) before=
 for state in *; do
   if [ -n "$before" ] && [ "$state" \< "$end" ]; then rm -rf "$before"; fi
