@@ -21,8 +21,9 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
     ),
     (
         "It passes files or lines on, for all applications, in pieces of a fixed size.",
-        "backup/drop-in.conf backup/ennead-backup@.service journal/containers.service
-         journal/sender.service registry/drop-in.conf registry/ennead-registry.service",
+        "backup/drop-in.conf backup/ennead-backup@.service backup/repository.rs
+         journal/containers.service journal/sender.service
+         registry/drop-in.conf registry/ennead-registry.service",
     ),
     (
         "It runs Kubernetes, which limits each pod.",

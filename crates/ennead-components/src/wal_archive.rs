@@ -6,6 +6,9 @@ use ennead_model::{Bucket, Fleet, Node, components};
 /// unless this command contains `pgbackrest`.
 pub(crate) const ARCHIVE_COMMAND: &str = "/etc/pgbackrest/archive-push %p";
 
+/// Creating this file makes a database node look for WAL that a former primary has not archived.
+pub(crate) const ROLE_CHANGED_PATH: &str = "/run/postgresql/role-changed";
+
 /// Returns whether a node stores backups: it runs `backup` and no database.
 pub(crate) fn is_repository(node: &Node) -> bool {
     node.components.contains(components::BACKUP) && !node.components.contains(components::POSTGRES)

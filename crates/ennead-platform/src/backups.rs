@@ -1,5 +1,7 @@
 //! The backup repositories, and what they hold.
 
+use std::time::Duration;
+
 use ennead_components::backup::archive::Gap;
 use ennead_components::backup::keep::kept_states;
 use ennead_components::backup::prove::{Proof, last_proof};
@@ -17,6 +19,9 @@ use serde::Serialize;
 
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
+
+/// Timeout for a node to answer.
+const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// Returns the nodes that keep a backup repository on their disk. Fails if there is none.
 pub fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {
@@ -45,21 +50,31 @@ pub async fn host(pool: &NodePool, node: &NodeName) -> Result<SshHost, String> {
     pool.host(node).await.map_err(|error| chain(&error))
 }
 
+/// Connects to the first node that answers of those that make a repository's backups.
+pub async fn maker<'a>(
+    pool: &NodePool,
+    repository: &Repository<'a>,
+) -> Result<(&'a NodeName, SshHost), String> {
+    let mut silent = Vec::new();
+    for node in &repository.makers {
+        match host(pool, &node.name).await {
+            Ok(host) => return Ok((&node.name, host)),
+            Err(why) => silent.push(why),
+        }
+    }
+    Err(silent.join("; "))
+}
+
 /// Backs up to one repository after another, because only one backup can run at a time.
 pub async fn back_up(
     session: &Session,
     repositories: &[Repository<'_>],
     full: bool,
 ) -> Result<Exit, CommandError> {
-    let stanza = &session.spec().platform;
     let mut failed = Vec::new();
-    for Repository { name, node, store, .. } in repositories {
-        say_with_time(&format!("backing up to {name}"));
-        let done = match host(session.pool(), &node.name).await {
-            Ok(host) => back_up_to(&host, stanza, *store, full).await,
-            Err(error) => Err(error),
-        };
-        failed.extend(done.err());
+    for repository in repositories {
+        say_with_time(&format!("backing up to {}", repository.name));
+        failed.extend(back_up_to(session, repository, full).await.err());
     }
 
     if failed.is_empty() {
@@ -73,12 +88,22 @@ pub async fn back_up(
     )))
 }
 
-async fn back_up_to(host: &SshHost, stanza: &str, store: Store, full: bool) -> Result<(), String> {
-    let silent = repository::leave_out_silent(host, store).await.map_err(|error| chain(&error))?;
+async fn back_up_to(session: &Session, to: &Repository<'_>, full: bool) -> Result<(), String> {
+    let stanza = &session.spec().platform;
+    let (node, host) = maker(session.pool(), to).await?;
+    if to.store == Store::S3 {
+        // The node's own ennead binary makes this backup, so update that first if it is older.
+        session.pool().reach(node, ANSWER_MAX).await.map_err(|error| chain(&error))?;
+        let made = repository::back_up_to_bucket(&host, stanza, full);
+        return tell_while("making the backup", made).await.map_err(|error| chain(&error));
+    }
+
+    let silent = repository::leave_out_silent(&host, to.store).await;
+    let silent = silent.map_err(|error| chain(&error))?;
     if !silent.is_empty() {
         say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
     }
-    let made = repository::back_up(host, stanza, store, full);
+    let made = repository::back_up(&host, stanza, full);
     tell_while("making the backup", made).await.map_err(|error| chain(&error))
 }
 
@@ -106,8 +131,8 @@ pub struct Listed<'a> {
 /// Reads the state of every repository.
 pub async fn look<'a>(session: &Session, repositories: &[Repository<'a>]) -> Vec<Listed<'a>> {
     let stanza = &session.spec().platform;
-    let all = join_all(repositories.iter().map(|Repository { node, store, .. }| async move {
-        let host = host(session.pool(), &node.name).await?;
+    let all = join_all(repositories.iter().map(|it @ Repository { store, .. }| async move {
+        let (_, host) = maker(session.pool(), it).await?;
         let contents = repository::contents(&host, stanza, *store).await;
         let contents = contents.map_err(|error| chain(&error))?;
         if *store == Store::S3 {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::NAME;
 use super::keep::Keep;
 use super::prove::Prove;
+use super::rescue::Rescue;
 use super::restore::Restore;
 use super::store::Store;
 use super::watch::Watch;
@@ -25,6 +26,13 @@ pub enum Action {
         store: Store,
         kind: String,
     },
+    /// Makes a backup into the bucket for an operator.
+    BackUpToBucket {
+        stanza: String,
+        full: bool,
+    },
+    /// Archives WAL that a former primary has left behind.
+    Rescue(Rescue),
     /// Links a repository's new files into the kept states.
     Keep(Keep),
     /// Checks that the primary's commits arrive in each repository.
@@ -59,9 +67,12 @@ impl ComponentAction for Action {
             // All database nodes have to answer first.
             Self::CreateStanza { .. } => 180,
             Self::BeginFullBackup { .. } | Self::Watch(_) => 400,
-            Self::BackUp { .. } | Self::Keep(_) | Self::Prove(_) | Self::Restore(_) => {
-                COPY_DEADLINE_S
-            }
+            Self::BackUp { .. }
+            | Self::BackUpToBucket { .. }
+            | Self::Rescue(_)
+            | Self::Keep(_)
+            | Self::Prove(_)
+            | Self::Restore(_) => COPY_DEADLINE_S,
             // A busy database takes minutes to stop and start.
             Self::BeginRestore(_)
             | Self::FinishRestore(_)

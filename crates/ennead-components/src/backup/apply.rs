@@ -8,13 +8,13 @@ use ennead_host::{Command, Host, HostError};
 use serde_json::Value;
 
 use super::action::Action;
-use super::failure;
 use super::keep::keep;
 use super::prove::prove;
-use super::repository::back_up_once;
+use super::rescue::rescue;
 use super::restore::start_database;
 use super::store::Store;
 use super::watch::watch;
+use super::{failure, lease, make};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
 use crate::postgres::USER;
@@ -35,8 +35,12 @@ pub(super) async fn apply(
     match Action::parse(verb, arguments)? {
         Action::CreateStanza { stanza, store } => create_stanza(host, &stanza, store).await,
         Action::BackUp { stanza, store, kind } => {
-            back_up_once(host, &stanza, store, &kind).await.map(|()| true)
+            make::scheduled(host, &stanza, store, &kind).await.map(|()| true)
         }
+        Action::BackUpToBucket { stanza, full } => {
+            make::requested(host, &stanza, full).await.map(|()| true)
+        }
+        Action::Rescue(order) => rescue(host, &order).await.map(|()| true),
         Action::Keep(order) => keep(host, &order).await.map(|()| true),
         Action::Watch(order) => watch(host, &order).await.map(|()| false),
         Action::Prove(order) => prove(host, order).await.map(|()| true),
@@ -92,7 +96,17 @@ pub(super) async fn register(
 ) -> Result<(), ComponentError> {
     let command = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, subcommand]);
     let registered = wait_until(DEADLINE, PAUSE, || async {
-        match host.run_ok(&command).await {
+        let run = host.run_ok(&command);
+        // Until a repository is created, nobody else can write to it.
+        let result = if store == Store::S3 && subcommand != "stanza-create" {
+            let held =
+                lease::holding(host, stanza, run).await.map_err(|error| error.to_string())?;
+            held.ok_or_else(|| "another node is writing to the bucket".to_owned())?
+        } else {
+            run.await
+        };
+
+        match result {
             // Not retried: a connection that was lost in a power cut does not come back.
             ended @ (Ok(_) | Err(HostError::Unreachable { .. })) => Ok(ended),
             Err(error) => Err(error.to_string()),

@@ -1,6 +1,7 @@
 //! The WAL in a repository: missing segments, and the timelines that they belong to.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ennead_host::Host;
 use ennead_host::clock::now;
@@ -19,6 +20,8 @@ const SEGMENTS: u64 = 256;
 /// How many seconds after its successor a missing segment may still arrive: PostgreSQL retries
 /// within two minutes.
 const LATE_S: i64 = 120;
+/// Timeout for listing WAL. A bucket names a thousand files in each answer.
+const LISTED: Duration = Duration::from_mins(10);
 /// Text in the last entry of a timeline's history file if a failover began the timeline, which then
 /// continues from the end of the previous one. After a restore to an earlier time, the entry says
 /// where that restore stopped instead.
@@ -78,6 +81,20 @@ pub(super) fn segment_number(name: &str) -> Option<u64> {
     Some(part(8, 16)? * SEGMENTS + part(16, 24)?)
 }
 
+/// Lists a directory of a repository.
+async fn list(
+    host: &dyn Host,
+    store: Store,
+    stanza: &str,
+    arguments: &[&str],
+) -> Result<BTreeMap<String, Listed>, ComponentError> {
+    let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "--output=json", "repo-ls"]);
+    let list = list.args(arguments.iter().copied()).deadline(LISTED);
+    let output = host.run_ok(&list).await?;
+    serde_json::from_slice(&output.stdout)
+        .map_err(|error| failure(format!("`{list}` answered {error}")))
+}
+
 impl WalFiles {
     /// Reads the list from a repository.
     pub(super) async fn of(
@@ -85,13 +102,32 @@ impl WalFiles {
         stanza: &str,
         store: Store,
     ) -> Result<Self, ComponentError> {
-        let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "--output=json"]);
-        let list = list.args(["repo-ls", "--recurse", &format!("archive/{stanza}")]);
-        let output = host.run_ok(&list).await?.stdout_text();
-
-        let files: BTreeMap<String, Listed> = serde_json::from_str(&output)
-            .map_err(|error| failure(format!("`{list}` answered {error}")))?;
+        let files = list(host, store, stanza, &["--recurse", &format!("archive/{stanza}")]).await?;
         Ok(Self(files.into_iter().filter_map(|(path, file)| Some((path, file.time?))).collect()))
+    }
+
+    /// Reads only the end of the list for one database, such as `17-1`: from just before a segment.
+    pub(super) async fn since(
+        host: &dyn Host,
+        stanza: &str,
+        store: Store,
+        database: &str,
+        segment: &str,
+    ) -> Result<Self, ComponentError> {
+        let root = format!("archive/{stanza}/{database}");
+        let blocks = list(host, store, stanza, &["--filter=^[0-9A-F]{16}$", &root]).await?;
+        let blocks: Vec<&String> = blocks.keys().filter(|name| name.len() == 16).collect();
+        // The segment before it may be in an earlier block.
+        let first = segment.get(..16).unwrap_or_default();
+        let skipped = blocks.partition_point(|block| block.as_str() < first).saturating_sub(1);
+
+        let mut files = BTreeMap::new();
+        for block in blocks.into_iter().skip(skipped) {
+            for (name, file) in list(host, store, stanza, &[&format!("{root}/{block}")]).await? {
+                files.extend(file.time.map(|time| (format!("{database}/{block}/{name}"), time)));
+            }
+        }
+        Ok(Self(files))
     }
 
     fn segments(&self) -> impl Iterator<Item = Segment<'_>> {

@@ -11,11 +11,11 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::failure;
 use super::place::Repository;
-use super::repository::{contents, has_backup};
+use super::repository::{self, has_backup};
 use super::scratch::LONG;
 use super::store::Store;
+use super::{failure, make};
 use crate::component::ComponentError;
 
 /// The directory of the repositories, each in a subdirectory with its node's name.
@@ -74,12 +74,14 @@ pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentE
     host.run_ok(&keep.deadline(LONG)).await?;
 
     for store in &order.stores {
-        let contents = contents(host, &order.stanza, *store).await?;
-        let has_gap = contents.gaps.iter().any(|gap| gap.until.is_none());
+        let (newest, has_gap) = repository::newest(host, &order.stanza, *store).await?;
         let mark = ["-c", MARK, "sh", store.gap_path(), if has_gap { "1" } else { "0" }];
         host.run_ok(&Command::new("sh").args(mark)).await?;
 
-        let newest = contents.backups.last().map(|backup| backup.finished);
+        if let (Store::S3, Some(newest)) = (store, newest) {
+            // Another node may have made it.
+            make::note_end(host, newest).await?;
+        }
         if newest.is_none() && *store == Store::Disk && has_kept_a_backup(host).await? {
             // Somebody has removed the backups. A new backup would become the state that `revert`
             // chooses.

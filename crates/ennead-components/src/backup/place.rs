@@ -7,7 +7,7 @@ use ennead_model::{Bucket, Fleet, Node, NodeName, components};
 
 use super::store::Store;
 use super::{NAME, Options};
-use crate::wal_archive::repository_nodes;
+use crate::wal_archive::{is_repository, repository_nodes};
 
 #[derive(Debug, Clone)]
 pub struct Repository<'a> {
@@ -16,30 +16,36 @@ pub struct Repository<'a> {
     pub(super) number: usize,
     /// Its node's name, or `S3`, which is not a valid node name.
     pub name: &'a str,
-    /// The node that makes the backups in this repository.
+    /// The first node that makes the backups in this repository.
     pub node: &'a Node,
+    /// All nodes that make them, beginning with `node`. Only a bucket has several.
+    pub makers: Vec<&'a Node>,
     /// Where its data is stored.
     pub store: Store,
     /// The bucket, if its data is stored there.
     pub(super) s3: Option<&'a Bucket>,
 }
 
-/// Returns all repositories in the order of their numbers. The first repository node also makes the
-/// backups in the bucket; without one, the first database node does.
+impl Repository<'_> {
+    /// Returns whether a node makes backups in this repository.
+    pub fn is_made_by(&self, node: &Node) -> bool {
+        self.makers.iter().any(|maker| maker.name == node.name)
+    }
+}
+
+/// Returns all repositories in the order of their numbers. The repository nodes also make the
+/// backups in the bucket. Unless there are two of them, so do the database nodes.
 pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repository<'a>> {
     let nodes = repository_nodes(fleet);
-    let bucket =
-        nodes.first().copied().or_else(|| fleet.running(NAME).next()).zip(options.bucket_in(fleet));
+    let databases = fleet.running(NAME).filter(|node| nodes.len() < 2 && !is_repository(node));
+    let makers: Vec<&Node> = nodes.iter().copied().chain(databases).collect();
 
-    let on_disk = nodes.iter().map(|node| (node.name.as_str(), *node, Store::Disk, None));
-    let in_bucket = bucket.map(|(node, s3)| ("S3", node, Store::S3, Some(s3)));
+    let on_disk = nodes.iter().map(|node| (node.name.as_str(), vec![*node], Store::Disk, None));
+    let in_bucket = options.bucket_in(fleet).map(|s3| ("S3", makers, Store::S3, Some(s3)));
     let all = on_disk.chain(in_bucket).enumerate();
-    all.map(|(index, (name, node, store, s3))| Repository {
-        number: index + 1,
-        name,
-        node,
-        store,
-        s3,
+    all.filter_map(|(index, (name, makers, store, s3))| {
+        let node = *makers.first()?;
+        Some(Repository { number: index + 1, name, node, makers, store, s3 })
     })
     .collect()
 }

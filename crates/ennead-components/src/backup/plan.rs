@@ -2,15 +2,16 @@
 
 use askama::Template;
 use ennead_database::superuser::DROP_QUEUE;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume, components};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
 
 use super::action::Action;
 use super::copies::add_copies;
 use super::keep::REPOSITORY_DIRECTORY;
+use super::pace::{Processes, sources};
 use super::place::{Repository, repositories};
 use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
-use super::{NAME, Options, prove, watch};
+use super::{NAME, Options, prove, rescue, watch};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
@@ -59,8 +60,7 @@ const DATABASE_SERVER: Purpose<'static> = Purpose {
     ..CERTIFICATE
 };
 
-/// The certificate with which a database node reads the others, if it makes the backups in the
-/// bucket.
+/// The certificate with which a database node reads the others, if it makes backups in the bucket.
 const BUCKET_CLIENT: Purpose<'static> =
     Purpose { name: "backup-client", usage: Usage::Client, ..CERTIFICATE };
 
@@ -86,6 +86,9 @@ struct Config<'a> {
     /// Whether these settings are for pushing WAL to one repository.
     is_push: bool,
     queue_gib: u32,
+    /// Whether they are for making backups, which read even this node through its server.
+    is_for_backups: bool,
+    processes: Processes,
     spool: String,
     data_directory: String,
     socket_directory: &'a str,
@@ -148,10 +151,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let repositories = repositories(context.fleet, &context.options.backup);
     let (certificate, config, clients): (_, _, &[&str]) = if is_repository(node) {
         (CERTIFICATE, CONFIG_PATH, &[ARCHIVE.name])
-    } else if repositories.iter().all(|repository| is_repository(repository.node)) {
-        (DATABASE_SERVER, SERVER_CONFIG_PATH, &[CERTIFICATE.name])
     } else {
-        (DATABASE_SERVER, SERVER_CONFIG_PATH, &[BUCKET_CLIENT.name])
+        (DATABASE_SERVER, SERVER_CONFIG_PATH, makers_certificates(&repositories))
     };
 
     let confined = (!is_repository(node)).then_some(BACKUP);
@@ -199,7 +200,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     if !is_repository(node) {
         add_database(context, node, &repositories, &mut declaration);
     }
-    if repositories.iter().any(|repository| repository.node.name == node.name) {
+    if repositories.iter().any(|repository| repository.is_made_by(node)) {
         add_repositories(context, node, &repositories, &mut declaration);
     } else if context.options.backup.bucket.is_some() {
         // The node may have made the backups in the bucket until now.
@@ -213,29 +214,39 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration
 }
 
-/// Configures a node that makes backups. Its settings list the database nodes in its own site
-/// first, because pgBackRest reads backups from the first replica.
+/// Returns the names of the certificates with which nodes make backups.
+fn makers_certificates(repositories: &[Repository<'_>]) -> &'static [&'static str] {
+    let makers = || repositories.iter().flat_map(|repository| &repository.makers);
+    if makers().all(|maker| is_repository(maker)) {
+        &[CERTIFICATE.name]
+    } else if makers().any(|maker| is_repository(maker)) {
+        &[CERTIFICATE.name, BUCKET_CLIENT.name]
+    } else {
+        &[BUCKET_CLIENT.name]
+    }
+}
+
+/// Configures a node that makes backups.
 fn add_repositories(
     context: &Context<'_>,
     node: &Node,
     repositories: &[Repository<'_>],
     declaration: &mut Declaration,
 ) {
-    let mut databases: Vec<&Node> = context.fleet.running(components::POSTGRES).collect();
-    databases.sort_by_key(|database| database.site != node.site);
-    let databases: Vec<&str> = databases.iter().map(|database| database.name.as_str()).collect();
-
     let stanza = context.fleet.platform.as_str();
     let mut s3_end = None;
-    let made_here = || repositories.iter().filter(|repository| repository.node.name == node.name);
+    let made_here = || repositories.iter().filter(|repository| repository.is_made_by(node));
     add_keeping(context, node, made_here().map(|it| it.store).collect(), declaration);
     for repository in made_here() {
         let (store, hour) = (repository.store, hour(repository.number));
-        let settings = render(&config(context, node, vec![repository], databases.clone()));
+        let settings = config(context, node, vec![repository], sources(context.fleet, node));
+        let settings = render(&Config { is_for_backups: true, ..settings });
         declaration.files.push(secret_file(store.config(), settings, "root", USER));
         add_schedule(store, stanza, hour, declaration);
-        let create = Action::CreateStanza { stanza: stanza.to_owned(), store };
-        declaration.finish.push(create.to_node_action());
+        if repository.node.name == node.name {
+            let create = Action::CreateStanza { stanza: stanza.to_owned(), store };
+            declaration.finish.push(create.to_node_action());
+        }
 
         if store == Store::Disk {
             let settings =
@@ -274,6 +285,8 @@ fn add_database(
     let push = render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY });
     declaration.samples = render(&DroppedSamples { repos: repositories, spool: SPOOL_DIRECTORY });
     watch::add(stanza, repositories, declaration);
+    let data = data_directory(context.options.postgres.version);
+    rescue::add(stanza, data, repositories, declaration);
 
     declaration.directories.extend([
         directory(SPOOL_DIRECTORY, USER, USER, 0o750),
@@ -328,6 +341,8 @@ fn config<'a>(
             0 => WalLimits::of(context).kept_gib,
             chosen => chosen,
         },
+        is_for_backups: false,
+        processes: Processes::of(context.fleet, node),
         spool: String::new(),
         data_directory: data_directory(context.options.postgres.version),
         socket_directory: SOCKET_DIRECTORY,

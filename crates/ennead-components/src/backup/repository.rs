@@ -8,14 +8,14 @@ use ennead_host::{Command, Host};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::action::Action;
 use super::apply::{self, IO_TIMEOUT, pgbackrest};
 use super::archive::{Gap, WalFiles};
-use super::failure;
-use super::schedule::S3_END_PATH;
 use super::store::Store;
+use super::{failure, make};
 use crate::component::ComponentError;
 use crate::postgres::USER;
-use crate::stall;
+use crate::{ComponentAction as _, stall};
 
 /// Timeout for one backup or one verification of a repository.
 const DEADLINE: Duration = super::scratch::LONG;
@@ -23,8 +23,6 @@ const DEADLINE: Duration = super::scratch::LONG;
 /// Timeout for reading the state of all repositories if some do not answer.
 const INFO: Duration = Duration::from_mins(3);
 
-/// pgBackRest's code for a lock that another backup holds.
-const LOCKED: &str = "[050]";
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// pgBackRest's code for a repository that it cannot read.
@@ -35,9 +33,8 @@ const UNREADABLE: u32 = 99;
 /// to replay.
 pub const TRIES: usize = 7;
 
-/// Path of pgBackRest's settings without the database nodes that do not answer.
-const REACHABLE_CONFIG: &str = "/run/ennead-backup.conf";
-/// Script that writes these settings, and prints the names of the nodes that do not answer.
+/// Script that writes pgBackRest's settings without the database nodes that do not answer, and
+/// prints their names.
 const LEAVE_OUT: &str = include_str!("scripts/leave-out.sh");
 
 /// A backup in a repository.
@@ -122,6 +119,9 @@ pub(super) struct Database {
 /// The WAL of one database in a repository.
 #[derive(Deserialize)]
 struct Archived {
+    /// Its directory, for example `17-1`.
+    #[serde(default)]
+    id: String,
     database: Origin,
     /// The name of the newest WAL segment.
     max: Option<String>,
@@ -341,6 +341,36 @@ pub async fn contents(
     Ok(Contents { backups: backups(stanzas), changes_until: files.until(), gaps })
 }
 
+/// Returns the backups in a repository of the node, the oldest first.
+pub(super) async fn backups_in(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+) -> Result<Vec<Backup>, ComponentError> {
+    Ok(backups(stanzas(host, store, Some(stanza)).await?))
+}
+
+/// Returns when the newest backup in a repository of the node ended, and whether WAL is missing
+/// since. Unlike [`contents`], it does not list the WAL of earlier backups.
+pub(super) async fn newest(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+) -> Result<(Option<Timestamp>, bool), ComponentError> {
+    let stanzas = stanzas(host, store, Some(stanza)).await?;
+    require_readable(&stanzas)?;
+    let entries = || stanzas.iter().flat_map(|stanza| &stanza.backup);
+    let Some(newest) = entries().next_back() else { return Ok((None, false)) };
+
+    let mut has_gap = false;
+    let archives = stanzas.iter().flat_map(|stanza| &stanza.archive);
+    for Archived { id, .. } in archives.filter(|archive| newest.is_of(&archive.id)) {
+        let files = WalFiles::since(host, stanza, store, id, newest.first_segment()).await?;
+        has_gap |= files.gaps(entries()).iter().any(|gap| gap.until.is_none());
+    }
+    Ok((Some(Timestamp::from_second(newest.finished()).unwrap_or_default()), has_gap))
+}
+
 /// Removes database nodes that do not answer from pgBackRest's settings for the next [`back_up`]:
 /// it would wait minutes for each. Returns their names.
 ///
@@ -350,65 +380,46 @@ pub async fn leave_out_silent(
     host: &dyn Host,
     store: Store,
 ) -> Result<Vec<String>, ComponentError> {
-    let leave_out = ["-c", LEAVE_OUT, "sh", store.config(), REACHABLE_CONFIG];
+    let leave_out = ["-c", LEAVE_OUT, "sh", store.config(), store.reachable_config()];
     let output = host.run_ok(&Command::new("sh").args(leave_out)).await?.stdout_text();
     Ok(output.lines().map(str::to_owned).collect())
 }
 
-/// Makes a full or a differential backup into one of the node's repositories, with the settings
-/// that [`leave_out_silent`] has written for this repository. Waits for a backup that is already
-/// running.
+/// Makes a full or a differential backup into the repository on the node's disk, with the settings
+/// that [`leave_out_silent`] has written. Waits for a backup that is already running.
 ///
 /// # Errors
 /// pgBackRest's error message.
-pub async fn back_up(
-    host: &dyn Host,
-    stanza: &str,
-    store: Store,
-    full: bool,
-) -> Result<(), ComponentError> {
+pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), ComponentError> {
     if full {
         // The repository may belong to another database, from an earlier platform with the same
         // name.
-        apply::register(host, stanza, store, "stanza-upgrade").await?;
+        apply::register(host, stanza, Store::Disk, "stanza-upgrade").await?;
     }
 
-    let kind = if full { "--type=full" } else { "--type=diff" };
-    let config = format!("--config={REACHABLE_CONFIG}");
-    let command = pgbackrest(stanza).args([&config, kind, "backup"]).deadline(DEADLINE);
+    let kind = if full { "full" } else { "diff" };
     let result = wait_until(DEADLINE, PAUSE, || async {
-        match stall::run_ok(host, &command).await {
-            Err(error) if error.to_string().contains(LOCKED) => Err(error.to_string()),
+        match make::run(host, stanza, Store::Disk.reachable_config(), kind).await {
+            Err(error) if make::is_locked(&error) => Err(error.to_string()),
             result => Ok(result),
         }
     });
-    result.await.map_err(|late| failure(late.to_string()))??;
-    note_end(host, store).await
+    Ok(result.await.map_err(|late| failure(late.to_string()))??)
 }
 
-/// Makes a backup for a timer. Its unit tries again if this fails, for example while another backup
-/// runs.
-pub(super) async fn back_up_once(
+/// Like [`back_up`], into the bucket. The node must have this version of ennead. It does the work
+/// in a unit, which keeps the bucket's lease even if the connection is lost.
+///
+/// # Errors
+/// pgBackRest's error message.
+pub async fn back_up_to_bucket(
     host: &dyn Host,
     stanza: &str,
-    store: Store,
-    kind: &str,
+    full: bool,
 ) -> Result<(), ComponentError> {
-    let backup = Command::new("pgbackrest").args([store.option(), format!("--stanza={stanza}")]);
-    let backup = backup.args(["--log-level-console=off", "--log-level-stderr=warn"]);
-    let backup = backup.args([&format!("--type={kind}"), "backup"]).user(USER).deadline(DEADLINE);
-
-    for warning in stall::run_ok(host, &backup).await?.stderr_tail().lines() {
-        tracing::warn!("{warning}");
-    }
-    note_end(host, store).await
-}
-
-/// Records the time of a backup into the bucket, for the metrics.
-async fn note_end(host: &dyn Host, store: Store) -> Result<(), ComponentError> {
-    if store == Store::S3 {
-        host.run_ok(&Command::new("touch").arg(S3_END_PATH).user(USER)).await?;
-    }
+    let action = Action::BackUpToBucket { stanza: stanza.to_owned(), full };
+    let run = Command::new("systemd-run").args(["--quiet", "--collect", "--wait", "--pipe"]);
+    host.run_ok(&run.args(action.argv("/usr/local/bin/ennead")).deadline(DEADLINE)).await?;
     Ok(())
 }
 

@@ -23,6 +23,14 @@ impl Store {
         }
     }
 
+    /// Returns the path of these settings without the database nodes that do not answer.
+    pub(super) fn reachable_config(self) -> &'static str {
+        match self {
+            Self::Disk => "/run/ennead-backup.conf",
+            Self::S3 => "/run/ennead-backup-s3.conf",
+        }
+    }
+
     /// Returns the pgBackRest option that selects these settings.
     pub(super) fn option(self) -> String {
         format!("--config={}", self.config())

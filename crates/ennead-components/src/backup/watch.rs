@@ -16,9 +16,9 @@ use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::failure;
 use super::place::Repository;
 use super::repository::newest_segment;
+use super::{failure, rescue};
 use crate::Declaration;
 use crate::action::{file, unit};
 use crate::component::ComponentError;
@@ -93,6 +93,7 @@ pub(super) fn add(stanza: &str, repositories: &[Repository<'_>], to: &mut Declar
 /// Records which probes are still missing, and commits another unless the database is idle. Only
 /// the primary keeps a record.
 pub(super) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), ComponentError> {
+    rescue::retry(host).await?;
     let Some((probe, mut snapshot)) = position(host).await? else {
         for path in [METRICS_PATH, STATE_PATH, SNAPSHOT_PATH] {
             host.remove(path.into()).await?;

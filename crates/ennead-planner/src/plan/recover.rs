@@ -324,10 +324,13 @@ fn full_backups<'a>(steps: &Steps<'a>) -> Vec<(&'a Node, backup::Action)> {
 
     let mut actions = Vec::new();
     for node in fleet.running(components::BACKUP) {
-        let local = all.iter().filter(|repository| repository.node.name == node.name);
+        let local = all.iter().filter(|repository| {
+            let maker = repository.makers.iter().find(|maker| steps.answers(&maker.name));
+            maker.is_some_and(|maker| maker.name == node.name)
+        });
         let stores: Vec<Store> = local.map(|repository| repository.store).collect();
 
-        if !stores.is_empty() && steps.answers(&node.name) {
+        if !stores.is_empty() {
             let stanza = fleet.platform.clone();
             actions.push((node, backup::Action::BeginFullBackup { stanza, stores }));
         }

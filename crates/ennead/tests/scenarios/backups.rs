@@ -63,8 +63,9 @@ pub(super) fn checks() -> Checks {
         "a restore to just before a drop has the database",
         restores::restore_to_before_a_drop,
     );
-    checks.run("times around a switchover are restored", expect_times_around_a_switchover_back);
     checks.after(&lost, "a gap in the WAL is listed, and a backup ends it", expect_a_gap);
+    // After the gap: a new primary would send the lost segment again.
+    checks.run("times around a switchover are restored", expect_times_around_a_switchover_back);
 
     checks.run("destroyed backups come back", expect_destroyed_backups_back);
 
@@ -143,8 +144,8 @@ fn expect_destroyed_backups_back(lab: &TestLab) {
 }
 
 /// All times that `backup list` offers can be restored, even just before a switchover, and just
-/// after one during which a repository was down. The gap in that repository is detected, and a new
-/// backup closes it.
+/// after one during which a repository was down. That repository gets the former primary's WAL
+/// when it is back.
 #[track_caller]
 fn expect_times_around_a_switchover_back(lab: &TestLab) {
     let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
@@ -161,9 +162,8 @@ fn expect_times_around_a_switchover_back(lab: &TestLab) {
         segment = sql("SELECT pg_current_xact_id(); SELECT pg_walfile_name(pg_switch_wal())");
     }
 
-    // Wait until a repository has all WAL, because missing WAL would become a gap at the
-    // switchover.
-    wait_until_archived(lab, other, segment.lines().last().unwrap());
+    let segment = segment.lines().last().unwrap();
+    wait_until_archived(lab, other, segment);
     lab.on_ok(primary, "patronictl -c /etc/patroni/config.yml switchover --force");
     wait_until("another node is the primary", || {
         let answer = lab.place.ennead(&["psql", "--", "-qAtc", "INSERT INTO moments VALUES (2)"]);
@@ -171,7 +171,15 @@ fn expect_times_around_a_switchover_back(lab: &TestLab) {
     });
 
     let after = now();
+    let waiting = format!("test -e /var/lib/postgresql/unarchived/own/{repository}/{segment}");
+    wait_until("the former primary has saved its WAL", || lab.on(primary, &waiting).code == 0);
     lab.on_ok(repository, "systemctl start pgbackrest");
+    wait_until("the former primary has sent its WAL", || {
+        // Do not wait for the timer, which would start it within two minutes.
+        lab.on_ok(primary, "systemctl start ennead-archive-rescue");
+        lab.on(primary, &waiting).code != 0
+    });
+    wait_until_archived(lab, repository, segment);
 
     for (time, rows) in [(before, "1\n"), (after, "2\n")] {
         lab.place.ennead(&["restore", "--into-copy", "--to", &time]).expect_code(0);

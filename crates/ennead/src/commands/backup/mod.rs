@@ -17,7 +17,9 @@ use ennead_components::backup::{Repository, Store};
 use ennead_components::volume_backup;
 use ennead_host::clock;
 use ennead_model::NodeName;
-use ennead_platform::backups::{Listed, back_up, host, look, repositories, repository_names};
+use ennead_platform::backups::{
+    Listed, back_up, host, look, maker, repositories, repository_names,
+};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::restore_target::parse_time;
 use ennead_platform::session::Session;
@@ -211,9 +213,9 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
 
 async fn verify(session: &Session, repositories: &[Repository<'_>]) -> Result<Exit, CommandError> {
     let stanza = &session.spec().platform;
-    let results = join_all(repositories.iter().map(|Repository { node, store, .. }| async move {
-        let host = host(session.pool(), &node.name).await?;
-        repository::verify(&host, stanza, *store).await.map_err(|error| chain(&error))
+    let results = join_all(repositories.iter().map(|it| async move {
+        let (_, host) = maker(session.pool(), it).await?;
+        repository::verify(&host, stanza, it.store).await.map_err(|error| chain(&error))
     }));
 
     let mut damaged = Vec::new();

@@ -1,0 +1,145 @@
+//! Lets one node at a time change the backups in the bucket.
+//!
+//! pgBackRest's locks on the database nodes end before it has registered a backup and removed old
+//! ones, and backup nodes cannot use etcd. So the lease is in the bucket: a writer creates a file,
+//! and goes on only if it then sees no other. Of two that try at once, at least one sees the other.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ennead_host::clock::{now, pause_for};
+use ennead_host::{Command, Host};
+use serde::Deserialize;
+
+use super::apply::{IO_TIMEOUT, pgbackrest};
+use super::failure;
+use super::store::Store;
+use crate::component::ComponentError;
+
+/// The directory of the writers' files, in the repository.
+const DIR: &str = "writers";
+/// Pause between two renewals, and the timeout of each request.
+const RENEW: Duration = Duration::from_secs(30);
+/// A writer stops after this many renewals have failed in a row: within three minutes.
+const FAILURES_MAX: u32 = 3;
+/// Age in seconds at which a file belongs to a writer that has stopped or died.
+const EXPIRED_S: i64 = 240;
+
+#[derive(Deserialize)]
+struct Listed {
+    /// When it was written, in seconds since 1970; directories have none.
+    time: Option<i64>,
+}
+
+struct Lease<'a> {
+    host: &'a dyn Host,
+    stanza: &'a str,
+    name: String,
+}
+
+/// Does work that changes the backups in the bucket. Returns `None` without beginning it while
+/// another writer is active.
+///
+/// # Errors
+/// The bucket does not answer. If the work has begun, it is dropped, which kills its programs.
+pub(super) async fn holding<T>(
+    host: &dyn Host,
+    stanza: &str,
+    work: impl Future<Output = T>,
+) -> Result<Option<T>, ComponentError> {
+    let lease = Lease { host, stanza, name: now().as_nanosecond().to_string() };
+    // A bucket with versioning keeps each write, so do not write while waiting.
+    if lease.has_rival().await? {
+        return Ok(None);
+    }
+
+    lease.renew().await?;
+    let result = match lease.has_rival().await {
+        Ok(false) => tokio::select! {
+            output = Box::pin(work) => Ok(Some(output)),
+            lost = Box::pin(lease.until_lost()) => Err(lost),
+        },
+        other => other.map(|_| None),
+    };
+    lease.remove(&lease.name).await;
+    result
+}
+
+impl Lease<'_> {
+    fn command(&self) -> Command {
+        pgbackrest(self.stanza).args([&Store::S3.option(), IO_TIMEOUT]).deadline(RENEW)
+    }
+
+    async fn renew(&self) -> Result<(), ComponentError> {
+        let put = self.command().args(["--raw", "repo-put", &format!("{DIR}/{}", self.name)]);
+        self.host.run_ok(&put.stdin(self.host.name())).await?;
+        Ok(())
+    }
+
+    async fn until_lost(&self) -> ComponentError {
+        let mut failures = 0;
+        loop {
+            pause_for(RENEW).await;
+            match self.renew().await {
+                Ok(()) => failures = 0,
+                Err(error) if failures + 1 == FAILURES_MAX => {
+                    return failure(format!("the bucket has stopped answering: {error}"));
+                }
+                Err(_) => failures += 1,
+            }
+        }
+    }
+
+    /// Returns whether another writer is active, and removes the files of dead ones.
+    async fn has_rival(&self) -> Result<bool, ComponentError> {
+        let list = self.command().args(["--output=json", "--filter=^[0-9]+$", "repo-ls", DIR]);
+        let output = self.host.run_ok(&list).await?;
+        let files: BTreeMap<String, Listed> = serde_json::from_slice(&output.stdout)
+            .map_err(|error| failure(format!("`{list}` answered {error}")))?;
+
+        for (name, Listed { time }) in files {
+            let Some(time) = time.filter(|_| name != self.name) else { continue };
+            if time + EXPIRED_S > now().as_second() {
+                return Ok(true);
+            }
+            self.remove(&name).await;
+        }
+        Ok(false)
+    }
+
+    async fn remove(&self, name: &str) {
+        let remove = self.command().args(["repo-rm", &format!("{DIR}/{name}")]);
+        if let Err(error) = self.host.run_ok(&remove).await {
+            tracing::warn!("a lease stays in the bucket until it expires: {error}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::FakeHost;
+    use ennead_host::fake::output;
+
+    use super::*;
+
+    /// Returns whether work is done if the lists before and after the own write show files that are
+    /// so many seconds old.
+    async fn works(ages_s: [i64; 2]) -> bool {
+        let host = FakeHost::new("n1");
+        let list = Lease { host: &host, stanza: "shop", name: String::new() }.command();
+        let list = list.arg("--output=json").to_string();
+        for age in ages_s {
+            let files = serde_json::json!({ ".": {}, "7": { "time": now().as_second() - age } });
+            host.set_answer(&list, output(0, &files.to_string(), ""));
+        }
+        host.set_answer("pgbackrest", output(0, "", ""));
+        holding(&host, "shop", async {}).await.unwrap().is_some()
+    }
+
+    #[tokio::test]
+    async fn only_a_dead_writer_is_ignored() {
+        assert!(!works([60, 60]).await);
+        assert!(!works([600, 0]).await, "another node began at the same time");
+        assert!(works([600, 600]).await);
+    }
+}

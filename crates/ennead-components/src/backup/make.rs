@@ -1,0 +1,138 @@
+//! Makes backups on the repository's side: for timers, and into the bucket for an operator.
+
+use std::time::Duration;
+
+use ennead_host::clock::{Stopwatch, now, pause_for};
+use ennead_host::{Command, Host, HostError};
+use jiff::{SignedDuration, Timestamp};
+
+use super::apply::{IO_TIMEOUT, pgbackrest};
+use super::repository::{backups_in, leave_out_silent};
+use super::schedule::S3_END_PATH;
+use super::scratch::LONG;
+use super::store::Store;
+use super::{failure, lease};
+use crate::component::ComponentError;
+use crate::postgres::USER;
+use crate::stall;
+
+/// pgBackRest's status while another backup runs.
+const LOCKED: i32 = 50;
+/// Its statuses for a replica that is on an earlier timeline, and for one that is far behind.
+const REPLICA_BEHIND: [i32; 2] = [58, 82];
+/// pgBackRest checks the replica before it copies anything, and waits a minute for it.
+const BEGINNING: Duration = Duration::from_mins(5);
+/// How much earlier the same timer may fire on another node.
+const TIMERS_APART: SignedDuration = SignedDuration::from_secs(5);
+
+/// Makes a backup of a `kind` for a timer. Its unit tries again if this fails.
+pub(super) async fn scheduled(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+    kind: &str,
+) -> Result<(), ComponentError> {
+    if store == Store::Disk {
+        return Ok(run(host, stanza, store.config(), kind).await?);
+    }
+
+    // Several nodes have this timer. The first one makes the backup, and the others find it.
+    let since = now() - TIMERS_APART;
+    in_turn(host, stanza, || async {
+        let backups = backups_in(host, stanza, store).await?;
+        let mut new = backups.iter().filter(|it| it.finished >= since);
+        if new.any(|it| it.kind == kind || it.kind == "full") {
+            return Ok(());
+        }
+        into_bucket(host, stanza, kind).await
+    })
+    .await
+}
+
+/// Makes a backup into the bucket for an operator, after any that is running.
+pub(super) async fn requested(
+    host: &dyn Host,
+    stanza: &str,
+    full: bool,
+) -> Result<(), ComponentError> {
+    in_turn(host, stanza, || async {
+        if full {
+            // The repository may belong to an earlier platform with the same name.
+            let upgrade = [&Store::S3.option(), IO_TIMEOUT, "stanza-upgrade"];
+            host.run_ok(&pgbackrest(stanza).args(upgrade)).await?;
+        }
+        into_bucket(host, stanza, if full { "full" } else { "diff" }).await
+    })
+    .await
+}
+
+/// Does work as the bucket's only writer. Waits for other writers, and for other backups.
+async fn in_turn<Work: Future<Output = Result<(), ComponentError>>>(
+    host: &dyn Host,
+    stanza: &str,
+    work: impl Fn() -> Work,
+) -> Result<(), ComponentError> {
+    let waiting = Stopwatch::start();
+    while waiting.elapsed() < LONG {
+        match lease::holding(host, stanza, work()).await? {
+            None | Some(Err(ComponentError::Host(HostError::Status { status: LOCKED, .. }))) => {}
+            Some(result) => return result,
+        }
+
+        // Nodes that have tried at the same time must not do so again.
+        let spread = Duration::from_millis(now().subsec_microsecond().unsigned_abs().into()) / 50;
+        pause_for(spread + (waiting.elapsed() / 10).min(Duration::from_mins(2))).await;
+    }
+    Err(failure("other backups have been running for a week".to_owned()))
+}
+
+async fn into_bucket(host: &dyn Host, stanza: &str, kind: &str) -> Result<(), ComponentError> {
+    for node in leave_out_silent(host, Store::S3).await? {
+        tracing::warn!("continuing without {node}: no answer");
+    }
+    run(host, stanza, Store::S3.reachable_config(), kind).await?;
+    note_end(host, now()).await
+}
+
+/// Records the time of the newest backup in the bucket, for the metrics.
+pub(super) async fn note_end(host: &dyn Host, time: Timestamp) -> Result<(), ComponentError> {
+    let date = format!("--date=@{}", time.as_second());
+    host.run_ok(&Command::new("touch").args([&date, S3_END_PATH]).user(USER)).await?;
+    Ok(())
+}
+
+/// Runs pgBackRest's backup with the settings in a file. Reads from the primary if the replica is
+/// too far behind.
+pub(super) async fn run(
+    host: &dyn Host,
+    stanza: &str,
+    config: &str,
+    kind: &str,
+) -> Result<(), HostError> {
+    let options =
+        [format!("--config={config}"), format!("--stanza={stanza}"), format!("--type={kind}")];
+    let backup = Command::new("pgbackrest").args(options).user(USER).deadline(LONG);
+    let logging = ["--log-level-console=off", "--log-level-stderr=warn", "--no-log-timestamp"];
+    let backup = backup.args(logging).arg("backup");
+
+    let watch = Stopwatch::start();
+    let output = match stall::run_ok(host, &backup).await {
+        Err(error @ HostError::Status { status, .. })
+            if REPLICA_BEHIND.contains(&status) && watch.elapsed() < BEGINNING =>
+        {
+            tracing::warn!("trying the primary instead of a replica: {error}");
+            stall::run_ok(host, &backup.arg("--backup-standby=n")).await?
+        }
+        result => result?,
+    };
+
+    for warning in output.stderr_tail().lines() {
+        tracing::warn!("{warning}");
+    }
+    Ok(())
+}
+
+/// Returns whether a backup has failed only because another one is running.
+pub(super) fn is_locked(error: &HostError) -> bool {
+    matches!(error, HostError::Status { status: LOCKED, .. })
+}

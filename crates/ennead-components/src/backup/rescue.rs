@@ -1,0 +1,257 @@
+//! Archives the WAL that a former primary has left behind.
+//!
+//! Only a primary archives, and only its own WAL. Patroni ends a primary ten seconds after it has
+//! begun to stop, whatever still waits, and as a replica it soon reuses those files. So when roles
+//! change, two nodes copy WAL aside and send it to each repository, as soon as that answers:
+//!
+//! - the former primary copies all that it has not archived;
+//! - the new primary copies the last segments that it has received, in case the other is dead.
+
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_host::clock::pause_for;
+use ennead_host::{Command, FileWrite, Host};
+use ennead_model::OnChange;
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::apply::pgbackrest;
+use super::failure;
+use super::place::Repository;
+use super::scratch::LONG;
+use crate::Declaration;
+use crate::action::{file, unit};
+use crate::component::ComponentError;
+use crate::postgres::USER;
+use crate::wal_archive::ROLE_CHANGED_PATH;
+
+/// The copies, in `ORIGIN/REPOSITORY/`. It exists only while some are waiting.
+const DIR: &str = "/var/lib/postgresql/unarchived";
+/// The name of the history file whose inherited segments have been copied.
+const INHERITED_PATH: &str = "/run/ennead-archive.inherited";
+const SERVICE: &str = "ennead-archive-rescue.service";
+const TRIGGER: &str = "ennead-archive-rescue.path";
+
+/// Copies a file of the WAL into queues, unless PostgreSQL has reused it, and marks it as archived.
+const SAVE: &str = include_str!("scripts/save-wal.sh");
+/// How many segments a new primary copies at most. Patroni makes every replica keep eight.
+const INHERITED_MAX: usize = 16;
+/// How long a new primary lets the former one go first.
+const HEAD_START: Duration = Duration::from_secs(30);
+
+/// Arguments of `rescue`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Rescue {
+    /// pgBackRest's name for the database: the platform's name.
+    stanza: String,
+    /// PostgreSQL's data directory.
+    data: String,
+    /// The names of the repositories.
+    repositories: Vec<String>,
+}
+
+/// Who has written a file of the WAL.
+#[derive(Clone, Copy)]
+enum Origin {
+    Own,
+    Inherited,
+}
+
+impl Origin {
+    fn queue(self, repository: &str) -> String {
+        match self {
+            Self::Own => format!("{DIR}/own/{repository}"),
+            Self::Inherited => format!("{DIR}/inherited/{repository}"),
+        }
+    }
+
+    /// Returns the compression, which is part of a segment's name in a repository. Two nodes that
+    /// wrote to the same name at once would damage the file. Two equal copies can be restored.
+    fn compression(self) -> &'static str {
+        match self {
+            Self::Own => "--compress-type=zst",
+            Self::Inherited => "--compress-type=lz4",
+        }
+    }
+}
+
+/// Adds the units to a database node.
+pub(super) fn add(stanza: &str, data: String, all: &[Repository<'_>], to: &mut Declaration) {
+    let repositories = all.iter().map(|it| it.name.to_owned()).collect();
+    let order = serde_json::json!(Rescue { stanza: stanza.to_owned(), data, repositories });
+    let path = |name| format!("/etc/systemd/system/{name}");
+    let fill = |template: &str| {
+        template.replace("TRIGGER", ROLE_CHANGED_PATH).replace("ORDER", &order.to_string())
+    };
+
+    to.files.extend([
+        file(&path(SERVICE), fill(include_str!("templates/ennead-archive-rescue.service"))),
+        file(&path(TRIGGER), fill(include_str!("templates/ennead-archive-rescue.path"))),
+    ]);
+    to.units.push(unit(TRIGGER, OnChange::Restart, &[path(TRIGGER).into()]));
+}
+
+/// Starts another attempt if copies are still waiting for a repository.
+pub(super) async fn retry(host: &dyn Host) -> Result<(), ComponentError> {
+    if host.facts(DIR.into()).await?.is_some() {
+        host.run_ok(&Command::new("systemctl").args(["start", "--no-block", SERVICE])).await?;
+    }
+    Ok(())
+}
+
+/// Copies WAL that may be missing in a repository, and sends all copies.
+pub(super) async fn rescue(host: &dyn Host, order: &Rescue) -> Result<(), ComponentError> {
+    let signal = Utf8Path::new(&order.data).join("standby.signal");
+    let saved = match host.facts(&signal).await? {
+        Some(_) => order.save_own(host).await,
+        None => order.save_inherited(host).await,
+    };
+
+    let sent = join_all(order.repositories.iter().map(|name| order.send(host, name))).await;
+    for (name, result) in order.repositories.iter().zip(sent) {
+        if let Err(error) = result {
+            tracing::warn!("WAL of a former primary waits for the repository {name}: {error}");
+        }
+    }
+
+    if host.facts(DIR.into()).await?.is_some() {
+        // After a day, a new backup serves better than this WAL.
+        let useless = ["(", "-type", "f", "-mtime", "+0", "-o", "-type", "d", "-empty", ")"];
+        host.run_ok(&Command::new("find").arg(DIR).args(useless).arg("-delete").user(USER)).await?;
+    }
+    saved
+}
+
+/// Returns the names in a directory in ascending order; none if it does not exist.
+async fn names(host: &dyn Host, dir: &str) -> Result<Vec<String>, ComponentError> {
+    let list = Command::new("sh").args(["-c", r#"[ ! -d "$1" ] || ls "$1""#, "sh", dir]);
+    let output = host.run_ok(&list.user(USER)).await?.stdout_text();
+    let mut names: Vec<String> = output.lines().map(str::to_owned).collect();
+    names.sort_unstable();
+    Ok(names)
+}
+
+/// Returns the last complete segments of the timeline before the one with this history, the oldest
+/// first. `statuses` are the names in `archive_status`, in ascending order.
+fn inherited<'a>(history: &str, statuses: &'a [String]) -> Option<Vec<&'a str>> {
+    let mut last = history.lines().rfind(|line| !line.trim().is_empty())?.split_whitespace();
+    let timeline = format!("{:08X}", last.next()?.parse::<u32>().ok()?);
+    let (high, low) = last.next()?.split_once('/')?;
+    let (high, low) = (u32::from_str_radix(high, 16).ok()?, u32::from_str_radix(low, 16).ok()?);
+    let end = format!("{timeline}{high:08X}{:08X}", low >> 24);
+
+    let received = statuses.iter().filter_map(|name| name.strip_suffix(".done"));
+    let is_inherited =
+        |name: &&str| name.len() == end.len() && name.starts_with(&timeline) && **name < *end;
+    let mut segments: Vec<&str> = received.filter(is_inherited).collect();
+    Some(segments.split_off(segments.len().saturating_sub(INHERITED_MAX)))
+}
+
+impl Rescue {
+    fn wal(&self) -> String {
+        format!("{}/pg_wal", self.data)
+    }
+
+    async fn statuses(&self, host: &dyn Host) -> Result<Vec<String>, ComponentError> {
+        names(host, &format!("{}/archive_status", self.wal())).await
+    }
+
+    async fn save(
+        &self,
+        host: &dyn Host,
+        origin: Origin,
+        name: &str,
+    ) -> Result<(), ComponentError> {
+        let save = Command::new("sh").args(["-c", SAVE, "sh", &self.wal(), DIR, name]);
+        let queues = self.repositories.iter().map(|repository| origin.queue(repository));
+        host.run_ok(&save.args(queues).user(USER)).await?;
+        Ok(())
+    }
+
+    /// On a replica, only what it has written as the primary is marked as ready for archiving.
+    async fn save_own(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        let statuses = self.statuses(host).await?;
+        for name in statuses.iter().filter_map(|name| name.strip_suffix(".ready")) {
+            self.save(host, Origin::Own, name).await?;
+        }
+        Ok(())
+    }
+
+    async fn save_inherited(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        let files = names(host, &self.wal()).await?;
+        let is_history = |name: &&String| Utf8Path::new(name).extension() == Some("history");
+        let Some(newest) = files.iter().rfind(is_history) else { return Ok(()) };
+        if host.read(INHERITED_PATH.into()).await?.as_deref() == Some(newest.as_bytes()) {
+            return Ok(());
+        }
+
+        let read = Command::new("cat").arg(format!("{}/{newest}", self.wal())).user(USER);
+        let history = host.run_ok(&read).await?.stdout_text();
+        let statuses = self.statuses(host).await?;
+        let segments = inherited(&history, &statuses)
+            .ok_or_else(|| failure(format!("{newest} does not say where its timeline began")))?;
+        for name in segments {
+            self.save(host, Origin::Inherited, name).await?;
+        }
+
+        let (path, content) = (INHERITED_PATH.into(), newest.clone().into());
+        let root = || "root".to_owned();
+        host.write(&FileWrite { path, content, owner: root(), group: root(), mode: 0o644 }).await?;
+        pause_for(HEAD_START).await;
+        Ok(())
+    }
+
+    /// Empties a repository's queues. pgBackRest skips what the repository has already.
+    async fn send(&self, host: &dyn Host, repository: &str) -> Result<(), ComponentError> {
+        let config = format!("--config=/etc/pgbackrest/push-{repository}.conf");
+        let direct = || pgbackrest(&self.stanza).args([&config, "--no-archive-async"]);
+
+        for origin in [Origin::Own, Origin::Inherited] {
+            let queue = origin.queue(repository);
+            let names = names(host, &queue).await?;
+            if matches!(origin, Origin::Own) && !names.is_empty() {
+                // pgBackRest's background process outlives PostgreSQL, and may be sending the same
+                // files. This fails if there is none.
+                let pattern = format!("{config} .*archive-push:async");
+                let wait = Command::new("pidwait").args(["--full", "--", &pattern]);
+                host.run(&wait.deadline(LONG)).await?;
+            }
+
+            for name in names {
+                let path = format!("{queue}/{name}");
+                let push = direct().args([origin.compression(), "--reset-archive-push-queue-max"]);
+                let output = host.run(&push.args(["archive-push", &path])).await?;
+                // It also fails if the repository has the file twice, or with other content.
+                let get = direct().args(["archive-get", &name, "/dev/null"]);
+                if !output.success() && !host.run(&get).await?.success() {
+                    return Err(failure(output.stderr_tail()));
+                }
+                host.run_ok(&Command::new("rm").arg(path).user(USER)).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_complete_segments_of_the_previous_timeline_are_inherited() {
+        let history = "1\t1/FE000148\tno recovery target specified\n\n2\t2/10000A0\tthe same\n";
+        let statuses = [
+            "0000000100000001000000FE.done",
+            "00000002.history.done",
+            "0000000200000001000000FF.done",
+            "000000020000000200000000.done",
+            "000000020000000200000001.done",
+            "000000030000000200000001.ready",
+        ];
+        assert_eq!(
+            inherited(history, &statuses.map(str::to_owned)).unwrap(),
+            ["0000000200000001000000FF", "000000020000000200000000"]
+        );
+    }
+}
