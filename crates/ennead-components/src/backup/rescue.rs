@@ -35,8 +35,15 @@ const TRIGGER: &str = "ennead-archive-rescue.path";
 
 /// Copies a file of the WAL into queues, unless PostgreSQL has reused it, and marks it as archived.
 const SAVE: &str = include_str!("scripts/save-wal.sh");
+/// Prints the files that wait to be archived in a data directory. `pg_rewind` copies those of the
+/// primary, which sends them itself, and writes its label afterwards.
+const OWN: &str = r#"cd "$1" && for ready in pg_wal/archive_status/*.ready; do
+    [ ! -e "$ready" ] || [ backup_label -nt "$ready" ] || [ backup_label.old -nt "$ready" ] ||
+    basename "$ready" .ready; done"#;
 /// How many segments a new primary copies at most. Patroni makes every replica keep eight.
 const INHERITED_MAX: usize = 16;
+/// The status of `archive-get` for a file that a repository lacks.
+const MISSING: i32 = 1;
 /// How long a new primary lets the former one go first.
 const HEAD_START: Duration = Duration::from_secs(30);
 
@@ -102,10 +109,14 @@ pub(super) async fn retry(host: &dyn Host) -> Result<(), ComponentError> {
 
 /// Copies WAL that may be missing in a repository, and sends all copies.
 pub(super) async fn rescue(host: &dyn Host, order: &Rescue) -> Result<(), ComponentError> {
-    let signal = Utf8Path::new(&order.data).join("standby.signal");
-    let saved = match host.facts(&signal).await? {
-        Some(_) => order.save_own(host).await,
-        None => order.save_inherited(host).await,
+    let data = Utf8Path::new(&order.data);
+    let saved = if host.facts(&data.join("postmaster.pid")).await?.is_none() {
+        // Its next role is unknown, and Patroni may be rewinding or replacing its files.
+        Ok(())
+    } else if host.facts(&data.join("standby.signal")).await?.is_some() {
+        order.save_own(host).await
+    } else {
+        order.save_inherited(host).await
     };
 
     let sent = join_all(order.repositories.iter().map(|name| order.send(host, name))).await;
@@ -132,6 +143,10 @@ async fn names(host: &dyn Host, dir: &str) -> Result<Vec<String>, ComponentError
     Ok(names)
 }
 
+fn is_history(name: &str) -> bool {
+    Utf8Path::new(name).extension() == Some("history")
+}
+
 /// Returns the last complete segments of the timeline before the one with this history, the oldest
 /// first. `statuses` are the names in `archive_status`, in ascending order.
 fn inherited<'a>(history: &str, statuses: &'a [String]) -> Option<Vec<&'a str>> {
@@ -153,10 +168,6 @@ impl Rescue {
         format!("{}/pg_wal", self.data)
     }
 
-    async fn statuses(&self, host: &dyn Host) -> Result<Vec<String>, ComponentError> {
-        names(host, &format!("{}/archive_status", self.wal())).await
-    }
-
     async fn save(
         &self,
         host: &dyn Host,
@@ -169,10 +180,11 @@ impl Rescue {
         Ok(())
     }
 
-    /// On a replica, only what it has written as the primary is marked as ready for archiving.
+    /// A replica does not mark the WAL that it receives as ready for archiving.
     async fn save_own(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        let statuses = self.statuses(host).await?;
-        for name in statuses.iter().filter_map(|name| name.strip_suffix(".ready")) {
+        let list = Command::new("sh").args(["-c", OWN, "sh", &self.data]).user(USER);
+        let own = host.run_ok(&list).await?.stdout_text();
+        for name in own.lines() {
             self.save(host, Origin::Own, name).await?;
         }
         Ok(())
@@ -180,15 +192,14 @@ impl Rescue {
 
     async fn save_inherited(&self, host: &dyn Host) -> Result<(), ComponentError> {
         let files = names(host, &self.wal()).await?;
-        let is_history = |name: &&String| Utf8Path::new(name).extension() == Some("history");
-        let Some(newest) = files.iter().rfind(is_history) else { return Ok(()) };
+        let Some(newest) = files.iter().rfind(|name| is_history(name)) else { return Ok(()) };
         if host.read(INHERITED_PATH.into()).await?.as_deref() == Some(newest.as_bytes()) {
             return Ok(());
         }
 
         let read = Command::new("cat").arg(format!("{}/{newest}", self.wal())).user(USER);
         let history = host.run_ok(&read).await?.stdout_text();
-        let statuses = self.statuses(host).await?;
+        let statuses = names(host, &format!("{}/archive_status", self.wal())).await?;
         let segments = inherited(&history, &statuses)
             .ok_or_else(|| failure(format!("{newest} does not say where its timeline began")))?;
         for name in segments {
@@ -214,18 +225,24 @@ impl Rescue {
                 // pgBackRest's background process outlives PostgreSQL, and may be sending the same
                 // files. This fails if there is none.
                 let pattern = format!("{config} .*archive-push:async");
-                let wait = Command::new("pidwait").args(["--full", "--", &pattern]);
+                let wait = Command::new("pidwait").args(["--euid", USER, "--full", "--", &pattern]);
                 host.run(&wait.deadline(LONG)).await?;
             }
 
             for name in names {
                 let path = format!("{queue}/{name}");
                 let push = direct().args([origin.compression(), "--reset-archive-push-queue-max"]);
-                let output = host.run(&push.args(["archive-push", &path])).await?;
-                // It also fails if the repository has the file twice, or with other content.
                 let get = direct().args(["archive-get", &name, "/dev/null"]);
-                if !output.success() && !host.run(&get).await?.success() {
-                    return Err(failure(output.stderr_tail()));
+                // pgBackRest would replace a history, and another node may have begun a timeline
+                // with the same number.
+                if is_history(&name) && host.run(&get).await?.status != MISSING {
+                    host.run_ok(&get).await?;
+                } else if let Err(error) = host.run_ok(&push.args(["archive-push", &path])).await {
+                    // It also fails if the repository has the file twice, or with other content.
+                    if !host.run(&get).await?.success() {
+                        return Err(error.into());
+                    }
+                    tracing::warn!("the repository {repository} keeps its own {name}: {error}");
                 }
                 host.run_ok(&Command::new("rm").arg(path).user(USER)).await?;
             }
