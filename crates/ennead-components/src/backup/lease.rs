@@ -31,6 +31,9 @@ struct Listed {
     time: Option<i64>,
 }
 
+/// When each writer has renewed its file, in seconds since 1970, by the file's name.
+type Writers = BTreeMap<String, i64>;
+
 struct Lease<'a> {
     host: &'a dyn Host,
     stanza: &'a str,
@@ -49,7 +52,7 @@ pub(super) async fn holding<T>(
 ) -> Result<Option<T>, ComponentError> {
     let lease = Lease { host, stanza, name: now().as_nanosecond().to_string() };
     // A bucket with versioning keeps each write, so do not write while waiting.
-    if lease.has_rival().await? {
+    if is_any_active(&lease.writers().await?, now().as_second()) {
         return Ok(None);
     }
 
@@ -63,6 +66,10 @@ pub(super) async fn holding<T>(
     };
     lease.remove(&lease.name).await;
     result
+}
+
+fn is_any_active(writers: &Writers, time: i64) -> bool {
+    writers.values().any(|renewed| renewed + EXPIRED_S > time)
 }
 
 impl Lease<'_> {
@@ -90,19 +97,28 @@ impl Lease<'_> {
         }
     }
 
-    /// Returns whether another writer is active, and removes the files of dead ones.
-    async fn has_rival(&self) -> Result<bool, ComponentError> {
+    /// Returns when each writer's file was written, by the bucket's clock.
+    async fn writers(&self) -> Result<Writers, ComponentError> {
         let list = self.command().args(["--output=json", "--filter=^[0-9]+$", "repo-ls", DIR]);
         let output = self.host.run_ok(&list).await?;
         let files: BTreeMap<String, Listed> = serde_json::from_slice(&output.stdout)
             .map_err(|error| failure(format!("`{list}` answered {error}")))?;
+        Ok(files.into_iter().filter_map(|(name, file)| Some((name, file.time?))).collect())
+    }
 
-        for (name, Listed { time }) in files {
-            let Some(time) = time.filter(|_| name != self.name) else { continue };
-            if time + EXPIRED_S > now().as_second() {
-                return Ok(true);
-            }
-            self.remove(&name).await;
+    /// Returns whether another writer is active. If not, removes the files of dead ones.
+    async fn has_rival(&self) -> Result<bool, ComponentError> {
+        let mut writers = self.writers().await?;
+        // Its own file tells the bucket's time: this node's clock may be wrong.
+        let Some(time) = writers.remove(&self.name) else {
+            return Err(failure(format!("the bucket does not list a new file in `{DIR}`")));
+        };
+        if is_any_active(&writers, time) {
+            return Ok(true);
+        }
+
+        for name in writers.keys() {
+            self.remove(name).await;
         }
         Ok(false)
     }
@@ -118,28 +134,20 @@ impl Lease<'_> {
 #[cfg(test)]
 mod tests {
     use ennead_host::FakeHost;
-    use ennead_host::fake::output;
 
     use super::*;
 
-    /// Returns whether work is done if the lists before and after the own write show files that are
-    /// so many seconds old.
-    async fn works(ages_s: [i64; 2]) -> bool {
-        let host = FakeHost::new("n1");
-        let list = Lease { host: &host, stanza: "shop", name: String::new() }.command();
-        let list = list.arg("--output=json").to_string();
-        for age in ages_s {
-            let files = serde_json::json!({ ".": {}, "7": { "time": now().as_second() - age } });
-            host.set_answer(&list, output(0, &files.to_string(), ""));
-        }
-        host.set_answer("pgbackrest", output(0, "", ""));
-        holding(&host, "shop", async {}).await.unwrap().is_some()
+    /// Returns whether the writer `1` has a rival if the bucket lists these files.
+    async fn has_rival(files: &str) -> Option<bool> {
+        let host = FakeHost::new("n1").answer("pgbackrest", 0, files);
+        let lease = Lease { host: &host, stanza: "shop", name: "1".to_owned() };
+        lease.has_rival().await.ok()
     }
 
     #[tokio::test]
-    async fn only_a_dead_writer_is_ignored() {
-        assert!(!works([60, 60]).await);
-        assert!(!works([600, 0]).await, "another node began at the same time");
-        assert!(works([600, 600]).await);
+    async fn only_the_clock_of_the_bucket_decides_that_a_writer_is_dead() {
+        assert_eq!(has_rival(r#"{"1":{"time":900},"2":{"time":800}}"#).await, Some(true));
+        assert_eq!(has_rival(r#"{"1":{"time":900},"2":{"time":600}}"#).await, Some(false));
+        assert_eq!(has_rival("{}").await, None, "a list without its own file proves nothing");
     }
 }
