@@ -27,6 +27,8 @@ const DIR: &str = "/var/lib/pgbackrest/.kept";
 pub(super) const SERVICE: &str = "ennead-backup-keep.service";
 /// If the newest backup is older than this, the daily backup is missing and not just slow.
 const OVERDUE: SignedDuration = SignedDuration::from_hours(26);
+/// An age that no state reaches.
+const FOREVER_DAYS: &str = "10000";
 /// Format of a state's name: the time (UTC) when the state began.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
@@ -139,8 +141,10 @@ pub async fn revert(
     repository: &Repository<'_>,
     before: Option<Timestamp>,
 ) -> Result<Timestamp, ComponentError> {
-    host.run_ok(&Command::new("systemctl").args(["start", SERVICE]).deadline(LONG)).await?;
-    // That unit may have started a backup, which must not write into the reverted repository.
+    // Not through the unit, which fails if the repository cannot be read.
+    let keep = without_links(KEEP, repository.name).args([stanza, FOREVER_DAYS]);
+    host.run_ok(&keep.deadline(LONG)).await?;
+    // No backup may write into the reverted repository.
     let backups = ["full", "diff"].map(|kind| Store::Disk.service(kind));
     host.run_ok(&Command::new("systemctl").arg("stop").args(backups)).await?;
 

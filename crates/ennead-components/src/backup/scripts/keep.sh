@@ -9,10 +9,11 @@ mkdir -p -m 0700 "$kept"
 [ "$(stat -c %u "$kept")" = 0 ] || { echo "$kept does not belong to root: find out who made it, then remove it" >&2; exit 1; }
 exec 9< "$kept"; flock 9; cd "$kept"
 own() { find "$@" -type f -user postgres -exec sh -c 'chown root:postgres "$@" && chmod 0640 "$@"' sh {} +; }
-# Prints the directories of WAL that have changed since the last run. Each has up to 256 segments.
+# Prints the directories of WAL that have changed since the last run. Each has up to 256 segments. Unlike the time of
+# modification, their owner cannot set back the time of change.
 changed() {
-  cd "$live"; find "archive/$stanza" -maxdepth 2 -regextype posix-extended -type d -cnewer "$kept/.looked" \
-    -regex "archive/$stanza/[0-9]+-[0-9]+(/[0-9A-F]{16})?"
+  cd "$live"; [ ! -d "archive/$stanza" ] || find "archive/$stanza" -ignore_readdir_race -maxdepth 2 -type d \
+    -cnewer "$kept/.looked" -regextype posix-extended -regex "archive/$stanza/[0-9]+-[0-9]+(/[0-9A-F]{16})?"
 }
 wal() {
   cd "$1"; [ ! -d "$2" ] || find "$2" -maxdepth 1 -regextype posix-extended -type f -regex \
@@ -38,6 +39,8 @@ else
   find ".new/backup/$stanza" -mindepth 1 -maxdepth 1 -type d -name '2*' \
     -exec sh -c '[ -e "$1/backup.manifest" ] || rm -rf "$1"' sh {} \;
   own .new
+  # The copy may be incomplete, so the next run compares all WAL.
+  touch -d @0 .looked .looking
   mv -T .new "$(date -u +%Y%m%dT%H%M%SZ)"
 fi
 mv .looking .looked
