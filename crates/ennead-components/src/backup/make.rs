@@ -18,9 +18,10 @@ use crate::stall;
 
 /// pgBackRest's status while another backup runs.
 const LOCKED: i32 = 50;
-/// Its statuses for a replica that is on an earlier timeline, and for one that is far behind.
+/// Its statuses for a replica that is on an earlier timeline, and for one that does not advance.
 const REPLICA_BEHIND: [i32; 2] = [58, 82];
-/// pgBackRest checks the replica before it copies anything, and waits a minute for it.
+/// pgBackRest checks the replica before it copies anything, and gives up after a minute
+/// without progress.
 const BEGINNING: Duration = Duration::from_mins(5);
 /// How much earlier the same timer may fire on another node.
 const TIMERS_APART: SignedDuration = SignedDuration::from_secs(5);
@@ -102,7 +103,7 @@ pub(super) async fn note_end(host: &dyn Host, time: Timestamp) -> Result<(), Com
 }
 
 /// Runs pgBackRest's backup with the settings in a file. Reads from the primary if the replica is
-/// too far behind.
+/// not following it.
 pub(super) async fn run(
     host: &dyn Host,
     stanza: &str,
