@@ -304,7 +304,7 @@ const OFFERED: &[(&str, &str)] = &[
     ("wireguard", "PORT"),
     ("vpn", "gateways"),
     ("disks", "HELPER_PORT data_stays database_volume database_volume_name encrypts_nothing \
-               id_among_others key_generation"),
+               key_generation volume_id"),
     ("etcd", "DATABASE KUBERNETES KUBERNETES_COMPONENT Options client client_urls"),
     ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits OWN_FUNCTIONS_ONLY Options PATRONI \
                   POOLER PORT REST_PORT SOCKET_DIRECTORY Shares USER add_software confined \

@@ -172,6 +172,9 @@ pub struct Fleet {
     /// Additional disks of nodes.
     #[serde(default)]
     pub volumes: BTreeMap<VolumeName, Volume>,
+    /// Disks of nodes that hold only restore tests and temporary copies of the database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scratch_volumes: Vec<Volume>,
     /// Nodes that `ennead node maintenance` has taken out of use, according to the labels of their
     /// servers. Empty in a fleet that was read from a spec.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

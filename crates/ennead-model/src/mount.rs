@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::entry::VOLUME_GB;
+use crate::entry::{VOLUME_GB, Volume};
 use crate::fleet::Fleet;
 use crate::names::VolumeName;
 
@@ -32,9 +32,14 @@ impl Fleet {
         volumes
     }
 
+    /// Returns the volumes that belong to a node: its additional disks, and scratch volumes.
+    pub fn node_volumes(&self) -> impl Iterator<Item = &Volume> {
+        self.volumes.values().chain(&self.scratch_volumes)
+    }
+
     /// Returns the volumes of nodes and of applications, with their sizes in GB.
     pub fn all_volumes(&self) -> impl Iterator<Item = (&VolumeName, u32)> {
-        let of_nodes = self.volumes.iter().map(|(name, volume)| (name, volume.size_gb));
+        let of_nodes = self.node_volumes().map(|volume| (&volume.name, volume.size_gb));
         of_nodes.chain(self.app_volumes())
     }
 

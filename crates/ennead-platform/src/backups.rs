@@ -23,16 +23,18 @@ use crate::session::Session;
 /// Timeout for a node to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// Returns the nodes that keep a backup repository on their disk. Fails if there is none.
-pub fn repository_names(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {
-    let on_disk = repositories(spec)?.into_iter().filter(|it| it.store == Store::Disk);
-    let names: Vec<NodeName> = on_disk.map(|repository| repository.node.name.clone()).collect();
-    if names.is_empty() {
-        let message = "this needs a node that keeps backups, but they are only in a bucket";
-        return Err(CommandError::usage(message)
-            .hint("`ennead backup verify` and `ennead restore` work with the bucket alone"));
+/// Returns the nodes that run restore tests and copies. Fails if there is none.
+pub fn copy_nodes(spec: &Spec) -> Result<Vec<NodeName>, CommandError> {
+    repositories(spec)?;
+    let nodes = backup::copy_nodes(&spec.fleet, &spec.options.backup);
+    if nodes.is_empty() {
+        let message = "backups are only in a bucket, and every database node runs pods";
+        return Err(CommandError::usage(message).hint(
+            "add backup to a node without postgres; `ennead backup verify` and a restore of all \
+             databases work without one",
+        ));
     }
-    Ok(names)
+    Ok(nodes.into_iter().map(|node| node.name.clone()).collect())
 }
 
 /// Returns all repositories: on nodes, and in the bucket.
@@ -111,8 +113,9 @@ async fn back_up_to(session: &Session, to: &Repository<'_>, full: bool) -> Resul
 #[derive(Debug, Serialize)]
 pub struct Listed<'a> {
     pub repository: &'a str,
+    /// Whether a node tests it each week.
     #[serde(skip)]
-    pub store: Store,
+    pub is_tested: bool,
     /// Why it could not be read.
     pub error: Option<String>,
     /// The database can be restored to any time from this one until `restorable_until`, except for
@@ -144,7 +147,23 @@ pub async fn look<'a>(session: &Session, repositories: &[Repository<'a>]) -> Vec
         Ok((contents, kept.first().copied(), proof))
     }));
 
-    repositories.iter().zip(all.await).map(|(it, contents)| listed(it, contents)).collect()
+    let all = repositories.iter().zip(all.await).map(|(it, contents)| listed(it, contents));
+    let mut all: Vec<Listed<'a>> = all.collect();
+    if let [only] = all.as_mut_slice()
+        && !only.is_tested
+        && let Some(node) = copy_nodes(session.spec()).unwrap_or_default().first()
+    {
+        add_bucket_proof(session, node, only).await;
+    }
+    all
+}
+
+/// Adds the report of the database node that tests the bucket, if that node answers.
+async fn add_bucket_proof(session: &Session, node: &NodeName, bucket: &mut Listed<'_>) {
+    let Ok(host) = host(session.pool(), node).await else { return };
+    if let Ok(proof) = last_proof(&host).await {
+        (bucket.is_tested, bucket.last_proof) = (true, proof);
+    }
 }
 
 fn listed<'a>(
@@ -156,7 +175,7 @@ fn listed<'a>(
         answer.unwrap_or_default();
     Listed {
         repository,
-        store,
+        is_tested: store == Store::Disk,
         error,
         restorable_from: backups.first().map(|backup| backup.finished),
         restorable_until: changes_until.filter(|_| !backups.is_empty()),

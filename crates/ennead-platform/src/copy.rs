@@ -4,7 +4,7 @@ use ennead_components::backup::copy::Copy;
 use ennead_model::NodeName;
 use ennead_terminal::error::CommandError;
 
-use super::backups::repository_names;
+use super::backups::copy_nodes;
 use crate::session::Session;
 
 /// Returns the description of the platform's copy of the database, whether or not it exists.
@@ -15,7 +15,7 @@ pub fn copy_of(session: &Session) -> Copy {
 /// Returns the node with the copy.
 pub async fn find(session: &Session) -> Result<NodeName, CommandError> {
     let runs = copy_of(session).runs();
-    for name in repository_names(session.spec())? {
+    for name in copy_nodes(session.spec())? {
         if session.pool().run(&name, &runs).await.is_ok_and(|output| output.success()) {
             return Ok(name);
         }

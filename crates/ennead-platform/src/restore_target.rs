@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use super::backups::{host, repositories, repository_names};
+use super::backups::{host, repositories};
 use super::database;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
@@ -27,9 +27,11 @@ pub async fn target(
     repositories(spec)?;
 
     // If the bucket is the only repository, every database node has its settings.
-    let databases =
-        || spec.fleet.running(components::POSTGRES).map(|node| node.name.clone()).collect();
-    let names = repository_names(spec).unwrap_or_else(|_| databases());
+    let mut nodes = ennead_components::wal_archive::repository_nodes(&spec.fleet);
+    if nodes.is_empty() {
+        nodes.extend(spec.fleet.running(components::POSTGRES));
+    }
+    let names: Vec<_> = nodes.into_iter().map(|node| node.name.clone()).collect();
     let Some(time) = time else { return Ok(None) };
 
     let (platform, pool) = (&session.spec().platform, session.pool());

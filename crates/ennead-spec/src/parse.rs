@@ -206,6 +206,7 @@ fn read_fleet(
 
     let for_postgres = ennead_components::postgres::volumes(&fleet, &options.postgres);
     fleet.volumes.extend(for_postgres.into_iter().map(|volume| (volume.name.clone(), volume)));
+    fleet.scratch_volumes = ennead_components::backup::scratch_volumes(&fleet, options);
     ennead_components::volumes::place(&mut fleet);
     ennead_components::volume_backup::place(&mut fleet, &options.backup);
     Some(fleet)

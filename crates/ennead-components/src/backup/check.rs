@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use ennead_model::{Bucket, Finding, components};
 
-use super::NAME;
 use super::plan::volumes;
+use super::{NAME, room};
 use crate::Context;
 use crate::wal_archive::repository_nodes;
 
@@ -41,12 +41,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     }
 
     let sites: BTreeSet<_> = repositories.iter().map(|node| &node.site).collect();
-    if repositories.is_empty() && options.bucket.is_some() {
-        let message =
-            "with a bucket alone, there is no weekly restore test, and no `restore --into-copy`";
-        let hint = "to get both, add backup to a node that does not run postgres";
-        findings.push(Finding::note("backup-bucket-only", place, message).hint(hint));
-    } else if repositories.is_empty() {
+    if repositories.is_empty() && options.bucket.is_none() {
         let message = "no separate node stores the backups, so they would be lost with the \
                        database's server";
         findings.push(
@@ -61,6 +56,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         );
     }
 
+    findings.extend(room::check(context));
     findings
 }
 

@@ -1,15 +1,15 @@
-//! Files and units to restore backups on the repository's own node: for restore tests, and for
-//! copies to inspect.
+//! Files and units to restore backups on a node: for restore tests, and for copies to inspect.
 
 use askama::Template;
-use ennead_model::{NodeAction, OnChange};
+use ennead_model::{Node, NodeAction, OnChange};
 
-use super::copy;
 use super::prove::{self, Prove};
 use super::schedule::Timer;
 use super::scratch::{ACCOUNT, HOME};
-use crate::action::{directory, file, unit, unit_off};
+use super::{copy, room, space};
+use crate::action::{directory, file, run_unless, unit, unit_off};
 use crate::render::render;
+use crate::wal_archive::is_repository;
 use crate::{Context, Declaration};
 
 const PROVE_TIMER: &str = "ennead-backup-prove.timer";
@@ -25,11 +25,16 @@ const CLEAN_PATH: &str = "/etc/tmpfiles.d/ennead-backup.conf";
 
 /// Memory for the caches of a restore test and a copy that run at the same time, in MiB.
 const MEMORY_MIB: u32 = 2 * 128;
+/// Memory of one session that checks indexes, in MiB: `checker.sql` allows 256, besides its caches.
+const JOB_MIB: u64 = 320;
+/// More sessions than this only wait for the disk.
+const JOBS_MAX: u64 = 8;
 
 #[derive(Template)]
 #[template(path = "backup/templates/ennead-backup-prove.service", escape = "none")]
 struct ProveService<'a> {
     order: String,
+    later: &'a str,
     dir: &'a str,
 }
 
@@ -43,9 +48,14 @@ struct CopyEnd<'a> {
 
 /// Adds the files and units for restore tests and copies. `hour` (UTC) is when the repository's
 /// full backup starts.
-pub(super) fn add_copies(context: &Context<'_>, hour: usize, declaration: &mut Declaration) {
+pub(super) fn add_copies(
+    context: &Context<'_>,
+    node: &Node,
+    hour: usize,
+    declaration: &mut Declaration,
+) {
     let version = context.options.postgres.version;
-    let order = Prove { stanza: context.fleet.platform.clone(), version };
+    let order = Prove { stanza: context.fleet.platform.clone(), version, jobs: jobs(node) };
     let order = serde_json::to_string(&order).expect("plain data becomes JSON");
 
     // Half a day apart from the repository's own backups, so that they do not run at the same time.
@@ -53,25 +63,59 @@ pub(super) fn add_copies(context: &Context<'_>, hour: usize, declaration: &mut D
     let (description, unit_name) = ("Weekly proof of backups", prove::SERVICE);
     let timer = Timer { description, unit: unit_name, days: "Sun", hour };
     let copy_end = CopyEnd { user: ACCOUNT, version, dir: copy::DIR };
-    let clean = format!("# Written by ennead.\nR! {}\nR! {}\n", copy::DIR, prove::DIR);
+    let later = format!("# Written by ennead.\n[Timer]\nUnit={unit_name}\nOnActiveSec=1h\n");
+    let clean = [copy::DIR, prove::DIR, space::OWN_DISK].map(|dir| format!("R! {dir}\n")).concat();
+    let settings = serde_json::json!(room::settings(context.fleet, node));
+
+    if is_repository(node) {
+        crate::postgres::add_software(declaration, context);
+        // The distribution's default cluster, which is not used here.
+        declaration.units.push(unit_off("postgresql.service"));
+    }
 
     declaration.data.push(HOME.to_owned());
+    declaration.before_move.push(end_before_move());
     declaration.memory_mib += MEMORY_MIB;
-    crate::postgres::add_software(declaration, context);
     let (name, home) = (ACCOUNT.to_owned(), "/nonexistent".into());
     declaration.users.push(NodeAction::User { name, home, groups: Vec::new() });
     declaration.directories.push(directory(HOME, "root", "root", 0o755));
 
     declaration.files.extend([
-        file(PROVE_PATH, render(&ProveService { order, dir: prove::DIR })),
+        file(PROVE_PATH, render(&ProveService { order, later: prove::LATER, dir: prove::DIR })),
         file(PROVE_TIMER_PATH, render(&timer)),
         file(COPY_END_PATH, render(&copy_end)),
         file(COPY_TIMER_PATH, COPY_TIMER),
-        file(CLEAN_PATH, clean),
+        file(&format!("/etc/systemd/system/{}", prove::LATER), later),
+        file(CLEAN_PATH, format!("# Written by ennead.\n{clean}")),
+        file(space::SETTINGS_PATH, format!("{settings:#}\n")),
     ]);
-    declaration.units.extend([
-        // The distribution's default cluster, which is not used here.
-        unit_off("postgresql.service"),
-        unit(PROVE_TIMER, OnChange::Restart, &[PROVE_TIMER_PATH.into()]),
-    ]);
+    declaration.units.push(unit(PROVE_TIMER, OnChange::Restart, &[PROVE_TIMER_PATH.into()]));
+
+    // There is no report before the first restore test.
+    let report = prove::REPORT_PATH;
+    let failed = format!(r#"ennead_backup_proof_failed $(grep -c '"failed"' {report})"#);
+    declaration.samples.insert_str(0, &format!("    [ ! -e {report} ] || echo \"{failed}\"\n"));
+}
+
+/// Ends the restore tests of a database node that may have run them until now.
+pub(super) fn remove_copies(declaration: &mut Declaration) {
+    declaration.files.push(NodeAction::Absent { path: space::SETTINGS_PATH.into() });
+    declaration.units.push(unit_off(PROVE_TIMER));
+}
+
+/// Returns how many sessions check a database at a time. Together with the restored server, they
+/// have a quarter of the memory, and beside a database, half of the CPUs.
+fn jobs(node: &Node) -> u64 {
+    let cpus = u64::from(if is_repository(node) { node.cores } else { node.cores / 2 });
+    let fitting = ((node.memory_bytes >> 20) / 4).saturating_sub(MEMORY_MIB.into()) / JOB_MIB;
+    cpus.min(fitting).clamp(1, JOBS_MAX)
+}
+
+/// Returns the action that ends the test and the copy if they are mounted in a directory that is
+/// about to move.
+fn end_before_move() -> NodeAction {
+    let end = format!("systemctl stop {} && systemctl start {}", prove::SERVICE, copy::END);
+    let is_unused = format!("! grep -q ' {HOME}/' /proc/self/mounts");
+    let stays = format!("{is_unused} || /usr/local/bin/ennead node disks are-moved {HOME}");
+    run_unless(&["sh", "-c", &end], &["sh", "-c", &stays], crate::COPY_DEADLINE_S)
 }

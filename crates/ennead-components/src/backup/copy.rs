@@ -1,4 +1,4 @@
-//! A copy of the database for inspection, on a node that keeps backups.
+//! A copy of the database for inspection, on a node that runs restore tests.
 
 use std::fmt;
 
@@ -6,20 +6,21 @@ use ennead_database::superuser::{Request, TypedRequest};
 use ennead_database::{Identifier, sql};
 use ennead_host::{Command, FileWrite, Host};
 
-use super::prove::DATABASES;
+use super::prove::{self, DATABASES};
 use super::repository::{Source, Target};
 use super::scratch::{ACCOUNT, Restored, Scratch};
+use super::space;
 use crate::component::ComponentError;
 use crate::postgres::{self, SOCKET_DIRECTORY};
 
-/// The copy's directory. It is not on the repository's volume, because that outlives the server,
-/// and the copy is not encrypted.
+/// The copy's directory, in the scratch space.
 pub(super) const DIR: &str = "/var/lib/ennead-scratch/copy";
 
-const NEWEST_PATH: &str = "/var/lib/ennead-scratch/copy.newest";
+/// Exists once the copy is complete.
+pub(super) const NEWEST_PATH: &str = "/var/lib/ennead-scratch/copy.newest";
 
 /// The unit that removes the copy, and the timer that starts it after a day.
-const END: &str = "ennead-copy-end.service";
+pub(super) const END: &str = "ennead-copy-end.service";
 const END_LATER: &str = "ennead-copy-end.timer";
 
 /// The copy of a platform's database. A node has at most one.
@@ -63,6 +64,10 @@ impl Copy {
     /// last replayed transaction, as PostgreSQL writes it, or "the backup itself" if none was
     /// replayed. Returns `None` if there are no more backups to try.
     ///
+    /// With a `database`, by its name at that time, the backup's other databases are not unpacked.
+    /// A running restore test makes way, and starts again later. The caller must be root, in the
+    /// node's own mount namespace.
+    ///
     /// # Errors
     /// The restore failed; its files are removed.
     pub async fn make(
@@ -70,13 +75,15 @@ impl Copy {
         host: &dyn Host,
         target: Option<Target>,
         skipped: usize,
+        database: Option<&Identifier>,
     ) -> Result<Option<String>, ComponentError> {
         host.run_ok(&Command::new("systemctl").args(["stop", END])).await?;
         host.run_ok(&Command::new("systemctl").args(["restart", END_LATER])).await?;
         host.remove(NEWEST_PATH.into()).await?;
+        prove::make_way(host).await?;
 
         let source = Source { repository: None, skipped };
-        let restored = self.0.restore(host, source, target).await;
+        let restored = self.0.restore_temporary(host, source, target, database).await;
         let Ok(Some(Restored { newest, .. })) = restored else {
             self.remove(host).await?;
             return restored.map(|_| None);
@@ -104,7 +111,8 @@ impl Copy {
     /// # Errors
     /// The node does not answer, or a file cannot be removed.
     pub async fn remove(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        self.0.clear(host).await?;
+        self.0.end_programs(host).await?;
+        space::close(host, DIR).await?;
         host.run_ok(&Command::new("systemctl").args(["stop", END_LATER])).await?;
         Ok(())
     }

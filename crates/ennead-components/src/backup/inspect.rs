@@ -9,6 +9,7 @@ use std::time::Duration;
 use ennead_database::Text;
 use ennead_host::clock::Stopwatch;
 use ennead_host::{Command, Host, HostError};
+use futures::future::join_all;
 
 use super::failure;
 use super::scratch::Scratch;
@@ -36,11 +37,15 @@ pub(super) struct Inspected {
     pub(super) unchecked: Vec<String>,
 }
 
-/// Checks every table and B-tree index.
+/// Checks every table and B-tree index, in `jobs` sessions at a time.
 ///
 /// # Errors
 /// Names each database that has failed, after all have been checked.
-pub(super) async fn inspect(host: &dyn Host, copy: &Scratch) -> Result<Inspected, ComponentError> {
+pub(super) async fn inspect(
+    host: &dyn Host,
+    copy: &Scratch,
+    jobs: u64,
+) -> Result<Inspected, ComponentError> {
     host.run_ok(&copy.query("postgres", include_str!("scripts/checker.sql"))).await?;
     let databases = host.run_ok(&copy.query("postgres", DATABASES).deadline(STEP_LEAST)).await?;
 
@@ -49,7 +54,7 @@ pub(super) async fn inspect(host: &dyn Host, copy: &Scratch) -> Result<Inspected
         let (mib, name) = line.split_once('|').unwrap_or(("0", line));
         let deadline = STEP_LEAST + Duration::from_secs(mib.parse().unwrap_or_default());
 
-        match (Database { host, copy, name, deadline }).inspect().await {
+        match (Database { host, copy, name, deadline, jobs }).inspect().await {
             Ok(Inspected { tables, rows, unchecked }) => {
                 all.tables += tables;
                 all.rows += rows;
@@ -77,6 +82,7 @@ struct Database<'a> {
     name: &'a str,
     /// The time for each step.
     deadline: Duration,
+    jobs: u64,
 }
 
 impl Database<'_> {
@@ -86,8 +92,9 @@ impl Database<'_> {
 
         let tables = self.copy.program("pg_amcheck").env("PGDATABASE", self.name);
         let tables = tables.args(["--host", &self.copy.dir, "--username", CHECKER]);
-        self.require_silence(tables.arg("--no-dependent-indexes")).await?;
-        self.require_silence(self.query(include_str!("scripts/check-indexes.sql"))).await?;
+        let tables = tables.arg("--no-dependent-indexes").arg(format!("--jobs={}", self.jobs));
+        self.require_silence(tables).await?;
+        self.check_indexes().await?;
 
         let count = self.answer(self.query(include_str!("scripts/count.sql"))).await?;
         let counted = count.trim().split_once('|');
@@ -97,6 +104,19 @@ impl Database<'_> {
 
         let unchecked = self.compare_computed_indexes().await?;
         Ok(Inspected { tables, rows, unchecked: Vec::from_iter(self.describe(&unchecked)) })
+    }
+
+    /// Checks the indexes without running a function. Each job takes its share of them.
+    async fn check_indexes(&self) -> Result<(), String> {
+        let check = |job| {
+            let share = [format!("--set=jobs={}", self.jobs), format!("--set=job={job}")];
+            self.require_silence(self.query(include_str!("scripts/check-indexes.sql")).args(share))
+        };
+
+        let results = join_all((0..self.jobs).map(check)).await;
+        let mut failures: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+        failures.dedup();
+        if failures.is_empty() { Ok(()) } else { Err(failures.join("; ")) }
     }
 
     /// Compares the indexes with expressions with their tables, all within one deadline. Returns

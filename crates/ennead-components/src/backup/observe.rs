@@ -11,7 +11,7 @@ use super::prove::{doubt, last_proof};
 use super::repository::all_backups;
 use super::schedule::FULL_TIMER_PATH;
 use super::store::Store;
-use super::{restore, watch};
+use super::{restore, space, watch};
 use crate::component::{ComponentError, Facts, Observed};
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
@@ -26,6 +26,11 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
     if host.facts(FULL_TIMER_PATH.into()).await?.is_none() {
         facts.extend(restore::observe(host).await?);
         facts.extend(watch::late(host, now()).await?.map(|late| ("behind".to_owned(), late)));
+        if host.facts(space::SETTINGS_PATH.into()).await?.is_some() {
+            // Without the list of backups, which would cost requests to the bucket each time.
+            let doubt = doubt(last_proof(host).await?.as_ref(), &[], now());
+            facts.extend(doubt.map(|why| ("unproved".to_owned(), why)));
+        }
         return Ok(Observed { role: Some(Role::Source), facts, ..Observed::default() });
     }
 

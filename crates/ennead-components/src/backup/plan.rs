@@ -5,13 +5,14 @@ use ennead_database::superuser::DROP_QUEUE;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
 
 use super::action::Action;
-use super::copies::add_copies;
+use super::copies::{add_copies, remove_copies};
 use super::keep::REPOSITORY_DIRECTORY;
 use super::pace::{Processes, sources};
 use super::place::{Repository, repositories};
+use super::room::copy_nodes;
 use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
-use super::{NAME, Options, prove, rescue, watch};
+use super::{NAME, Options, rescue, watch};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
@@ -124,7 +125,7 @@ struct DropIn {
 struct VolumeService<'a> {
     directory: &'a str,
     user: &'a str,
-    /// The cloud's ID of the volume, or a pattern for it.
+    /// The cloud's ID of the volume.
     id: String,
     /// The volume's minimum size in bytes, whether the cloud counts in GB or GiB.
     bytes_min: u64,
@@ -141,7 +142,6 @@ struct DroppedSamples<'a> {
 #[template(path = "backup/templates/samples", escape = "none")]
 struct Samples<'a> {
     path: String,
-    proof: &'a str,
     /// A file whose modification time is the time of the newest backup in the bucket. Until the
     /// first backup, the modification time of the bucket's settings is used.
     s3_end: Option<&'a str>,
@@ -190,7 +190,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         let service = VolumeService {
             directory: REPOSITORY_DIRECTORY,
             user: USER,
-            id: crate::disks::id_among_others(node, volume).unwrap_or_else(|| "*".to_owned()),
+            id: crate::disks::volume_id(volume),
             bytes_min: u64::from(volume.size_gb) * 1_000_000_000,
         };
         declaration.files.push(file(VOLUME_PATH, render(&service)));
@@ -199,6 +199,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
     if !is_repository(node) {
         add_database(context, node, &repositories, &mut declaration);
+        add_bucket_test(context, node, &repositories, &mut declaration);
     }
     if repositories.iter().any(|repository| repository.is_made_by(node)) {
         add_repositories(context, node, &repositories, &mut declaration);
@@ -252,7 +253,7 @@ fn add_repositories(
             let settings =
                 render(&config(context, node, vec![repository], vec![node.name.as_str()]));
             declaration.files.push(secret_file(COPY_CONFIG_PATH, settings, "root", USER));
-            add_copies(context, hour, declaration);
+            add_copies(context, node, hour, declaration);
         } else {
             s3_end = Some(S3_END_PATH);
         }
@@ -269,7 +270,7 @@ fn add_repositories(
         declaration.certificates.push(leaf(context, node, &BUCKET_CLIENT));
         declaration.samples.push('\n');
     }
-    declaration.samples += &render(&Samples { path, proof: prove::REPORT_PATH, s3_end });
+    declaration.samples += &render(&Samples { path, s3_end });
 }
 
 /// Configures a database node to push WAL to each repository, and to restore from any.
@@ -318,6 +319,25 @@ fn add_database(
         let path = format!("{DIRECTORY}/push-{}.conf", repository.name);
         declaration.directories.push(directory(&config.spool, USER, USER, 0o750));
         declaration.files.push(secret_file(&path, render(&config), "root", USER));
+    }
+}
+
+/// Configures the database node that restores from the bucket for tests and copies, if no node
+/// keeps backups.
+fn add_bucket_test(
+    context: &Context<'_>,
+    node: &Node,
+    repositories: &[Repository<'_>],
+    declaration: &mut Declaration,
+) {
+    if copy_nodes(context.fleet, &context.options.backup).contains(&node) {
+        let (repos, this_node) = (repositories.iter().collect(), vec![node.name.as_str()]);
+        let settings = render(&config(context, node, repos, this_node));
+        declaration.files.push(secret_file(COPY_CONFIG_PATH, settings, "root", USER));
+        add_copies(context, node, hour(1), declaration);
+    } else {
+        declaration.files.push(NodeAction::Absent { path: COPY_CONFIG_PATH.into() });
+        remove_copies(declaration);
     }
 }
 

@@ -8,21 +8,22 @@ use ennead_host::{Command, FileWrite, Host};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::failure;
 use super::inspect::{Inspected, inspect};
 use super::repository::{Backup, Source, all_backups};
 use super::scratch::{LONG, Scratch};
+use super::{copy, failure, space};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 
-/// Where a backup is restored for its test. This is not on the repository's volume, because that
-/// outlives the server, and the restored files are not encrypted.
+/// Where a backup is restored for its test, in the scratch space.
 pub(super) const DIR: &str = "/var/lib/ennead-scratch/proof";
 /// The report. It is in the repositories' directory, so that it outlives the server if they are on
 /// a volume.
 pub(super) const REPORT_PATH: &str = "/var/lib/pgbackrest/proof.json";
 /// The unit that tests the repository each week.
 pub(super) const SERVICE: &str = "ennead-backup-prove.service";
+/// The timer that starts the test again after it has made way for a copy.
+pub(super) const LATER: &str = "ennead-backup-prove-later.timer";
 /// Age at which a weekly test counts as overdue.
 const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 
@@ -36,6 +37,9 @@ pub struct Prove {
     pub(super) stanza: String,
     /// PostgreSQL's major version.
     pub(super) version: u32,
+    /// How many sessions check a database at a time; one if it is missing.
+    #[serde(default)]
+    pub(super) jobs: u64,
 }
 
 /// The report of a restore test.
@@ -80,6 +84,11 @@ pub(super) async fn prove(host: &dyn Host, order: Prove) -> Result<(), Component
     let newest = all_backups(host).await?.pop();
     let newest = newest.ok_or_else(|| failure("there is no backup to test yet".to_owned()))?;
 
+    if is_copy_in_the_way(host, &newest).await? {
+        tracing::warn!("a copy of the database needs the room: trying again in an hour");
+        return start_later(host).await;
+    }
+
     let outcome = restore_and_read(host, order).await;
     let outcome = outcome.unwrap_or_else(|error| Outcome::Failed { why: error.to_string() });
     let failed = match &outcome {
@@ -97,17 +106,45 @@ pub(super) async fn prove(host: &dyn Host, order: Prove) -> Result<(), Component
     failed.map_or(Ok(()), Err)
 }
 
+/// Returns whether a copy is being made, or leaves too little room for the test of a backup.
+async fn is_copy_in_the_way(host: &dyn Host, backup: &Backup) -> Result<bool, ComponentError> {
+    if host.facts(copy::DIR.into()).await?.is_none() {
+        return Ok(false);
+    }
+    let is_complete = host.facts(copy::NEWEST_PATH.into()).await?.is_some();
+    Ok(!is_complete || !space::fits(host, copy::DIR, backup.database_bytes).await?)
+}
+
+/// Stops a running test, which starts again later. A copy goes first: somebody waits for it.
+pub(super) async fn make_way(host: &dyn Host) -> Result<(), ComponentError> {
+    let systemctl = |verb| Command::new("systemctl").args([verb, SERVICE]);
+    if host.run(&systemctl("is-active")).await?.stdout_text().trim() != "activating" {
+        return Ok(());
+    }
+
+    start_later(host).await?;
+    host.run_ok(&systemctl("stop").deadline(LONG)).await?;
+    // Being stopped is no reason for an alert. This fails if systemd has forgotten the unit.
+    host.run(&systemctl("reset-failed")).await?;
+    Ok(())
+}
+
+async fn start_later(host: &dyn Host) -> Result<(), ComponentError> {
+    host.run_ok(&Command::new("systemctl").args(["restart", "--no-block", LATER])).await?;
+    Ok(())
+}
+
 async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, ComponentError> {
-    let Prove { stanza, version } = order;
+    let Prove { stanza, version, jobs } = order;
     let copy =
         Scratch { stanza, version, dir: DIR.to_owned(), is_confined: true, needs_limits: false };
     let newest = Source { repository: None, skipped: 0 };
-    let restored = copy.restore(host, newest, None).await?;
+    let restored = copy.restore_temporary(host, newest, None, None).await?;
     let restored =
         restored.ok_or_else(|| failure("the backup was deleted meanwhile".to_owned()))?;
 
     let watch = Stopwatch::start();
-    let Inspected { tables, rows, unchecked } = inspect(host, &copy).await?;
+    let Inspected { tables, rows, unchecked } = inspect(host, &copy, jobs.max(1)).await?;
 
     Ok(Outcome::Whole {
         tables,
@@ -123,10 +160,14 @@ async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, Comp
 /// that one.
 ///
 /// # Errors
-/// The node does not answer, there is no backup yet, or the test wrote no report.
+/// The node does not answer, there is no backup yet, a copy is in the way, or the test wrote no
+/// report.
 pub async fn prove_now(host: &dyn Host) -> Result<Proof, ComponentError> {
-    if all_backups(host).await?.is_empty() {
-        return Err(failure("there is no backup to test yet".to_owned()));
+    let newest = all_backups(host).await?.pop();
+    let newest = newest.ok_or_else(|| failure("there is no backup to test yet".to_owned()))?;
+    if is_copy_in_the_way(host, &newest).await? {
+        let why = "a copy of the database needs the room; `ennead backup remove-copy` removes it";
+        return Err(failure(why.to_owned()));
     }
 
     let before = last_proof(host).await?;

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use ennead_database::Identifier;
 use ennead_database::superuser::Request;
 use ennead_host::clock::{Stopwatch, wait_until};
 use ennead_host::{Command, Host};
@@ -14,10 +15,11 @@ use serde::{Deserialize, Serialize};
 use super::apply::pgbackrest;
 use super::archive::segment_number;
 use super::repository::{Source, Target, find};
-use super::{dropped, failure};
+use super::selection::{LeftOut, Selection, TOLERATE_EMPTY_PAGES};
+use super::{dropped, failure, space};
 use crate::component::ComponentError;
 use crate::limits::limited;
-use crate::postgres::{OWN_FUNCTIONS_ONLY, USER};
+use crate::postgres::{OWN_FUNCTIONS_ONLY, USER, data_directory};
 use crate::stall::{self, Job, STALLED};
 
 /// Timeout for copying a backup, and for replaying the WAL after it.
@@ -26,8 +28,6 @@ pub(super) const LONG: Duration = Duration::from_secs(crate::COPY_DEADLINE_S as 
 const PAUSE: Duration = Duration::from_millis(250);
 /// A copy's share of the node's memory. The unit of the restore test has the same.
 const MEMORY_PERCENT: u8 = 25;
-/// Free space that is needed for WAL, besides the database itself.
-const WAL_BYTES: u64 = 1 << 30;
 
 const START: &str = include_str!("scripts/start-scratch.sh");
 
@@ -40,7 +40,7 @@ pub(super) const HOME: &str = "/var/lib/ennead-scratch";
 /// PostgreSQL's message if no transaction was committed after the requested time.
 const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target was reached";
 
-/// pgBackRest's option with which a repository's node restores from its own repository.
+/// pgBackRest's option with which a node restores for tests and copies.
 const OWN_REPOSITORY: &str = "--config=/etc/pgbackrest/copy.conf";
 
 /// Where to restore a database, and with which binaries.
@@ -75,24 +75,6 @@ enum Stop<'a> {
     AtTarget,
     /// Before this position in the WAL.
     Before(&'a str),
-}
-
-/// Fails if there is too little space: a full disk would stop everything else on the node.
-async fn require_space(host: &dyn Host, database_bytes: u64) -> Result<(), ComponentError> {
-    let free = ["--output=avail", "--block-size=1", "/var/lib/postgresql"];
-    let free = host.run_ok(&Command::new("df").args(free)).await?.stdout_text();
-    let free = free.lines().last().and_then(|line| line.trim().parse::<u64>().ok());
-    let free = free.ok_or_else(|| failure("df did not report the free space".to_owned()))?;
-
-    let needed = database_bytes + WAL_BYTES;
-    if free >= needed {
-        return Ok(());
-    }
-    Err(failure(format!(
-        "a copy of the database needs {} MiB in /var/lib/postgresql, but only {} MiB are free",
-        needed >> 20,
-        free >> 20
-    )))
 }
 
 impl Scratch {
@@ -143,11 +125,89 @@ impl Scratch {
         source: Source,
         target: Option<Target>,
     ) -> Result<Option<Restored>, ComponentError> {
+        self.restore_selected(host, source, target, None).await
+    }
+
+    /// Like [`Scratch::restore`], for a test or a copy: into the encrypted scratch space, and
+    /// confined afterwards. With a `database`, the backup's other databases are not unpacked.
+    pub(super) async fn restore_temporary(
+        &self,
+        host: &dyn Host,
+        source: Source,
+        target: Option<Target>,
+        database: Option<&Identifier>,
+    ) -> Result<Option<Restored>, ComponentError> {
+        self.refuse_tablespaces(host).await?;
+        self.end_programs(host).await?;
+        space::open(host, &self.dir).await?;
+
+        let restore = async {
+            match database {
+                Some(name) => self.restore_database(host, source, target, name).await,
+                None => self.restore(host, source, target).await,
+            }
+        };
+        let restored = tokio::select! {
+            restored = Box::pin(restore) => restored?,
+            error = Box::pin(space::until_full(host, &self.dir)) => {
+                self.clear(host).await?;
+                return Err(error);
+            }
+        };
+
+        if restored.is_some() {
+            self.confine(host).await?;
+        }
+        Ok(restored)
+    }
+
+    /// Fails beside a database with tablespaces. Replay would write into their directories.
+    async fn refuse_tablespaces(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        let list = Command::new("ls").arg(format!("{}/pg_tblspc", data_directory(self.version)));
+        // Fails on a node without a database.
+        if host.run(&list.user(USER)).await?.stdout.is_empty() {
+            return Ok(());
+        }
+        let why = "this node's database has tablespaces, which a copy beside it would overwrite: \
+                   move their tables to pg_default, and drop them";
+        Err(failure(why.to_owned()))
+    }
+
+    async fn restore_database(
+        &self,
+        host: &dyn Host,
+        source: Source,
+        target: Option<Target>,
+        name: &Identifier,
+    ) -> Result<Option<Restored>, ComponentError> {
+        let (unconfined, mut selection) = (self.unconfined(), Selection { name, origin: None });
+        loop {
+            let restored = self.restore_selected(host, source, target, Some(selection)).await?;
+            let Some(mut restored) = restored else { return Ok(None) };
+
+            let Some(origin) = selection.missing_origin(host, &unconfined).await? else {
+                unconfined.query_text(host, include_str!("scripts/drop-left-out.sql")).await?;
+                restored.newest = format!("{}; only {name} was unpacked", restored.newest);
+                return Ok(Some(restored));
+            };
+            if selection.origin.replace(origin).is_some() {
+                return Err(failure(format!("the files of {name} were not found in the backup")));
+            }
+        }
+    }
+
+    async fn restore_selected(
+        &self,
+        host: &dyn Host,
+        source: Source,
+        target: Option<Target>,
+        selection: Option<Selection<'_>>,
+    ) -> Result<Option<Restored>, ComponentError> {
         self.clear(host).await?;
 
         let unconfined = self.unconfined();
         let Some(mut restored) =
-            unconfined.copy_and_replay(host, source, target, Stop::AtTarget).await?
+            unconfined.copy_and_replay(host, source, target, Stop::AtTarget, selection).await?
         else {
             return Ok(None);
         };
@@ -159,7 +219,7 @@ impl Scratch {
             if let Some(position) = dropped::beginning(host, dirs, &end, invalid).await? {
                 self.clear(host).await?;
                 let again = unconfined
-                    .copy_and_replay(host, source, target, Stop::Before(&position))
+                    .copy_and_replay(host, source, target, Stop::Before(&position), selection)
                     .await?;
                 restored =
                     again.ok_or_else(|| failure("the backup was deleted meanwhile".to_owned()))?;
@@ -177,13 +237,10 @@ impl Scratch {
             );
         }
 
-        if self.is_confined {
-            self.confine(host).await?;
-        }
         Ok(Some(restored))
     }
 
-    async fn query_text(
+    pub(super) async fn query_text(
         &self,
         host: &dyn Host,
         sql: &'static str,
@@ -195,6 +252,8 @@ impl Scratch {
     /// Starts the restored database again, as [`ACCOUNT`] and without a network.
     async fn confine(&self, host: &dyn Host) -> Result<(), ComponentError> {
         self.unconfined().stop(host).await?;
+        // pgBackRest may still fetch WAL in advance.
+        self.end_programs(host).await?;
         self.start_confined(host).await?;
         host.run_ok(&self.query("postgres", include_str!("scripts/unlimit.sql"))).await?;
         Ok(())
@@ -241,19 +300,26 @@ impl Scratch {
         source: Source,
         target: Option<Target>,
         stop: Stop<'_>,
+        selection: Option<Selection<'_>>,
     ) -> Result<Option<Restored>, ComponentError> {
         let backup = find(host, &self.stanza, source, target).await?;
         let Some((backup, bytes)) = backup else { return Ok(None) };
-        require_space(host, bytes).await?;
 
         let repository = source
             .repository
             .map_or_else(|| OWN_REPOSITORY.to_owned(), |number| format!("--repo={number}"));
+        let left_out = match selection {
+            Some(it) => it.left_out(host, (&self.stanza, &repository), &backup).await?,
+            None => LeftOut::default(),
+        };
         host.make_directory(self.dir.as_str().into(), USER, USER, 0o700).await?;
+        space::require(host, &self.dir, bytes.saturating_sub(left_out.bytes)).await?;
 
         let watch = Stopwatch::start();
-        let mut restore = pgbackrest(&self.stanza)
+        let mut restore = self
+            .apart(pgbackrest(&self.stanza))
             .args([repository, format!("--set={backup}"), format!("--pg1-path={}", self.dir)])
+            .args(left_out.options())
             .arg("--io-timeout=10");
         match (stop, target) {
             (Stop::Before(position), _) => {
@@ -283,9 +349,11 @@ impl Scratch {
         }
         let copy = watch.elapsed();
 
-        match (self.recover(host, "").await, target) {
+        left_out.mark(host, &self.dir).await?;
+        let options = if left_out.oids.is_empty() { "" } else { TOLERATE_EMPTY_PAGES };
+        match (self.recover(host, options).await, target) {
             (Err(error), Some(target)) if error.to_string().contains(NO_LATER_COMMIT) => {
-                self.recover(host, "-c recovery_target_time=''").await?;
+                self.recover(host, &format!("{options} -c recovery_target_time=''")).await?;
                 self.require_end(host, target).await?;
             }
             (recovered, _) => recovered?,
@@ -298,12 +366,23 @@ impl Scratch {
         Ok(Some(Restored { copy, replay, newest }))
     }
 
+    /// Gives pgBackRest its own spool and locks in a test or a copy, because a restore empties the
+    /// spool, and others may run on the node. As options, these would reach `archive-get`, which
+    /// refuses a spool that it does not need.
+    fn apart(&self, command: Command) -> Command {
+        if !space::DIRS.contains(&self.dir.as_str()) {
+            return command;
+        }
+        let spool = format!("{}/ennead-spool", self.dir);
+        command.env("PGBACKREST_SPOOL_PATH", &spool).env("PGBACKREST_LOCK_PATH", &spool)
+    }
+
     /// Starts PostgreSQL with additional options to replay WAL, and waits until it accepts queries.
     async fn recover(&self, host: &dyn Host, options: &str) -> Result<(), ComponentError> {
         let bin_dir = self.bin_dir();
         let start = Command::new("sh").args(["-c", START, "sh", &bin_dir, &self.dir, options]);
         self.while_replaying(host, async {
-            if !host.run(&start.user(USER).deadline(LONG)).await?.success() {
+            if !host.run(&self.apart(start).user(USER).deadline(LONG)).await?.success() {
                 return Err(self.failure_from_log(host).await?);
             }
             self.wait_until_recovered(host).await
@@ -343,9 +422,13 @@ impl Scratch {
         }
     }
 
+    pub(super) fn log_path(&self) -> String {
+        format!("{}/restore.log", self.dir)
+    }
+
     async fn failure_from_log(&self, host: &dyn Host) -> Result<ComponentError, ComponentError> {
         // Not as root: the account could have replaced the file with a link.
-        let read = Command::new("cat").arg(format!("{}/restore.log", self.dir));
+        let read = Command::new("cat").arg(self.log_path());
         let log = host.run(&read.user(self.account())).await?.stdout_text();
 
         // During recovery, PostgreSQL logs rejected connections as `FATAL` too.
@@ -367,22 +450,33 @@ impl Scratch {
         Ok(())
     }
 
-    /// Removes the database, or what an earlier attempt left of it.
-    pub(super) async fn clear(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        for owner in [self, &self.unconfined()] {
-            // Fails if nothing runs there, which is fine.
-            host.run(&owner.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"])).await?;
-        }
+    /// Ends whatever runs in the directory.
+    pub(super) async fn end_programs(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        // Only as the directory's owner, who could name any process in the server's PID file.
+        let owner = host.facts(self.dir.as_str().into()).await?.map(|facts| facts.owner);
+        let server = Self { is_confined: owner.as_deref() == Some(ACCOUNT), ..self.clone() };
+        // Fails if nothing runs there, which is fine.
+        host.run(&server.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"])).await?;
 
         // pgBackRest keeps running if the operator's connection breaks. The brackets keep the
         // pattern from matching the command that contains it.
         let writes = format!("[-]-pg1-path={}", self.dir);
         let end = "while pkill --full -- \"$1\"; do sleep 0.1; done";
         host.run_ok(&Command::new("sh").args(["-c", end, "sh", &writes])).await?;
+        Ok(())
+    }
 
-        let remove = Command::new("rm").args(["--recursive", "--force", "--", &self.dir]);
-        // Beside the running database, the path leads through directories of `postgres`.
-        let remove = if self.is_confined { remove } else { remove.user(USER) };
+    /// Removes the database, or what an earlier attempt left of it. The scratch space must be open,
+    /// and stays so.
+    pub(super) async fn clear(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        self.end_programs(host).await?;
+
+        let remove = if self.is_confined {
+            Command::new("find").args([&self.dir, "-mindepth", "1", "-delete"])
+        } else {
+            // Beside the running database, the path leads through directories of `postgres`.
+            Command::new("rm").args(["--recursive", "--force", "--", &self.dir]).user(USER)
+        };
         host.run_ok(&remove.deadline(LONG)).await?;
         Ok(())
     }

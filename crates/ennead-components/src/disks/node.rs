@@ -21,7 +21,7 @@ pub struct Settings {
     pub has_database: bool,
     pub helpers: Vec<Helper>,
     pub volume_gb: Option<u32>,
-    /// The cloud's ID of that volume, if others may be attached too.
+    /// The cloud's ID of that volume. Without it, the volume must be the only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume_id: Option<String>,
 }

@@ -4,7 +4,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, componen
 
 use super::{
     HELPER_PORT, Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command, database_volume,
-    id_among_others,
+    volume_id,
 };
 use crate::action::{file, succeeds, unit};
 use crate::{Context, Declaration, SecretRequest};
@@ -32,7 +32,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         has_database: node.components.contains(components::POSTGRES),
         helpers: helpers.into_iter().map(helper).collect(),
         volume_gb: volume.map(|volume| volume.size_gb),
-        volume_id: volume.and_then(|volume| id_among_others(node, volume)),
+        volume_id: volume.map(volume_id),
     };
 
     // Prints why the unit still waits, if it does.

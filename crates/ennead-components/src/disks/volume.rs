@@ -1,6 +1,6 @@
 //! A node's own volume, to which its data moves.
 
-use ennead_model::{Node, Ref, RefKind, Volume, VolumeName, components};
+use ennead_model::{Node, Ref, RefKind, Volume, VolumeName};
 
 use crate::Context;
 
@@ -18,10 +18,8 @@ pub(crate) fn database_volume<'a>(context: &Context<'a>, node: &Node) -> Option<
         .filter(|_| context.options.postgres.disk_gb > 0)
 }
 
-/// Returns the cloud's ID of a node's own volume, if volumes of applications may be attached beside
-/// it. Otherwise, the node's volume is the only one, and needs no ID.
-pub(crate) fn id_among_others(node: &Node, volume: &Volume) -> Option<String> {
-    node.components
-        .contains(components::VOLUMES)
-        .then(|| Ref::new(RefKind::VolumeId, &volume.name).to_string())
+/// Returns the reference to a volume's ID in the cloud. A node finds its volumes by that, because
+/// others may be attached beside them, even ones that have left the spec.
+pub(crate) fn volume_id(volume: &Volume) -> String {
+    Ref::new(RefKind::VolumeId, &volume.name).to_string()
 }

@@ -54,8 +54,9 @@ pub struct Options {
     /// is on the server's own disk, which is faster. Effect of a change: the data moves there, one
     /// instance after another, and stays there. Growing needs no restart.
     pub disk_gb: u32,
-    /// The size that the databases are expected to reach, in GB. Effect of a change: none; `check`
-    /// compares it with the room for data and backups.
+    /// The size that the databases are expected to reach, in GB. `check` compares it with the room
+    /// for data and backups. Effect of a change: a node whose own disk is too small for the restore
+    /// test gets an additional one (a Hetzner volume), which grows with this number.
     pub expected_gb: u32,
 }
 

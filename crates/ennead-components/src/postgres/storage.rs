@@ -87,17 +87,6 @@ fn expected(context: &Context<'_>) -> Vec<Finding> {
             let hint = "give it a disk in [disks], or a larger one";
             findings.push(Finding::warning("backup-too-large", EXPECTED_PLACE, message).hint(hint));
         }
-
-        if disk(node) < expected {
-            let message = format!(
-                "the weekly restore test cannot run on {}, whose own disk has room for {} GB",
-                node.name,
-                disk(node)
-            );
-            let hint =
-                "choose a server type with a larger disk, or rehearse `ennead restore` yourself";
-            findings.push(Finding::warning("backup-untested", EXPECTED_PLACE, message).hint(hint));
-        }
     }
     findings
 }

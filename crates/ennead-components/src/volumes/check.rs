@@ -15,7 +15,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
 
     // After a failure, one worker may get them all.
-    let attached = |name| fleet.volumes.values().filter(|volume| volume.node == name).count();
+    let attached = |name| fleet.node_volumes().filter(|volume| volume.node == name).count();
     let most = workers.iter().map(|node| attached(node.name.clone())).max().unwrap_or(0);
     let count = most + fleet.app_volumes().len();
     if count > VOLUMES_PER_SERVER_MAX {

@@ -1,12 +1,13 @@
-//! The two calls of the kernel's file encryption. See `Documentation/filesystems/fscrypt.rst` in
-//! Linux.
+//! The calls of the kernel's file encryption. See `Documentation/filesystems/fscrypt.rst` in Linux.
 #![expect(unsafe_code, reason = "no library wraps these ioctls")]
 
 use std::os::fd::OwnedFd;
 
 use camino::Utf8Path;
 use linux_raw_sys::general as kernel;
-use linux_raw_sys::ioctl::{FS_IOC_ADD_ENCRYPTION_KEY, FS_IOC_SET_ENCRYPTION_POLICY};
+use linux_raw_sys::ioctl::{
+    FS_IOC_ADD_ENCRYPTION_KEY, FS_IOC_REMOVE_ENCRYPTION_KEY, FS_IOC_SET_ENCRYPTION_POLICY,
+};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Result;
 use rustix::ioctl::{Setter, Updater, ioctl};
@@ -16,7 +17,7 @@ pub(super) type Key = [u8; 64];
 
 /// The kernel's name for a key.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct KeyId([u8; 16]);
+pub(super) struct KeyId(pub(super) [u8; 16]);
 
 /// The kernel expects the key directly after the header.
 #[repr(C)]
@@ -48,6 +49,25 @@ pub(super) fn add_key(dir: &Utf8Path, key: &Key) -> Result<KeyId> {
         ioctl(dir, Updater::<FS_IOC_ADD_ENCRYPTION_KEY, _>::new(&mut request))?;
         Ok(KeyId(request.header.key_spec.u.identifier))
     }
+}
+
+/// Takes a key from the file system that a directory is on.
+pub(super) fn remove_key(dir: &Utf8Path, key: KeyId) -> Result<()> {
+    let mut name = kernel::fscrypt_key_specifier__bindgen_ty_1 { __reserved: [0; 32] };
+    name.identifier = key.0;
+    let mut request = kernel::fscrypt_remove_key_arg {
+        key_spec: kernel::fscrypt_key_specifier {
+            type_: kernel::FSCRYPT_KEY_SPEC_TYPE_IDENTIFIER,
+            __reserved: 0,
+            u: name,
+        },
+        removal_status_flags: 0,
+        __reserved: [0; 5],
+    };
+
+    let dir = open(dir)?;
+    // SAFETY: the request takes this structure, and fills in its flags.
+    unsafe { ioctl(dir, Updater::<FS_IOC_REMOVE_ENCRYPTION_KEY, _>::new(&mut request)) }
 }
 
 /// Makes the kernel encrypt everything in an empty directory, with a key that it has.

@@ -10,6 +10,7 @@ mod encrypted;
 mod fscrypt;
 mod mount;
 mod relocate;
+mod scratch;
 mod users;
 mod volume;
 
@@ -23,6 +24,7 @@ use ennead_host::clock::pause_for;
 use ennead_host::{Command, Host, HostError, files};
 
 pub(crate) use self::encrypted::EncryptedDir;
+pub use self::scratch::{close_scratch, open_scratch};
 pub(crate) use self::volume::{allow_encryption, device_path, grow_file_system, space};
 use crate::problem::Problem;
 
@@ -138,7 +140,7 @@ impl<'a> Disks<'a> {
 
         for dir in self.encrypted_dirs()? {
             if !dir.exists()? {
-                allow_encryption(self.host, &self.device_of(dir.root).await?).await?;
+                allow_encryption(self.host, &volume::device_of(self.host, dir.root).await?).await?;
                 dir.create(recovery_key).await?;
             }
         }

@@ -51,12 +51,12 @@ impl Disks<'_> {
             ))),
         }
     }
+}
 
-    /// Returns the device of the file system that a directory is on.
-    pub(super) async fn device_of(&self, dir: &Utf8Path) -> Result<String, Problem> {
-        let sources = self.run("findmnt", &["-nvo", "SOURCE", "-T", dir.as_str()]).await?;
-        Ok(sources.split_whitespace().next_back().unwrap_or_default().to_owned())
-    }
+/// Returns the device of the file system that a directory is on.
+pub(super) async fn device_of(host: &dyn Host, dir: &Utf8Path) -> Result<String, Problem> {
+    let sources = run(host, "findmnt", &["-nvo", "SOURCE", "-T", dir.as_str()]).await?;
+    Ok(sources.split_whitespace().next_back().unwrap_or_default().to_owned())
 }
 
 /// Returns the path of the volume with this ID in the cloud.

@@ -91,7 +91,9 @@ fn check_names(context: &Context<'_>) -> Vec<Finding> {
         let app = fleet.apps.values().find(|app| app.volumes.contains_key(name))?;
         Some((format!("apps.{}.volumes.{name}", app.name), name))
     });
-    let volumes = of_nodes.chain(of_apps);
+    let for_scratch = fleet.scratch_volumes.iter();
+    let for_scratch = for_scratch.map(|it| (format!("nodes.{}", it.node), &it.name));
+    let volumes = for_scratch.chain(of_nodes).chain(of_apps);
     let volumes =
         volumes.map(|(place, name)| (place, "volume", volume_name(&fleet.platform, name)));
 

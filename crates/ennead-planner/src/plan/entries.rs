@@ -31,7 +31,7 @@ pub(super) fn plan_other_objects(input: &PlanInput<'_>, part: &mut CloudPart) {
     aliases::plan_aliases(input, part);
     plan_dropped_names(input, part);
 
-    for volume in input.fleet.volumes.values() {
+    for volume in input.fleet.node_volumes() {
         plan_volume(input, volume, part);
     }
     for volume in Placement::of(input).wanted(&mut part.blocked) {
@@ -252,6 +252,7 @@ fn plan_volume(input: &PlanInput<'_>, volume: &Volume, part: &mut CloudPart) {
 enum Origin<'a> {
     Disk,
     Database,
+    Scratch,
     /// The first application that names it.
     App(&'a str),
 }
@@ -261,6 +262,10 @@ impl<'a> Origin<'a> {
         let mut apps = input.fleet.apps.values();
         if let Some(app) = apps.find(|app| app.volumes.contains_key(&volume.name)) {
             return Self::App(app.name.as_str());
+        }
+
+        if input.fleet.scratch_volumes.contains(volume) {
+            return Self::Scratch;
         }
 
         let of_database = postgres::volumes(input.fleet, &input.options.postgres);
@@ -292,7 +297,9 @@ fn refuse_volume(
                 "set disks.{}.node to a node in {there}, or give the disk another name",
                 volume.name
             ),
-            Origin::Database => format!("keep {node} in {there}, or give the node another name"),
+            Origin::Database | Origin::Scratch => {
+                format!("keep {node} in {there}, or give the node another name")
+            }
             Origin::App(_) => "see docs/guide/volumes.md#move-to-another-location".to_owned(),
         };
         return Some(Blocked::new(what, why, hint));
@@ -305,6 +312,13 @@ fn refuse_volume(
             Origin::Disk => format!("disks.{}.size_gb", volume.name),
             Origin::Database => "components.postgres.disk_gb".to_owned(),
             Origin::App(app) => format!("apps.{app}.volumes.{}.size_gb", volume.name),
+            Origin::Scratch => {
+                let hint = format!(
+                    "set components.postgres.expected_gb back; for a smaller volume, remove that \
+                     setting, run `ennead up --confirm {name}`, and set it again"
+                );
+                return Some(Blocked::new(what, why, hint));
+            }
         };
         return Some(Blocked::new(what, why, format!("set {key} back to {has}")));
     }
@@ -318,7 +332,7 @@ fn refuse_volume(
     let detach = "unmount and detach it, then run the same command again";
     let hint = match origin {
         Origin::Disk => format!("set disks.{}.node back, or {detach}", volume.name),
-        Origin::Database | Origin::App(_) => detach.to_owned(),
+        Origin::Database | Origin::Scratch | Origin::App(_) => detach.to_owned(),
     };
     Some(Blocked::new(what, why, hint))
 }

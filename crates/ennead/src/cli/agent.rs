@@ -245,6 +245,10 @@ pub(crate) enum NodeDisksCommand {
         /// Absolute paths
         dirs: Vec<Utf8PathBuf>,
     },
+    /// Mount an empty directory for a restore test or a copy, encrypted with a new key
+    OpenScratch { dir: Utf8PathBuf },
+    /// Remove that directory and its key
+    CloseScratch { dir: Utf8PathBuf },
     /// Print the state of the disks
     Observe,
 }

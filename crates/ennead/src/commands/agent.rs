@@ -145,6 +145,12 @@ async fn run_disks(command: &NodeDisksCommand) -> Result<Exit, CommandError> {
                 return Ok(Exit::ApplyFailed);
             }
         }
+        NodeDisksCommand::OpenScratch { dir } => {
+            disks::open_scratch(&host, dir).await.or_exit(Exit::ApplyFailed)?;
+        }
+        NodeDisksCommand::CloseScratch { dir } => {
+            disks::close_scratch(&host, dir).await.or_exit(Exit::ApplyFailed)?;
+        }
         NodeDisksCommand::Observe => {
             let observed = disks::observe(&host).await.or_exit(Exit::Internal)?;
             ui::line(serde_json::json!(observed).to_string());

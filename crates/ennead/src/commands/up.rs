@@ -413,6 +413,9 @@ async fn running_costs(session: &Session) -> Option<String> {
     let platform = fleet.platform.clone();
     fleet.nodes.retain(|name, _| cloud.servers.contains_key(name.as_str()));
     fleet.volumes.retain(|name, _| cloud.volumes.contains_key(&volume_name(&platform, name)));
+    fleet
+        .scratch_volumes
+        .retain(|it| cloud.volumes.contains_key(&volume_name(&platform, &it.name)));
     for (name, entry) in &mut fleet.entries {
         entry.sites.retain(|site| {
             cloud.floating_ips.contains_key(&floating_ip_name(&platform, name, site))

@@ -24,7 +24,7 @@ def sql(text, role="postgres", database=None):
 
 def prove():
     run("ennead", "node", "act", "backup", "back-up", '{"stanza": "test", "store": "disk", "kind": "diff"}', user="root")
-    run("ennead", "node", "act", "backup", "prove", '{"stanza": "test", "version": 17}', user="root", check=False)
+    run("ennead", "node", "act", "backup", "prove", '{"stanza": "test", "version": 17, "jobs": 2}', user="root", check=False)
     with open("/var/lib/pgbackrest/proof.json") as report:
         return json.load(report)["outcome"]
 

@@ -1,11 +1,13 @@
 //! The separate copy of an earlier state: for queries, and as the source of one database or table.
 
 use ennead_components::backup::repository::TRIES;
+use ennead_database::Identifier;
 use ennead_host::SshHost;
 use ennead_model::NodeName;
 use ennead_platform::Global;
-use ennead_platform::backups::repository_names;
+use ennead_platform::backups::copy_nodes;
 use ennead_platform::copy::{copy_of, find};
+use ennead_platform::database::identifier;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::restore_target::target;
 use ennead_platform::session::Session;
@@ -25,7 +27,7 @@ pub(super) async fn run(
 ) -> Result<Exit, CommandError> {
     let table = args.table.as_deref().map(table::TableArgument::parse).transpose()?;
     let session = &Session::open(global).await?;
-    let names = repository_names(session.spec())?;
+    let names = copy_nodes(session.spec())?;
     session.observe_cloud().await?;
 
     // Another restore would replace the copy, and a deploy's migration could be lost.
@@ -42,10 +44,13 @@ pub(super) async fn run(
         (None, None) => (None, "--into-copy".to_owned()),
     };
 
+    let only = args.database.as_ref().map(|name| identifier(name.as_str())).transpose()?;
+    let only = only.as_ref().or_else(|| table.as_ref()?.database.as_ref());
+
     let work = async {
         let node = match existing {
             Some(node) => node,
-            None => make(session, &names, time).await?,
+            None => make(session, &names, time, only).await?,
         };
         match (&database, &table) {
             (Some(database), _) => Box::pin(database.execute(&node)).await,
@@ -87,7 +92,7 @@ async fn host(session: &Session, name: &NodeName) -> Result<SshHost, CommandErro
 
 /// Removes the copy, on whichever node it is.
 pub(super) async fn remove(session: &Session) -> Result<Exit, CommandError> {
-    let names = repository_names(session.spec())?;
+    let names = copy_nodes(session.spec())?;
     let _lock = session.lock("restore", false).await?;
     for name in &names {
         copy_of(session).remove(&host(session, name).await?).await.or_exit(Exit::ApplyFailed)?;
@@ -97,11 +102,12 @@ pub(super) async fn remove(session: &Session) -> Result<Exit, CommandError> {
     Ok(Exit::Done)
 }
 
-/// Creates a copy on the first node with a suitable backup.
+/// Creates a copy on the first node with a suitable backup: of one database, or else of all.
 async fn make(
     session: &Session,
     names: &[NodeName],
     time: Option<Timestamp>,
+    database: Option<&Identifier>,
 ) -> Result<NodeName, CommandError> {
     let target = target(session, time).await?;
     let copy = copy_of(session);
@@ -115,7 +121,7 @@ async fn make(
         let restoring = format!("restoring into a copy on {name}");
         say_with_time(&restoring);
         let made = match host(session, name).await {
-            Ok(host) => tell_while(&restoring, copy.make(&host, target, skip))
+            Ok(host) => tell_while(&restoring, copy.make(&host, target, skip, database))
                 .await
                 .or_exit(Exit::ApplyFailed),
             Err(error) => Err(error),

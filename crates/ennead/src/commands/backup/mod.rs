@@ -10,17 +10,15 @@ mod volume;
 
 use std::time::Duration;
 
+use ennead_components::backup::Repository;
 use ennead_components::backup::archive::Gap;
 use ennead_components::backup::prove::{Outcome, Proof, prove_now};
 use ennead_components::backup::repository;
-use ennead_components::backup::{Repository, Store};
 use ennead_components::volume_backup;
 use ennead_host::clock;
 use ennead_model::NodeName;
-use ennead_platform::backups::{
-    Listed, back_up, host, look, maker, repositories, repository_names,
-};
-use ennead_platform::progress::say_with_time;
+use ennead_platform::backups::{Listed, back_up, copy_nodes, host, look, maker, repositories};
+use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::restore_target::parse_time;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, volumes};
@@ -57,7 +55,7 @@ pub(crate) async fn run(global: &Global, command: &BackupCommand) -> Result<Exit
         }
         BackupCommand::Verify => verify(&session, &find_repositories(&session).await?).await,
         BackupCommand::Test => {
-            let names = repository_names(session.spec())?;
+            let names = copy_nodes(session.spec())?;
             session.observe_cloud().await?;
             prove(&session, &names).await
         }
@@ -130,7 +128,7 @@ fn print(listed: &[Listed<'_>]) {
             ui::line(format!("  {word}: WAL is missing from {from} until {until}"));
         }
 
-        if repo.store == Store::Disk && repo.error.is_none() && !repo.backups.is_empty() {
+        if repo.is_tested && repo.error.is_none() && !repo.backups.is_empty() {
             let proof = repo
                 .last_proof
                 .as_ref()
@@ -180,7 +178,7 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
     }));
 
     let mut failed = Vec::new();
-    for (name, proof) in names.iter().zip(proofs.await) {
+    for (name, proof) in names.iter().zip(tell_while("testing the backups", proofs).await) {
         let is_whole = matches!(&proof, Ok(Proof { outcome: Outcome::Whole { .. }, .. }));
         ui::line(format!("{name}: {}", proof.as_ref().map_or_else(String::clone, proof_text)));
         if !is_whole {

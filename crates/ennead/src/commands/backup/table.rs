@@ -26,7 +26,7 @@ const PRIVILEGE: &str =
 
 /// The argument of `--table`: `SCHEMA.TABLE`, or `DATABASE.SCHEMA.TABLE`.
 pub(super) struct TableArgument {
-    database: Option<Identifier>,
+    pub(super) database: Option<Identifier>,
     table: Table,
 }
 
