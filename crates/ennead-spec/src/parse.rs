@@ -104,6 +104,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
     fleet.supabase_project = supabase_project;
     fleet.supabase_extensions = supabase_extensions;
     fleet.home = crate::fleet::choose_home(&root, home_site, &fleet, &promises);
+    fleet.scratch_volumes = ennead_components::backup::scratch_volumes(&fleet, &options);
     Some(Spec { platform, drills, promises, budget_per_month, cloud, operator, fleet, options })
 }
 
@@ -206,7 +207,6 @@ fn read_fleet(
 
     let for_postgres = ennead_components::postgres::volumes(&fleet, &options.postgres);
     fleet.volumes.extend(for_postgres.into_iter().map(|volume| (volume.name.clone(), volume)));
-    fleet.scratch_volumes = ennead_components::backup::scratch_volumes(&fleet, options);
     ennead_components::volumes::place(&mut fleet);
     ennead_components::volume_backup::place(&mut fleet, &options.backup);
     Some(fleet)

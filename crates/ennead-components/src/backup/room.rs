@@ -27,7 +27,7 @@ pub fn copy_nodes<'a>(fleet: &'a Fleet, options: &Options) -> Vec<&'a Node> {
 }
 
 /// Returns a volume for each of those nodes whose own disk has no room for `expected_gb`. The
-/// fleet's other volumes must be complete.
+/// fleet must have its other volumes and its home site.
 pub fn scratch_volumes(fleet: &Fleet, options: &crate::Options) -> Vec<Volume> {
     let expected_gb = options.postgres.expected_gb;
     let needed = needed_gb(expected_gb);
