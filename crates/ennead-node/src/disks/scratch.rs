@@ -14,7 +14,8 @@ use super::volume::{allow_encryption, device_of, device_path, grow_file_system};
 use super::{DISK, DisksError, cannot, read_json, run};
 use crate::problem::Problem;
 
-const VOLUME: &str = "/mnt/ennead-scratch";
+/// Below `/run`, where no alert watches it: a restore is meant to fill it.
+const VOLUME: &str = "/run/ennead-scratch";
 const LOCK: &str = "/run/ennead-scratch.lock";
 
 /// Mounts an empty encrypted directory at `dir`, in place of an earlier one. It belongs to root.
