@@ -86,9 +86,27 @@ async fn mount_volume(host: &dyn Host, volume: &ScratchVolume) -> Result<(), Pro
         files::make_private_directory(VOLUME.into())?;
         allow_encryption(host, &device).await?;
         run(host, "mount", &["-o", "discard,nodev,nosuid", &device, VOLUME]).await?;
-        files::make_private_directory(VOLUME.into())?;
     }
+
+    // A volume is known by its name, which a disk with data may have had before.
+    if let Some(name) = files::list(VOLUME.into())?.iter().find(|name| !is_own(name)) {
+        run(host, "umount", &["--lazy", VOLUME]).await?;
+        return Err(Problem::new(format!(
+            "the volume with ID {} is meant for scratch space, but has other files, such as \
+             {name:?}: save them, delete the volume, and run `ennead up`",
+            volume.id
+        )));
+    }
+
+    files::make_private_directory(VOLUME.into())?;
     grow_file_system(host, &device, volume.size_gb).await
+}
+
+/// Returns whether a scratch volume can have this name in its top directory.
+fn is_own(name: &str) -> bool {
+    let backing = name.strip_suffix(".key-id").unwrap_or(name);
+    let is_backing = DIRS.iter().any(|dir| Utf8Path::new(dir).file_name() == Some(backing));
+    is_backing || name == "lost+found" || Utf8Path::new(name).extension() == Some("ennead-new")
 }
 
 async fn close(host: &dyn Host, dir: &Utf8Path) -> Result<(), Problem> {
