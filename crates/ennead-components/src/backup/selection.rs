@@ -23,9 +23,11 @@ const FIRST_USER_OID: u32 = 16_384;
 /// Needed to connect, even if somebody has created them anew.
 const SYSTEM_DATABASES: [&str; 3] = ["postgres", "template0", "template1"];
 
-/// PostgreSQL's option for the replay. Some WAL, such as that for the vacuum of a hash index, names
-/// a page without containing it, and replay would end at an empty one.
-pub(super) const TOLERATE_EMPTY_PAGES: &str = "-c ignore_invalid_pages=on";
+/// PostgreSQL's options for the replay. Some WAL, such as that for the vacuum of a hash index, names
+/// a page without containing it, and replay would end at an empty one. Each such page is logged as
+/// a warning, whatever the backup's settings say.
+pub(super) const TOLERATE_EMPTY_PAGES: &str =
+    "-c ignore_invalid_pages=on -c log_min_messages=warning";
 
 /// The one database to unpack.
 #[derive(Debug, Clone, Copy)]
@@ -99,7 +101,7 @@ impl Selection<'_> {
     /// ended up with empty files. `None` if it is whole, or did not exist at that time.
     ///
     /// # Errors
-    /// Its WAL refers to pages that it lacks.
+    /// The WAL refers to pages that it, or the catalogs of the whole cluster, lack.
     pub(super) async fn missing_origin(
         self,
         host: &dyn Host,
@@ -114,14 +116,19 @@ impl Selection<'_> {
             other => return Ok(other.and_then(|(_, origin)| *origin)),
         };
 
-        // With `TOLERATE_EMPTY_PAGES`, only the log shows such pages.
-        let (page, log) = (format!("of relation base/{oid}/"), restored.log_path());
-        let grep = Command::new("grep").args(["--max-count=1", "--text", "-F", &page, &log]);
-        let found = host.run(&grep.user(USER).deadline(LONG)).await?.stdout_text();
-        if found.is_empty() {
-            return Ok(None);
-        }
-        Err(failure(format!("{} is damaged in this backup: {}", self.name, found.trim())))
+        // With `TOLERATE_EMPTY_PAGES`, only the log shows such pages. A clone inherits them.
+        let oids = format!("{oid}|{}", self.origin.unwrap_or(*oid));
+        let page = format!("page [0-9]+ of relation (global|(base|pg_tblspc/[^ ]+)/({oids}))/");
+        let log = restored.log_path();
+        let grep = Command::new("grep").args(["--max-count=1", "--text", "-E", &page, &log]);
+        let found = host.run(&grep.user(USER).deadline(LONG)).await?;
+
+        let why = match found.status {
+            1 => return Ok(None),
+            0 => format!("{} is damaged in this backup: {}", self.name, found.stdout_text().trim()),
+            _ => format!("{log} cannot be searched for damage: {}", found.stderr_tail()),
+        };
+        Err(failure(why))
     }
 }
 
