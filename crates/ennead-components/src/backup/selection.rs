@@ -23,9 +23,9 @@ const FIRST_USER_OID: u32 = 16_384;
 /// Needed to connect, even if somebody has created them anew.
 const SYSTEM_DATABASES: [&str; 3] = ["postgres", "template0", "template1"];
 
-/// PostgreSQL's options for the replay. Some WAL, such as that for the vacuum of a hash index, names
-/// a page without containing it, and replay would end at an empty one. Each such page is logged as
-/// a warning, whatever the backup's settings say.
+/// PostgreSQL's options for the replay. Some WAL, such as that for a vacuum, names a page without
+/// containing it, and replay would end at an empty one. Each such page is logged as a warning,
+/// whatever the backup's settings say.
 pub(super) const TOLERATE_EMPTY_PAGES: &str =
     "-c ignore_invalid_pages=on -c log_min_messages=warning";
 
