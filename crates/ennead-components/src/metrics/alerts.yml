@@ -80,3 +80,42 @@ groups:
         annotations:
           summary: "{{ $labels.who }} changed the platform: {{ $labels.command }}"
           runbook: "`ennead audit show` shows the result"
+  - name: growth
+    # These rules read weeks of samples.
+    interval: 2m
+    rules:
+      # Without the label `device`, which can change with a reboot.
+      - record: ennead:disk_free:bytes
+        expr: min by (instance, mountpoint) (node_filesystem_avail_bytes)
+      - record: ennead:disk_used:bytes
+        expr: max by (instance, mountpoint) (node_filesystem_size_bytes - node_filesystem_avail_bytes)
+      - record: ennead:disk_day_growth:bytes
+        expr: ennead:disk_used:bytes - ennead:disk_used:bytes offset 1d
+      - record: ennead:disk_week_peak:bytes
+        expr: max_over_time(ennead:disk_used:bytes[7d])
+      - alert: DiskFillsUp
+        # One import is no trend, so growth counts only if it has repeated itself:
+        # - on each of three days, and beyond the peak of the week before, to which backups return every week;
+        # - or in each of two weeks, from peak to peak. The day between them keeps one import from counting twice.
+        #   A peak lasts for a week, so the last condition ends the alert once data has been deleted.
+        expr: >-
+          (
+            ennead:disk_free:bytes < 7 * ennead:disk_day_growth:bytes
+            and ennead:disk_free:bytes < 7 * ennead:disk_day_growth:bytes offset 1d
+            and ennead:disk_free:bytes < 7 * ennead:disk_day_growth:bytes offset 2d
+            and ennead:disk_free:bytes < 7 / 3 * (ennead:disk_used:bytes - ennead:disk_week_peak:bytes offset 3d)
+          ) or (
+            ennead:disk_free:bytes
+            and ennead:disk_free:bytes + ennead:disk_used:bytes - ennead:disk_week_peak:bytes
+              < ennead:disk_week_peak:bytes - ennead:disk_week_peak:bytes offset 7d
+            and ennead:disk_free:bytes + ennead:disk_used:bytes - ennead:disk_week_peak:bytes
+              < ennead:disk_week_peak:bytes offset 8d - ennead:disk_week_peak:bytes offset 15d
+            and ennead:disk_used:bytes > 0.99 * ennead:disk_used:bytes offset 7d
+          )
+        for: 30m
+        # Bridges a time at which Prometheus was down, days ago.
+        keep_firing_for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within a week at its present growth; {{ $value | humanize1024 }}B are free"
+          runbook: "`ennead ssh {{ $labels.instance }} -- du -xhd3 {{ $labels.mountpoint }}` shows what fills it; for more room, raise `disk_gb` (database), `size_gb` in [disks] (backups) or `server_type`, then run `ennead up`"

@@ -235,17 +235,21 @@ fn each_alert_fires_when_it_should_and_only_then() {
             continue;
         }
 
-        let tests = rules.with_file_name("alerts_test.yml");
+        let files = std::fs::read_dir(rules.parent().unwrap()).unwrap();
+        let files = files.map(|file| file.unwrap().path());
+        let tests: Vec<_> =
+            files.filter(|path| path.to_string_lossy().ends_with("_test.yml")).collect();
         let rule_text = std::fs::read_to_string(&rules).unwrap();
-        let test_text = std::fs::read_to_string(&tests).unwrap();
+        let test_text: String =
+            tests.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect();
         let readme = std::fs::read_to_string(rules.with_file_name("README.md")).unwrap();
         for alert in rule_text.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
-            assert!(test_text.contains(alert), "{} does not test {alert}", tests.display());
+            assert!(test_text.contains(alert), "{tests:?} do not test {alert}");
             assert!(readme.contains(&format!("**{alert}**")), "no README explains {alert}");
         }
 
         let mut promtool = Command::new(image.join("usr/bin/promtool"));
-        let output = promtool.args(["test", "rules"]).arg(&tests).output().unwrap();
+        let output = promtool.args(["test", "rules"]).args(&tests).output().unwrap();
         let output_text =
             String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{output_text}");
