@@ -145,7 +145,8 @@ fn retire_a_password(lab: &TestLab) {
     assert!(!opens(&leaked), "the restore has brought a retired password back");
 }
 
-/// The job only sleeps. A session with its role stands in for it, because the image has no client.
+/// The job only sleeps, because its image has no database client. So the test itself opens the
+/// session that waits for a lock, with the job's role.
 fn kill_a_deploy(lab: &TestLab) {
     let spec = lab.place.spec();
     let url = in_pod(lab, "echo $DIRECT_DATABASE_URL", "sh");
