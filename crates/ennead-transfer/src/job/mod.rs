@@ -126,18 +126,21 @@ impl Job<'_> {
         }
     }
 
-    /// Returns the cause of a failure. The node takes the loader's login if the disk is nearly
-    /// full, and ends its sessions.
+    /// Adds a possible cause to a failure. The node takes the loader's login if the disk is nearly
+    /// full, and ends its sessions. But other refusals have the same code.
     async fn explain(&self, error: Error) -> Error {
         if matches!(self.order.task, Task::Skim | Task::Inspect { .. }) {
             return error;
         }
 
         let no_login = Some(SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
-        if self.open_target().await.is_err_and(|refusal| refusal.code == no_login) {
-            return Error::new("it was stopped, because the database's disk is nearly full");
+        match self.open_target().await {
+            Err(refusal) if refusal.code == no_login => Error::new(format!(
+                "it {refusal}. One possible cause: imports are stopped when the database's disk is \
+                 nearly full. The first error was: {error}"
+            )),
+            _ => error,
         }
-        error
     }
 
     /// Returns the server, or else the scratch instance that stands for the dump.
