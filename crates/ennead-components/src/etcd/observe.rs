@@ -31,14 +31,14 @@ pub(super) struct Status {
     /// The size of its store's file, which counts towards the quota.
     #[serde(rename = "dbSize")]
     pub bytes: u64,
-    /// Includes the alarms of all members, such as `memberID:7 alarm:NOSPACE`.
+    /// One message for each alarm of any member, and one if there is no leader.
     errors: Vec<String>,
 }
 
 impl Status {
-    /// Returns whether the cluster refuses writes because a member has reached its quota.
-    pub(super) fn is_full(&self) -> bool {
-        self.errors.iter().any(|error| error.contains("alarm:NOSPACE"))
+    /// Returns whether any member has raised an alarm.
+    pub(super) fn has_alarms(&self) -> bool {
+        self.errors.len() > usize::from(self.leader == 0)
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ennead_host::Host;
 use ennead_host::clock::wait_until;
+use serde::Deserialize;
 
 use super::apply::{PAUSE, etcdctl};
 use super::observe::{Status, status};
@@ -23,12 +24,46 @@ const REWRITE: Duration = Duration::from_mins(10);
 pub(super) const MAKE_ROOM_S: u32 = 1320;
 /// The fact that holds a warning.
 const FILLING: &str = "filling";
+/// The type of the alarm for a full store. Source: `AlarmType` in etcd's `rpc.proto`.
+const NOSPACE: u32 = 1;
+
+/// The output of `etcdctl alarm list -w json`.
+#[derive(Deserialize)]
+struct Alarms {
+    #[serde(default)]
+    alarms: Vec<Alarm>,
+}
+
+#[derive(Deserialize)]
+struct Alarm {
+    #[serde(default, rename = "alarm")]
+    kind: u32,
+}
+
+/// Returns whether the cluster refuses writes because a member has reached its quota. Listing the
+/// alarms needs a majority and makes all members write, so it happens only if there are any.
+async fn is_full(
+    cluster: &Cluster,
+    host: &dyn Host,
+    status: &Status,
+) -> Result<bool, ComponentError> {
+    if !status.has_alarms() {
+        return Ok(false);
+    }
+
+    let list = etcdctl(cluster, &cluster.local_url()).args(["alarm", "list"]);
+    let list: Alarms = serde_json::from_slice(&host.run_ok(&list).await?.stdout)
+        .map_err(|error| failure(format!("`alarm list` answered {error}")))?;
+    Ok(list.alarms.iter().any(|alarm| alarm.kind == NOSPACE))
+}
 
 /// Returns the lines of a script that report the alarm, for which etcd 3.5 has no metric.
 pub(super) fn samples(cluster: &Cluster) -> String {
     let ask = etcdctl(cluster, &cluster.local_url()).args(["endpoint", "status"]);
+    let list = etcdctl(cluster, &cluster.local_url()).args(["alarm", "list"]);
     format!(
-        "    if {ask} 2> /dev/null | grep -q alarm:NOSPACE; then\n        \
+        "    if {ask} 2> /dev/null | grep -q '\"errors\"' &&\n        \
+         {list} 2> /dev/null | grep -q '\"alarm\":{NOSPACE}[,}}]'; then\n        \
          echo 'ennead_etcd_full{{cluster=\"{}\"}} 1'\n    fi",
         cluster.name
     )
@@ -42,7 +77,7 @@ pub(super) async fn observe(
     status: &Status,
     observed: &mut Observed,
 ) -> Result<(), ComponentError> {
-    if status.is_full() {
+    if status.leader != 0 && is_full(cluster, host, status).await? {
         observed.drift.push("its store has reached its quota, and refuses writes".to_owned());
         return Ok(());
     }
@@ -82,10 +117,15 @@ pub(super) async fn make_room(
 ) -> Result<bool, ComponentError> {
     let has_room = |status: &Status| status.bytes * 100 < quota_bytes * FULL_PERCENT;
     // The member may have just been started.
-    let ask = || async { status(cluster, host).await.map_err(|error| error.to_string()) };
+    let ask = || async {
+        let status = status(cluster, host).await.map_err(|error| error.to_string())?;
+        let full = is_full(cluster, host, &status).await.map_err(|error| error.to_string())?;
+        Ok((status, full))
+    };
     let before = wait_until(START, PAUSE, ask).await;
-    let before = before.map_err(|late| failure(format!("the member does not answer: {late}")))?;
-    if has_room(&before) && !before.is_full() {
+    let (before, was_full) =
+        before.map_err(|late| failure(format!("the member does not answer: {late}")))?;
+    if has_room(&before) && !was_full {
         return Ok(false);
     }
 
@@ -97,7 +137,7 @@ pub(super) async fn make_room(
     host.run_ok(&patient().arg("defrag")).await?;
 
     let after = status(cluster, host).await?;
-    if after.is_full() && !has_room(&after) {
+    if !has_room(&after) && is_full(cluster, host, &after).await? {
         return Err(failure(format!(
             "even without its history, the store takes {} of {} MiB; raise `quota_mib` in \
              [components.{}], and run `ennead up` again",
@@ -117,23 +157,27 @@ mod tests {
     use super::*;
     use crate::etcd::KUBERNETES_COMPONENT;
 
-    async fn observed(status: &str) -> Observed {
-        let answer = format!(r#"[{{"Status":{{{status}}}}}]"#);
-        let host = FakeHost::new("n1").answer("etcdctl", 0, &answer);
+    async fn observed(status: &str, alarm: u32) -> Observed {
+        let answer = format!(r#"[{{"Status":{{"leader":7,{status}}}}}]"#);
+        let alarms = format!(r#"{{"alarms":[{{"memberID":7,"alarm":{alarm}}}]}}"#);
+        let host = FakeHost::new("n1").answer("etcdctl", 0, &answer).answer("etcdctl", 0, &alarms);
         let host = host.file("/etc/default/kubernetes-etcd", "ETCD_QUOTA_BACKEND_BYTES=1000\n");
         KUBERNETES_COMPONENT.observe(&host).await.unwrap()
     }
 
     #[tokio::test]
     async fn a_store_warns_before_it_is_full_and_has_drifted_then() {
-        let roomy = observed(r#""dbSize":790"#).await;
+        let roomy = observed(r#""dbSize":790"#, 0).await;
         assert!(roomy.drift.is_empty() && warnings("n1", &roomy.facts).is_empty());
 
-        let filling = observed(r#""dbSize":850"#).await;
+        let filling = observed(r#""dbSize":850"#, 0).await;
         assert!(filling.drift.is_empty());
         assert!(warnings("n1", &filling.facts)[0].contains("kubernetes-etcd has used 85 %"));
 
-        let full = observed(r#""dbSize":10,"errors":["memberID:7 alarm:NOSPACE "]"#).await;
+        let full = observed(r#""dbSize":10,"errors":["any text"]"#, 1).await;
         assert!(full.drift[0].contains("quota"));
+
+        let corrupt = observed(r#""dbSize":10,"errors":["any text"]"#, 2).await;
+        assert!(corrupt.drift.is_empty());
     }
 }
