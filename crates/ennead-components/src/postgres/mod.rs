@@ -27,6 +27,7 @@ mod spec;
 mod storage;
 mod survey;
 mod unstarted;
+mod vacuum;
 
 pub use action::{Action, HandOver};
 pub use late::Late;

@@ -12,6 +12,7 @@ use super::memory::{Memory, memory};
 use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::observe::SUBSCRIPTION_ERROR;
 use super::settings::{cluster_settings, own_settings, slot_name, text};
+use super::vacuum::Vacuum;
 use super::{
     APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
     SOCKET_DIRECTORY, connections_max, extensions,
@@ -80,6 +81,7 @@ struct Config<'a> {
     /// This member's slot on the others.
     slot: String,
     memory: Memory,
+    vacuum: Vacuum,
     peers: Vec<String>,
     /// The sites' prefixes, from which members may replicate. A list of addresses would lock out a
     /// new member: the others get its address only after it has become healthy.
@@ -370,6 +372,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         let nodes = context.fleet.running(component);
         nodes.map(|node| node.address.to_string()).collect::<Vec<_>>()
     };
+    let memory = memory(options, node, connections_max(context));
 
     Config {
         scope: &context.fleet.platform,
@@ -387,7 +390,8 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         socket_directory: SOCKET_DIRECTORY,
         role_changed: ROLE_CHANGED_PATH,
         slot: slot_name(node),
-        memory: memory(options, node, connections_max(context)),
+        memory,
+        vacuum: Vacuum::of(options, node, memory.maintenance_work_mib),
         peers: addresses(NAME),
         prefixes: context.fleet.sites.values().map(|it| it.private_prefix.to_string()).collect(),
         nodes: context.fleet.nodes.values().map(|node| node.address.to_string()).collect(),

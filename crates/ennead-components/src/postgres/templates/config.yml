@@ -105,7 +105,16 @@ postgresql:
     maintenance_work_mem: {{ memory.maintenance_work_mib }}MB
     work_mem: {{ memory.work_mib }}MB
     # For each session, so that one query cannot fill the disk.
-    temp_file_limit: 10GB
+    temp_file_limit: {{ vacuum.temporary_gb }}GB
+    # By default, a table of a billion rows would wait for 200 million dead ones.
+    autovacuum_vacuum_scale_factor: {{ vacuum.scale_factor }}
+    autovacuum_vacuum_insert_scale_factor: {{ vacuum.scale_factor }}
+    autovacuum_analyze_scale_factor: {{ vacuum.scale_factor }}
+    autovacuum_max_workers: {{ vacuum.workers }}
+    autovacuum_vacuum_cost_limit: {{ vacuum.cost_limit }}
+    autovacuum_work_mem: {{ vacuum.work_mib }}MB
+    # Whole pages are most of a large database's WAL, and commits wait until a replica has that.
+    wal_compression: lz4
     # A dead client or replica is noticed after 60 + 3 x 10 s.
     tcp_keepalives_idle: 60
     tcp_keepalives_interval: 10
