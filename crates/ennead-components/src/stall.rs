@@ -1,18 +1,30 @@
-//! Ends long jobs on a node that have stopped advancing, however long they may take otherwise.
+//! Reports and ends long jobs on a node that have stopped advancing, however long they may take
+//! otherwise.
 //!
 //! Programs that copy data print nothing for hours, so this reads the kernel's counters of their
-//! processes instead. A single byte counts as progress, and so does any doubt.
+//! processes instead. A single byte counts as progress, and so does any doubt. A job that stands
+//! still is reported after five minutes, but ended only after 30: it may wait for a checkpoint, and
+//! hours of work would be lost.
 
 use std::time::Duration;
 
 use ennead_host::clock::{now, pause_for};
-use ennead_host::{Command, Host, HostError, Output};
+use ennead_host::{Command, FileWrite, Host, HostError, Output};
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
 
 /// Pause between two looks at a job.
 const PAUSE: Duration = Duration::from_mins(1);
 /// After this many looks without progress, a job has stalled. pgBackRest gives a query or an answer
 /// as long.
 const LOOKS: u32 = 30;
+/// From this many looks without progress, each look writes a [`Note`].
+const LOOKS_TO_REPORT: u32 = 5;
+/// The file with the newest [`Note`]. Nothing removes it: only a recent one counts.
+pub(crate) const NOTE_PATH: &str = "/run/ennead-stalled.json";
+const NOTE_LASTS: SignedDuration = SignedDuration::from_mins(3);
+/// What restic's counters may gain without progress: its timers and its lock write a little.
+const RESTIC_NOISE: u64 = 1 << 19;
 /// Says what has happened to a job that stalled, after its name.
 pub const STALLED: &str = "has read and written nothing for 30 minutes, and was stopped; check the \
     disks and the network of the nodes involved, then try again";
@@ -25,9 +37,21 @@ const MARKED: &str = r#"grep -lsxzF -- "$1" /proc/[0-9]*/environ | cut -d/ -f3"#
 /// Prints the processes that replay and save WAL in the data directory `$1`.
 const REPLAYING: &str = r#"for pid in $(pgrep -f '^postgres: .*(startup|checkpointer)'); do
     [ ! "/proc/$pid/cwd" -ef "$1" ] || echo "$pid"; done"#;
-/// Prints a line for each of those processes: its ID, its parent's, its name and its counters.
+/// Prints the processes that serve sessions on the socket of the data directory `$1`.
+const SESSIONS: &str = r#"for pid in $(pgrep -f '^postgres: .*\[local\]'); do
+    [ ! "/proc/$pid/cwd" -ef "$1" ] || echo "$pid"; done"#;
+/// Prints a line for each of those processes: its ID, its parent's, its name, its seconds of CPU
+/// time, and its counters. Work on directories, such as that of `rm`, shows only as CPU time.
 const COUNTERS: &str = r#"while read -r pid; do
-    io=$(cat "/proc/$pid/io") || exit; echo $(ps -o pid=,ppid=,comm= -p "$pid") $io; done"#;
+    io=$(cat "/proc/$pid/io") || exit; echo $(ps -o pid=,ppid=,comm=,times= -p "$pid") $io; done"#;
+
+/// Says that a job stands still.
+#[derive(Serialize, Deserialize)]
+struct Note {
+    at: Timestamp,
+    /// A phrase with the program, its process and the time.
+    what: String,
+}
 
 /// Processes on a node that do one piece of work.
 #[derive(Debug)]
@@ -50,6 +74,11 @@ impl Job {
         Self { finder: REPLAYING, argument: directory.to_owned(), pause: PAUSE }
     }
 
+    /// Describes the local sessions of the PostgreSQL in a data directory.
+    pub(crate) fn sessions(directory: &str) -> Self {
+        Self { finder: SESSIONS, argument: directory.to_owned(), pause: PAUSE }
+    }
+
     /// Returns the variable of a marked job, as `NAME=VALUE`.
     pub fn mark(&self) -> &str {
         &self.argument
@@ -60,7 +89,7 @@ impl Job {
         let processes = tokio::select! {
             biased;
             output = Box::pin(work) => return Some(output),
-            processes = Box::pin(self.until_stalled(host)) => processes,
+            processes = Box::pin(self.until_stalled(host, LOOKS)) => processes,
         };
 
         let ids = processes.lines().filter_map(|line| line.split(' ').next());
@@ -69,22 +98,55 @@ impl Job {
         None
     }
 
-    /// Returns the lines of [`COUNTERS`] once they have stopped changing.
-    async fn until_stalled(&self, host: &dyn Host) -> String {
+    /// Like [`Job::watch`], but only reports a stall, and goes on waiting.
+    pub(crate) async fn report<T>(&self, host: &dyn Host, work: impl Future<Output = T>) -> T {
+        let mut work = Box::pin(work);
+        loop {
+            tokio::select! {
+                biased;
+                output = &mut work => return output,
+                _ = Box::pin(self.until_stalled(host, u32::MAX)) => {}
+            }
+        }
+    }
+
+    /// Returns the lines of [`COUNTERS`] once they have not changed in this many looks.
+    async fn until_stalled(&self, host: &dyn Host, looks: u32) -> String {
         let script = format!("{{ {}; }} | {COUNTERS}", self.finder);
         let look = Command::new("sh").args(["-c", &script, "sh", &self.argument]);
 
-        let (mut before, mut unchanged) = (String::new(), 0);
+        let (mut before, mut unchanged) = (Reading::default(), 0);
         loop {
             pause_for(self.pause).await;
             let seen = host.run_ok(&look).await.map(|it| it.stdout_text()).unwrap_or_default();
 
-            let is_still = !seen.is_empty() && workers(&seen) == workers(&before);
-            unchanged = if is_still { unchanged + 1 } else { 0 };
-            if unchanged == LOOKS {
+            let reading = Reading::of(&seen);
+            if !reading.is_as(&before) {
+                (before, unchanged) = (reading, 0);
+                continue;
+            }
+
+            unchanged += 1;
+            if unchanged >= LOOKS_TO_REPORT {
+                self.note(host, &reading, unchanged).await;
+            }
+            if unchanged == looks {
                 return seen;
             }
-            before = seen;
+        }
+    }
+
+    async fn note(&self, host: &dyn Host, reading: &Reading, looks: u32) {
+        let Some((id, program)) = reading.processes.last() else { return };
+        let minutes = (self.pause * looks).as_secs() / 60;
+        let what = format!("{program} (process {id}) has made no progress for {minutes} minutes");
+        tracing::warn!("{}: {what}", host.name());
+
+        let content = serde_json::json!(Note { at: now(), what }).to_string().into_bytes();
+        let (owner, group) = ("root".to_owned(), "root".to_owned());
+        let file = FileWrite { path: NOTE_PATH.into(), content, owner, group, mode: 0o644 };
+        if let Err(error) = host.write(&file).await {
+            tracing::warn!("cannot report that a job stands still: {error}");
         }
     }
 
@@ -99,6 +161,54 @@ impl Job {
     }
 }
 
+/// What one look has found.
+#[derive(Default)]
+struct Reading {
+    /// The ID and the name of each process.
+    processes: Vec<(u32, String)>,
+    /// The sum of their counters, in which a second of CPU time counts like a MiB.
+    work: u64,
+}
+
+impl Reading {
+    fn of(lines: &str) -> Self {
+        let mut reading = Self::default();
+        for line in workers(lines) {
+            let words: Vec<&str> = line.split(' ').collect();
+            let [id, _parent, name, seconds, counters @ ..] = words.as_slice() else { continue };
+            let Ok(id) = id.parse() else { continue };
+
+            // A process can choose its name.
+            let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+            reading.processes.push((id, name));
+
+            let number = |word: &str| word.parse::<u64>().unwrap_or_default();
+            let counted = counters.iter().copied().map(number).fold(0, u64::wrapping_add);
+            reading.work = reading.work.wrapping_add(number(seconds) << 20).wrapping_add(counted);
+        }
+        reading
+    }
+
+    /// Returns whether the same processes are seen to have done nothing since an earlier look.
+    fn is_as(&self, before: &Self) -> bool {
+        // Not for all programs: pgBackRest's workers exchange only a few bytes for each GB that is
+        // unchanged.
+        let has_restic = self.processes.iter().any(|(_, name)| name == "restic");
+        let noise = if has_restic { RESTIC_NOISE } else { 0 };
+
+        !self.processes.is_empty()
+            && self.processes == before.processes
+            && self.work.abs_diff(before.work) <= noise
+    }
+}
+
+/// Describes a job on the node that stands still, if there is one.
+pub(crate) async fn standing_still(host: &dyn Host) -> Result<Option<String>, HostError> {
+    let content = host.read(NOTE_PATH.into()).await?;
+    let note = content.and_then(|content| serde_json::from_slice::<Note>(&content).ok());
+    Ok(note.filter(|note| now().duration_since(note.at) < NOTE_LASTS).map(|note| note.what))
+}
+
 /// Returns the lines of [`COUNTERS`] that show progress. While pgBackRest has workers, its main
 /// process keeps its connections alive, even if they all hang.
 fn workers(lines: &str) -> Vec<&str> {
@@ -111,7 +221,7 @@ fn workers(lines: &str) -> Vec<&str> {
 }
 
 /// Like [`Host::run`]. A command that stalls is killed, and fails with a message that says so.
-pub(crate) async fn run(host: &dyn Host, command: &Command) -> Result<Output, HostError> {
+pub async fn run(host: &dyn Host, command: &Command) -> Result<Output, HostError> {
     Job::marked().run(host, command).await
 }
 
@@ -161,6 +271,22 @@ mod tests {
         assert!(!is_killed(|_| (0, String::new())).await, "not found");
         assert!(!is_killed(|look| (0, format!("7 1 pgbackrest {look}"))).await, "without workers");
         assert!(is_killed(|look| (0, format!("7 1 pgbackrest {look}\n8 7 pgbackrest 0"))).await);
+        assert!(!is_killed(|look| (0, format!("7 1 pgbackrest 0 rchar: {look}"))).await, "a byte");
+        assert!(is_killed(|look| (0, format!("7 1 restic 0 rchar: {}", 500 * look))).await);
+        assert!(!is_killed(|look| (0, format!("7 1 restic 0 rchar: {}", 50_000 * look))).await);
+    }
+
+    #[tokio::test]
+    async fn a_job_that_stands_still_is_reported_and_may_go_on() {
+        let host = FakeHost::new("n1").answer("sh", 0, "7 1 postgres 0 rchar: 5");
+        assert_eq!(standing_still(&host).await.unwrap(), None);
+
+        let work = wait_until(Duration::from_mins(5), Duration::ZERO, || async {
+            if host.ran().len() < 50 { Err(String::new()) } else { Ok(()) }
+        });
+        hasty().report(&host, work).await.unwrap();
+
+        assert!(standing_still(&host).await.unwrap().unwrap().starts_with("postgres (process 7)"));
     }
 
     #[cfg(target_os = "linux")]

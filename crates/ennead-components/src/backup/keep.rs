@@ -17,6 +17,7 @@ use super::scratch::LONG;
 use super::store::Store;
 use super::{failure, make};
 use crate::component::ComponentError;
+use crate::stall;
 
 /// The directory of the repositories, each in a subdirectory with its node's name.
 pub(super) const REPOSITORY_DIRECTORY: &str = "/var/lib/pgbackrest";
@@ -73,7 +74,7 @@ fn without_links(script: &str, repository: &str) -> Command {
 pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentError> {
     let keep = without_links(KEEP, &order.repository);
     let keep = keep.args([&order.stanza, &order.days.to_string()]);
-    host.run_ok(&keep.deadline(LONG)).await?;
+    stall::run_ok(host, &keep.deadline(LONG)).await?;
 
     for store in &order.stores {
         let (newest, has_gap) = repository::newest(host, &order.stanza, *store).await?;
@@ -156,7 +157,8 @@ pub async fn revert(
             continue;
         }
 
-        host.run_ok(&without_links(REVERT, repository.name).arg(name).deadline(LONG)).await?;
+        let revert = without_links(REVERT, repository.name).arg(name);
+        stall::run_ok(host, &revert.deadline(LONG)).await?;
         return Ok(*state);
     }
 

@@ -14,6 +14,7 @@ use super::scratch::{LONG, Scratch};
 use super::{copy, failure, space};
 use crate::component::ComponentError;
 use crate::postgres::USER;
+use crate::stall::Job;
 
 /// Where a backup is restored for its test, in the scratch space.
 pub(super) const DIR: &str = "/var/lib/ennead-scratch/proof";
@@ -144,7 +145,9 @@ async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, Comp
         restored.ok_or_else(|| failure("the backup was deleted meanwhile".to_owned()))?;
 
     let watch = Stopwatch::start();
-    let Inspected { tables, rows, unchecked } = inspect(host, &copy, jobs.max(1)).await?;
+    // Not ended if it stalls: an owner's function that only waits must not fail the test.
+    let inspected = Job::sessions(&copy.dir).report(host, inspect(host, &copy, jobs.max(1))).await;
+    let Inspected { tables, rows, unchecked } = inspected?;
 
     Ok(Outcome::Whole {
         tables,

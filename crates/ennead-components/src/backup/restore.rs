@@ -37,7 +37,7 @@ use super::scratch::{LONG, Restored, Scratch};
 use super::{NAME, failure};
 use crate::component::ComponentError;
 use crate::postgres::{PATRONI, USER, data_directory, query, query_in};
-use crate::{ComponentAction, Context, etcd};
+use crate::{ComponentAction, Context, etcd, stall};
 
 /// The unit that creates the restored database.
 pub const UNIT: &str = "ennead-restore.service";
@@ -430,7 +430,7 @@ impl Restore {
         // Empty once the restored database is in place.
         if !restored.is_empty() && self.identifier(host, &self.data).await? != restored {
             let remove = ["--recursive", "--force", "--", &self.data];
-            host.run_ok(&Command::new("rm").args(remove).user(USER).deadline(LONG)).await?;
+            stall::run_ok(host, &Command::new("rm").args(remove).user(USER).deadline(LONG)).await?;
         }
 
         // An earlier restore may have been abandoned here.

@@ -446,7 +446,7 @@ impl Scratch {
     pub(super) async fn stop(&self, host: &dyn Host) -> Result<(), ComponentError> {
         let stop =
             self.pg_ctl(&["-s", "-w", "-t", &LONG.as_secs().to_string(), "-m", "fast", "stop"]);
-        host.run_ok(&stop.deadline(LONG)).await?;
+        Job::replay(&self.dir).report(host, host.run_ok(&stop.deadline(LONG))).await?;
         Ok(())
     }
 
@@ -477,7 +477,7 @@ impl Scratch {
             // Beside the running database, the path leads through directories of `postgres`.
             Command::new("rm").args(["--recursive", "--force", "--", &self.dir]).user(USER)
         };
-        host.run_ok(&remove.deadline(LONG)).await?;
+        stall::run_ok(host, &remove.deadline(LONG)).await?;
         Ok(())
     }
 }

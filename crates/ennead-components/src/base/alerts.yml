@@ -9,3 +9,10 @@ groups:
         annotations:
           summary: "updates have waited for a week on {{ $labels.instance }}"
           runbook: "`ennead node update` installs them, one node at a time"
+      - alert: JobStalled
+        # The time is renewed every minute while the job stands still, and collected every two.
+        expr: time() - ennead_job_stalled_seconds < 300
+        labels: { severity: warning }
+        annotations:
+          summary: "a backup, restore or copy on {{ $labels.instance }} has made no progress for five minutes"
+          runbook: "`ennead status` names its process; check the disks and the network of the nodes involved"

@@ -8,7 +8,8 @@ use ennead_host::{Command, Host};
 use super::action::Action;
 use super::plan::UPDATES_PATH;
 use crate::ComponentAction as _;
-use crate::component::{ComponentError, Observed};
+use crate::component::{ComponentError, Facts, Observed};
+use crate::stall;
 
 /// How long `apt` may be silent while it installs updates.
 const SILENCE_MAX: Duration = Duration::from_mins(15);
@@ -38,7 +39,22 @@ pub(super) async fn apply(
 }
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    Ok(Observed { facts: pending(host).await?, ..Observed::default() })
+    let mut facts = pending(host).await?;
+    facts.extend(stall::standing_still(host).await?.map(|what| (STALLED.to_owned(), what)));
+    Ok(Observed { facts, ..Observed::default() })
+}
+
+/// The fact that describes a long job which stands still.
+const STALLED: &str = "stalled";
+
+pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
+    let warning = |what: &String| {
+        format!(
+            "{node}: {what}; check the disks and the network. `ennead ssh {node} -- systemctl \
+             status PROCESS` shows its job"
+        )
+    };
+    Vec::from_iter(facts.get(STALLED).map(warning))
 }
 
 /// What a node reports about its updates.

@@ -20,6 +20,7 @@ pub static COMPONENT: Component = Component {
     everywhere: |_| true,
     offers: &plan::offers,
     observe: |host| Box::pin(apply::observe(host)),
+    warnings: apply::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     ..Component::new(NAME, &plan::declare)
 };

@@ -74,6 +74,7 @@ struct Updates<'a> {
 #[template(path = "base/templates/samples", escape = "none")]
 struct Samples<'a> {
     count: &'a str,
+    stalled: &'a str,
 }
 
 #[derive(Template)]
@@ -180,7 +181,7 @@ fn authorized_keys(options: &Options) -> String {
 pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
     let mut ports = vec![tcp(SSH_PORT, Peers::Operator, "SSH")];
     ports.extend(haproxy::route_ports(context, node));
-    let samples = render(&Samples { count: COUNT_PATH });
+    let samples = render(&Samples { count: COUNT_PATH, stalled: crate::stall::NOTE_PATH });
     let alerts = include_str!("alerts.yml").to_owned();
     let (memory_mib, disk_gib) = (SYSTEM_MIB, SYSTEM_GIB);
     Declaration { ports, memory_mib, disk_gib, samples, alerts, ..Declaration::default() }

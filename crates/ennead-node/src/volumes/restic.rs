@@ -5,10 +5,10 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::COPY_DEADLINE_S;
 use ennead_components::volume_backup::BackupKey;
+use ennead_components::{COPY_DEADLINE_S, stall};
 use ennead_host::local::read_lines;
-use ennead_host::{Command, Host as _, HostError, Output, clock, files, one_line};
+use ennead_host::{Command, HostError, Output, clock, files, one_line};
 use futures::future::join_all;
 use jiff::SignedDuration;
 use serde::Deserialize;
@@ -113,7 +113,7 @@ impl Repository<'_> {
 
     /// Runs a command. The exit codes in `accepted` count as success.
     pub(super) async fn run(&self, command: &Command, accepted: &[i32]) -> Attempt<Output> {
-        match host().run(command).await {
+        match stall::run(&host(), command).await {
             Ok(output) if output.success() || accepted.contains(&output.status) => Ok(output),
             Ok(output) => Err(self.failure(&output)),
             Err(HostError::Deadline { .. }) => Err(self.too_slow(command)),
