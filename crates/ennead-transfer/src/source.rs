@@ -218,8 +218,12 @@ impl Source {
     /// with [`Source::ca`].
     pub(crate) fn pass_to(&self, command: Command, ca_path: &str) -> Command {
         let lines = self.lines(ca_path).filter(|line| !line.starts_with("password="));
-        let command =
-            command.args(["--no-password", "--dbname", &lines.collect::<Vec<_>>().join(" ")]);
+        // Otherwise, the command would wait for hours for a server that has vanished.
+        let idle = IDLE.as_secs();
+        let probes =
+            format!("keepalives_idle={idle} keepalives_interval={idle} keepalives_count=3");
+        let lines: Vec<String> = [probes].into_iter().chain(lines).collect();
+        let command = command.args(["--no-password", "--dbname", &lines.join(" ")]);
         let password = self.get("password").unwrap_or_default();
         command.env("PGPASSWORD", password).env("PGAPPNAME", "ennead-import")
     }

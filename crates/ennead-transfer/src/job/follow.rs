@@ -54,6 +54,8 @@ impl Job<'_> {
         self.release_source().await?;
 
         let source = self.open_source().await?;
+        // The publication waits for locks on its tables, and the slot for open transactions.
+        source.run("SET lock_timeout = '5min'").await?;
         let tables =
             followed(&source).await?.into_iter().map(|table| sql!("ONLY {}", table.path()));
         let tables =
@@ -61,7 +63,8 @@ impl Job<'_> {
         source.run(sql!("CREATE PUBLICATION {} FOR TABLE {}", name, tables)).await?;
 
         let create_slot = "SELECT FROM pg_create_logical_replication_slot($1::name, 'pgoutput')";
-        source.execute(create_slot, &[name.as_str()]).await?;
+        let created = source.execute(create_slot, &[name.as_str()]).await;
+        created.map_err(|error| error.context("cannot create a slot at the source"))?;
 
         // The superuser has created the subscription. It gets its tables only once it is enabled.
         let target = self.open_target().await?;

@@ -55,6 +55,7 @@ impl Job<'_> {
                 "--exclude-extension=pg_cron",
                 "--exclude-schema=ennead_moved",
                 "--encoding=UTF8",
+                "--lock-wait-timeout=5min",
             ])
             .args(["--file", COPY])
             .args(options.iter().copied());

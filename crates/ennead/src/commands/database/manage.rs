@@ -56,6 +56,7 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
         "--no-owner",
         "--no-acl",
         "--no-subscriptions",
+        "--lock-wait-timeout=5min",
     ]);
     // The role has the owner's privileges. Because the dump runs as this role and not as the owner,
     // it also sees the rows that policies hide from the owner.
