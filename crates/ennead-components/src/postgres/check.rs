@@ -31,6 +31,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings.extend(settings(context));
     findings.extend(super::shares::check(context));
     findings.extend(super::storage::check(context));
+    findings.extend(super::forecast::check(context));
 
     let options = &context.options.postgres;
     if !(1..=40).contains(&options.shared_buffers_percent) {

@@ -10,6 +10,7 @@ pub mod collation;
 mod copy;
 pub mod drill;
 pub mod extensions;
+mod forecast;
 mod home;
 mod late;
 mod limits;

@@ -55,8 +55,9 @@ pub struct Options {
     /// instance after another, and stays there. Growing needs no restart.
     pub disk_gb: u32,
     /// The size that the databases are expected to reach, in GB. `check` compares it with the room
-    /// for data and backups. Effect of a change: a node whose own disk is too small for the restore
-    /// test gets an additional one (a Hetzner volume), which grows with this number.
+    /// for data and backups, and says how long copies take. Effect of a change: a node whose own
+    /// disk is too small for the restore test gets an additional one (a Hetzner volume), which
+    /// grows with this number.
     pub expected_gb: u32,
 }
 

@@ -6,10 +6,9 @@ use ennead_model::{Catalogue, Finding, Fleet, Node, Volume};
 use super::{NAME, Options};
 use crate::Context;
 use crate::disks::{database_volume, database_volume_name};
-use crate::wal_archive::repository_nodes;
 
 const DISK_PLACE: &str = "components.postgres.disk_gb";
-const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
+pub(super) const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
 /// What the system, WAL and logs need of a server's own disk, in GB.
 const SYSTEM_GB: u64 = 20;
 
@@ -44,49 +43,45 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
 
-    findings.extend(expected(context));
+    findings.extend(room_for_data(context, context.options.postgres.expected_gb.into()));
     findings
 }
 
-fn expected(context: &Context<'_>) -> Vec<Finding> {
-    let expected = u64::from(context.options.postgres.expected_gb);
-    let disk = |node: &Node| {
-        let server = Catalogue::embedded().server_type(&node.server_type);
-        // A server type that is newer than the catalogue is not checked.
-        server.map_or(u64::MAX, |server| server.disk_gb.saturating_sub(SYSTEM_GB))
-    };
-    let mut findings = Vec::new();
+/// Returns the room on a server's own disk, in GB.
+pub(super) fn own_disk_gb(node: &Node) -> u64 {
+    let server = Catalogue::embedded().server_type(&node.server_type);
+    // A server type that is newer than the catalogue is not checked.
+    server.map_or(u64::MAX, |server| server.disk_gb.saturating_sub(SYSTEM_GB))
+}
 
+/// Returns the size of a disk that holds this many GB without the alert `DiskFull`, which fires at
+/// 90 %. It is rounded up to a size that a volume can have.
+pub(super) fn disk_for(gb: u64) -> u64 {
+    let size = gb.saturating_mul(10).div_ceil(9);
+    size.next_multiple_of(if (1000..=10_200).contains(&size) { 100 } else { 10 })
+}
+
+fn room_for_data(context: &Context<'_>, expected: u64) -> Option<Finding> {
     let room = |node: &Node| {
-        database_volume(context, node).map_or_else(|| disk(node), |it| it.size_gb.into())
+        database_volume(context, node).map_or_else(|| own_disk_gb(node), |it| it.size_gb.into())
     };
-    if let Some(node) = context.fleet.running(NAME).min_by_key(|node| room(node)) {
-        let has = format!("{} has room for {} GB", node.name, room(node));
-        let hint = format!("set disk_gb = {}", 2 * expected);
-        if room(node) < expected {
-            findings.push(Finding::error("postgres-too-large", EXPECTED_PLACE, has).hint(hint));
-        } else if room(node) < 2 * expected {
-            let message =
-                format!("{has}, but `ennead restore` keeps the old data beside the restored one");
-            findings
-                .push(Finding::warning("postgres-no-restore", EXPECTED_PLACE, message).hint(hint));
-        }
-    }
+    let node = context.fleet.running(NAME).min_by_key(|node| room(node))?;
+    let has = format!("{} has room for {} GB", node.name, room(node));
 
-    // Full backups are weekly, and a repository holds one more than the retention needs.
-    let fulls = u64::from(context.options.backup.retention_days.div_ceil(7)) + 1;
-    for node in repository_nodes(context.fleet) {
-        let volume = context.fleet.volumes.values().find(|it| it.node == node.name);
-        let has = volume.map_or_else(|| disk(node), |it| it.size_gb.into());
-        if has < fulls * expected / 2 {
-            let message = format!(
-                "{} has room for {has} GB of backups, but {fulls} full ones need {} GB if they compress by half",
-                node.name,
-                fulls * expected / 2
-            );
-            let hint = "give it a disk in [disks], or a larger one";
-            findings.push(Finding::warning("backup-too-large", EXPECTED_PLACE, message).hint(hint));
-        }
+    let (needs, largest) = (disk_for(2 * expected), u64::from(*VOLUME_GB.end()));
+    let hint = if needs <= largest {
+        format!("set disk_gb = {needs}")
+    } else {
+        format!(
+            "no volume has more than {largest} GB: split the data between platforms of at most {} GB",
+            largest * 9 / 20
+        )
+    };
+
+    if room(node) < expected {
+        return Some(Finding::error("postgres-too-large", EXPECTED_PLACE, has).hint(hint));
     }
-    findings
+    let message = format!("{has}, but `ennead restore` keeps the old data beside the restored one");
+    let warning = Finding::warning("postgres-no-restore", EXPECTED_PLACE, message).hint(hint);
+    (room(node) < needs).then_some(warning)
 }

@@ -169,3 +169,36 @@ fn a_server_that_is_too_small_for_its_components_is_an_error() {
         "{disk}"
     );
 }
+
+#[test]
+fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
+    let hints = |rest: &str| {
+        let text = format!("{}\n{rest}", include_str!("../../../../examples/crm.toml"));
+        let all = check(&parse_spec(&text, Catalogue::embedded())).into_iter();
+        let codes =
+            ["postgres-too-large", "postgres-no-restore", "backup-too-large", "backup-too-slow"];
+        let lacking = all.filter(|it| codes.contains(&it.code.as_str()));
+        lacking.map(|it| it.hint).collect::<Vec<_>>().join("\n")
+    };
+    let disks = |size: u32| {
+        let disk = |node| format!("[disks.{node}-backups]\nnode = {node:?}\nsize_gb = {size}\n");
+        ["crm-svc-hil-1", "crm-svc-ash-1"].map(disk).concat()
+    };
+    assert_eq!(hints(""), "");
+
+    let first = hints("[components.postgres]\nexpected_gb = 2000");
+    assert!(first.contains("disk_gb = 4500") && first.contains("size_gb = 8700"), "{first}");
+    let followed =
+        format!("[components.postgres]\nexpected_gb = 2000\ndisk_gb = 4500\n{}", disks(8700));
+    assert_eq!(hints(&followed), "");
+
+    // Its backups outgrow the largest volume.
+    let larger = "[components.postgres]\nexpected_gb = 3000\ndisk_gb = 6700\n";
+    let second = hints(larger);
+    assert!(
+        second.contains("retention_days = 10") && second.contains("size_gb = 9000"),
+        "{second}"
+    );
+    let followed = format!("{larger}[components.backup]\nretention_days = 10\n{}", disks(9000));
+    assert_eq!(hints(&followed), "");
+}
