@@ -61,6 +61,9 @@ fn price_at(cloud: &Cloud, fleet: &Fleet, catalogue: &Catalogue) -> Option<Elsew
         monthly_usd += server.monthly + cloud.disk_gb * Decimal::from(disk_gb);
     }
 
+    let volumes_gb: u64 = fleet.all_volumes().map(|(_, size_gb)| u64::from(size_gb)).sum();
+    monthly_usd += cloud.disk_gb * Decimal::from(volumes_gb);
+
     Some(Elsewhere {
         cloud: cloud.name.clone(),
         region: cloud.region.clone(),
