@@ -84,6 +84,12 @@ impl Job {
         &self.argument
     }
 
+    /// Returns a command with the variable of a marked job.
+    pub fn marking(&self, command: &Command) -> Command {
+        let (name, value) = self.mark().split_once('=').unwrap_or_default();
+        command.clone().env(name, value)
+    }
+
     /// Waits for work that depends on the job. If the job stalls, kills it and returns `None`.
     pub async fn watch<T>(&self, host: &dyn Host, work: impl Future<Output = T>) -> Option<T> {
         let processes = tokio::select! {
@@ -151,9 +157,7 @@ impl Job {
     }
 
     async fn run(&self, host: &dyn Host, command: &Command) -> Result<Output, HostError> {
-        let (name, value) = self.mark().split_once('=').unwrap_or_default();
-        let command = command.clone().env(name, value);
-
+        let command = self.marking(command);
         self.watch(host, host.run(&command)).await.unwrap_or_else(|| {
             let stderr = format!("it {STALLED}").into();
             Ok(Output { status: STATUS, stdout: Vec::new(), stderr })

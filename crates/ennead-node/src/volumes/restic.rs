@@ -165,7 +165,8 @@ impl Repository<'_> {
         mut report: impl FnMut(Entry),
     ) -> Attempt<Snapshot> {
         let mut snapshot = None;
-        let command = self.command(&["ls", "--json", "--no-lock", id]).args(path);
+        let job = stall::Job::marked();
+        let command = job.marking(&self.command(&["ls", "--json", "--no-lock", id]).args(path));
         let listed = read_lines(&command, |line| {
             if let Ok(entry) = serde_json::from_slice(line) {
                 report(entry);
@@ -175,7 +176,9 @@ impl Repository<'_> {
             ControlFlow::Continue(())
         });
 
-        let output = clock::timeout(command.deadline, listed).await;
+        let output = job.watch(&host(), clock::timeout(command.deadline, listed)).await;
+        let stalled = || VolumeError(format!("{}: restic {}", self.name, stall::STALLED));
+        let output = output.ok_or_else(stalled)?;
         let output = output.ok_or_else(|| self.too_slow(&command))?.map_err(VolumeError::from)?;
         if !output.success() {
             return Err(self.failure(&output));
