@@ -54,8 +54,6 @@ impl Job<'_> {
         self.release_source().await?;
 
         let source = self.open_source().await?;
-        // The publication waits for locks on its tables, and the slot for open transactions.
-        source.run("SET lock_timeout = '5min'").await?;
         let tables =
             followed(&source).await?.into_iter().map(|table| sql!("ONLY {}", table.path()));
         let tables =

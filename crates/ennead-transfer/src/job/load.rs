@@ -68,9 +68,7 @@ impl Job<'_> {
     async fn read(&self, source: &Connection, depth: Depth) -> Result<Vec<Entry>, Error> {
         // Snapshots do not apply to sequences, so they are read both before and after the dump.
         let mut expected = compare::sequences(source).await?;
-        source
-            .run("BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = '5min'")
-            .await?;
+        source.run("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
 
         if depth == Depth::Digests {
             self.say("reading the source");

@@ -2,6 +2,7 @@
 //!
 //! The current directory is the job's own. A dump is there as [`DUMP`].
 
+mod blockers;
 mod cutover;
 mod follow;
 mod inspect;
@@ -91,8 +92,8 @@ pub async fn run(order: &Order, report: &(dyn Fn(Event) + Sync)) -> bool {
         Task::Inspect { for_following, rehearse } => {
             job.inspect(for_following, rehearse).await.map(report_facts)
         }
-        Task::Load => job.load().await,
-        Task::Follow => job.follow().await,
+        Task::Load => job.naming_blockers(job.load()).await,
+        Task::Follow => job.naming_blockers(job.follow()).await,
         Task::CutOver { allow_differences } => job.cut_over(allow_differences).await,
         Task::CompareLate => job.compare_late().await,
         Task::Unsubscribe => job.unsubscribe().await,
