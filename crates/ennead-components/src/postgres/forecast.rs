@@ -22,7 +22,7 @@ const VOLUME_MB_S: u64 = 200;
 /// Hetzner names 300 to 500 Mbit/s for a server's network, and promises nothing.
 const NETWORK_MB_S: u64 = 50;
 /// How fast a backup may read the database.
-const READ_LIMIT_MB_S: u64 = 100;
+const READ_LIMIT_MB_S: u64 = 90;
 
 /// Assumed: data and WAL shrink by this factor, in repositories and on the network.
 const COMPRESSION: u64 = 2;
@@ -45,10 +45,11 @@ impl Held {
         // A full backup expires on the day after the next one, a week later, has reached the
         // retention. The kept states then hold on to it for the retention again.
         let days = 8 + 2 * u64::from(retention_days);
-        let fulls = days.div_ceil(7);
+        // It goes only after that day's backup, so on a Sunday, the new one needs room too.
+        let fulls = days / 7 + 1;
 
         // A daily backup has all changes since Sunday: those of 1 + 2 + ... + 6 days in a week.
-        let changed_days = days / 7 * 21 + (0..days % 7).sum::<u64>();
+        let changed_days = days / 7 * 21 + (1..=days % 7).sum::<u64>();
         let percent = 100 * fulls + CHANGE_PERCENT * changed_days + WAL_PERCENT * days;
         Self { fulls, days, gb: expected_gb.saturating_mul(percent).div_ceil(100 * COMPRESSION) }
     }

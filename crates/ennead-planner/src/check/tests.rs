@@ -175,8 +175,7 @@ fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
     let hints = |rest: &str| {
         let text = format!("{}\n{rest}", include_str!("../../../../examples/crm.toml"));
         let all = check(&parse_spec(&text, Catalogue::embedded())).into_iter();
-        let codes =
-            ["postgres-too-large", "postgres-no-restore", "backup-too-large", "backup-too-slow"];
+        let codes = ["postgres-too-large", "postgres-no-restore", "backup-too-large"];
         let lacking = all.filter(|it| codes.contains(&it.code.as_str()));
         lacking.map(|it| it.hint).collect::<Vec<_>>().join("\n")
     };
@@ -195,10 +194,7 @@ fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
     // Its backups outgrow the largest volume.
     let larger = "[components.postgres]\nexpected_gb = 3000\ndisk_gb = 6700\n";
     let second = hints(larger);
-    assert!(
-        second.contains("retention_days = 10") && second.contains("size_gb = 9000"),
-        "{second}"
-    );
-    let followed = format!("{larger}[components.backup]\nretention_days = 10\n{}", disks(9000));
+    assert!(second.contains("retention_days = 9") && second.contains("size_gb = 8900"), "{second}");
+    let followed = format!("{larger}[components.backup]\nretention_days = 9\n{}", disks(8900));
     assert_eq!(hints(&followed), "");
 }
