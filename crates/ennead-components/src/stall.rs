@@ -20,7 +20,8 @@ const PAUSE: Duration = Duration::from_mins(1);
 const LOOKS: u32 = 30;
 /// From this many looks without progress, each look writes a [`Note`].
 const LOOKS_TO_REPORT: u32 = 5;
-/// The file with the newest [`Note`]. Nothing removes it: only a recent one counts.
+/// The file with the newest [`Note`]. Nothing removes it: only a recent one counts. Only root can
+/// write it, so jobs under another account are reported only in the journal.
 pub(crate) const NOTE_PATH: &str = "/run/ennead-stalled.json";
 const NOTE_LASTS: SignedDuration = SignedDuration::from_mins(3);
 /// What restic's counters may gain without progress: its timers and its lock write a little.
