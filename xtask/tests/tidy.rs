@@ -308,7 +308,7 @@ const OFFERED: &[(&str, &str)] = &[
     ("etcd", "DATABASE KUBERNETES KUBERNETES_COMPONENT Options client client_urls"),
     ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits OWN_FUNCTIONS_ONLY Options PATRONI \
                   POOLER PORT REST_PORT SOCKET_DIRECTORY Shares USER add_software confined \
-                  data_directory log_in query query_in relay_to request shares"),
+                  confined_with data_directory query query_in request shares"),
     ("pgbouncer", "Renewal memory_mib"),
     ("haproxy", "CUT_SESSIONS DIRECT_PORT Options PODS_PATH PUBLIC_PATH READ_PORT SOCKET \
                  STATUS_PORT STEER_READS WRITE_PORT entries gate public_names route_ports"),

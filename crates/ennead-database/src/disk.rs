@@ -1,19 +1,24 @@
 //! How much room a disk has for imports and restores.
 
 use ennead_host::{Command, Host};
+use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
 const GIB: u64 = 1 << 30;
 
 /// The size of a file system and its free space, in bytes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disk {
     pub size: u64,
     pub free: u64,
 }
 
 impl Disk {
+    /// The hint for work that a disk has no room for.
+    pub const MAKE_ROOM: &str =
+        "make room, and run the same command again; see docs/guide/move-in.md#disk-space";
+
     /// Measures the file system that has a path.
     pub async fn of(host: &dyn Host, path: &str) -> Result<Self, Error> {
         let df = Command::new("df").args(["--output=size,avail", "--block-size=1", path]);

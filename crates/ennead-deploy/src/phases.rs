@@ -4,7 +4,7 @@
 use ennead_host::clock;
 use ennead_model::{App, AppName, NodeName, RunningApp};
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
-use ennead_platform::{Global, supabase};
+use ennead_platform::{Global, partial, supabase};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
@@ -56,6 +56,7 @@ pub async fn carry_out(
     let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
 
     let _lock = session.lock("deploy", true).await?;
+    partial::refuse_deploy(session, &plan.apps).await?;
     let cluster = Cluster::open(session).await?;
     bucket::try_all(session, &cluster, &plan.apps).await?;
     if !options.allow_open_backups {

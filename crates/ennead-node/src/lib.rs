@@ -1,5 +1,5 @@
 //! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, probe,
-//! guard, entry.
+//! guard, entry, restore.
 //!
 //! To carry out an order, the operator's machine starts `ennead` on the node over SSH. That process
 //! reads the order as JSON and writes a report. It makes no choices, because an order is complete.
@@ -43,6 +43,8 @@ mod problem;
 mod reach;
 #[cfg(target_os = "linux")]
 mod record;
+#[cfg(target_os = "linux")]
+pub mod restore;
 #[cfg(target_os = "linux")]
 pub mod state;
 #[cfg(target_os = "linux")]

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use ennead_components::backup::partial::MARK;
 use ennead_components::leaf::CA_PATH;
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_host::{files, with_causes};
@@ -28,6 +29,10 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The transactions of clients that use this database's tables.
 const OPEN: &str = "SELECT DISTINCT virtualtransaction FROM pg_locks JOIN pg_stat_activity USING (pid)
     WHERE database = datid AND datname = current_database() AND relation >= 16384 AND usesysid IS NOT NULL";
+
+/// Finds the session that marks a restore into this database. `$1` is [`MARK`].
+const RESTORING: &str = "SELECT pid::text FROM pg_stat_activity
+    WHERE usename = 'postgres' AND application_name = left($1::text || current_database(), 63)";
 
 /// Finds a migration that waits for a lock, once another role's query has waited behind it for `$1`
 /// seconds. Concurrent builds wait for transactions, and hold up only other changes of the schema.
@@ -61,7 +66,8 @@ pub struct Request {
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Task {
-    /// Waits a while for the transactions that are open now. Lists those that are still open.
+    /// Waits a while for the transactions that are open now. Lists those that are still open. Fails
+    /// during a restore into the database, which could undo the migration.
     WaitForTransactions,
     /// Watches for a moment, and lists the migration's sessions that hold up queries. Changes
     /// nothing.
@@ -83,6 +89,10 @@ pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
 
     match request.task {
         Task::WaitForTransactions => {
+            if !query(client, RESTORING, &[&MARK]).await?.is_empty() {
+                return Err("its database is being restored; deploy again afterwards".to_owned());
+            }
+
             let open = query(client, OPEN, &[]).await?;
             let still_open = || async {
                 let mut current = query(client, OPEN, &[]).await?;

@@ -185,25 +185,43 @@ pub async fn ensure(
     password: &str,
     old_password: OldPassword,
 ) -> Result<(), CommandError> {
+    let application = application(session, name, password, old_password)?;
+    ask(session, primary, &Request::ensure_application(application, shares(session))).await?;
+
+    for extension in extensions(session, name)? {
+        create_extension(session, primary, name, extension).await?;
+    }
+    Ok(())
+}
+
+/// Describes the database of an application, and the role that logs in with this password.
+pub(crate) fn application(
+    session: &Session,
+    name: &DatabaseName,
+    password: &str,
+    old_password: OldPassword,
+) -> Result<Application, CommandError> {
     // PostgreSQL shortens long names in the same way.
     let role = |role: String| identifier(&format!("{role:.63}"));
-    let application = Application {
+    Ok(Application {
         database: name.clone(),
         order: collation::required(&session.spec().fleet, name).unwrap_or_default(),
         login: role(login_role(name, password))?,
         migrator: role(migration_role(name))?,
         password: Password::new(password),
         old_password,
-    };
-    ask(session, primary, &Request::ensure_application(application, shares(session))).await?;
+    })
+}
 
+/// Returns the extensions that the applications of a database name.
+pub(crate) fn extensions(
+    session: &Session,
+    name: &DatabaseName,
+) -> Result<Vec<Extension>, CommandError> {
     let apps = session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
     let schema = if name.as_str() == supabase::DATABASE { "extensions" } else { "public" };
-    for extension in apps.flat_map(|app| &app.extensions) {
-        let extension = Extension { name: identifier(extension)?, schema: identifier(schema)? };
-        create_extension(session, primary, name, extension).await?;
-    }
-    Ok(())
+    let extension = |name| Ok(Extension { name: identifier(name)?, schema: identifier(schema)? });
+    apps.flat_map(|app| &app.extensions).map(String::as_str).map(extension).collect()
 }
 
 /// Fails if a database does not have the collation that the spec requires.

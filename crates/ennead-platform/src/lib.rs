@@ -18,6 +18,7 @@ pub mod metrics;
 pub mod new_volumes;
 pub mod node_binary;
 pub mod operation;
+pub mod partial;
 pub mod paths;
 pub mod prices;
 pub mod progress;

@@ -7,7 +7,7 @@ use ennead_components::backup::restore::{Restore, goal, in_use, report};
 use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
 use ennead_components::postgres;
 use ennead_database::superuser::OldPassword;
-use ennead_model::{DatabaseName, NodeName, Plan, Step};
+use ennead_model::{Plan, Step};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use ennead_terminal::error::{CommandError, OrExit};
 use ennead_terminal::exit_code::Exit;
@@ -103,20 +103,6 @@ pub async fn execute(
         ui::say(format!("The old data is kept. To remove it: ennead ssh {leader} -- rm -r {old}"));
     }
     Ok(())
-}
-
-/// Lets applications log in to a database that was restored alone. Returns whether any uses it.
-pub async fn admit_applications(
-    session: &Session,
-    primary: &NodeName,
-    name: &DatabaseName,
-) -> Result<bool, CommandError> {
-    let is_used = session.spec().fleet.apps.values().any(|app| app.database.as_ref() == Some(name));
-    if is_used {
-        let password = session.secret(&database_secret(name))?;
-        database::ensure(session, primary, name, &password, OldPassword::Keep).await?;
-    }
-    Ok((*name == supabase::database() && supabase::ensure(session).await?.is_some()) || is_used)
 }
 
 /// Makes the applications' current passwords the only ones that work: the restored database may

@@ -19,8 +19,6 @@ use crate::session::Session;
 const PERIOD: Duration = Duration::from_secs(2);
 /// How long to wait for a node. One that is down must not prevent a restore.
 const ANSWER_MAX: Duration = Duration::from_secs(15);
-const MAKE_ROOM: &str =
-    "make room, and run the same command again; see docs/guide/move-in.md#disk-space";
 
 /// A directory on a node.
 struct Place<'a> {
@@ -58,7 +56,7 @@ impl<'a> Disks<'a> {
 
         let message = format!("there is no room for {what}, which needs {}", size(bytes));
         let error = shortages.into_iter().fold(CommandError::blocked(message), CommandError::hint);
-        Err(error.hint(MAKE_ROOM))
+        Err(error.hint(Disk::MAKE_ROOM))
     }
 
     /// Returns the result of `work`, or drops it and fails as soon as a disk is nearly full.
@@ -71,7 +69,7 @@ impl<'a> Disks<'a> {
             done = work => Ok(done),
             Some(shortage) = watches.next() => {
                 let error = CommandError::failed("stopped, because a disk is nearly full");
-                Err(error.hint(shortage).hint(MAKE_ROOM))
+                Err(error.hint(shortage).hint(Disk::MAKE_ROOM))
             }
         }
     }
@@ -85,21 +83,31 @@ impl<'a> Disks<'a> {
         }
     }
 
+    /// Returns the disks of the nodes that answer.
+    pub(crate) async fn measure(&self) -> Vec<(NodeName, Disk)> {
+        let measure = async |place: &Place<'_>| Some((place.node.clone(), self.disk(place).await?));
+        join_all(self.places.iter().map(measure)).await.into_iter().flatten().collect()
+    }
+
     /// Describes a disk that has no room for this many bytes; `None` also if that is not known.
     async fn shortage(&self, place: &Place<'_>, bytes: u64) -> Option<String> {
         let Place { node, directory } = place;
+        let disk = self.disk(place).await.filter(|disk| !disk.fits(bytes))?;
+        Some(format!(
+            "{node} has {} free in {directory}, and {} must stay free",
+            size(disk.free),
+            size(disk.reserve())
+        ))
+    }
+
+    async fn disk(&self, Place { node, directory }: &Place<'_>) -> Option<Disk> {
         let measure = async {
             let host = self.session.pool().host(node).await.map_err(|error| error.to_string())?;
             Disk::of(&host, directory).await.map_err(|error| error.to_string())
         };
 
         match timeout(ANSWER_MAX, Box::pin(measure)).await {
-            Ok(Ok(disk)) if disk.fits(bytes) => None,
-            Ok(Ok(disk)) => Some(format!(
-                "{node} has {} free in {directory}, and {} must stay free",
-                size(disk.free),
-                size(disk.reserve())
-            )),
+            Ok(Ok(disk)) => Some(disk),
             unknown => {
                 tracing::debug!("cannot measure {directory} on {node}: {unknown:?}");
                 None

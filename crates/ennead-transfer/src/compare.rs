@@ -6,7 +6,7 @@ use ennead_database::{Connection, Error, Identifier};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::rows::{Kind, relations};
+use crate::rows::{Kind, Relation, relations};
 
 /// The settings that any user may set, and that change what queries return. An import copies the
 /// values that the source's server has for them. Source: PostgreSQL 17, chapter 19.
@@ -148,25 +148,34 @@ pub(crate) enum Depth {
 pub(crate) async fn rows(session: &Connection, depth: Depth) -> Result<Vec<Entry>, Error> {
     let mut entries = Vec::new();
     for relation in relations(session).await? {
-        let (kind, definition) = match (depth, relation.kind) {
-            (Depth::Digests, Kind::Table) if relation.of_users.is_none() => {
-                let summary = relation.summary(session).await?;
-                (ROWS, format!("{} {}", summary.count, summary.digest.unwrap_or_default()))
-            }
-            (Depth::Digests, Kind::Table) => (ROWS, relation.count(session).await?.to_string()),
-            (Depth::Digests, Kind::MaterializedView) if relation.is_populated => {
-                (VIEW_ROWS, relation.count(session).await?.to_string())
-            }
-            (Depth::Counts, Kind::Table | Kind::Partitioned) if relation.root.is_none() => {
-                (ROWS, relation.count(session).await?.to_string())
-            }
-            _ => continue,
-        };
-        entries.push(Entry::new(kind, relation, Some(definition)));
+        entries.extend(rows_of(session, &relation, depth).await?);
     }
 
     entries.push(large_objects(session, depth).await?);
     Ok(entries)
+}
+
+/// Describes the rows of a relation; `None` if they are not compared.
+pub(crate) async fn rows_of(
+    session: &Connection,
+    relation: &Relation,
+    depth: Depth,
+) -> Result<Option<Entry>, Error> {
+    let (kind, definition) = match (depth, relation.kind) {
+        (Depth::Digests, Kind::Table) if relation.of_users.is_none() => {
+            let summary = relation.summary(session).await?;
+            (ROWS, format!("{} {}", summary.count, summary.digest.unwrap_or_default()))
+        }
+        (Depth::Digests, Kind::Table) => (ROWS, relation.count(session).await?.to_string()),
+        (Depth::Digests, Kind::MaterializedView) if relation.is_populated => {
+            (VIEW_ROWS, relation.count(session).await?.to_string())
+        }
+        (Depth::Counts, Kind::Table | Kind::Partitioned) if relation.root.is_none() => {
+            (ROWS, relation.count(session).await?.to_string())
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(Entry::new(kind, relation, Some(definition))))
 }
 
 pub(crate) async fn large_objects(session: &Connection, depth: Depth) -> Result<Entry, Error> {

@@ -162,12 +162,8 @@ impl Relation {
         copy.await.map_err(|error: Error| error.context(format!("cannot copy {self}")))
     }
 
-    /// Copies the source's rows into the target's empty table, and compares them.
-    pub(crate) async fn fill(
-        &self,
-        source: &Connection,
-        target: &Connection,
-    ) -> Result<u64, Error> {
+    /// Copies the source's rows into the target's table.
+    pub(crate) async fn send(&self, source: &Connection, target: &Connection) -> Result<(), Error> {
         let columns = self.stored_columns();
         let list = if columns.is_empty() { "".into() } else { sql!("({})", columns) };
         let read = sql!("COPY (SELECT {} FROM {}) TO STDOUT", columns, self.with_partitions());
@@ -179,6 +175,16 @@ impl Relation {
             sink.feed(row).await?;
         }
         sink.finish().await?;
+        Ok(())
+    }
+
+    /// Copies the source's rows into the target's empty table, and compares them.
+    pub(crate) async fn fill(
+        &self,
+        source: &Connection,
+        target: &Connection,
+    ) -> Result<u64, Error> {
+        self.send(source, target).await?;
 
         let (there, here) = try_join(self.summary(source), self.summary(target)).await?;
         if there == here {

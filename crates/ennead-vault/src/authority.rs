@@ -110,6 +110,15 @@ impl Leaf {
     }
 }
 
+/// Returns a new self-signed certificate for a name and its private key, both as PEM. Neither is
+/// stored. It does not expire, so whoever trusts it must forget it after use.
+pub fn new_certificate(name: &str) -> Result<(String, String), VaultError> {
+    let fail = |error| failed(name, &error);
+    let key = rcgen::KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(fail)?;
+    let params = CertificateParams::new([name.to_owned()]).map_err(fail)?;
+    Ok((params.self_signed(&key).map_err(fail)?.pem(), key.serialize_pem()))
+}
+
 fn params(common_name: &str, now: Timestamp, not_after: Timestamp) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

@@ -27,6 +27,7 @@ mod supabase;
 mod texts;
 mod trust;
 
+pub use authority::new_certificate;
 pub use certificates::CertificateFacts;
 pub use contents::Vault;
 pub use files::VaultFiles;

@@ -81,6 +81,10 @@ pub(super) fn add_copies(
     declaration.users.push(NodeAction::User { name, home, groups: Vec::new() });
     declaration.directories.push(directory(HOME, "root", "root", 0o755));
 
+    // No certificate of the platform opens it: each restore has a key of its own.
+    let databases = crate::action::peers(&[ennead_model::components::POSTGRES]);
+    declaration.ports.push(crate::action::tcp(super::partial::PORT, databases, "the copy"));
+
     declaration.files.extend([
         file(PROVE_PATH, render(&ProveService { order, later: prove::LATER, dir: prove::DIR })),
         file(PROVE_TIMER_PATH, render(&timer)),

@@ -2,16 +2,17 @@
 
 use std::fmt;
 
+use ennead_database::Identifier;
 use ennead_database::superuser::{Request, TypedRequest};
-use ennead_database::{Identifier, sql};
 use ennead_host::{Command, FileWrite, Host};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::prove::{self, DATABASES};
 use super::repository::{Source, Target};
 use super::scratch::{ACCOUNT, Restored, Scratch};
 use super::space;
 use crate::component::ComponentError;
-use crate::postgres::{self, SOCKET_DIRECTORY};
+use crate::postgres;
 
 /// The copy's directory, in the scratch space.
 pub(super) const DIR: &str = "/var/lib/ennead-scratch/copy";
@@ -24,11 +25,11 @@ pub(super) const END: &str = "ennead-copy-end.service";
 const END_LATER: &str = "ennead-copy-end.timer";
 
 /// The copy of a platform's database. A node has at most one.
-#[derive(Debug, Clone)]
-pub struct Copy(Scratch);
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Copy(#[serde(deserialize_with = "confined")] Scratch);
 
 /// A table of one database.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {
     pub schema: Identifier,
     pub name: Identifier,
@@ -144,61 +145,28 @@ impl Copy {
         self.0.query("postgres", DATABASES)
     }
 
-    /// Like [`postgres::relay`], for the copy.
+    /// Like [`postgres::query`], for the copy.
+    pub fn query(&self, sql: &'static str) -> Command {
+        self.0.query("postgres", sql)
+    }
+
+    /// Returns the path of its socket, and the account that listens there. Whoever connects can log
+    /// in as any role.
+    pub fn socket(&self) -> (String, &'static str) {
+        (format!("{DIR}/.s.PGSQL.{}", postgres::PORT), ACCOUNT)
+    }
+
+    /// Puts off its removal until a day from now.
     ///
-    /// Here and below, `role` is the copy's answer to [`Request::StandIn`], or else the superuser.
-    /// Reading a table runs its owner's functions, so no role may read more than that owner.
-    pub fn relay<'a>(&self, role: Option<&'a Identifier>) -> (Command, &'a str) {
-        (postgres::relay_to(DIR, ACCOUNT), role.map_or(postgres::USER, Identifier::as_str))
+    /// # Errors
+    /// The node does not answer, or has no such timer.
+    pub async fn keep(&self, host: &dyn Host) -> Result<(), ComponentError> {
+        host.run_ok(&Command::new("systemctl").args(["restart", END_LATER])).await?;
+        Ok(())
     }
+}
 
-    fn pg_dump(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
-        let role = role.map_or(postgres::USER, Identifier::as_str);
-        // In `--dbname`, a name with `=` would be taken for options.
-        let dump = Command::new("env").arg(format!("PGDATABASE={database}"));
-        // With `--role`, it sees the rows that policies hide from the owner.
-        let dump = dump.arg(self.0.program("pg_dump").program);
-        let dump = dump.args(["--host", DIR, "--username", role, "--role", role]);
-        dump.args(["--encoding=UTF8", "--no-subscriptions", "--exclude-extension=pg_cron"])
-    }
-
-    /// Returns the command that prints the statements which create a table with its partitions.
-    /// Only the superuser's statements also set its owner.
-    pub fn definition(
-        &self,
-        database: &Identifier,
-        table: &Table,
-        role: Option<&Identifier>,
-    ) -> Command {
-        let table = sql!("{}.{}", table.schema, table.name);
-        let dump = self.pg_dump(database, role);
-        let mut dump = dump.args(["--schema-only", "--table-and-children", table.as_str()]);
-        if role.is_some() {
-            dump = dump.arg("--no-owner");
-        }
-        postgres::confined(dump, ACCOUNT)
-    }
-
-    /// Returns the command that dumps a database. Its entries have the same numbers each time.
-    pub fn dump(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
-        postgres::confined(self.pg_dump(database, role).arg("--format=custom"), ACCOUNT)
-    }
-
-    /// Returns the command that lists the entries in the output of [`Copy::dump`].
-    pub fn list(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
-        // The list is at the beginning of the dump, so `pg_dump` ends early.
-        let pipe = Command::new("sh").args(["-c", r#""$@" --format=custom | "$0" --list"#]);
-        let pipe = pipe.arg(self.0.program("pg_restore").program);
-        postgres::confined(pipe.args(self.pg_dump(database, role).into_argv()), ACCOUNT)
-    }
-
-    /// Returns the command that loads the output of [`Copy::dump`] on the primary's node. The file
-    /// `list` chooses the entries, and `role` is from [`Request::StandIn`].
-    pub fn load(&self, database: &Identifier, list: &str, role: Option<&Identifier>) -> Command {
-        // The database has its settings already.
-        let load = Command::new("env").arg("PGOPTIONS=-c default_transaction_read_only=off");
-        let load = load.arg(self.0.program("pg_restore").program);
-        let load = load.args(["--host", SOCKET_DIRECTORY, "--dbname", database.as_str()]);
-        postgres::log_in(load.args(["--exit-on-error", "--use-list", list]), role)
-    }
+/// The JSON of a [`Scratch`] leaves out how it runs.
+fn confined<'de, D: Deserializer<'de>>(json: D) -> Result<Scratch, D::Error> {
+    Ok(Scratch { is_confined: true, needs_limits: true, ..Scratch::deserialize(json)? })
 }

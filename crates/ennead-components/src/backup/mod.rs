@@ -13,6 +13,8 @@ mod lease;
 mod make;
 mod observe;
 mod pace;
+pub mod partial;
+pub mod partial_order;
 mod place;
 mod plan;
 pub mod prove;

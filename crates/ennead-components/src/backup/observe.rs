@@ -16,6 +16,7 @@ use crate::component::{ComponentError, Facts, Observed};
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     let mut facts = BTreeMap::new();
+    facts.extend(super::partial::observe(host).await.map(|it| ("partial_restore".to_owned(), it)));
     for (store, name) in [(Store::Disk, "its repository"), (Store::S3, "the bucket")] {
         let mark = host.read(store.gap_path().into()).await?;
         if mark.is_some_and(|mark| mark.starts_with(b"1")) {
@@ -59,5 +60,6 @@ pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
              patroni` may show why"
         )
     });
-    unproved.into_iter().chain(gap).chain(behind).collect()
+    let partial = facts.get("partial_restore").map(|state| format!("restore on {node}: {state}"));
+    unproved.into_iter().chain(gap).chain(behind).chain(partial).collect()
 }

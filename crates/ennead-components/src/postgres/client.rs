@@ -3,6 +3,8 @@
 //! `psql` is an interpreter: a line of its input can run a command. So as the superuser, it gets
 //! only text that is fixed when ennead is compiled. Anything with a value is a [`Request`].
 
+use std::time::Duration;
+
 use ennead_database::Identifier;
 use ennead_database::superuser::Request;
 use ennead_host::Command;
@@ -36,6 +38,13 @@ pub(super) fn query_primary(connection: &str, sql: &'static str) -> Command {
     let psql = Command::new("psql").args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align"]);
     let psql = psql.args(["--dbname", &connection, "--command", sql]);
     psql.env("PGOPTIONS", OWN_FUNCTIONS_ONLY).user(USER)
+}
+
+/// Returns a command that keeps a session of the superuser open until PostgreSQL stops. `name` is
+/// its `application_name`. It holds no snapshot and no lock.
+pub fn idle_session(name: &str) -> Command {
+    let session = superuser().arg("--tuples-only").stdin("SELECT WHERE false \\watch 5\n");
+    session.env("PGAPPNAME", name).deadline(Duration::from_secs(crate::COPY_DEADLINE_S.into()))
 }
 
 /// Returns the command that runs the script of an order. Its template has only constants.
@@ -72,18 +81,20 @@ pub fn log_in(client: Command, role: Option<&Identifier>) -> Command {
 /// log in there: one from [`Request::StandIn`], or else the superuser.
 pub fn relay(role: Option<&Identifier>) -> (Command, &str) {
     let account = role.map_or(USER, Identifier::as_str);
-    (relay_to(SOCKET_DIRECTORY, account), account)
-}
-
-pub(crate) fn relay_to(socket_directory: &str, account: &str) -> Command {
-    let socket = format!("{socket_directory}/.s.PGSQL.{PORT}");
-    confined(Command::new("/usr/local/bin/ennead").args(["node", "relay", &socket]), account)
+    let socket = format!("{SOCKET_DIRECTORY}/.s.PGSQL.{PORT}");
+    let relay = Command::new("/usr/local/bin/ennead").args(["node", "relay", &socket]);
+    (confined(relay, account), account)
 }
 
 /// Returns a command for root that runs a client under an account: without a network, a history, or
 /// files that outlast it. Its input may be an untrusted dump, which can run commands through
 /// `psql`. The account is created if necessary.
 pub(crate) fn confined(client: Command, account: &str) -> Command {
+    confined_with(client, account, &[])
+}
+
+/// Like [`confined`], with further options for the sandbox's unit.
+pub(crate) fn confined_with(client: Command, account: &str, options: &[String]) -> Command {
     let sandbox = Command::new("sh").args(["-ec", include_str!("client.sh"), "sh", account]);
-    sandbox.arg(client.program).args(client.args)
+    sandbox.args(options).arg("--").arg(client.program).args(client.args)
 }

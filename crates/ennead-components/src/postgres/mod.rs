@@ -46,8 +46,8 @@ use ennead_model::{ComponentName, components};
 
 use crate::Component;
 
-pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, relay_to};
-pub use client::{interactive_psql, log_in, query, query_in, relay, request};
+pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, confined_with};
+pub use client::{idle_session, interactive_psql, log_in, query, query_in, relay, request};
 pub(crate) use plan::{PATRONI, USER, add_software};
 
 pub(crate) const NAME: &ComponentName = components::POSTGRES;

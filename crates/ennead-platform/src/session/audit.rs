@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ennead_audit::{
-    AuditLog, Event, LogError, Outdated, Run, Tally, Verdict, Who, keepers, outdated, runs,
+    AuditLog, Ending, Event, LogError, Outdated, Run, Tally, Verdict, Who, keepers, outdated, runs,
 };
 use ennead_executor::audit::Recorder;
 use ennead_executor::walk::WalkReport;
@@ -69,6 +69,26 @@ impl Session {
         let run = AuditRun { session: self, recorder, command: command.to_owned(), begun: hash };
         run.journal(&begun.copied, json!({ "run": "began" })).await;
         Ok(run)
+    }
+
+    /// Returns a run that an earlier command has begun, to record its end. Returns `None` if it has
+    /// an end already, or if the log has no run of this `command` with this [`AuditRun::hash`].
+    ///
+    /// # Errors
+    /// The log on this machine cannot be read.
+    pub async fn resume_audit(
+        &self,
+        hash: &Digest,
+        command: &str,
+    ) -> Result<Option<AuditRun<'_>>, CommandError> {
+        let is_open = |run: &Run| {
+            run.hash == *hash && run.command == command && run.ending == Ending::Unknown
+        };
+        if !self.audited_runs().await?.iter().any(is_open) {
+            return Ok(None);
+        }
+        let (recorder, command) = (self.recorder()?, command.to_owned());
+        Ok(Some(AuditRun { session: self, recorder, command, begun: hash.clone() }))
     }
 
     /// Runs a change of `steps` parts between two records of the audit log.
@@ -199,6 +219,11 @@ impl Session {
 }
 
 impl AuditRun<'_> {
+    /// Returns the hash of its first record.
+    pub fn hash(&self) -> Digest {
+        self.begun.clone()
+    }
+
     /// Records that the run continues with another plan. Must be called before that plan's first
     /// change.
     ///

@@ -44,7 +44,7 @@ pub fn creates_schema(app: &App) -> bool {
     [AUTH, STORAGE].contains(&app.name.as_str())
 }
 
-fn is_in_spec(session: &Session) -> bool {
+pub(crate) fn is_in_spec(session: &Session) -> bool {
     session.spec().fleet.apps.contains_key(REST)
 }
 
@@ -60,6 +60,15 @@ pub async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError>
         return Ok(None);
     }
 
+    let primary = primary(session).await?;
+    let unpublished = ask(session, &primary, &Request::ensure_supabase(logins(session)?)).await?;
+    warn_of_unpublished(&unpublished);
+    create_schemas(session, &primary).await?;
+    Ok(Some(primary))
+}
+
+/// Returns the roles of Supabase's services, with their passwords.
+pub(crate) fn logins(session: &Session) -> Result<Vec<(Identifier, Password)>, CommandError> {
     let mut logins = Vec::new();
     for role in LOGINS {
         // The vault has no password for a service that is not in the spec.
@@ -67,12 +76,15 @@ pub async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError>
             logins.push((identifier(role)?, Password::new(password)));
         }
     }
+    Ok(logins)
+}
 
-    let primary = primary(session).await?;
-    let unpublished = ask(session, &primary, &Request::ensure_supabase(logins)).await?;
-    warn_of_unpublished(&unpublished);
-    create_schemas(session, &primary).await?;
-    Ok(Some(primary))
+/// Brings ennead's schemas in a restored database up to date. Does nothing without Supabase.
+pub(crate) async fn renew_schemas(session: &Session) -> Result<(), CommandError> {
+    if !is_in_spec(session) {
+        return Ok(());
+    }
+    create_schemas(session, &primary(session).await?).await
 }
 
 /// Names the tables that `up` has taken out of a publication. The next deploy does so too, so an

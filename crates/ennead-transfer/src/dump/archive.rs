@@ -53,6 +53,28 @@ pub(crate) fn choose(list: &[u8], is_wanted: impl Fn(&str) -> bool) -> String {
     list.lines().filter(is_chosen).flat_map(|line| [line, "\n"]).collect()
 }
 
+/// Splits lines of `pg_restore --list` into those that several jobs may restore, and those that one
+/// job must restore afterwards.
+///
+/// Jobs keep only the dependencies between entries, not their order. But the owner cannot validate
+/// a foreign key once row-level security is forced on one of its tables. Privileges and event
+/// triggers must still come after that.
+pub(crate) fn split_for_jobs(list: &str) -> (String, String) {
+    let starts = |line: &str, kinds: &[&str]| {
+        let entry = line.splitn(4, ' ').nth(3).unwrap_or_default();
+        kinds.iter().any(|kind| entry.starts_with(kind))
+    };
+
+    let (mut early, mut late, mut is_tail) = (String::new(), String::new(), false);
+    for line in list.lines() {
+        is_tail |= starts(line, &["ROW SECURITY ", "EVENT TRIGGER "]);
+        let is_late = is_tail || starts(line, &["ACL ", "DEFAULT ACL "]);
+        let part = if is_late { &mut late } else { &mut early };
+        part.extend([line, "\n"]);
+    }
+    (early, late)
+}
+
 /// Fails with the cause that one of PostgreSQL's tools has printed.
 pub(crate) fn require_success(what: &str, output: &Output) -> Result<(), Error> {
     if output.success() {

@@ -1,52 +1,40 @@
 //! What `pg_restore` leaves to do for a whole database: materialized views, and the comparison.
 
 use ennead_database::{Connection, Error, Identifier, Text};
+use futures::future::try_join;
 
+use super::sides::{Sides, in_lanes};
+use super::stream::largest_first;
 use crate::compare::{self, Depth, Entry, Side, differences};
-use crate::dump::archive::choose_restorable;
-use crate::rows::{fill_views, relations};
+use crate::rows::{Relation, fill_views, relations};
 
 /// The kind of entries that are not restored: they would repeat their effects outside the database.
 const LEFT_OUT: &str = "subscription";
 
-/// Returns the lines of `pg_restore --list` to restore into a database that has the superuser's
-/// extensions.
-pub async fn choose(list: &[u8], target: &Connection, is_superuser: bool) -> Result<String, Error> {
-    let schemas: Vec<String> = target.column("SELECT nspname FROM pg_namespace", &[]).await?;
-
-    Ok(choose_restorable(list, &schemas, |entry| is_superuser || !is_grant_of_superuser(entry)))
-}
-
-/// The superuser's grants are those on the objects of extensions, which the database has already,
-/// and on its own future ones.
-fn is_grant_of_superuser(entry: &str) -> bool {
-    let is_grant = entry.starts_with("ACL ") || entry.starts_with("DEFAULT ACL ");
-    is_grant && entry.ends_with(" postgres")
-}
-
 /// How a restored database compares with the copy.
 #[derive(Debug, Default)]
-pub struct Verdict {
-    pub tables: usize,
+pub(super) struct Verdict {
+    pub(super) tables: usize,
     /// What must not differ.
-    pub differences: Vec<Text>,
+    pub(super) differences: Vec<Text>,
     /// What a restore cannot bring back.
-    pub gaps: Vec<Text>,
+    pub(super) gaps: Vec<Text>,
 }
 
 /// Fills the materialized views, and compares the restored database with the copy.
-pub async fn check(
-    copy: &Connection,
-    restored: &Connection,
-    owner: &Identifier,
-) -> Result<Verdict, Error> {
-    let mut verdict = Verdict { gaps: fill_views(restored).await?, ..Verdict::default() };
-    restored.run(include_str!("../sql/session.sql")).await?;
-    // The role that has logged in sees the rows that policies hide from the owner.
-    restored.run("SET ROLE NONE").await?;
+pub(super) async fn check(sides: &Sides, owner: &Identifier) -> Result<Verdict, Error> {
+    let gaps = fill_views(&sides.open_live().await?).await?;
+    let mut verdict = Verdict { gaps, ..Verdict::default() };
 
-    let (expected, found) =
-        futures::future::try_join(describe(copy, owner), describe(restored, owner)).await?;
+    let open_restored = async || {
+        let session = sides.open_live().await?;
+        // The role that has logged in sees the rows that policies hide from the owner.
+        session.run("SET ROLE NONE").await.map(|()| session)
+    };
+    let expected = describe(async || sides.open_copy().await, owner);
+    let (expected, found) = try_join(expected, describe(&open_restored, owner)).await?;
+
+    let restored = &open_restored().await?;
     verdict.tables = found.iter().filter(|entry| entry.kind == compare::ROWS).count();
 
     for difference in differences(restored, &expected, &found).await? {
@@ -68,7 +56,11 @@ pub async fn check(
     Ok(verdict)
 }
 
-async fn describe(session: &Connection, owner: &Identifier) -> Result<Vec<Entry>, Error> {
+async fn describe(
+    open: impl AsyncFn() -> Result<Connection, Error>,
+    owner: &Identifier,
+) -> Result<Vec<Entry>, Error> {
+    let session = &open().await?;
     // No publication or subscription here belongs to an import, so any name will do.
     let side = Side { session, database: "", app_role: "", publication: owner, is_server: false };
     let mut entries = side.schema().await?;
@@ -76,6 +68,12 @@ async fn describe(session: &Connection, owner: &Identifier) -> Result<Vec<Entry>
     entries.retain(|entry| !entry.kind.ends_with("setting") && entry.kind != "scheduled job");
 
     entries.extend(compare::sequences(session).await?);
-    entries.extend(compare::rows(session, Depth::Digests).await?);
+    entries.push(compare::large_objects(session, Depth::Digests).await?);
+
+    let rows = async |session: &Connection, (relation, _): &(Relation, u64)| {
+        compare::rows_of(session, relation, Depth::Digests).await
+    };
+    let rows = in_lanes(&largest_first(session).await?, open, rows).await?;
+    entries.extend(rows.into_iter().flatten());
     Ok(entries)
 }

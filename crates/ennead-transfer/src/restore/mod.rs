@@ -1,14 +1,20 @@
 //! Brings a table or a database back from an earlier copy of the cluster.
 //!
-//! It needs one session in the copy, and one in the running database with its owner's rights. It
-//! runs no SQL that the running database's owner could not.
+//! [`load`] runs in a sandbox on the primary's node. It has sessions in the copy, and in the
+//! running database with its owner's rights, so it runs no SQL that this owner could not.
 
-pub mod database;
+mod database;
 mod keys;
-pub mod table;
+pub mod load;
+mod sides;
+mod stream;
+mod table;
 
 use ennead_database::{Connection, Error, Identifier};
 use tokio::io::{AsyncRead, AsyncWrite};
+
+/// The `application_name` of a restore's sessions.
+pub const APPLICATION: &str = "ennead-restore";
 
 /// Opens a session over a stream that leads to an instance's socket.
 pub async fn open(
@@ -17,7 +23,7 @@ pub async fn open(
     role: &str,
 ) -> Result<Connection, Error> {
     let mut config = tokio_postgres::Config::new();
-    config.dbname(database.as_str()).user(role).application_name("ennead-restore");
+    config.dbname(database.as_str()).user(role).application_name(APPLICATION);
 
     let session = Connection::over(stream, &config).await;
     let session = session.map_err(|error| error.context(format!("cannot open {database}")))?;

@@ -7,7 +7,7 @@
 //! 3. Copy its current rows to a new table, if it was not dropped.
 //! 4. Replace its rows with those of the copy, while its triggers are disabled.
 //! 5. Add the foreign keys again.
-//! 6. Advance its sequences, and commit.
+//! 6. Advance its sequences. The caller commits.
 //!
 //! After an error or a crash before the commit, PostgreSQL rolls everything back, except that
 //! sequences may stay advanced.
@@ -25,7 +25,7 @@ const FAMILY: &str = "WITH RECURSIVE family (oid) AS (SELECT $1::regclass
     UNION SELECT relid FROM pg_partition_tree($1::regclass) UNION SELECT relid FROM pg_partition_ancestors($1::regclass))";
 
 /// A table, as it was and as it is.
-pub struct Table<'a> {
+pub(super) struct Table<'a> {
     copy: &'a Connection,
     /// A session of the table's owner in the running database.
     live: &'a Connection,
@@ -39,12 +39,12 @@ pub struct Table<'a> {
 
 /// What a restore has done.
 #[derive(Debug, Default)]
-pub struct Restored {
-    pub rows: u64,
+pub(super) struct Restored {
+    pub(super) rows: u64,
     /// The table with the rows that were replaced.
-    pub kept: Option<Text>,
+    pub(super) kept: Option<Text>,
     /// What does not use the restored rows, or is not as it was.
-    pub gaps: Vec<Text>,
+    pub(super) gaps: Vec<Text>,
 }
 
 /// Something that is switched off for a while.
@@ -70,7 +70,7 @@ struct Dependent {
 
 impl<'a> Table<'a> {
     /// Finds a table on both sides. Fails if restoring it would do harm.
-    pub async fn find(
+    pub(super) async fn find(
         (copy, live): (&'a Connection, &'a Connection),
         schema: &Identifier,
         name: &Identifier,
@@ -101,13 +101,13 @@ impl<'a> Table<'a> {
     }
 
     /// Returns whether the running database has the table.
-    pub fn exists(&self) -> bool {
+    pub(super) fn exists(&self) -> bool {
         self.current.is_some()
     }
 
     /// Returns how many bytes a restore writes: the table as it was, with its indexes, and the
     /// current rows, which it keeps.
-    pub async fn bytes(&self) -> Result<u64, Error> {
+    pub(super) async fn bytes(&self) -> Result<u64, Error> {
         let query = "SELECT json_build_array(sum(pg_total_relation_size(oid)), sum(pg_table_size(oid)))
             FROM (SELECT $1::regclass UNION SELECT relid FROM pg_partition_tree($1::regclass)) parts (oid)";
         let path = self.original.path();
@@ -120,9 +120,14 @@ impl<'a> Table<'a> {
         Ok(restored.saturating_add(kept))
     }
 
-    /// Restores it in one transaction. `definition` is the output of `pg_dump --schema-only` for a
-    /// table that is gone. `keep_as` names the table for the rows of one that exists.
-    pub async fn restore(&self, definition: &str, keep_as: &Identifier) -> Result<Restored, Error> {
+    /// Restores it in one transaction, which it leaves open. `definition` is the output of `pg_dump
+    /// --schema-only` for a table that is gone. `keep_as` names the table for the rows of one that
+    /// exists.
+    pub(super) async fn restore(
+        &self,
+        definition: &str,
+        keep_as: &Identifier,
+    ) -> Result<Restored, Error> {
         let live = self.live;
         let mut restored = Restored::default();
         let before = relations(live).await?;
@@ -160,7 +165,6 @@ impl<'a> Table<'a> {
         }
         restored.gaps.extend(self.left_behind().await?);
         self.raise_sequences(&before).await?;
-        live.run("COMMIT").await?;
         Ok(restored)
     }
 

@@ -116,6 +116,13 @@ pub(crate) enum AgentCommand {
     },
     /// Run the database import that standard input describes
     Import,
+    /// Do this node's part of the partial restore that standard input describes
+    Restore,
+    /// Load a table or a database from the copy, in the sandbox of a restore
+    RestoreClient {
+        /// What to load, as JSON
+        order: String,
+    },
     /// Run a userspace WireGuard interface in the foreground
     Tunnel {
         /// Interface, for example wg0
@@ -158,6 +165,7 @@ impl AgentCommand {
             Self::Guard { .. }
                 | Self::Entry { .. }
                 | Self::Pools { .. }
+                | Self::Restore
                 | Self::Realtime
                 | Self::Webhooks
                 | Self::Volumes(NodeVolumesCommand::Run | NodeVolumesCommand::BackUp { .. })

@@ -94,6 +94,10 @@ pub(crate) struct RestoreArgs {
     /// is
     #[arg(long, conflicts_with = "part")]
     pub(crate) into_copy: bool,
+    /// Stop the running restore of a table, a database or a copy
+    #[arg(long, conflicts_with_all = ["to", "confirm", "volume", "id", "path", "skip"])]
+    #[arg(conflicts_with_all = FOR_DATABASES)]
+    pub(crate) stop: bool,
     /// Restore this volume, and no database
     ///
     /// Its applications stop meanwhile. What the restore replaces is backed up first.

@@ -10,7 +10,8 @@ use ennead_deploy::migration::watcher::run as watch;
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{commands, disks, entry, pools, probe, volumes};
+use ennead_node::{commands, disks, entry, pools, probe, restore, volumes};
+use ennead_transfer::restore::load;
 use ennead_transfer::{Event, job};
 use secrecy::ExposeSecret as _;
 use serde::de::DeserializeOwned;
@@ -66,6 +67,8 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
                 return Ok(Exit::ApplyFailed.into());
             }
         }
+        AgentCommand::Restore => run_restore().await?,
+        AgentCommand::RestoreClient { order } => run_restore_client(order).await?,
         AgentCommand::Tunnel { .. } => {
             let message = "a tunnel cannot run inside the runtime";
             return Err(CommandError::new(Exit::Internal, message));
@@ -181,7 +184,21 @@ async fn run_volumes(command: &NodeVolumesCommand) -> Result<(), CommandError> {
     done.or_exit(Exit::ApplyFailed)
 }
 
-/// Runs a service until Kubernetes asks it to stop.
+async fn run_restore() -> Result<(), CommandError> {
+    let order = read_input()?;
+    let run = async |stop: &CancellationToken| {
+        restore::run(&order, stop).await.map_err(|failure| anyhow::anyhow!(failure.message))
+    };
+    run_service(run).await
+}
+
+async fn run_restore_client(order: &str) -> Result<(), CommandError> {
+    let order = serde_json::from_str(order).or_exit(Exit::Usage)?;
+    Box::pin(load::run(&order, &|event| ui::line(serde_json::json!(event).to_string()))).await;
+    Ok(())
+}
+
+/// Runs a service until Kubernetes or systemd asks it to stop.
 async fn run_service(
     service: impl AsyncFnOnce(&CancellationToken) -> anyhow::Result<()>,
 ) -> Result<(), CommandError> {

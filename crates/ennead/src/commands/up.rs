@@ -21,7 +21,7 @@ use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{
     AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet,
 };
-use ennead_platform::{Global, leaders, new_volumes, purchase, restore, status, supabase};
+use ennead_platform::{Global, leaders, new_volumes, partial, purchase, restore, status, supabase};
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
@@ -125,6 +125,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         session.require_newest().await?;
         routes::require_all_apps(&session, &round.inventory, &round.plan).await?;
     }
+    partial::refuse_disturbing(&session, &round.plan).await?;
     leaders::require_a_majority(&session, &round.inventory).await?;
     leaders::require_a_primary(&session, &round.inventory).await?;
 

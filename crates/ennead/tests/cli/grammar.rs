@@ -81,6 +81,8 @@ fn options_for_volumes_and_for_databases_do_not_mix() {
         "restore --skip",
         "restore --as a --table a.b",
         "restore --into-copy --table a.b",
+        "restore --stop --table a.b",
+        "restore --stop --volume media",
         "backup create media",
         "backup create --full --volume media",
         "backup create --full --all-volumes",

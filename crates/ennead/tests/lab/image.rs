@@ -76,6 +76,11 @@ fn no_database_spoils_the_restore_test_of_another() {
 }
 
 #[test]
+fn a_partial_restore_is_complete_or_changes_nothing() {
+    run_in_image("restore.py", &["tests/lab/traps.sql"]);
+}
+
+#[test]
 fn alertmanager_logs_in_with_any_password() {
     run_in_image("mail.py", &["../ennead-components/src/prometheus/cases/every-receiver.snap"]);
 }

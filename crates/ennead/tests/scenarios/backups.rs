@@ -34,6 +34,7 @@ pub(super) fn checks() -> Checks {
     });
 
     checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
+    checks.run("a restore goes on without its command", restores::restore_without_the_command);
     checks.run("no output is cut off in silence", restores::export_to_a_full_disk);
 
     let copied = checks.run("a shop has an accident", restores::have_an_accident);

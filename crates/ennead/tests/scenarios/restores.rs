@@ -1,7 +1,8 @@
 //! Restores tables and databases, follows each hint, and judges by the data.
 
-use super::lab::TestLab;
+use super::lab::{TestLab, wait_until};
 use crate::support::Answer;
+use crate::support::Running;
 
 const SHOP: &str = "
     CREATE TABLE orders (id serial PRIMARY KEY, customer text, total int, doubled int GENERATED ALWAYS AS (total * 2) STORED);
@@ -120,7 +121,9 @@ pub(super) fn restore_a_damaged_table(lab: &TestLab) {
     assert_eq!(sql(lab, "shop", "SELECT name FROM people"), "Ann");
     assert_eq!(sql(lab, "shop", "SET ROLE NONE; SELECT count(*) FROM people"), "2");
 
-    restore(lab, &["--table", "shop.public.carts"]).expect_code(5).expect_error("is unlogged");
+    restore(lab, &["--table", "shop.public.carts", "--confirm", "public.carts"])
+        .expect_code(5)
+        .expect_error("is unlogged");
     assert_eq!(sql(lab, "shop", "TABLE carts"), "1");
 }
 
@@ -245,6 +248,55 @@ pub(super) fn restore_what_the_superuser_owns(lab: &TestLab) {
 
     let query = "SELECT tableowner, (TABLE audit) FROM pg_tables WHERE tablename = 'audit'";
     assert_eq!(sql(lab, "twin", query), "postgres|1");
+}
+
+/// Returns the arguments that restore the table of a new database, which is then locked by a
+/// client, so that the restore cannot end before the test lets it. It gives up after 30 s.
+fn hold_a_table(lab: &TestLab) -> ([String; 7], Running) {
+    lab.place.ennead(&["database", "create", "held"]).expect_code(0);
+    sql(lab, "held", "CREATE TABLE notes AS SELECT 'keep me' AS note");
+    let time = now(lab);
+    sql(lab, "held", "DELETE FROM notes");
+
+    let hold = [
+        "-c",
+        "BEGIN; LOCK notes IN SHARE MODE",
+        "-c",
+        "\\warn locked",
+        "-c",
+        "SELECT pg_sleep(600)",
+    ];
+    let mut client = lab.place.start(&[&["psql", "-d", "held", "--"], &hold[..]].concat());
+    client.wait_for("locked");
+    let table = "held.public.notes";
+    (
+        ["restore", "--table", table, "--to", &time, "--confirm", "public.notes"]
+            .map(str::to_owned),
+        client,
+    )
+}
+
+pub(super) fn restore_without_the_command(lab: &TestLab) {
+    let (arguments, _client) = hold_a_table(lab);
+    let mut command = lab.place.start(&arguments.each_ref().map(String::as_str));
+    command.wait_for("copying the rows");
+    command.kill();
+
+    let release =
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    lab.sql_on(&lab.primary(), release);
+    wait_until("the restore has finished", || {
+        lab.place.ennead(&["status"]).out.contains("has finished; the same command")
+    });
+    assert_eq!(sql(lab, "held", "TABLE notes"), "keep me");
+
+    let again = lab.place.ennead(&arguments.each_ref().map(String::as_str)).expect_code(0);
+    assert!(again.err.contains("This restore began") && again.err.contains("is back in held"));
+    assert_eq!(
+        sql(lab, "held", "SELECT count(*) FROM pg_tables WHERE schemaname = 'ennead_before'"),
+        "1"
+    );
+    assert!(!lab.place.ennead(&["status"]).out.contains("`ennead restore"));
 }
 
 pub(super) fn export_to_a_full_disk(lab: &TestLab) {

@@ -1,23 +1,38 @@
 //! The separate copy of an earlier state: for queries, and as the source of one database or table.
+//!
+//! Units on nodes do the work. A command starts them, or finds them running, and shows their end.
 
-use ennead_components::backup::repository::TRIES;
-use ennead_database::Identifier;
-use ennead_host::SshHost;
+use ennead_components::backup::partial::{Cause, End, Failure, Ticket};
+use ennead_components::backup::partial_order::{Make, Wanted};
+use ennead_components::backup::repository::{TRIES, Target};
+use ennead_database::Text;
+use ennead_host::clock;
 use ennead_model::NodeName;
 use ennead_platform::Global;
 use ennead_platform::backups::copy_nodes;
 use ennead_platform::copy::{copy_of, find};
-use ennead_platform::database::identifier;
-use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::database::primary;
+use ennead_platform::partial::{self, Attempt, Found, Job};
 use ennead_platform::restore_target::target;
-use ennead_platform::session::Session;
+use ennead_platform::session::{ChangeLock, Session};
+use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
-use super::{database, table};
+use super::table::TableArgument;
+use super::{database, outcome};
 use crate::cli::backup::RestoreArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui;
+
+/// A restore that is confirmed, and ready to start.
+struct Restore<'a> {
+    session: &'a Session,
+    /// That of its first attempt.
+    ticket: Ticket,
+    /// `None` if only a copy is made.
+    wanted: Option<Wanted>,
+}
 
 /// Creates a copy, or restores a database or a table from it.
 pub(super) async fn run(
@@ -25,49 +40,108 @@ pub(super) async fn run(
     args: &RestoreArgs,
     time: Option<Timestamp>,
 ) -> Result<Exit, CommandError> {
-    let table = args.table.as_deref().map(table::TableArgument::parse).transpose()?;
+    let table = args.table.as_deref().map(TableArgument::parse).transpose()?;
     let session = &Session::open(global).await?;
-    let names = copy_nodes(session.spec())?;
+    let nodes = copy_nodes(session.spec())?;
     session.observe_cloud().await?;
 
-    // Another restore would replace the copy, and a deploy's migration could be lost.
-    let _lock = session.lock("restore", false).await?;
-
-    let is_partial = args.database.is_some() || table.is_some();
-    let existing = if is_partial && time.is_none() { Some(existing(session).await?) } else { None };
-    let (database, what) = match (&args.database, &args.table) {
-        (Some(name), _) => (
-            Some(database::Restore::confirmed(session, name, args).await?),
-            format!("--database {name}"),
-        ),
-        (None, Some(table)) => (None, format!("--table {table}")),
-        (None, None) => (None, "--into-copy".to_owned()),
-    };
-
-    let only = args.database.as_ref().map(|name| identifier(name.as_str())).transpose()?;
-    let only = only.as_ref().or_else(|| table.as_ref()?.database.as_ref());
-
-    let work = async {
-        let node = match existing {
-            Some(node) => node,
-            None => make(session, &names, time, only).await?,
-        };
-        match (&database, &table) {
-            (Some(database), _) => Box::pin(database.execute(&node)).await,
-            (None, Some(table)) => Box::pin(table::restore(session, &node, table, args)).await,
-            (None, None) => {
-                ui::say("To query the copy: ennead psql --copy --database NAME");
-                ui::say(
-                    "To restore from it: ennead restore --database NAME, or --table SCHEMA.TABLE",
-                );
-                Ok(Exit::Done)
-            }
+    let (command, is_partial) = (command_line(args, time), !args.into_copy);
+    let mut attempt = 0;
+    if let Some(Found { job, .. }) = partial::find(session).await.last()
+        && job.ticket.command == command
+    {
+        ui::say(format!("This restore began on {}.", minute(job.ticket.began)));
+        let mut end = until_ctrl_c(Box::pin(job.follow())).await?;
+        job.conclude(&mut end).await?;
+        match end {
+            Err(failure) if needs_another_backup(&failure) => ui::say(failure.message.as_str()),
+            end => return outcome::show(end, is_partial),
         }
-    };
+        attempt = job.ticket.attempt + 1;
+    }
 
-    let exit = session.audited(&format!("restore {what}"), 1, Box::pin(work)).await?;
-    ui::say("The copy is removed after a day, or with: ennead backup remove-copy");
-    Ok(exit)
+    let lock = session.lock("restore", false).await?;
+    make_way(session).await?;
+    let existing = if is_partial && time.is_none() { Some(existing(session).await?) } else { None };
+    let primary = if is_partial { Some(primary(session).await?) } else { None };
+    partial::require_support(session, &nodes.iter().chain(&primary).collect::<Vec<_>>()).await?;
+
+    let object = match (&primary, &args.database, &table) {
+        (Some(node), Some(name), _) => Some(database::confirmed(session, node, name, args).await?),
+        (Some(node), _, Some(table)) => {
+            Some(table.confirmed(session, node, args.confirm.as_deref()).await?)
+        }
+        _ => None,
+    };
+    let wanted = object.map(|object| Wanted { object, is_superuser: args.superuser });
+    let target = if existing.is_some() { None } else { target(session, time).await? };
+
+    let run = session.begin_audit(command.as_str(), None).await?.hash();
+    let copy = existing.clone().unwrap_or_else(|| nodes[0].clone());
+    let ticket = Ticket { command, began: clock::now(), run, attempt, copy, primary };
+    let restore = Restore { session, ticket, wanted };
+    let end = if existing.is_some() {
+        until_ctrl_c(Box::pin(restore.with_existing_copy(lock))).await?
+    } else {
+        until_ctrl_c(Box::pin(restore.with_new_copy(lock, &nodes, target))).await?
+    };
+    outcome::show(end, is_partial)
+}
+
+/// Returns the command in a form that is the same each time.
+fn command_line(args: &RestoreArgs, time: Option<Timestamp>) -> Text {
+    let words = [
+        Some("restore".to_owned()),
+        args.into_copy.then(|| "--into-copy".to_owned()),
+        args.database.as_ref().map(|name| format!("--database {name}")),
+        args.new_name.as_ref().map(|name| format!("--as {name}")),
+        args.table.as_ref().map(|table| format!("--table {table}")),
+        time.map(|time| format!("--to {time}")),
+        args.superuser.then(|| "--superuser".to_owned()),
+    ];
+    Text::lossy(words.into_iter().flatten().collect::<Vec<_>>().join(" "))
+}
+
+fn needs_another_backup(failure: &Failure) -> bool {
+    matches!(failure.cause, Cause::BadBackup | Cause::NoBackup)
+}
+
+async fn until_ctrl_c(
+    watch: impl Future<Output = Result<End, CommandError>>,
+) -> Result<End, CommandError> {
+    tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => {
+            Err(CommandError::failed("no longer watching; the restore goes on without this command")
+                .hint("the same command shows its progress, or its result")
+                .hint("`ennead restore --stop` stops it"))
+        }
+        end = watch => end,
+    }
+}
+
+/// Fails while another restore runs. Shows and removes those that have ended unseen.
+async fn make_way(session: &Session) -> Result<(), CommandError> {
+    let found = partial::find(session).await;
+    partial::refuse_running(&found)?;
+    for Found { job, .. } in &found {
+        show_earlier(job).await?;
+    }
+    Ok(())
+}
+
+/// Waits for a restore that another command has started, and says how it has ended.
+async fn show_earlier(job: &Job<'_>) -> Result<(), CommandError> {
+    let Ticket { command, began, primary, .. } = &job.ticket;
+    ui::say(format!("`ennead {command}` began on {}.", minute(*began)));
+
+    let mut end = job.follow().await?;
+    job.conclude(&mut end).await?;
+    if let Err(error) = outcome::show(end, primary.is_some()) {
+        ui::say(format!("It has ended: {}", error.message));
+        error.hints.iter().for_each(|hint| ui::say(format!("  {hint}")));
+    }
+    Ok(())
 }
 
 /// Returns the node with the copy that the operator made earlier and may have inspected.
@@ -86,60 +160,101 @@ async fn existing(session: &Session) -> Result<NodeName, CommandError> {
     Ok(node)
 }
 
-async fn host(session: &Session, name: &NodeName) -> Result<SshHost, CommandError> {
-    session.pool().host(name).await.or_exit(Exit::ApplyFailed)
+impl<'a> Restore<'a> {
+    /// Starts an attempt, releases the platform's lock, and waits for the end.
+    async fn attempt(
+        &self,
+        lock: ChangeLock,
+        ticket: Ticket,
+        make: Option<Make>,
+    ) -> Result<(Job<'a>, End), CommandError> {
+        let attempt = Attempt { ticket, make, wanted: self.wanted.as_ref() };
+        let (job, failure) = partial::start(self.session, attempt).await;
+        drop(lock);
+
+        let end = match failure {
+            Some(failure) => Err(failure),
+            None => job.follow().await?,
+        };
+        Ok((job, end))
+    }
+
+    async fn with_existing_copy(&self, lock: ChangeLock) -> Result<End, CommandError> {
+        let (job, mut end) = self.attempt(lock, self.ticket.clone(), None).await?;
+        job.conclude(&mut end).await?;
+        Ok(end)
+    }
+
+    /// Tries the newest backup of each node, and then older ones.
+    async fn with_new_copy(
+        &self,
+        lock: ChangeLock,
+        nodes: &[NodeName],
+        target: Option<Target>,
+    ) -> Result<End, CommandError> {
+        let session = self.session;
+        let only = self.wanted.as_ref().and_then(|wanted| wanted.object.source());
+        let backups = (0..TRIES).flat_map(|age| nodes.iter().map(move |node| (age, node)));
+        let (mut lock, mut exhausted) = (Some(lock), Vec::new());
+
+        for (attempt, (skipped, node)) in backups.enumerate().skip(self.ticket.attempt) {
+            if exhausted.contains(&node) {
+                continue;
+            }
+            let lock = match lock.take() {
+                Some(lock) => lock,
+                None => self.lock_again().await?,
+            };
+
+            let ticket = Ticket { attempt, copy: node.clone(), ..self.ticket.clone() };
+            let make = Make { target, skipped, only: only.clone() };
+            let (job, mut end) = self.attempt(lock, ticket, Some(make)).await?;
+            match &end {
+                Err(failure) if needs_another_backup(failure) => {
+                    ui::say(failure.message.as_str());
+                    exhausted.extend((failure.cause == Cause::NoBackup).then_some(node));
+                    job.clear().await;
+                }
+                _ => return job.conclude(&mut end).await.map(|()| end),
+            }
+        }
+
+        let end = Err(Failure::new(Cause::Other, "no copy could be made")
+            .hint("`ennead backup list` shows what can be restored"));
+        partial::record(session, &self.ticket, &end).await.map(|()| end)
+    }
+
+    async fn lock_again(&self) -> Result<ChangeLock, CommandError> {
+        let lock = self.session.lock("restore", true).await?;
+        partial::refuse_running(&partial::find(self.session).await).map(|()| lock)
+    }
+}
+
+/// Stops the restore that is running.
+pub(super) async fn stop(global: &Global) -> Result<Exit, CommandError> {
+    let session = &Session::open(global).await?;
+    session.find_nodes().await?;
+
+    for Found { job, is_running } in &partial::find(session).await {
+        if *is_running {
+            job.interrupt().await;
+        }
+        show_earlier(job).await?;
+    }
+    ui::say("No restore of a table, a database or a copy runs on the nodes that answer.");
+    Ok(Exit::Done)
 }
 
 /// Removes the copy, on whichever node it is.
 pub(super) async fn remove(session: &Session) -> Result<Exit, CommandError> {
-    let names = copy_nodes(session.spec())?;
+    let nodes = copy_nodes(session.spec())?;
     let _lock = session.lock("restore", false).await?;
-    for name in &names {
-        copy_of(session).remove(&host(session, name).await?).await.or_exit(Exit::ApplyFailed)?;
+    make_way(session).await?;
+    for node in &nodes {
+        let host = session.pool().host(node).await.or_exit(Exit::ApplyFailed)?;
+        copy_of(session).remove(&host).await.or_exit(Exit::ApplyFailed)?;
     }
 
     ui::say("No copy is left.");
     Ok(Exit::Done)
-}
-
-/// Creates a copy on the first node with a suitable backup: of one database, or else of all.
-async fn make(
-    session: &Session,
-    names: &[NodeName],
-    time: Option<Timestamp>,
-    database: Option<&Identifier>,
-) -> Result<NodeName, CommandError> {
-    let target = target(session, time).await?;
-    let copy = copy_of(session);
-    let mut exhausted = Vec::new();
-
-    for (skip, name) in (0..TRIES).flat_map(|age| names.iter().map(move |name| (age, name))) {
-        if exhausted.contains(&name) {
-            continue;
-        }
-
-        let restoring = format!("restoring into a copy on {name}");
-        say_with_time(&restoring);
-        let made = match host(session, name).await {
-            Ok(host) => tell_while(&restoring, copy.make(&host, target, skip, database))
-                .await
-                .or_exit(Exit::ApplyFailed),
-            Err(error) => Err(error),
-        };
-
-        match made {
-            Ok(Some(newest)) => {
-                say_with_time(&format!("the copy is ready; its newest change is from {newest}"));
-                return Ok(name.clone());
-            }
-            Ok(None) => {
-                ui::say(format!("{name} has no other backup from before that time"));
-                exhausted.push(name);
-            }
-            Err(error) => ui::say(format!("{name}: {}", error.message)),
-        }
-    }
-
-    Err(CommandError::failed("no copy could be made")
-        .hint("`ennead backup list` shows what can be restored"))
 }

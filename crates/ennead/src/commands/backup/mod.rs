@@ -1,8 +1,8 @@
 //! The commands under `backup`, and `ennead restore`: backups of databases and volumes.
 
-mod confirm;
 mod copy;
 mod database;
+mod outcome;
 mod repair;
 pub(crate) mod restore;
 mod table;

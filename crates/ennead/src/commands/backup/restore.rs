@@ -4,11 +4,11 @@ use ennead_components::backup::restore::goal;
 use ennead_host::clock;
 use ennead_model::components;
 use ennead_planner::plan::restores;
-use ennead_platform::Global;
 use ennead_platform::operation::announce;
 use ennead_platform::restore::{decide, execute};
 use ennead_platform::restore_target::{parse_time, target};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_platform::{Global, partial};
 use ennead_terminal::confirm::require_name;
 use ennead_terminal::units::ago;
 use jiff::Timestamp;
@@ -27,6 +27,10 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
         return Box::pin(volume::restore(global, name, args)).await;
     }
 
+    if args.stop {
+        return Box::pin(copy::stop(global)).await;
+    }
+
     let now = clock::now();
     let time = args.to.as_deref().map(|text| parse_time(text, now)).transpose()?;
     if args.into_copy || args.table.is_some() || args.database.is_some() {
@@ -37,6 +41,9 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
     // Keep the lock until the end: otherwise, `up` could start the old database while the restored
     // one replaces it.
     let lock = if args.dry_run { None } else { Some(session.lock("restore", false).await?) };
+    if lock.is_some() {
+        partial::refuse_running(&partial::find(&session).await)?;
+    }
     let target = target(&session, time).await?;
     let plan = decide(&session, target).await?;
     if args.dry_run || !plan.blocked.is_empty() {

@@ -10,6 +10,7 @@ use ennead_platform::backups::{back_up, repositories};
 use ennead_platform::database::{ask, create_extension, exists, primary, shares};
 use ennead_platform::import::{self, Job};
 use ennead_platform::operation::confirm;
+use ennead_platform::partial::refuse_restoring;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_platform::space::Disks;
@@ -73,6 +74,7 @@ pub(super) async fn run(session: &Session, args: &ImportArgs) -> Result<Exit, Co
     let (name, node) = (&args.name, &primary(session).await?);
     let job = Job { session, node, name };
     let _lock = job.lock().await?;
+    refuse_restoring(session, &[name.as_str()]).await?;
     let state = import::state(session, node, name).await?;
     let has_job = !matches!(state, ImportState::Missing | ImportState::Empty | ImportState::InUse);
     let step = next(args, state, has_job && job.exists().await?)?;
