@@ -41,7 +41,7 @@ impl Job<'_> {
         let settings = &format!("-c synchronous_commit=off -c lc_monetary={}", monetary.in_utf8());
         let archive = if depth == Depth::Digests { COPY } else { FILE };
         let restore = Restore { archive, into: self.target()?, settings };
-        restore.run(&["--role", self.order.database.as_str(), "--jobs=4"]).await?;
+        restore.run_in_parallel(&["--role", self.order.database.as_str()]).await?;
 
         // Views are filled before policies could hide rows from them.
         self.copy_settings().await?;

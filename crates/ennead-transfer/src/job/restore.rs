@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Job, run_program};
 use crate::Source;
-use crate::dump::archive::choose_restorable;
+use crate::dump::archive::{choose_restorable, split_for_jobs};
 use crate::rows;
 
 /// The archive that the job writes.
@@ -24,17 +24,31 @@ pub(super) struct Restore<'a> {
 impl Restore<'_> {
     /// Restores the archive, without what exists already or needs a superuser.
     pub(super) async fn run(&self, options: &[&str]) -> Result<(), Error> {
+        self.restore(&self.choose().await?, options).await
+    }
+
+    /// Like [`Self::run`], with several jobs where the order does not matter.
+    pub(super) async fn run_in_parallel(&self, options: &[&str]) -> Result<(), Error> {
+        let (early, late) = split_for_jobs(&self.choose().await?);
+        self.restore(&early, &[options, &["--jobs=4"]].concat()).await?;
+        self.restore(&late, options).await
+    }
+
+    async fn choose(&self) -> Result<String, Error> {
         let list = Command::new("pg_restore").args(["--list", self.archive]);
         let list = run_program("the dump cannot be read", list).await?.stdout;
 
         let session = self.into.connect().await?;
         let schemas: Vec<String> = session.column("SELECT nspname FROM pg_namespace", &[]).await?;
         // Only a superuser could create event triggers, and it has created the extensions.
-        let chosen = choose_restorable(&list, &schemas, |entry| {
+        Ok(choose_restorable(&list, &schemas, |entry| {
             let entry = entry.trim_start_matches("COMMENT - ");
             !entry.starts_with("EVENT TRIGGER ") && !entry.starts_with("EXTENSION ")
-        });
-        files::write("list".into(), chosen)?;
+        }))
+    }
+
+    async fn restore(&self, entries: &str, options: &[&str]) -> Result<(), Error> {
+        files::write("list".into(), entries)?;
 
         let restore = Command::new("pg_restore")
             .args(["--no-owner", "--no-acl", "--no-tablespaces", "--no-security-labels"])

@@ -201,6 +201,13 @@ DAMAGES = [
 
 
 class Tests(unittest.TestCase):
+    def test_forced_policies_do_not_keep_a_foreign_key_from_being_checked(self):
+        schema = """CREATE TABLE docs (id int PRIMARY KEY); CREATE TABLE pages (doc int REFERENCES docs);
+            INSERT INTO docs VALUES (1); INSERT INTO pages VALUES (1);
+            ALTER TABLE docs ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY own ON docs USING (id > 1)"""
+
+        self.assertIn("the same as", Import(schema).start("load"))
+
     def test_each_kind_of_source_gives_the_same_answers(self):
         dumps = [["--create", "--clean", "--column-inserts"], ["--format=custom"], ["--format=custom", "--column-inserts"]]
         for side, options in [("old", None), ("source", None), *(("source", options) for options in dumps)]:
