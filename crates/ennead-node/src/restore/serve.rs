@@ -65,11 +65,11 @@ async fn keep(copy: &Copy) {
 
 /// Makes the copy, unless the order uses the one that is there.
 async fn provide(order: &CopyOrder, log: &Log, stop: &CancellationToken) -> Result<(), Failure> {
-    let Some(Make { target, skipped, .. }) = &order.make else { return Ok(()) };
+    let Some(Make { target, skipped, only }) = &order.make else { return Ok(()) };
     let (node, host) = (&log.ticket.copy, host());
     log.begin(format!("restoring into a copy on {node}"));
 
-    let make = Box::pin(order.copy.make(&host, *target, *skipped));
+    let make = Box::pin(order.copy.make(&host, *target, *skipped, only.as_ref()));
     match stop.run_until_cancelled(make).await {
         Some(Ok(Some(newest))) => {
             log.begin(format!("the copy is ready; its newest change is from {newest}"));
