@@ -40,6 +40,8 @@ pub(crate) struct UnitState {
     active: String,
     file: String,
     needs_reload: bool,
+    /// The unit that it starts, if it is a timer or watches a path.
+    triggers: Option<String>,
     /// 0 if it has no main process.
     main_pid: u32,
     /// The nice value in its settings.
@@ -82,7 +84,8 @@ pub(super) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units,
         return Ok(BTreeMap::new());
     }
 
-    let properties = "--property=LoadState,ActiveState,UnitFileState,NeedDaemonReload,MainPID,Nice";
+    let properties =
+        "--property=LoadState,ActiveState,UnitFileState,NeedDaemonReload,Triggers,MainPID,Nice";
     let command = Command::new("systemctl").args(["show", properties, "--"]);
     let output = host.run_ok(&command.args(names.iter().copied())).await?.stdout_text();
     let blocks = output.split("\n\n").map(parse);
@@ -133,6 +136,7 @@ fn parse(block: &str) -> UnitState {
             "ActiveState" => value.clone_into(&mut state.active),
             "UnitFileState" => value.clone_into(&mut state.file),
             "NeedDaemonReload" => state.needs_reload = value == "yes",
+            "Triggers" => state.triggers = value.split_whitespace().next().map(str::to_owned),
             "MainPID" => state.main_pid = value.parse().unwrap_or_default(),
             "Nice" => state.nice = value.parse().unwrap_or_default(),
             _ => {}
@@ -152,6 +156,10 @@ fn systemctl(verb: &str) -> Command {
 pub(super) async fn ensure(place: Place<'_>, wanted: &DesiredUnit<'_>) -> Result<Done, Problem> {
     let (host, name) = (place.host, wanted.name);
     let mut state = show(host, name).await?;
+    // Orders name only the timer, but systemd keeps its service in memory too.
+    if let Some(service) = &state.triggers {
+        state.needs_reload |= show(host, service).await?.needs_reload;
+    }
     if state.needs_reload || !state.exists() {
         host.run_ok(&systemctl("daemon-reload")).await?;
         state = show(host, name).await?;

@@ -125,6 +125,18 @@ async fn a_new_unit_file_is_loaded_first() {
 }
 
 #[tokio::test]
+async fn the_changed_service_of_an_unchanged_timer_is_loaded() {
+    let host = FakeHost::new("n1").file(CONF, "a").answer("systemctl", 0, "");
+    let timer = "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nTriggers=a.service\n";
+    for answer in [timer, "LoadState=loaded\nNeedDaemonReload=yes\n", timer] {
+        host.set_answer("systemctl show", output(0, answer, ""));
+    }
+
+    apply(&host, OnChange::Restart).await.unwrap();
+    assert_eq!(verbs(&host)[0], "daemon-reload");
+}
+
+#[tokio::test]
 async fn a_failed_start_reports_the_journal_on_one_line() {
     let host = machine("loaded", "failed", "enabled").respond(|ran: &Ran| {
         ran.line.starts_with("journalctl").then(|| output(0, "bind: in use\nexit 1\n", ""))
