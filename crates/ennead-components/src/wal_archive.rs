@@ -9,6 +9,10 @@ pub(crate) const ARCHIVE_COMMAND: &str = "/etc/pgbackrest/archive-push %p";
 /// Creating this file makes a database node look for WAL that a former primary has not archived.
 pub(crate) const ROLE_CHANGED_PATH: &str = "/run/postgresql/role-changed";
 
+/// How many bytes a second backups may read from a database node's disk. A Hetzner volume does
+/// 200 MB/s. Every backup reads the whole database, also a differential one.
+pub(crate) const READ_BYTES_PER_S: u64 = 90_000_000;
+
 /// Returns whether a node stores backups: it runs `backup` and no database.
 pub(crate) fn is_repository(node: &Node) -> bool {
     node.components.contains(components::BACKUP) && !node.components.contains(components::POSTGRES)

@@ -31,7 +31,6 @@ mod store;
 mod watch;
 
 pub use action::Action;
-pub use pace::READ_BYTES_PER_S;
 pub use place::{Repository, repositories};
 pub use room::{copy_nodes, scratch_volumes};
 pub use spec::Options;

@@ -2,10 +2,7 @@
 
 use ennead_model::{Fleet, Node, components};
 
-/// How many bytes a second backups may read from a database node's disk. A Hetzner volume does
-/// 200 MB/s. Every backup reads the whole database, also a differential one.
-pub const READ_BYTES_PER_S: u64 = 90_000_000;
-/// How many reads a second they may start. A Hetzner volume does 5,000.
+/// How many reads a second backups may start. A Hetzner volume does 5,000.
 pub(super) const READS_PER_S: u32 = 1500;
 
 /// How many processes pgBackRest uses.

@@ -9,7 +9,7 @@ use ennead_model::{Finding, Node};
 use super::NAME;
 use super::storage::{EXPECTED_PLACE, disk_for, own_disk_gb};
 use crate::Context;
-use crate::wal_archive::repository_nodes;
+use crate::wal_archive::{READ_BYTES_PER_S, repository_nodes};
 
 // What `cargo xtask bench size` has measured on 2 CPUs, without a limit on disk or network.
 const FULL_BACKUP_MB_S: u64 = 100; // TO-MEASURE
@@ -21,8 +21,6 @@ const NEW_REPLICA_MB_S: u64 = 100; // TO-MEASURE
 const VOLUME_MB_S: u64 = 200;
 /// Hetzner names 300 to 500 Mbit/s for a server's network, and promises nothing.
 const NETWORK_MB_S: u64 = 50;
-/// How fast a backup may read the database.
-const READ_LIMIT_MB_S: u64 = 90;
 
 /// Assumed: data and WAL shrink by this factor, in repositories and on the network.
 const COMPRESSION: u64 = 2;
@@ -70,7 +68,7 @@ impl Limit {
             Self::Measured(rate) => rate,
             Self::Volume => VOLUME_MB_S,
             Self::Network => NETWORK_MB_S * COMPRESSION,
-            Self::Reading => READ_LIMIT_MB_S,
+            Self::Reading => READ_BYTES_PER_S / 1_000_000,
         }
     }
 
