@@ -17,8 +17,10 @@ const PROVE_TIMER_PATH: &str = "/etc/systemd/system/ennead-backup-prove.timer";
 const PROVE_PATH: &str = "/etc/systemd/system/ennead-backup-prove.service";
 const COPY_END_PATH: &str = "/etc/systemd/system/ennead-copy-end.service";
 const COPY_TIMER_PATH: &str = "/etc/systemd/system/ennead-copy-end.timer";
-/// Removes a copy after a day. The timer starts together with the copy, never at boot.
-const COPY_TIMER: &str = "# Written by ennead.\n[Timer]\nOnActiveSec=1d\n";
+/// Removes a copy after a day. The timer starts together with the copy, never at boot. Each
+/// restore restarts it two or three times, and by default it would fail at the sixth in 10 s.
+const COPY_TIMER: &str =
+    "# Written by ennead.\n[Unit]\nStartLimitIntervalSec=0\n[Timer]\nOnActiveSec=1d\n";
 /// Settings for systemd-tmpfiles, which removes leftovers at boot, for example after a power
 /// failure.
 const CLEAN_PATH: &str = "/etc/tmpfiles.d/ennead-backup.conf";

@@ -22,7 +22,7 @@ pub(super) const NEWEST_PATH: &str = "/var/lib/ennead-scratch/copy.newest";
 
 /// The unit that removes the copy, and the timer that starts it after a day.
 pub(super) const END: &str = "ennead-copy-end.service";
-const END_LATER: &str = "ennead-copy-end.timer";
+pub(super) const END_LATER: &str = "ennead-copy-end.timer";
 
 /// The copy of a platform's database. A node has at most one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
