@@ -8,7 +8,7 @@ mod start;
 
 use std::collections::BTreeSet;
 
-use ennead_components::backup::partial::{MARK, Part};
+use ennead_components::backup::partial::{MARK, Part, Ticket};
 use ennead_components::supabase::DATABASE;
 use ennead_model::{App, NodeName, Plan, Risk, Step, components};
 use ennead_terminal::error::CommandError;
@@ -40,10 +40,14 @@ async fn find_on<'a>(
     nodes: impl IntoIterator<Item = &'a NodeName>,
 ) -> Vec<Found<'a>> {
     let places = nodes.into_iter().flat_map(|node| [(node, Part::Load), (node, Part::Copy)]);
-    let reports = join_all(places.map(|(node, part)| job::look(session, node, part))).await;
+    let reports = join_all(places.map(async |(node, part)| {
+        let report = job::look(session, node, part).await.ok()??;
+        is_possible(session, &report.ticket, node, part).then_some(report)
+    }))
+    .await;
 
     let mut found: Vec<Found<'_>> = Vec::new();
-    for report in reports.into_iter().flatten().flatten() {
+    for report in reports.into_iter().flatten() {
         let is_running = report.end.is_none();
         match found.iter_mut().find(|it| it.job.ticket == report.ticket) {
             Some(known) => known.is_running |= is_running,
@@ -52,6 +56,16 @@ async fn find_on<'a>(
     }
     found.sort_by_key(|it| (it.job.ticket.began, it.job.ticket.attempt));
     found
+}
+
+/// Returns whether a node can have this part. A backup node that posed as the primary could make a
+/// command disconnect the clients of any database.
+fn is_possible(session: &Session, ticket: &Ticket, node: &NodeName, part: Part) -> bool {
+    let has_database = |name: &NodeName| {
+        session.spec().fleet.running(components::POSTGRES).any(|it| it.name == *name)
+    };
+    let place = if part == Part::Load { ticket.primary.as_ref() } else { Some(&ticket.copy) };
+    place == Some(node) && ticket.primary.as_ref().is_none_or(has_database)
 }
 
 /// Fails if one of these restores runs.
