@@ -55,12 +55,17 @@ impl TableArgument {
             }
         }
 
-        if !replaces_in.is_empty() {
+        // The copy must not decide: it may hold only the database that was restored last.
+        if let [first, _, ..] = replaces_in.as_slice() {
             let names: Vec<&str> = replaces_in.iter().map(Identifier::as_str).collect();
+            let message = format!("several databases have a table {table}: {}", names.join(", "));
+            return Err(CommandError::usage(message)
+                .hint(format!("choose one, for example --table {first}.{table}")));
+        }
+        if let [database] = replaces_in.as_slice() {
             ui::say(format!(
-                "This replaces all rows of {table} in {}, and saves the current rows in another \
-                 table.",
-                names.join(" or ")
+                "This replaces all rows of {table} in {database}, and saves the current rows in \
+                 another table."
             ));
             require_name(&table.to_string(), confirm)?;
         }
