@@ -40,11 +40,11 @@ async fn find_on<'a>(
     nodes: impl IntoIterator<Item = &'a NodeName>,
 ) -> Vec<Found<'a>> {
     let places = nodes.into_iter().flat_map(|node| [(node, Part::Load), (node, Part::Copy)]);
-    let reports = join_all(places.map(async |(node, part)| {
+    let reports = join_all(places.map(|(node, part)| async move {
         let report = job::look(session, node, part).await.ok()??;
         is_possible(session, &report.ticket, node, part).then_some(report)
-    }))
-    .await;
+    }));
+    let reports = reports.await;
 
     let mut found: Vec<Found<'_>> = Vec::new();
     for report in reports.into_iter().flatten() {
