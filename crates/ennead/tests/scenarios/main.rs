@@ -16,6 +16,7 @@
 mod support;
 
 mod backups;
+mod bucket;
 mod changes;
 mod checks;
 mod console;
@@ -49,6 +50,7 @@ mod restores;
 mod routine;
 mod runner;
 mod secrets;
+mod size;
 mod stock_debian;
 mod story;
 mod supabase;
@@ -82,6 +84,8 @@ const SCENARIOS: &[Scenario] = &[
     ("intruder", intruder::checks),
     ("changes", changes::checks),
     ("backups", backups::checks),
+    ("bucket", bucket::checks),
+    ("size", size::checks),
     ("disks", disks::checks),
     ("console", console::checks),
     ("switchover", switchover::checks),

@@ -1,0 +1,61 @@
+//! A platform keeps its backups only in a bucket, so its database nodes make and test them.
+
+use super::checks::Checks;
+use super::lab::{Platform, TestLab, wait_until};
+use super::recover::wait_for_a_backup;
+use crate::support::preset;
+
+const BUCKET: &str = "\n[components.backup]\nbucket = \"backup\"\n\n[buckets.backup]\n";
+/// The node that makes the backups while it runs.
+const FIRST: &str = "seed-1";
+
+pub(super) fn checks() -> Checks {
+    let mut checks = Checks::on(Platform::new("bucket", &format!("{}{BUCKET}", preset("seed"))));
+    checks.require("the platform comes up and makes a backup", |lab| {
+        lab.expect_up();
+        wait_for_a_backup(lab);
+        sql(lab, "CREATE TABLE notes AS SELECT 'keep me' AS note");
+        // Afterwards, no backup runs whose lease would outlast a power cut.
+        lab.place.ennead(&["backup", "create"]).expect_code(0);
+    });
+
+    checks.run("a backup is made while the first node is off", back_up_without_the_first_node);
+    checks.run("a database node tests the newest backup", |lab| {
+        let tested = lab.place.ennead(&["backup", "test"]).expect_code(0);
+        assert!(tested.out.contains("is whole"), "{tested:?}");
+    });
+    checks.run("a table comes back from the bucket", |lab| {
+        let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
+        sql(lab, "DROP TABLE notes");
+        let restore = ["restore", "--table", "public.notes", "--superuser", "--to", time.trim()];
+        lab.place.ennead(&restore).expect_code(0);
+        assert_eq!(sql(lab, "TABLE notes"), "keep me\n");
+    });
+
+    checks
+}
+
+#[track_caller]
+fn sql(lab: &TestLab, text: &str) -> String {
+    lab.sql_on(&lab.primary(), text)
+}
+
+#[track_caller]
+fn count_backups(lab: &TestLab) -> usize {
+    let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+    listed[0]["backups"].as_array().unwrap().len()
+}
+
+fn back_up_without_the_first_node(lab: &TestLab) {
+    let before = count_backups(lab);
+    lab.power(&[FIRST], "poweroff", "off");
+    wait_until("another node is the primary", || lab.primary() != FIRST);
+
+    let made = lab.place.ennead(&["backup", "create"]);
+
+    // Before any verdict, so that later checks have all nodes.
+    lab.power(&[FIRST], "poweron", "running");
+    made.expect_code(0);
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+    assert!(count_backups(lab) > before);
+}
