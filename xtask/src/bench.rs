@@ -2,7 +2,7 @@
 //!
 //! The figures come from complete runs of the binary. No test depends on them.
 
-use crate::{bench_app, bench_distance, bench_failover, bench_realtime};
+use crate::{bench_app, bench_distance, bench_failover, bench_realtime, bench_size};
 
 /// What `cargo xtask bench` measures.
 #[derive(clap::Subcommand)]
@@ -16,6 +16,8 @@ pub(crate) enum Bench {
     /// How much memory 10,000 Realtime sockets use, and how long a change takes to reach 1,000 of
     /// them
     Realtime,
+    /// How long backups, restores and a new replica take for a database of several GB
+    Size(bench_size::Options),
 }
 
 pub(crate) fn run(bench: &Bench) -> anyhow::Result<()> {
@@ -24,5 +26,6 @@ pub(crate) fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::App => bench_app::run(),
         Bench::Distance(options) => bench_distance::run(options),
         Bench::Realtime => bench_realtime::run(),
+        Bench::Size(options) => bench_size::run(options),
     }
 }

@@ -12,6 +12,7 @@ mod bench_app;
 mod bench_distance;
 mod bench_failover;
 mod bench_realtime;
+mod bench_size;
 mod machine;
 mod release;
 mod release_parts;
