@@ -45,6 +45,7 @@ const OWN_REPOSITORY: &str = "--config=/etc/pgbackrest/copy.conf";
 
 /// Where to restore a database, and with which binaries.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[expect(clippy::unsafe_derive_deserialize, reason = "only `tokio::select!` has unsafe code")]
 pub(super) struct Scratch {
     pub(super) stanza: String,
     /// PostgreSQL's major version.

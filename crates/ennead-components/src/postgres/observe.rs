@@ -57,13 +57,12 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
     let text = match host.run_ok(&both).await {
         Ok(output) => output.stdout_text(),
         Err(error) => {
-            let fact = match Copy::find(host).await {
-                Some(copy) => ("copy".to_owned(), copy.describe()),
-                None => {
-                    // A replica that is near the primary refuses for another reason.
-                    let bytes = behind(host).await.filter(|bytes| *bytes > NEAR);
-                    (CATCHING_UP.to_owned(), describe(bytes.ok_or(error)?))
-                }
+            let fact = if let Some(copy) = Copy::find(host).await {
+                ("copy".to_owned(), copy.describe())
+            } else {
+                // A replica that is near the primary refuses for another reason.
+                let bytes = behind(host).await.filter(|bytes| *bytes > NEAR);
+                (CATCHING_UP.to_owned(), describe(bytes.ok_or(error)?))
             };
             let facts = [fact].into();
             return Ok(Observed { facts, ..Observed::default() });

@@ -79,8 +79,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
 
     if args.dry_run {
         let inventory = session.observe().await?;
-        let whole = session.decide(&inventory, &args.allow_destroy, whole_plan);
-        return print_plan(&whole, args.json);
+        return print_plan(&session.decide(&inventory, &args.allow_destroy, whole_plan), args.json);
     }
 
     refuse_open_backups(&session, &args).await?;

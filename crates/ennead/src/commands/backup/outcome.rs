@@ -14,7 +14,9 @@ pub(super) fn show(end: End, has_loaded: bool) -> Result<Exit, CommandError> {
     let Done { notes, gaps, unpublished, .. } = end.map_err(error)?;
     if let [result, further @ ..] = notes.as_slice() {
         say_with_time(result.as_str());
-        further.iter().for_each(|note| ui::say(note.as_str()));
+        for note in further {
+            ui::say(note.as_str());
+        }
     }
     warn_of_unpublished(&unpublished);
     for gap in &gaps {
