@@ -99,9 +99,13 @@ impl Job<'_> {
     }
 
     async fn interrupt_part(&self, part: Part, node: &NodeName) {
-        if let Err(error) = part.interrupt(&self.session.host(node)).await {
-            ui::say(format!("cannot stop the restore on {node}: {}", chain(&error)));
-        }
+        let host = self.session.host(node);
+        let why = match clock::timeout(LOOK_MAX, Box::pin(part.interrupt(&host))).await {
+            Some(Ok(())) => return,
+            Some(Err(error)) => chain(&error),
+            None => "it does not answer".to_owned(),
+        };
+        ui::say(format!("cannot stop the restore on {node}: {why}"));
     }
 
     /// Shows its progress until it ends. Stops it if a disk of any instance gets nearly full; by

@@ -35,6 +35,15 @@ pub async fn find(session: &Session) -> Vec<Found<'_>> {
     find_on(session, nodes.map(|node| &node.name)).await
 }
 
+/// Like [`find`], but asks only database nodes. A backup node can forge its report, and must not be
+/// able to block a recovery.
+pub async fn find_trusted(session: &Session) -> Vec<Found<'_>> {
+    let nodes = session.spec().fleet.running(components::BACKUP);
+    let nodes = nodes.filter(|node| node.components.contains(components::POSTGRES));
+    let names: Vec<&NodeName> = nodes.map(|node| &node.name).collect();
+    find_on(session, names).await
+}
+
 async fn find_on<'a>(
     session: &'a Session,
     nodes: impl IntoIterator<Item = &'a NodeName>,
@@ -79,14 +88,11 @@ pub fn refuse_running(found: &[Found<'_>]) -> Result<(), CommandError> {
 /// Fails if a plan may restart or take away what a running restore needs.
 pub async fn refuse_disturbing(session: &Session, plan: &Plan) -> Result<(), CommandError> {
     let disturbed: BTreeSet<&NodeName> = plan.steps.iter().filter_map(disturbed_by).collect();
-    let nodes = session.spec().fleet.running(components::BACKUP).map(|node| &node.name);
-    let nodes: Vec<&NodeName> = nodes.collect();
-    if !nodes.iter().any(|node| disturbed.contains(node)) {
+    if !session.spec().fleet.running(components::BACKUP).any(|it| disturbed.contains(&it.name)) {
         return Ok(());
     }
 
-    // The copy's part has ended while the primary's still needs it, so both are asked.
-    let mut found = find_on(session, nodes).await;
+    let mut found = find_trusted(session).await;
     found.retain(|Found { job: Job { ticket, .. }, .. }| {
         ticket.primary.iter().chain([&ticket.copy]).any(|node| disturbed.contains(node))
     });

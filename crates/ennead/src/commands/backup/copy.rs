@@ -2,6 +2,8 @@
 //!
 //! Units on nodes do the work. A command starts them, or finds them running, and shows their end.
 
+use std::time::Duration;
+
 use ennead_components::backup::partial::{Cause, End, Failure, Ticket};
 use ennead_components::backup::partial_order::{Make, Wanted};
 use ennead_components::backup::repository::{TRIES, Target};
@@ -24,6 +26,9 @@ use crate::cli::backup::RestoreArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui;
+
+/// How long `restore --stop` waits for the end of a restore.
+const STOP_MAX: Duration = Duration::from_mins(3);
 
 /// A restore that is confirmed, and ready to start.
 struct Restore<'a> {
@@ -235,11 +240,22 @@ pub(super) async fn stop(global: &Global) -> Result<Exit, CommandError> {
     let session = &Session::open(global).await?;
     session.find_nodes().await?;
 
-    for Found { job, is_running } in &partial::find(session).await {
+    // All are told first: a backup node can report a restore that never ends.
+    let found = partial::find(session).await;
+    for Found { job, is_running } in &found {
         if *is_running {
             job.interrupt().await;
         }
-        show_earlier(job).await?;
+    }
+
+    for Found { job, .. } in &found {
+        let Some(shown) = clock::timeout(STOP_MAX, Box::pin(show_earlier(job))).await else {
+            let message = format!("`ennead {}` was told to stop, but has not", job.ticket.command);
+            return Err(CommandError::failed(message)
+                .hint("it may still be deleting what it has written: run this command again")
+                .hint("a backup node cannot hold up `ennead up`, or a restore of all databases"));
+        };
+        shown?;
     }
     ui::say("No restore of a table, a database or a copy runs on the nodes that answer.");
     Ok(Exit::Done)

@@ -42,7 +42,7 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
     // one replaces it.
     let lock = if args.dry_run { None } else { Some(session.lock("restore", false).await?) };
     if lock.is_some() {
-        partial::refuse_running(&partial::find(&session).await)?;
+        partial::refuse_running(&partial::find_trusted(&session).await)?;
     }
     let target = target(&session, time).await?;
     let plan = decide(&session, target).await?;
