@@ -101,6 +101,16 @@ pub struct Names {
 }
 
 impl Object {
+    /// Returns the database that is likely to be changed, if that is known without the copy.
+    pub fn destination(&self) -> Option<Identifier> {
+        match self {
+            Self::Database(names) => Some((&names.name).into()),
+            Self::Table { database, replaces_in, .. } => {
+                database.as_ref().or(replaces_in.first()).cloned()
+            }
+        }
+    }
+
     /// Returns the database of the copy that is read, if the operator has named it.
     pub fn source(&self) -> Option<Identifier> {
         match self {

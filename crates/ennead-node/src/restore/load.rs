@@ -23,7 +23,9 @@ pub(super) async fn run(order: &LoadOrder, log: &Log, stop: &CancellationToken) 
         Err(failure) => return log.end(Err(failure)),
     };
 
-    let end = restore(&Client { order, log, stop, caller: &caller }).await;
+    let client = Client { order, log, stop, caller: &caller };
+    let destination = order.wanted.object.destination();
+    let end = marked(destination.as_ref(), Box::pin(restore(&client))).await;
     log.end(match end {
         Err(failure) if failure.cause == Cause::Other => Err(explain(failure, log, &caller).await),
         end => end,
@@ -34,19 +36,13 @@ pub(super) async fn run(order: &LoadOrder, log: &Log, stop: &CancellationToken) 
 
 async fn restore(client: &Client<'_>) -> End {
     let object = &client.order.wanted.object;
-    let expected = match object {
-        Object::Database(names) => Some(Identifier::from(&names.name)),
-        Object::Table { database, replaces_in, .. } => {
-            database.as_ref().or(replaces_in.first()).cloned()
-        }
-    };
-    let offer = Box::pin(marked(expected.as_ref(), wait_for_offer(client)));
+    let offer = Box::pin(wait_for_offer(client));
     let offer = client.stop.run_until_cancelled(offer).await.ok_or_else(Failure::stopped)??;
 
     match (object, offer) {
         (Object::Database(names), Offer::Database { blueprint, bytes, unpublished }) => {
             let restore = database::restore(client, names, *blueprint, bytes);
-            let mut done = marked(expected.as_ref(), Box::pin(restore)).await?;
+            let mut done = Box::pin(restore).await?;
             done.unpublished.extend(unpublished);
             Ok(done)
         }
@@ -56,7 +52,8 @@ async fn restore(client: &Client<'_>) -> End {
         ) if named.as_ref().is_none_or(|named| *named == database) => {
             let may_replace = replaces_in.contains(&database);
             let restore = table::restore(client, &database, table, owner, may_replace);
-            marked(Some(&database), Box::pin(restore)).await
+            let is_marked = object.destination().as_ref() == Some(&database);
+            marked((!is_marked).then_some(&database), Box::pin(restore)).await
         }
         _ => {
             let node = &client.log.ticket.copy;

@@ -22,6 +22,8 @@ use crate::supabase::uses_database;
 
 /// The hint for a command that has to wait for a restore.
 const WAIT: &str = "wait until it ends, or stop it with `ennead restore --stop`";
+/// Lists the names of the superuser's sessions, which include the marks of restores.
+const MARKS: &str = "SELECT application_name FROM pg_stat_activity WHERE usename = 'postgres'";
 
 /// A restore that nodes know of: it runs, or no command has shown its end yet.
 pub struct Found<'a> {
@@ -124,16 +126,19 @@ pub async fn refuse_restoring(session: &Session, databases: &[&str]) -> Result<(
         return Ok(());
     }
 
-    let marks = "SELECT application_name FROM pg_stat_activity WHERE usename = 'postgres'";
-    let marks = async { query(session, &primary(session).await?, marks).await };
+    let marks = async { query(session, &primary(session).await?, MARKS).await };
     // Without a primary, nothing is being restored. Whoever needs one reports that.
     let Ok(marks) = marks.await else { return Ok(()) };
 
-    // PostgreSQL shortens the mark like any name.
-    let is_marked =
-        |name: &&&str| marks.lines().any(|it| it == format!("{:.63}", format!("{MARK}{name}")));
-    let Some(name) = databases.iter().find(is_marked) else { return Ok(()) };
+    let Some(name) = databases.iter().find(|name| is_marked(&marks, name)) else { return Ok(()) };
     let message =
         format!("nothing was changed, because a restore into the database {name} is running");
     Err(CommandError::blocked(message).hint(WAIT))
+}
+
+/// Returns whether the answer to [`MARKS`] has the mark of a database.
+fn is_marked(marks: &str, database: &str) -> bool {
+    // PostgreSQL shortens the mark like any name.
+    let mark = format!("{MARK}{database}");
+    marks.lines().any(|it| it == format!("{mark:.63}"))
 }

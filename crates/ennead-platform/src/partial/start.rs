@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use ennead_components::backup::partial::{self, Cause, Failure, PORT, Ticket};
+use ennead_components::backup::partial::{self, Cause, Failure, PORT, Part, Ticket};
 use ennead_components::backup::partial_order::{
     Channel, CopyOrder, LoadOrder, Make, Object, Order, Wanted,
 };
@@ -17,7 +17,8 @@ use ennead_terminal::exit_code::Exit;
 use ennead_vault::new_certificate;
 use futures::future::join_all;
 
-use super::Job;
+use super::job::look;
+use super::{Job, MARKS, is_marked};
 use crate::copy::copy_of;
 use crate::database::{self, ask, other_version};
 use crate::session::Session;
@@ -28,6 +29,9 @@ use crate::supabase;
 const STALL_S: u64 = 5 * 60;
 /// How long to wait for a replica, since it may be gone.
 const REPLICA_MAX: Duration = Duration::from_secs(15);
+/// How long to wait for the mark that keeps deploys away, and the pause between two looks.
+const MARK_MAX: Duration = Duration::from_secs(15);
+const MARK_PAUSE: Duration = Duration::from_millis(100);
 
 /// One try to restore: from one backup on one node, or from the copy that is there.
 pub struct Attempt<'a> {
@@ -80,7 +84,31 @@ impl Job<'_> {
         {
             self.prepare_replicas(primary, replaced).await;
         }
-        Ok(partial::start(&session.host(primary), ticket, &Order::Load(Box::new(order))).await?)
+        let destination = order.wanted.object.destination();
+        partial::start(&session.host(primary), ticket, &Order::Load(Box::new(order))).await?;
+
+        if let Some(database) = destination {
+            let marked = Box::pin(self.until_marked(primary, database.as_str()));
+            // The restore runs by now, so a late mark is no reason to fail.
+            let _ = clock::timeout(MARK_MAX, marked).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until deploys can see the restore, or it has ended. Until then, only the platform's
+    /// lock keeps them away.
+    async fn until_marked(&self, primary: &NodeName, name: &str) {
+        loop {
+            let marks = database::query(self.session, primary, MARKS).await;
+            if marks.is_ok_and(|marks| is_marked(&marks, name)) {
+                return;
+            }
+            let report = look(self.session, primary, Part::Load).await;
+            if report.ok().flatten().is_none_or(|report| report.end.is_some()) {
+                return;
+            }
+            clock::pause_for(MARK_PAUSE).await;
+        }
     }
 
     async fn load_order(
