@@ -10,6 +10,9 @@ use serde::de::DeserializeOwned;
 
 use super::{acting, answer};
 
+const REUSED: &str =
+    "without --to, the last copy is used, which may have only the database that it was made for";
+
 /// Where the sessions of a restore log in to the copy.
 ///
 /// Reading a table runs its owner's functions, so no role may read more than that owner.
@@ -48,7 +51,8 @@ async fn ask<A: DeserializeOwned>(copy: &Copy, request: &TypedRequest<A>) -> Res
 async fn describe(copy: &Copy, database: &DatabaseName) -> Result<Offer, Failure> {
     if !ask(copy, &Request::exists(database.clone())).await? {
         return Err(Failure::new(Cause::Usage, format!("the copy has no database {database}"))
-            .hint("choose a time when the database existed, with --to"));
+            .hint("choose a time when the database existed, with --to")
+            .hint(REUSED));
     }
 
     // The roles of tunnels are gone by now, so their privileges must not be in the dump.
@@ -77,7 +81,8 @@ async fn find(
     match candidates.as_slice() {
         [only] => Ok(only.clone()),
         [] => Err(Failure::new(Cause::Usage, format!("the copy has no table {table}"))
-            .hint("choose a time when the table existed, with --to")),
+            .hint("choose a time when the table existed, with --to")
+            .hint(REUSED)),
         [(first, _), ..] => {
             let all: Vec<&str> = candidates.iter().map(|(database, _)| database.as_str()).collect();
             let message = format!("several databases have a table {table}: {}", all.join(", "));
