@@ -383,7 +383,7 @@ impl Scratch {
         let bin_dir = self.bin_dir();
         let start = Command::new("sh").args(["-c", START, "sh", &bin_dir, &self.dir, options]);
         self.while_replaying(host, async {
-            if !host.run(&self.apart(start).user(USER).deadline(LONG)).await?.success() {
+            if !host.run(&start.user(USER).deadline(LONG)).await?.success() {
                 return Err(self.failure_from_log(host).await?);
             }
             self.wait_until_recovered(host).await
