@@ -68,6 +68,7 @@ pub(crate) struct TemplateMetadata {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 pub enum Phase {
     Running,
+    Succeeded,
     Failed,
     #[default]
     #[serde(other)]

@@ -68,6 +68,12 @@ fn a_run_has_failed_only_after_its_last_attempt() {
 }
 
 #[test]
+fn a_run_that_ends_before_it_is_seen_running_is_done() {
+    let pods = json!({ "items": [{ "status": { "phase": "Succeeded" } }] });
+    assert_eq!(of_job(&Objects::read(&[Kind::Pod], &pods.to_string()).unwrap()), Rollout::Done);
+}
+
+#[test]
 fn the_list_shows_the_run_that_goes_on_or_else_the_newest() {
     let spec = crate::testing::spec("[apps.shop]\nimage = \"shop\"\nschedule = \"0 * * * *\"");
     let shown = |items: &[Value]| {

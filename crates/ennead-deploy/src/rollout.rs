@@ -92,7 +92,11 @@ pub(super) const TEMPLATE_HASH: &str = "pod-template-hash";
 
 /// Returns the state of a job. `objects` contains it and its pods.
 pub(super) fn of_job(objects: &Objects) -> Rollout {
-    if objects.jobs.iter().any(|job| job.status.succeeded > 0) {
+    // A selector may find only the pods: a job with labels of its own lacks `job-name`.
+    let has_succeeded = |pod: &Pod| pod.status.phase == Phase::Succeeded;
+    if objects.jobs.iter().any(|job| job.status.succeeded > 0)
+        || (objects.jobs.is_empty() && objects.pods.iter().any(has_succeeded))
+    {
         return Rollout::Done;
     }
 
