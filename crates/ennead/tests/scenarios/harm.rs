@@ -33,6 +33,7 @@ pub(super) fn checks() -> Checks {
         .run("applications get a database", applications_get_a_database_and_survive_a_dead_pooler);
 
     let added = checks.run("a member is added", a_member_is_added);
+    checks.run("health checks let Patroni finish its answers", expect_whole_answers);
     checks.run("older secrets are refused", older_secrets_are_refused);
     checks
         .run("a replica without WAL is copied again", a_replica_whose_wal_is_gone_is_copied_again);
@@ -59,6 +60,15 @@ pub(super) fn checks() -> Checks {
     });
 
     checks
+}
+
+/// Each answer that is cut off costs CPU time, and 45 lines in the log. A busy machine cuts a few.
+fn expect_whole_answers(lab: &TestLab) {
+    for node in ["seed-1", "seed-2", "seed-3"] {
+        let log = lab.on_ok(node, "journalctl --unit patroni --output cat");
+        let cut = log.matches("in write_response").count();
+        assert!(cut < 20, "{cut} answers of {node} were cut off");
+    }
 }
 
 fn piped_input_arrives_whole(lab: &TestLab) {
