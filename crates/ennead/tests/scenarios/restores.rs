@@ -299,6 +299,24 @@ pub(super) fn restore_without_the_command(lab: &TestLab) {
     assert!(!lab.place.ennead(&["status"]).out.contains("`ennead restore"));
 }
 
+pub(super) fn stop_a_restore(lab: &TestLab) {
+    let (arguments, client) = hold_a_table(lab);
+    let mut command = lab.place.start(&arguments.each_ref().map(String::as_str));
+    command.wait_for("copying the rows");
+    command.interrupt();
+    command.end().expect_error("goes on without this command").expect_hint("restore --stop");
+
+    for disturbing in [&["database", "switchover"][..], &["backup", "remove-copy"]] {
+        lab.place.ennead(disturbing).expect_code(4).expect_error("restore --table");
+    }
+    print!("{}", lab.place.ennead(&["restore", "--stop"]).expect_code(0).err);
+
+    assert_eq!(sql(lab, "held", "SELECT count(*) FROM notes"), "0");
+    assert!(!lab.place.ennead(&["status"]).out.contains("`ennead restore"));
+    drop(client);
+    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
+}
+
 pub(super) fn export_to_a_full_disk(lab: &TestLab) {
     lab.place.ennead(&["database", "create", "small"]).expect_code(0);
     for command in [

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
+use super::restores::stop_a_restore;
 use crate::support::preset;
 
 const MB: u64 = 1_000_000;
@@ -35,11 +36,9 @@ expected_gb = 5
 const LITTLE_WAL: &str = r#"expected_gb = 5
 settings = { max_slot_wal_keep_size = "320MB", max_wal_size = "64MB", min_wal_size = "32MB" }"#;
 
-/// Leaves 700 MB of a node's own disk. That is a sparse file, so this takes no space on the
-/// machine. The test of its size makes sure that it is not the machine's disk.
-const FILL: &str = "set -e; set -- $(df --output=size,avail -B1 /root | tail -n 1); \
-    findmnt -no SOURCE -T /root | grep -q ^/dev/loop; [ $1 -lt 45000000000 ]; \
-    fallocate -l $(($2 - 700000000)) /root/filler";
+/// Makes the scratch space on a node's own disk far too small. Filling that disk would fill the
+/// machine's.
+const SHRINK: &str = "mount --mkdir -t tmpfs -o size=1m none /var/lib/ennead-disk/scratch";
 
 const COUNT_SSH: &str = "set -e; nft add table inet measured; \
     nft add chain inet measured arriving '{ type filter hook input priority 0; }'; \
@@ -65,6 +64,7 @@ pub(super) fn checks() -> Checks {
     checks.run("tests and copies need no room on the node's own disk", restore_beside_a_full_disk);
     checks.run("a small database comes back without the large one", restore_the_small_one);
     checks.run("a large database comes back without passing the operator", restore_the_large_one);
+    checks.run("a restore keeps a switchover out, until it is stopped", stop_a_restore);
     checks.run("a busy primary's switchover leaves no gap in the WAL", switch_over_while_busy);
 
     let limited = checks.run("`up` lowers the limits for WAL", |lab| {
@@ -166,8 +166,8 @@ fn expect_a_small_backup(lab: &TestLab) {
 }
 
 fn restore_beside_a_full_disk(lab: &TestLab) {
-    let _emptied = Afterwards(lab, REPOSITORY, "rm -f /root/filler");
-    lab.on_ok(REPOSITORY, FILL);
+    let _undone = Afterwards(lab, REPOSITORY, "umount /var/lib/ennead-disk/scratch");
+    lab.on_ok(REPOSITORY, SHRINK);
     let is_mounted = || lab.on(REPOSITORY, &format!("mountpoint -q {SCRATCH}")).code == 0;
 
     print!("{}", run(lab, &["backup", "test"]));
