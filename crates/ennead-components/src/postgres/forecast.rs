@@ -12,10 +12,10 @@ use crate::Context;
 use crate::wal_archive::{READ_BYTES_PER_S, repository_nodes};
 
 // What `cargo xtask bench size` has measured on 2 CPUs, without a limit on disk or network.
-const FULL_BACKUP_MB_S: u64 = 100; // TO-MEASURE
-const DAILY_BACKUP_MB_S: u64 = 100; // TO-MEASURE
-const RESTORE_MB_S: u64 = 100; // TO-MEASURE
-const NEW_REPLICA_MB_S: u64 = 100; // TO-MEASURE
+const FULL_BACKUP_MB_S: u64 = 113;
+const DAILY_BACKUP_MB_S: u64 = 421;
+const RESTORE_MB_S: u64 = 206;
+const NEW_REPLICA_MB_S: u64 = 119;
 
 /// Hetzner's limit for a volume, as third parties quote it.
 const VOLUME_MB_S: u64 = 200;
