@@ -50,8 +50,9 @@ def other():
 
 
 def keep_slots(member):
-    # ennead knows only the default port.
-    run("ln", "-s", f"{SOCKETS}/.s.PGSQL.{MEMBERS[member]}", f"/tmp/{member}.socket/.s.PGSQL.5432")
+    # ennead begins with the default port, and then asks the instance for its own.
+    for port in {5432, MEMBERS[member]}:
+        run("ln", "-s", f"{SOCKETS}/.s.PGSQL.{MEMBERS[member]}", f"/tmp/{member}.socket/.s.PGSQL.{port}")
     start("ennead", "node", "database", f"/tmp/{member}.socket", stdin='"keep-slots"')
 
 
