@@ -178,6 +178,8 @@ async fn each_order_is_confirmed_over_a_new_connection() {
 async fn a_node_that_refuses_new_connections_is_reported() {
     let node = running();
     let pool = node.pool().with_reconnect(Duration::from_millis(500));
+    // On a busy machine, the first connection takes longer than that.
+    pool.answers(&name("n1"), SOON).await.unwrap();
     let error = pool.converge(&to_confirm(7), SOON).await.unwrap_err();
     assert!(matches!(error, NodeError::ShutOut { .. }), "{error}");
     assert!(error.to_string().contains("SSH refused after applying etcd"), "{error}");
