@@ -296,7 +296,7 @@ pub(super) fn restore_without_the_command(lab: &TestLab) {
         sql(lab, "held", "SELECT count(*) FROM pg_tables WHERE schemaname = 'ennead_before'"),
         "1"
     );
-    assert!(!lab.place.ennead(&["status"]).out.contains("`ennead restore"));
+    assert!(!lab.place.ennead(&["status"]).out.contains("restore --table"));
 }
 
 pub(super) fn stop_a_restore(lab: &TestLab) {
@@ -312,7 +312,7 @@ pub(super) fn stop_a_restore(lab: &TestLab) {
     print!("{}", lab.place.ennead(&["restore", "--stop"]).expect_code(0).err);
 
     assert_eq!(sql(lab, "held", "SELECT count(*) FROM notes"), "0");
-    assert!(!lab.place.ennead(&["status"]).out.contains("`ennead restore"));
+    assert!(!lab.place.ennead(&["status"]).out.contains("restore --table"));
     drop(client);
     lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
 }
