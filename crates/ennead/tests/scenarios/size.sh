@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Adds the tables part_$1 to part_$2 to the database `big`, on the primary's node. Each has 256 MB:
 # eight rows on a page, and half of each page is noise. The rows are frozen, so that no vacuum
 # changes their pages between two backups.
