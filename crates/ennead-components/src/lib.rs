@@ -59,7 +59,6 @@ pub mod volume_backup;
 pub mod volumes;
 pub mod vpn;
 pub mod wal_archive;
-mod wal_limits;
 pub mod wireguard;
 
 pub use component::{Component, ComponentError, Context};

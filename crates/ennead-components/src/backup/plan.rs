@@ -15,10 +15,9 @@ use super::store::Store;
 use super::{NAME, Options, rescue, watch};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
-use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, data_directory};
+use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, WalLimits, data_directory};
 use crate::render::render;
 use crate::wal_archive::is_repository;
-use crate::wal_limits::WalLimits;
 use crate::{ComponentAction as _, Context, Declaration, SecretRequest, Usage, bucket};
 
 /// The secret that encrypts the repositories.

@@ -29,6 +29,7 @@ mod storage;
 mod survey;
 mod unstarted;
 mod vacuum;
+mod wal_limits;
 
 pub use action::{Action, HandOver};
 pub use late::Late;
@@ -40,6 +41,7 @@ pub(crate) use shares::Shares;
 pub use shares::shares;
 pub use spec::Options;
 pub use storage::volumes;
+pub(crate) use wal_limits::WalLimits;
 
 use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::{ComponentName, components};

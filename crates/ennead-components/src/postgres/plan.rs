@@ -13,6 +13,7 @@ use super::metrics::{EXPORTER, PORT as EXPORTER_PORT, exporter};
 use super::observe::SUBSCRIPTION_ERROR;
 use super::settings::{cluster_settings, own_settings, slot_name, text};
 use super::vacuum::Vacuum;
+use super::wal_limits::WalLimits;
 use super::{
     APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
     SOCKET_DIRECTORY, connections_max, extensions,
@@ -23,7 +24,6 @@ use crate::action::{
 };
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::render::render;
-use crate::wal_limits::WalLimits;
 use crate::{
     ComponentAction as _, Context, Declaration, Disruption, Peers, Priority, SecretRequest, Usage,
     etcd, pooling,

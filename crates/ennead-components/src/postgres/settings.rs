@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::NAME;
 use super::limits::{Limits, STREAMS_MAX};
 use super::spec::Slot;
+use super::wal_limits::WalLimits;
 use crate::Context;
 use crate::wal_archive::{ARCHIVE_COMMAND, has_repository};
-use crate::wal_limits::WalLimits;
 
 /// How many bytes a replica may lag behind and still be promoted: practically unlimited. The
 /// synchronous mode protects acknowledged commits, and a primary that dies during a bulk load is
