@@ -20,7 +20,7 @@ use crate::stall;
 
 /// Lower OIDs belong to PostgreSQL's own databases.
 const FIRST_USER_OID: u32 = 16_384;
-/// Needed to connect, even if somebody has created them anew.
+/// Needed to connect, even if somebody has recreated them.
 const SYSTEM_DATABASES: [&str; 3] = ["postgres", "template0", "template1"];
 
 /// PostgreSQL's options for the replay. Some WAL, such as that for a vacuum, names a page without
