@@ -159,6 +159,9 @@ pub struct Component {
     /// Its secrets that cannot change while it runs, each with the reason and what to do after a
     /// leak. Commands that change secrets refuse them.
     pub kept_secrets: &'static [(&'static str, &'static str)],
+    /// Its secrets that change in the three phases of the CA's replacement, because instances must
+    /// accept a new value before anyone uses it. `@{other-secret:NAME}` is the second value.
+    pub phased_secrets: &'static [&'static str],
     pub observe: for<'a> fn(&'a dyn Host) -> Answer<'a, Observed>,
     /// Returns warnings about the facts of a node's instance: problems that do not make it
     /// unhealthy, each with what to do.
@@ -184,6 +187,7 @@ impl Component {
             without: "",
             can_leave: |_| true,
             kept_secrets: &[],
+            phased_secrets: &[],
             observe: |_| Box::pin(async { Ok(Observed::default()) }),
             warnings: |_, _| Vec::new(),
             apply: None,

@@ -37,7 +37,7 @@ pub use recipient::new_wireguard_key;
 pub use requirements::{LeafRequest, Requirements};
 pub use resolve::Resolver;
 pub use secrets::{Edited, SecretFacts};
-pub use trust::{Rollout, TrustPhase, advance};
+pub use trust::{Rollout, TrustPhase, advance, phased_secrets};
 
 use camino::Utf8PathBuf;
 use ennead_host::HostError;

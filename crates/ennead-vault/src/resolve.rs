@@ -13,7 +13,7 @@ use ennead_model::{Fingerprints, NodeName, Ref, RefKind, RefResolver, ResolveErr
 
 use crate::contents::Vault;
 use crate::keys::scram_verifier;
-use crate::trust::SHARED_SECRETS;
+use crate::trust::phased_secrets;
 
 /// Characters of a fingerprint: 64 bits, enough to detect a change.
 const FINGERPRINT_CHARS: usize = 16;
@@ -61,7 +61,7 @@ impl Vault {
     pub(super) fn names(&self, kind: RefKind) -> Vec<&str> {
         match kind {
             RefKind::Secret => self.secrets.keys().map(String::as_str).collect(),
-            RefKind::OtherSecret => SHARED_SECRETS.to_vec(),
+            RefKind::OtherSecret => phased_secrets().collect(),
             RefKind::Scram => pgbouncer::PASSWORDS.to_vec(),
             RefKind::SupabaseKey => KEY_ROLES.to_vec(),
             RefKind::Ca => self.authority.iter().flat_map(|_| ["platform", "etcd"]).collect(),

@@ -94,8 +94,10 @@ pub(super) struct Overlap {
     pub(super) other: Authority,
 }
 
-/// The passwords with which nodes log in to each other. They go through the same phases.
-pub(super) const SHARED_SECRETS: [&str; 2] = ennead_components::valkey::SHARED_SECRETS;
+/// Returns the names of the secrets that go through the same phases.
+pub fn phased_secrets() -> impl Iterator<Item = &'static str> {
+    ennead_components::ALL.iter().flat_map(|component| component.phased_secrets).copied()
+}
 
 impl Password {
     fn advance(&mut self, phase: TrustPhase, now: Timestamp) {
@@ -169,7 +171,7 @@ impl Vault {
             (TrustPhase::Single | TrustPhase::Switched, _) => changed.authority = Some(issuer),
         }
 
-        for name in SHARED_SECRETS {
+        for name in phased_secrets() {
             if let Some(password) = changed.secrets.get_mut(name) {
                 password.advance(next, now);
             }

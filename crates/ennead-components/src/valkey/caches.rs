@@ -12,9 +12,6 @@ use crate::{Context, SecretRequest};
 pub const ADMIN_SECRET: &str = "valkey-admin";
 /// The password with which the workers' proxies ask an instance for its role.
 pub(crate) const PROBE_SECRET: &str = "valkey-probe";
-/// The passwords with which nodes log in to each other. Instances accept two values of each while
-/// the CA is replaced, and only then can they change.
-pub const SHARED_SECRETS: [&str; 2] = [ADMIN_SECRET, PROBE_SECRET];
 /// The password of the metrics exporter.
 pub(super) const METRICS_SECRET: &str = "valkey-metrics";
 /// The variable with the name of an application's cache, for when the spec no longer has it.

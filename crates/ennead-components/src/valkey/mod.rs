@@ -10,7 +10,7 @@ mod plan;
 mod spec;
 
 pub use action::Action;
-pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, SHARED_SECRETS, caches};
+pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches};
 pub(crate) use caches::{PROBE_SECRET, cache_secret, host, variables};
 pub use instance::console;
 pub use observe::leads;
@@ -23,9 +23,6 @@ use crate::{Component, Context};
 pub const NAME: &ComponentName = components::VALKEY;
 /// Minimum number of nodes for failover: after the loss of one, a majority is left.
 const QUORUM_NODES: usize = 3;
-/// Why the [`SHARED_SECRETS`] cannot change by themselves.
-const WITH_THE_CA: &str =
-    "nodes must first accept the new one; it changes with the CA: `ennead cert rotate --ca`";
 
 /// Returns how many replicas the primary needs to accept writes. With three nodes or more, a
 /// primary that is cut off from the majority therefore soon stops accepting them.
@@ -46,7 +43,7 @@ pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::CACHE_PROXY],
     check: check::check,
     has_leader: true,
-    kept_secrets: &[(ADMIN_SECRET, WITH_THE_CA), (PROBE_SECRET, WITH_THE_CA)],
+    phased_secrets: &[ADMIN_SECRET, PROBE_SECRET],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),

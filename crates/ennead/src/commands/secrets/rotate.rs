@@ -91,6 +91,11 @@ fn why_skipped(secret: &SecretFacts<'_>) -> Option<String> {
 
 /// Returns why a secret cannot change on a running platform.
 pub(super) fn why_immutable(secret: &str) -> Option<&'static str> {
+    if ennead_vault::phased_secrets().any(|name| name == secret) {
+        return Some(
+            "nodes must first accept the new one; it changes with the CA: `ennead cert rotate --ca`",
+        );
+    }
     let mut kept = ALL.iter().flat_map(|component| component.kept_secrets);
     kept.find(|(name, _)| *name == secret).map(|(_, why)| *why)
 }
