@@ -9,8 +9,8 @@ use std::time::Duration;
 use ennead_host::LocalHost;
 use ennead_host::clock::pause_for;
 
-use super::connect;
 use super::sessions::Sessions;
+use super::{connect, keep_trying};
 use crate::{Connection, Disk, Error, Identifier, sql};
 
 const PERIOD: Duration = Duration::from_secs(1);
@@ -21,16 +21,7 @@ const LOADERS: &str = "SELECT rolname FROM pg_roles JOIN pg_database ON rolname 
 
 /// Runs until the process ends, also while the instance is down.
 pub(super) async fn keep(socket_directory: &str) -> Infallible {
-    let mut reported = None;
-    loop {
-        let Err(error) = watch(socket_directory).await;
-        if reported.as_ref() != Some(&error.message) {
-            tracing::warn!("cannot watch the disk for imports, and will try again: {error}");
-        }
-
-        reported = Some(error.message);
-        pause_for(PERIOD).await;
-    }
+    keep_trying("watch the disk for imports", PERIOD, async || watch(socket_directory).await).await
 }
 
 async fn watch(socket_directory: &str) -> Result<Infallible, Error> {

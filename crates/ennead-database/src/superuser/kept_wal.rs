@@ -10,8 +10,8 @@ use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::{Command, Host as _, LocalHost};
 use serde::Deserialize;
 
-use super::connect;
 use super::slots::{end_reader, replicate};
+use super::{connect, keep_trying};
 use crate::{Connection, Disk, Error, Identifier, Text, sql};
 
 /// A file beside the instance's socket. While it exists, the archive command drops its queue.
@@ -62,16 +62,7 @@ impl State {
 
 /// Runs until the process ends, also while the instance is down.
 pub(super) async fn keep(socket_directory: &str) -> Infallible {
-    let mut reported = None;
-    loop {
-        let Err(error) = watch(socket_directory).await;
-        if reported.as_ref() != Some(&error.message) {
-            tracing::warn!("cannot watch the WAL that is kept, and will try again: {error}");
-        }
-
-        reported = Some(error.message);
-        pause_for(PERIOD).await;
-    }
+    keep_trying("watch the WAL that is kept", PERIOD, async || watch(socket_directory).await).await
 }
 
 async fn watch(socket_directory: &str) -> Result<Infallible, Error> {

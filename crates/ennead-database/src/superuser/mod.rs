@@ -22,7 +22,11 @@ mod survey;
 mod tunnels;
 mod typed;
 
+use std::convert::Infallible;
+use std::time::Duration;
+
 use ennead_host::Command;
+use ennead_host::clock::pause_for;
 use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -231,6 +235,24 @@ fn reply<A: Serialize>(result: Result<A, Error>) -> Result<Value, Error> {
 /// Encodes the answer of a request that only succeeds or fails.
 fn done(result: Result<(), Error>) -> Result<Value, Error> {
     reply(result)
+}
+
+/// Starts endless work again after each failure. Logs a failure unless it repeats the last one.
+async fn keep_trying(
+    what: &str,
+    pause: Duration,
+    mut work: impl AsyncFnMut() -> Result<Infallible, Error>,
+) -> Infallible {
+    let mut reported = None;
+    loop {
+        let Err(error) = work().await;
+        if reported.as_ref() != Some(&error.message) {
+            tracing::warn!("cannot {what}, and will try again: {error}");
+        }
+
+        reported = Some(error.message);
+        pause_for(pause).await;
+    }
 }
 
 /// An instance of PostgreSQL on this node.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 
-use super::connect;
+use super::{connect, keep_trying};
 use crate::{Connection, Error, Identifier, Sql, Text, sql};
 
 const PERIOD: Duration = Duration::from_secs(1);
@@ -44,16 +44,9 @@ struct Slot {
 
 /// Runs until the process ends, also while the instance is down.
 pub(super) async fn keep(socket_directory: &str) -> Infallible {
-    let (mut managed, mut reported) = (BTreeSet::new(), None);
-    loop {
-        let Err(error) = watch(socket_directory, &mut managed).await;
-        if reported.as_ref() != Some(&error.message) {
-            tracing::warn!("cannot manage the logical slots, and will try again: {error}");
-        }
-
-        reported = Some(error.message);
-        pause_for(PERIOD).await;
-    }
+    let mut managed = BTreeSet::new();
+    let attempt = async || watch(socket_directory, &mut managed).await;
+    keep_trying("manage the logical slots", PERIOD, attempt).await
 }
 
 /// `managed` has the slots that are declared, and those that once were and still exist.
