@@ -85,7 +85,6 @@ struct Config<'a> {
     databases: Vec<&'a str>,
     /// Whether these settings are for pushing WAL to one repository.
     is_push: bool,
-    queue_gib: u32,
     /// Whether they are for making backups, which read even this node through its server.
     is_for_backups: bool,
     processes: Processes,
@@ -107,6 +106,7 @@ struct ArchivePush<'a> {
     repos: &'a [Repository<'a>],
     stanza: &'a str,
     spool: &'a str,
+    queue_gib: u32,
 }
 
 #[derive(Template)]
@@ -282,7 +282,12 @@ fn add_database(
     let stanza = context.fleet.platform.as_str();
     let this_node = || vec![node.name.as_str()];
     let settings = render(&config(context, node, repositories.iter().collect(), this_node()));
-    let push = render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY });
+    let queue_gib = match context.options.backup.queue_gib {
+        0 => WalLimits::of(context).kept_gib,
+        chosen => chosen,
+    };
+    let push =
+        render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY, queue_gib });
     declaration.samples = render(&DroppedSamples { repos: repositories, spool: SPOOL_DIRECTORY });
     watch::add(stanza, repositories, declaration);
     let data = data_directory(context.options.postgres.version);
@@ -356,10 +361,6 @@ fn config<'a>(
         repos,
         databases,
         is_push: false,
-        queue_gib: match context.options.backup.queue_gib {
-            0 => WalLimits::of(context).kept_gib,
-            chosen => chosen,
-        },
         is_for_backups: false,
         processes: Processes::of(context.fleet, node),
         spool: String::new(),

@@ -10,6 +10,7 @@
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_database::superuser::RESCUED_WAL as DIR;
 use ennead_host::clock::pause_for;
 use ennead_host::{Command, FileWrite, Host};
 use ennead_model::OnChange;
@@ -26,8 +27,6 @@ use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::wal_archive::ROLE_CHANGED_PATH;
 
-/// The copies, in `ORIGIN/REPOSITORY/`. It exists only while some are waiting.
-const DIR: &str = "/var/lib/postgresql/unarchived";
 /// The name of the history file whose inherited segments have been copied.
 const INHERITED_PATH: &str = "/run/ennead-archive.inherited";
 const SERVICE: &str = "ennead-archive-rescue.service";
@@ -231,7 +230,7 @@ impl Rescue {
 
             for name in names {
                 let path = format!("{queue}/{name}");
-                let push = direct().args([origin.compression(), "--reset-archive-push-queue-max"]);
+                let push = direct().arg(origin.compression());
                 let get = direct().args(["archive-get", &name, "/dev/null"]);
                 // pgBackRest would replace a history, and another node may have begun a timeline
                 // with the same number.

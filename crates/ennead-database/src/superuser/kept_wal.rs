@@ -16,6 +16,8 @@ use crate::{Connection, Disk, Error, Identifier, Text, sql};
 
 /// A file beside the instance's socket. While it exists, the archive command drops its queue.
 pub const DROP_QUEUE: &str = "drop-queued-wal";
+/// Copies of a former primary's WAL, in `ORIGIN/REPOSITORY/`. It exists only while some wait.
+pub const RESCUED_WAL: &str = "/var/lib/postgresql/unarchived";
 
 const PERIOD: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
@@ -78,6 +80,7 @@ async fn watch(socket_directory: &str) -> Result<Infallible, Error> {
     loop {
         let state: State = postgres.value(include_str!("kept_wal.sql"), &[]).await?;
 
+        limit_rescued(&host).await?;
         let mut sacrifice = state.sacrifice();
         if sacrifice.is_some() && Disk::of(&host, &state.directory).await?.fits(0) {
             sacrifice = None;
@@ -105,6 +108,26 @@ async fn watch(socket_directory: &str) -> Result<Infallible, Error> {
         }
         pause_for(PERIOD).await;
     }
+}
+
+/// Gives up the rescued WAL if the disk is nearly full. It goes first: it may be a second copy of
+/// what slots hold, and a new backup closes the gap.
+async fn limit_rescued(host: &LocalHost) -> Result<(), Error> {
+    if host.facts(RESCUED_WAL.into()).await?.is_none() {
+        return Ok(());
+    }
+    if Disk::of(host, RESCUED_WAL).await?.fits(0) {
+        return Ok(());
+    }
+
+    // Both programs fail for files that come and go meanwhile. The next round sees what is left.
+    let used = host.run(&Command::new("du").args(["-sB1", RESCUED_WAL])).await?.stdout_text();
+    let bytes = used.split('\t').next().and_then(|it| it.parse::<u64>().ok());
+    if bytes.is_some_and(|bytes| bytes > KEPT_MIN) {
+        tracing::warn!("the disk is nearly full, so a former primary's WAL is given up");
+        host.run(&Command::new("rm").args(["-rf", RESCUED_WAL])).await?;
+    }
+    Ok(())
 }
 
 async fn drop_slot(postgres: &Connection, slot: &Identifier) -> Result<(), Error> {

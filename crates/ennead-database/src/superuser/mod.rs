@@ -35,7 +35,7 @@ use tokio_postgres::{Config, NoTls};
 pub use self::databases::{Application, OldPassword};
 pub use self::extensions::Extension;
 pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
-pub use self::kept_wal::DROP_QUEUE;
+pub use self::kept_wal::{DROP_QUEUE, RESCUED_WAL};
 pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
 pub use self::subscriptions::Followed;
