@@ -8,8 +8,9 @@
 
 use std::time::Duration;
 
+use ennead_database::Text;
 use ennead_host::clock::{now, pause_for};
-use ennead_host::{Command, FileWrite, Host, HostError, Output};
+use ennead_host::{Command, FileWrite, Host, HostError, Output, files};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -20,9 +21,11 @@ const PAUSE: Duration = Duration::from_mins(1);
 const LOOKS: u32 = 30;
 /// From this many looks without progress, each look writes a [`Note`].
 const LOOKS_TO_REPORT: u32 = 5;
-/// The file with the newest [`Note`]. Nothing removes it: only a recent one counts. Only root can
-/// write it, so jobs under another account are reported only in the journal.
-pub(crate) const NOTE_PATH: &str = "/run/ennead-stalled.json";
+/// The file with the newest [`Note`]. Nothing removes it: only a recent one counts.
+const NOTE_PATH: &str = "/run/ennead-stalled.json";
+/// The same for jobs without root. Their unit needs `RuntimeDirectory=ennead-stalled`.
+const SANDBOX_NOTE_PATH: &str = "/run/ennead-stalled/note.json";
+pub(crate) const NOTE_PATHS: [&str; 2] = [NOTE_PATH, SANDBOX_NOTE_PATH];
 const NOTE_LASTS: SignedDuration = SignedDuration::from_mins(3);
 /// What restic's counters may gain without progress: its timers and its lock write a little.
 const RESTIC_NOISE: u64 = 1 << 19;
@@ -152,7 +155,9 @@ impl Job {
         let content = serde_json::json!(Note { at: now(), what }).to_string().into_bytes();
         let (owner, group) = ("root".to_owned(), "root".to_owned());
         let file = FileWrite { path: NOTE_PATH.into(), content, owner, group, mode: 0o644 };
-        if let Err(error) = host.write(&file).await {
+        if host.write(&file).await.is_err()
+            && let Err(error) = files::write(SANDBOX_NOTE_PATH.into(), &file.content)
+        {
             tracing::warn!("cannot report that a job stands still: {error}");
         }
     }
@@ -208,10 +213,17 @@ impl Reading {
 }
 
 /// Describes a job on the node that stands still, if there is one.
-pub(crate) async fn standing_still(host: &dyn Host) -> Result<Option<String>, HostError> {
-    let content = host.read(NOTE_PATH.into()).await?;
-    let note = content.and_then(|content| serde_json::from_slice::<Note>(&content).ok());
-    Ok(note.filter(|note| now().duration_since(note.at) < NOTE_LASTS).map(|note| note.what))
+pub(crate) async fn standing_still(host: &dyn Host) -> Option<String> {
+    for path in NOTE_PATHS {
+        // A sandbox can put anything there, which must not hide the state of the node.
+        let Ok(Some(content)) = host.read(path.into()).await else { continue };
+        if let Ok(Note { at, what }) = serde_json::from_slice(&content)
+            && now().duration_since(at) < NOTE_LASTS
+        {
+            return Some(Text::lossy(format!("{what:.200}")).to_string());
+        }
+    }
+    None
 }
 
 /// Returns the lines of [`COUNTERS`] that show progress. While pgBackRest has workers, its main
@@ -284,14 +296,25 @@ mod tests {
     #[tokio::test]
     async fn a_job_that_stands_still_is_reported_and_may_go_on() {
         let host = FakeHost::new("n1").answer("sh", 0, "7 1 postgres 0 rchar: 5");
-        assert_eq!(standing_still(&host).await.unwrap(), None);
+        assert_eq!(standing_still(&host).await, None);
 
         let work = wait_until(Duration::from_mins(5), Duration::ZERO, || async {
             if host.ran().len() < 50 { Err(String::new()) } else { Ok(()) }
         });
         hasty().report(&host, work).await.unwrap();
 
-        assert!(standing_still(&host).await.unwrap().unwrap().starts_with("postgres (process 7)"));
+        assert!(standing_still(&host).await.unwrap().starts_with("postgres (process 7)"));
+    }
+
+    #[tokio::test]
+    async fn a_sandbox_reports_beside_an_old_note_of_root() {
+        let note = |at, what: &str| serde_json::json!(Note { at, what: what.into() }).to_string();
+        let host = FakeHost::new("n1")
+            .file(NOTE_PATH, note(Timestamp::UNIX_EPOCH, "rsync"))
+            .file(SANDBOX_NOTE_PATH, note(now(), "restic\x1b"));
+
+        let what = standing_still(&host).await.unwrap();
+        assert!(what.starts_with("restic") && !what.contains('\x1b'), "{what:?}");
     }
 
     #[cfg(target_os = "linux")]

@@ -40,7 +40,7 @@ pub(super) async fn apply(
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
     let mut facts = pending(host).await?;
-    facts.extend(stall::standing_still(host).await?.map(|what| (STALLED.to_owned(), what)));
+    facts.extend(stall::standing_still(host).await.map(|what| (STALLED.to_owned(), what)));
     Ok(Observed { facts, ..Observed::default() })
 }
 
