@@ -95,6 +95,19 @@ async fn list(
         .map_err(|error| failure(format!("`{list}` answered {error}")))
 }
 
+/// Removes the spare copy of each segment that a former and a new primary have both sent.
+pub(super) async fn remove_spares(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+) -> Result<(), ComponentError> {
+    for path in WalFiles::of(host, stanza, store).await?.spares() {
+        let remove = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-rm"]);
+        host.run_ok(&remove.arg(format!("archive/{stanza}/{path}"))).await?;
+    }
+    Ok(())
+}
+
 impl WalFiles {
     /// Reads the list from a repository.
     pub(super) async fn of(
@@ -147,6 +160,15 @@ impl WalFiles {
                 arrived: *arrived,
             })
         })
+    }
+
+    /// Returns the paths of a new primary's copies, where the former one has sent the same. A name
+    /// ends with the checksum of the content, and the compression, which tells the sender.
+    fn spares(&self) -> Vec<&str> {
+        let has_twin = |path: &&str| {
+            path.strip_suffix(".lz4").is_some_and(|it| self.0.contains_key(&format!("{it}.zst")))
+        };
+        self.0.keys().map(String::as_str).filter(has_twin).collect()
     }
 
     /// Returns when the newest segment arrived.
@@ -297,6 +319,13 @@ mod tests {
             let target = all.target(at(time));
             assert_eq!((target.timeline, target.end), (timeline, 7), "{time}");
         }
+    }
+
+    #[test]
+    fn only_a_copy_with_the_same_checksum_is_spare() {
+        let paths = ["1-aa.lz4", "2-bb.lz4", "2-bb.zst", "3-cc.lz4", "3-dd.zst", "4-ee.zst"];
+        let files = WalFiles(paths.map(|path| (path.to_owned(), 0)).into());
+        assert_eq!(files.spares(), ["2-bb.lz4"]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::action::Action;
 use super::apply::{self, IO_TIMEOUT, pgbackrest};
-use super::archive::{Gap, WalFiles};
+use super::archive::{Gap, WalFiles, remove_spares};
 use super::store::Store;
 use super::{failure, make};
 use crate::component::ComponentError;
@@ -433,6 +433,9 @@ pub async fn verify(
     stanza: &str,
     store: Store,
 ) -> Result<Vec<String>, ComponentError> {
+    // pgBackRest reads neither copy of a segment that it finds twice, and reports an error.
+    remove_spares(host, stanza, store).await?;
+
     let command =
         pgbackrest(stanza).args([&store.option(), "--output=text", "--verbose", "verify"]);
     let output = stall::run_ok(host, &command.clone().deadline(DEADLINE)).await?.stdout_text();
@@ -462,12 +465,13 @@ mod tests {
         let report = "stanza: shop\nstatus: error\n  backup: 20261217-182850F, status: invalid, total \
                     files checked: 967, total valid files: 966\n    missing: 0, checksum invalid: 1, \
                     size invalid: 0, other: 0\n";
-        let host = FakeHost::new("n1").answer("pgbackrest --stanza=shop", 0, report);
+        let listed = || FakeHost::new("n1").answer("pgbackrest", 0, "{}");
+        let host = listed().answer("pgbackrest", 0, report);
         let problems = verify(&host, "shop", Store::Disk).await.unwrap();
         assert_eq!(problems.len(), 2, "{problems:?}");
         assert!(problems.iter().any(|line| line.contains("checksum invalid: 1")), "{problems:?}");
 
-        let host = FakeHost::new("n1").answer("pgbackrest", 0, "stanza: shop\nstatus: ok\n");
+        let host = listed().answer("pgbackrest", 0, "stanza: shop\nstatus: ok\n");
         assert_eq!(verify(&host, "shop", Store::Disk).await.unwrap(), Vec::<String>::new());
     }
 }
