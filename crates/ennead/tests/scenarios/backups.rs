@@ -35,6 +35,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
     checks.run("a restore goes on without its command", restores::restore_without_the_command);
+    checks.run("a backup node that claims to be busy is left out", restore_despite_a_claim);
     checks.run("no output is cut off in silence", restores::export_to_a_full_disk);
 
     let copied = checks.run("a shop has an accident", restores::have_an_accident);
@@ -142,6 +143,32 @@ fn expect_destroyed_backups_back(lab: &TestLab) {
     lab.place.ennead(&restore).expect_code(0);
     assert_eq!(sql(primary, "SELECT count(*) FROM late"), "50\n");
     lab.expect_settled();
+}
+
+/// The first repository reports a restore that never ends, as an intruder there could.
+#[track_caller]
+fn restore_despite_a_claim(lab: &TestLab) {
+    let [liar, honest] = REPOSITORIES;
+    lab.place.ennead(&["database", "create", "claimed"]).expect_code(0);
+    let now = "SELECT clock_timestamp() AT TIME ZONE 'UTC'";
+    let time = lab.sql_on(&lab.primary(), now);
+
+    let ticket = serde_json::json!({
+        "command": "restore --into-copy", "began": "2100-01-01T00:00:00Z", "run": "0",
+        "attempt": 0, "copy": liar, "primary": null
+    });
+    let report = serde_json::json!({ "ticket": ticket, "steps": [], "received": 0, "end": null });
+    let (unit, path) = ("ennead-restore-copy", "/var/lib/ennead/ennead-restore-copy.json");
+    lab.on_ok(liar, &format!("echo '{report}' > {path}; systemd-run -G -u {unit} sleep infinity"));
+
+    let restore = ["restore", "--database", "claimed", "--as", "unclaimed", "--to", time.trim()];
+    let answer = lab.place.ennead(&restore);
+    lab.on_ok(liar, &format!("systemctl stop {unit}; rm {path}"));
+
+    let said = answer.expect_code(0).err;
+    assert!(said.contains(&format!("{liar} is left out")), "{said}");
+    assert!(said.contains(&format!("a copy on {honest}")), "{said}");
+    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
 }
 
 /// All times that `backup list` offers can be restored, even just before a switchover, and just

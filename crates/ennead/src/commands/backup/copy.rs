@@ -27,7 +27,7 @@ use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 use crate::ui;
 
-/// How long `restore --stop` waits for the end of a restore.
+/// How long to wait for the end of a restore that has ended, or was told to stop.
 const STOP_MAX: Duration = Duration::from_mins(3);
 
 /// A restore that is confirmed, and ready to start.
@@ -52,7 +52,12 @@ pub(super) async fn run(
 
     let (command, is_partial) = (command_line(args, time), !args.into_copy);
     let mut attempt = 0;
-    if let Some(Found { job, .. }) = partial::find(session).await.last()
+    let found = if is_partial {
+        partial::find_trusted(session).await
+    } else {
+        partial::find(session).await
+    };
+    if let Some(Found { job, .. }) = found.last()
         && job.ticket.command == command
     {
         ui::say(format!("This restore began on {}.", minute(job.ticket.began)));
@@ -66,7 +71,13 @@ pub(super) async fn run(
     }
 
     let lock = session.lock("restore", false).await?;
-    make_way(session).await?;
+    let mut busy = Vec::new();
+    if is_partial && time.is_some() {
+        busy = busy_nodes(session, &nodes).await?;
+    } else {
+        make_way(session).await?;
+    }
+
     let existing = if is_partial && time.is_none() { Some(existing(session).await?) } else { None };
     let primary = if is_partial { Some(primary(session).await?) } else { None };
     partial::require_support(session, &nodes.iter().chain(&primary).collect::<Vec<_>>()).await?;
@@ -88,7 +99,7 @@ pub(super) async fn run(
     let end = if existing.is_some() {
         until_ctrl_c(Box::pin(restore.with_existing_copy(lock))).await?
     } else {
-        until_ctrl_c(Box::pin(restore.with_new_copy(lock, &nodes, target))).await?
+        until_ctrl_c(Box::pin(restore.with_new_copy(lock, &nodes, busy, target))).await?
     };
     outcome::show(end, is_partial)
 }
@@ -133,6 +144,27 @@ async fn make_way(session: &Session) -> Result<(), CommandError> {
         show_earlier(job).await?;
     }
     Ok(())
+}
+
+/// Like [`make_way`], but what a backup node reports holds up only that node, because it may lie.
+/// Returns those that are held up, and fails if they all are.
+async fn busy_nodes(session: &Session, nodes: &[NodeName]) -> Result<Vec<NodeName>, CommandError> {
+    partial::refuse_running(&partial::find_trusted(session).await)?;
+
+    let (found, mut busy) = (partial::find(session).await, Vec::new());
+    for Found { job, is_running } in &found {
+        let show = clock::timeout(STOP_MAX, Box::pin(show_earlier(job)));
+        if *is_running || !matches!(show.await, Some(Ok(()))) {
+            let Ticket { copy, command, .. } = &job.ticket;
+            ui::say(format!("{copy} is left out: it has not finished `ennead {command}`."));
+            busy.push(copy.clone());
+        }
+    }
+
+    if nodes.iter().all(|node| busy.contains(node)) {
+        partial::refuse_running(&found)?;
+    }
+    Ok(busy)
 }
 
 /// Waits for a restore that another command has started, and says how it has ended.
@@ -190,20 +222,21 @@ impl<'a> Restore<'a> {
         Ok(end)
     }
 
-    /// Tries the newest backup of each node, and then older ones.
+    /// Tries the newest backup of each node that is not `left_out`, and then older ones.
     async fn with_new_copy(
         &self,
         lock: ChangeLock,
         nodes: &[NodeName],
+        mut left_out: Vec<NodeName>,
         target: Option<Target>,
     ) -> Result<End, CommandError> {
         let session = self.session;
         let only = self.wanted.as_ref().and_then(|wanted| wanted.object.source());
         let backups = (0..TRIES).flat_map(|age| nodes.iter().map(move |node| (age, node)));
-        let (mut lock, mut exhausted) = (Some(lock), Vec::new());
+        let mut lock = Some(lock);
 
         for (attempt, (skipped, node)) in backups.enumerate().skip(self.ticket.attempt) {
-            if exhausted.contains(&node) {
+            if left_out.contains(node) {
                 continue;
             }
             let lock = match lock.take() {
@@ -217,7 +250,7 @@ impl<'a> Restore<'a> {
             match &end {
                 Err(failure) if needs_another_backup(failure) => {
                     ui::say(failure.message.as_str());
-                    exhausted.extend((failure.cause == Cause::NoBackup).then_some(node));
+                    left_out.extend((failure.cause == Cause::NoBackup).then(|| node.clone()));
                     job.clear().await;
                 }
                 _ => return job.conclude(&mut end).await.map(|()| end),
@@ -231,7 +264,7 @@ impl<'a> Restore<'a> {
 
     async fn lock_again(&self) -> Result<ChangeLock, CommandError> {
         let lock = self.session.lock("restore", true).await?;
-        partial::refuse_running(&partial::find(self.session).await).map(|()| lock)
+        partial::refuse_running(&partial::find_trusted(self.session).await).map(|()| lock)
     }
 }
 
