@@ -31,6 +31,7 @@ const MEMORY_MIB: u32 = 2 * 128;
 const JOB_MIB: u64 = 320;
 /// More sessions than this only wait for the disk.
 const JOBS_MAX: u64 = 8;
+const RELOAD_DEADLINE_S: u32 = 300;
 
 #[derive(Template)]
 #[template(path = "backup/templates/ennead-backup-prove.service", escape = "none")]
@@ -95,6 +96,7 @@ pub(super) fn add_copies(
         file(CLEAN_PATH, format!("# Written by ennead.\n{clean}")),
         file(space::SETTINGS_PATH, format!("{settings:#}\n")),
     ]);
+    declaration.prepare.push(load_units());
     declaration.units.push(unit(PROVE_TIMER, OnChange::Restart, &[PROVE_TIMER_PATH.into()]));
 
     // There is no report before the first restore test.
@@ -115,6 +117,15 @@ fn jobs(node: &Node) -> u64 {
     let cpus = u64::from(if is_repository(node) { node.cores } else { node.cores / 2 });
     let fitting = ((node.memory_bytes >> 20) / 4).saturating_sub(MEMORY_MIB.into()) / JOB_MIB;
     cpus.min(fitting).clamp(1, JOBS_MAX)
+}
+
+/// Returns the action that makes systemd read the changed units that no order names, because only
+/// restores start them. It keeps them in memory while a timer runs.
+fn load_units() -> NodeAction {
+    let units = [copy::END, copy::END_LATER, prove::LATER].join(" ");
+    let are_current =
+        format!("! systemctl show --property=NeedDaemonReload {units} | grep -q =yes");
+    run_unless(&["systemctl", "daemon-reload"], &["sh", "-c", &are_current], RELOAD_DEADLINE_S)
 }
 
 /// Returns the action that ends the test and the copy if they are mounted in a directory that is
