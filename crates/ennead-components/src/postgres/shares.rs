@@ -82,7 +82,7 @@ pub fn shares(context: &Context<'_>) -> superuser::Shares {
     let left = named.values().copied().fold(Limits::of(context).direct, u32::saturating_sub);
 
     let named = named.into_iter().map(|(name, share)| (name.to_owned(), share)).collect();
-    superuser::Shares { named, others, others_together: Some(left) }
+    superuser::Shares { named, others, others_together: Some(left), may_be_old: false }
 }
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {

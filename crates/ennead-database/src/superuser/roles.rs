@@ -24,6 +24,9 @@ pub struct Shares {
     pub others: u32,
     /// For all other databases together; `None` means no limit.
     pub others_together: Option<u32>,
+    /// Whether they are only for logins without a limit, because a deploy may have set newer ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_old: bool,
 }
 
 impl Shares {
@@ -40,7 +43,8 @@ impl Shares {
         let (named, others) = (json!(self.named).to_string(), self.others.to_string());
         let endings = format!("^(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
         let together = self.others_together.unwrap_or(u32::MAX).to_string();
-        let parameters = [named.as_str(), &others, &endings, &together];
+        let may_be_old = self.may_be_old.to_string();
+        let parameters = [named.as_str(), &others, &endings, &together, &may_be_old];
         let changed: Vec<Limit> = postgres.rows(include_str!("shares.sql"), &parameters).await?;
 
         for Limit { role, connections } in changed {

@@ -1,5 +1,5 @@
 -- The logins whose limit must change. $1 has the shares by database, as JSON; $2 is that of each other one, and $4 of these
--- together; $3 matches what follows the database's name in a login's.
+-- together; $3 matches what follows the database's name in a login's. With $5, only logins without a limit change.
 -- The limits are those of roles, because an owner could lift the database's.
 WITH databases AS (
     SELECT datname, pg_get_userbyid(datdba) = datname AS is_owned, ($1::json ->> datname::text)::int AS named
@@ -12,3 +12,4 @@ wanted AS (
     ON is_owned AND starts_with(rolname, datname) AND substr(rolname, length(datname) + 1) ~ $3
     OR datname = 'supabase' AND rolname IN ('authenticator', 'supabase_auth_admin', 'supabase_storage_admin'))
 SELECT rolname AS role, connections FROM wanted WHERE rolconnlimit <> connections AND NOT pg_is_in_recovery()
+    AND (rolconnlimit < 0 OR NOT $5::bool)

@@ -9,7 +9,7 @@ use ennead_components::backup::partial_order::{
 };
 use ennead_components::kubernetes::apps::database_secret;
 use ennead_database::Password;
-use ennead_database::superuser::{OldPassword, Request};
+use ennead_database::superuser::{OldPassword, Request, Shares};
 use ennead_host::clock;
 use ennead_model::{DatabaseName, NodeName, components};
 use ennead_terminal::error::{CommandError, OrExit as _, chain};
@@ -162,7 +162,9 @@ fn admit(session: &Session, name: &DatabaseName) -> Result<Vec<Request>, Command
     if session.spec().fleet.apps.values().any(|app| app.database.as_ref() == Some(name)) {
         let password = session.secret(&database_secret(name))?;
         let application = database::application(session, name, &password, OldPassword::Keep)?;
-        requests.push(Request::EnsureApplication(application, database::shares(session)));
+        // Other applications can be deployed until the restore ends.
+        let shares = Shares { may_be_old: true, ..database::shares(session) };
+        requests.push(Request::EnsureApplication(application, shares));
 
         let extensions = database::extensions(session, name)?.into_iter();
         requests.extend(extensions.map(|it| Request::CreateExtension(name.clone(), it)));

@@ -98,6 +98,11 @@ class Tests(unittest.TestCase):
         ask({"drop": ["extra_c", shares]})
         self.assertEqual(limits(), "20 20 7")
 
+        # Those of a restore, which a deploy may have overtaken, are only for a login without a limit.
+        sql("ALTER ROLE extra_b CONNECTION LIMIT -1")
+        ask({"limit-logins": {"named": {"shop": 9}, "others": 11, "may_be_old": True}})
+        self.assertEqual(limits(), "20 11 7")
+
     def test_supabases_owner_cannot_weaken_passwords_or_hide_tables(self):
         ensure = {"ensure-supabase": {"logins": [["authenticator", "secret"]]}}
         ask(ensure)
