@@ -252,11 +252,11 @@ pub(super) fn restore_what_the_superuser_owns(lab: &TestLab) {
 
 /// Returns the arguments that restore the table of a new database, which is then locked by a
 /// client, so that the restore cannot end before the test lets it. It gives up after 30 s.
-fn hold_a_table(lab: &TestLab) -> ([String; 7], Running) {
-    lab.place.ennead(&["database", "create", "held"]).expect_code(0);
-    sql(lab, "held", "CREATE TABLE notes AS SELECT 'keep me' AS note");
+pub(super) fn hold_a_table(lab: &TestLab, database: &str) -> ([String; 7], Running) {
+    lab.place.ennead(&["database", "create", database]).expect_code(0);
+    sql(lab, database, "CREATE TABLE notes AS SELECT 'keep me' AS note");
     let time = now(lab);
-    sql(lab, "held", "DELETE FROM notes");
+    sql(lab, database, "DELETE FROM notes");
 
     let hold = [
         "-c",
@@ -266,9 +266,9 @@ fn hold_a_table(lab: &TestLab) -> ([String; 7], Running) {
         "-c",
         "SELECT pg_sleep(600)",
     ];
-    let mut client = lab.place.start(&[&["psql", "-d", "held", "--"], &hold[..]].concat());
+    let mut client = lab.place.start(&[&["psql", "-d", database, "--"], &hold[..]].concat());
     client.wait_for("locked");
-    let table = "held.public.notes";
+    let table = &format!("{database}.public.notes");
     (
         ["restore", "--table", table, "--to", &time, "--confirm", "public.notes"]
             .map(str::to_owned),
@@ -276,15 +276,19 @@ fn hold_a_table(lab: &TestLab) -> ([String; 7], Running) {
     )
 }
 
+pub(super) fn release_the_table(lab: &TestLab) {
+    let release =
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    lab.sql_on(&lab.primary(), release);
+}
+
 pub(super) fn restore_without_the_command(lab: &TestLab) {
-    let (arguments, _client) = hold_a_table(lab);
+    let (arguments, _client) = hold_a_table(lab, "held");
     let mut command = lab.place.start(&arguments.each_ref().map(String::as_str));
     command.wait_for("copying the rows");
     command.kill();
 
-    let release =
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
-    lab.sql_on(&lab.primary(), release);
+    release_the_table(lab);
     wait_until("the restore has finished", || {
         lab.place.ennead(&["status"]).out.contains("has finished; the same command")
     });
@@ -300,7 +304,7 @@ pub(super) fn restore_without_the_command(lab: &TestLab) {
 }
 
 pub(super) fn stop_a_restore(lab: &TestLab) {
-    let (arguments, client) = hold_a_table(lab);
+    let (arguments, client) = hold_a_table(lab, "held");
     let mut command = lab.place.start(&arguments.each_ref().map(String::as_str));
     command.wait_for("copying the rows");
     command.interrupt();

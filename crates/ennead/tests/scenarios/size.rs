@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use super::restores::stop_a_restore;
+use super::restores::{hold_a_table, release_the_table, stop_a_restore};
 use crate::support::preset;
 
 const MB: u64 = 1_000_000;
@@ -40,6 +40,10 @@ settings = { max_slot_wal_keep_size = "320MB", max_wal_size = "64MB", min_wal_si
 /// machine's.
 const SHRINK: &str = "mount --mkdir -t tmpfs -o size=1m none /var/lib/ennead-disk/scratch";
 
+/// Nobody has its private half.
+const SSH_KEY: &str =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPPdjDRU+MgQ4oQJsMmb2ZOoVvoPiiYy+JFVLYK64qkc visitor";
+
 const COUNT_SSH: &str = "set -e; nft add table inet measured; \
     nft add chain inet measured arriving '{ type filter hook input priority 0; }'; \
     nft add chain inet measured leaving '{ type filter hook output priority 0; }'; \
@@ -63,6 +67,7 @@ pub(super) fn checks() -> Checks {
     checks.run("a daily backup stores little more than the changes", expect_a_small_backup);
     checks.run("tests and copies need no room on the node's own disk", restore_beside_a_full_disk);
     checks.run("a small database comes back without the large one", restore_the_small_one);
+    checks.run("`up` changes the platform while a table is restored", change_during_a_restore);
     checks.run("a large database comes back without passing the operator", restore_the_large_one);
     checks.run("a restore keeps a switchover out, until it is stopped", stop_a_restore);
     checks.run("a busy primary's switchover leaves no gap in the WAL", switch_over_while_busy);
@@ -201,6 +206,32 @@ fn restore_the_small_one(lab: &TestLab) {
     println!("{bytes} bytes were written to the scratch volume");
     assert_eq!(sql(lab, "small_before", "TABLE notes"), "keep me");
     assert!((MB..500 * MB).contains(&bytes));
+}
+
+/// `up` takes the same lock as a deploy, for which this platform has no workers.
+fn change_during_a_restore(lab: &TestLab) {
+    let (arguments, _client) = hold_a_table(lab, "paused");
+    let primary = lab.primary();
+    let mut restore = lab.place.start(&arguments.each_ref().map(String::as_str));
+    restore.wait_for("restoring into a copy");
+
+    // The table's lock would make the restore fail after 30 s. Frozen, it lasts as long as needed.
+    let thawed = Afterwards(lab, &primary, "systemctl kill -s CONT ennead-restore-load");
+    lab.on_ok(&primary, "systemctl kill -s STOP --kill-whom=main ennead-restore-load");
+    release_the_table(lab);
+
+    let keys = format!("[operator]\nssh_public_keys = [\"{SSH_KEY}\"]\n\n[tiers.backups]");
+    lab.place.edit_spec("[tiers.backups]", &keys);
+    lab.expect_up();
+    for node in [primary.as_str(), REPOSITORY] {
+        assert!(lab.on_ok(node, "cat /root/.ssh/authorized_keys2").contains(SSH_KEY), "{node}");
+    }
+    assert_eq!(sql(lab, "paused", "SELECT count(*) FROM notes"), "0");
+
+    drop(thawed);
+    restore.end().expect_code(0);
+    assert_eq!(sql(lab, "paused", "TABLE notes"), "keep me");
+    run(lab, &["backup", "remove-copy"]);
 }
 
 fn restore_the_large_one(lab: &TestLab) {
