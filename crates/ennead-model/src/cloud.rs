@@ -151,6 +151,14 @@ pub enum CloudAction {
         /// The operation; `None` if the node is in use.
         operation: Option<String>,
     },
+    /// The labels of a server name its version of ennead.
+    SetVersion {
+        /// The server's name.
+        server: String,
+        version: String,
+        /// The version before it; `None` if the upgrade has finished.
+        from: Option<String>,
+    },
     /// A server has this type and is running. It is off while the type changes.
     SetServerType {
         /// The server's name.
@@ -362,6 +370,10 @@ impl CloudAction {
                 format!("label {server} as out of use for {operation}")
             }
             Self::SetMaintenance { server, operation: None } => format!("label {server} as in use"),
+            Self::SetVersion { server, version, from: Some(from) } => {
+                format!("label {server} as upgrading from ennead {from} to {version}")
+            }
+            Self::SetVersion { server, .. } => format!("label {server} as upgraded"),
             Self::SetServerType { server, server_type } => {
                 format!("change the type of {server} to {server_type}")
             }

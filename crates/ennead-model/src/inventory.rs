@@ -217,6 +217,26 @@ pub const LABEL_MAINTENANCE: &str = "maintenance";
 /// Label of a server that was rebuilt; its value is the number of rebuilds.
 pub const LABEL_REBUILDS: &str = "rebuilds";
 
+/// Label of a server with the newest version of ennead whose `up` has begun to change it. Every
+/// later version must keep its name and its meaning: older ones read it to refuse the platform.
+pub const LABEL_VERSION: &str = "ennead-version";
+
+/// Label of a server whose upgrade has not finished; its value is the last version that did.
+pub const LABEL_UPGRADE_FROM: &str = "ennead-upgrade-from";
+
+/// Returns a server's labels with [`LABEL_VERSION`] set, and [`LABEL_UPGRADE_FROM`] set or removed.
+pub fn with_version(
+    labels: &BTreeMap<String, String>,
+    version: &str,
+    from: Option<&str>,
+) -> BTreeMap<String, String> {
+    let mut labels = labels.clone();
+    labels.insert(LABEL_VERSION.to_owned(), version.to_owned());
+    labels.remove(LABEL_UPGRADE_FROM);
+    labels.extend(from.map(|it| (LABEL_UPGRADE_FROM.to_owned(), it.to_owned())));
+    labels
+}
+
 /// Returns an identifier that changes whenever a node gets an empty disk, whether from a new server
 /// or from a rebuild of the same one.
 pub fn installation(server: u64, labels: &BTreeMap<String, String>) -> String {

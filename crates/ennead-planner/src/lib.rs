@@ -6,3 +6,4 @@ pub mod cost;
 pub mod net;
 pub mod plan;
 pub mod survive;
+pub mod version;

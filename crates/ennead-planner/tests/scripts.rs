@@ -22,6 +22,7 @@ fn run_script(path: &Utf8Path, script: String) -> datatest_stable::Result<()> {
         }
     }
 
+    let output = output.replace(ennead_planner::version::OWN, "THIS");
     let lines = output.lines().count();
     assert!(lines <= 300, "{lines} lines are too many to review");
 

@@ -148,7 +148,7 @@ async fn run_request(
 /// Returns the error for a node that has not understood what ennead has asked.
 pub(crate) fn other_version(node: &NodeName) -> CommandError {
     CommandError::failed(format!("{node} runs another version of ennead"))
-        .hint("run `ennead up` first")
+        .hint("`ennead status` says which; use that version, or run `ennead up` first")
 }
 
 /// Returns whether a node's instance has a database.

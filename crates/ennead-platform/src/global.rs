@@ -17,6 +17,21 @@ pub struct Global {
     pub verbose: u8,
     /// The build of the running binary.
     pub build: Build,
+    /// What the command does if the platform runs another version.
+    pub version_rule: VersionRule,
+}
+
+/// The platforms on which a command works, by their version of ennead.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VersionRule {
+    /// All. The command must send no order, because that would replace the node's binary.
+    Any,
+    /// Those that this version can upgrade, or has.
+    Upgrade,
+    /// The same, with a warning. `up` may be unable to finish without the command.
+    Emergency,
+    /// Those on which the `up` of this version has finished.
+    Same,
 }
 
 /// Identifies the code of a binary. The binary passes it in: if this crate knew the digest, every

@@ -37,4 +37,4 @@ pub mod tunnel;
 pub mod unlogged;
 pub mod volumes;
 
-pub use global::{Build, Global};
+pub use global::{Build, Global, VersionRule};

@@ -9,6 +9,7 @@ use ennead_model::{
     components,
 };
 use ennead_planner::plan::objects::volume_name;
+use ennead_planner::version::Versions;
 use ennead_spec::Spec;
 use serde::Serialize;
 
@@ -29,6 +30,9 @@ pub struct Status {
     pub nodes: Vec<NodeStatus>,
     /// The applications that lack replicas, for example `web (1 of 2 ready)`; null if none does.
     pub short_of_replicas: Option<String>,
+    /// How the platform's version of ennead differs from this one, and what to do; null if it is
+    /// the same.
+    pub other_version: Option<String>,
     /// A sentence for each primary outside the home site.
     pub away_from_home: Vec<String>,
     /// A sentence for each volume that exists, but is no longer in the spec.
@@ -122,6 +126,7 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         healthy: healthy && short_of_replicas.is_none(),
         nodes,
         short_of_replicas,
+        other_version: other_version(spec, inventory),
         away_from_home: away_from_home(spec, inventory),
         unused_volumes: unused_volumes(spec, inventory),
         open_objects: Vec::new(),
@@ -129,6 +134,11 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         certificates: Vec::new(),
         api_requests_left: None,
     }
+}
+
+fn other_version(spec: &Spec, inventory: &Inventory) -> Option<String> {
+    let mismatch = Versions::of(inventory)?.mismatch()?;
+    Some(format!("{} {}. To change it, {}", spec.platform, mismatch.what, mismatch.hint))
 }
 
 fn away_from_home(spec: &Spec, inventory: &Inventory) -> Vec<String> {

@@ -126,7 +126,7 @@ fn print_usage(error: &clap::Error) -> ExitCode {
 }
 
 async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
-    let global = Global::from(cli.global);
+    let global = cli.global.for_command(&cli.command);
     if let Some(code) = Box::pin(commands::with_key::run(&global, &cli.command)).await? {
         return Ok(code);
     }

@@ -9,6 +9,7 @@ mod container;
 pub mod deploy_keys;
 mod init;
 pub(crate) mod k3s;
+pub mod minor;
 mod observe;
 pub(crate) mod placement;
 mod plan;

@@ -1,12 +1,14 @@
 //! Carries out the remaining cloud actions: labels, server types, backups, floating IPs, volumes
 //! and DNS.
 
+use std::collections::BTreeMap;
+
 use ennead_hcloud::client::Change;
 use ennead_hcloud::types::{
     CreateFloatingIp, CreateRrSet, CreateVolume, CreateZone, FloatingIp, ResourceRecord,
 };
 use ennead_model::CloudAction;
-use ennead_model::inventory::with_maintenance;
+use ennead_model::inventory::{with_maintenance, with_version};
 
 use super::apply::{Cause, Scope};
 use super::observe_zones::{ADDRESS, ALIAS};
@@ -15,21 +17,33 @@ use super::observe_zones::{ADDRESS, ALIAS};
 const FILE_SYSTEM: &str = "ext4";
 
 impl Scope<'_> {
+    /// Changes the labels of a server. Returns whether they differ.
+    async fn relabel(
+        &self,
+        server: &str,
+        change: impl FnOnce(&BTreeMap<String, String>) -> BTreeMap<String, String>,
+    ) -> Result<bool, Cause> {
+        let found = self.client.server_named(server).await?;
+        let labels = found.as_ref().map(|it| it.labels.clone()).unwrap_or_default();
+        let id = self.owned_id("server", server, found.map(|it| (it.id, it.labels)))?;
+
+        let wanted = change(&labels);
+        if wanted != labels {
+            self.client.label_server(id, &wanted).await?;
+        }
+        Ok(wanted != labels)
+    }
+
     /// Carries out an action on labels, server types, backups, floating IPs, volumes or DNS.
     /// Returns whether something changed. Ignores all other actions.
     pub(super) async fn apply_beside(&self, action: &CloudAction) -> Result<bool, Cause> {
         let Self { client, owner, .. } = self;
         Ok(match action {
             CloudAction::SetMaintenance { server, operation } => {
-                let found = client.server_named(server).await?;
-                let labels = found.as_ref().map(|it| it.labels.clone()).unwrap_or_default();
-                let id = self.owned_id("server", server, found.map(|it| (it.id, it.labels)))?;
-
-                let wanted = with_maintenance(&labels, operation.as_deref());
-                if wanted != labels {
-                    client.label_server(id, &wanted).await?;
-                }
-                wanted != labels
+                self.relabel(server, |it| with_maintenance(it, operation.as_deref())).await?
+            }
+            CloudAction::SetVersion { server, version, from } => {
+                self.relabel(server, |it| with_version(it, version, from.as_deref())).await?
             }
             CloudAction::SetServerType { server, server_type } => {
                 client.ensure_type(self.server_id(server).await?, server_type).await?.changed

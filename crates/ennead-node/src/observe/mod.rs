@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_components::component::Observed;
+use ennead_components::kubernetes::minor;
 use ennead_host::Host;
 use ennead_host::clock::wait_sparingly;
 use ennead_model::inventory::Scope;
@@ -123,6 +124,9 @@ async fn observe_component(
 
     let observed = observed.unwrap_or_default();
     let mut facts = observed.facts;
+    // Apart from the other facts, which are lost if the component does not answer.
+    let minor = minor::installed(host, name).await;
+    facts.extend(minor.map(|it| (minor::FACT.to_owned(), it.to_string())));
     for (key, why) in &record.out_of_reach {
         facts.insert(format!("sysctl {key}"), why.clone());
     }

@@ -19,8 +19,10 @@ pub fn is_only_doubt(input: &PlanInput<'_>, planned: &Plan) -> bool {
     }
 
     let sends = |plan: &Plan| {
-        let is_sent =
-            |step: &Step| matches!(&step.action, StepAction::Converge { order } if !order.once);
+        let is_sent = |step: &Step| {
+            step.task.is_none()
+                && matches!(&step.action, StepAction::Converge { order } if !order.once)
+        };
         plan.steps.iter().any(is_sent)
     };
     let only_reaches = |plan: &Plan| {

@@ -14,6 +14,7 @@
 //!                     price.rs ──► what replacing a server costs
 //!                     doubt.rs ──► whether to observe again before the steps
 //!                     repair.rs ─► what may still be done after a step has failed
+//!                     upgrade.rs ► other versions of ennead and of Kubernetes
 //! ```
 //!
 //! `operate.rs` plans operations that take one node after another out of use: maintenance, updates
@@ -50,6 +51,7 @@ mod sequence;
 mod steer;
 mod step;
 mod take_out;
+mod upgrade;
 mod user_data;
 
 use std::collections::BTreeSet;
@@ -73,6 +75,7 @@ pub use render::render_plan;
 pub use repair::{Failures, left_undone, repair_plan};
 pub use retire::{RETIREMENT, needs_stock, replace_plan, with_departing};
 pub use take_out::MAINTENANCE;
+pub use upgrade::UPGRADE;
 pub use user_data::user_data;
 
 #[derive(Debug, Clone, Copy)]
@@ -109,6 +112,10 @@ pub fn plan(input: &PlanInput<'_>) -> Plan {
 /// one after another.
 pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
     let mut whole = plan(input);
+    if upgrade::refuse(input).is_some() {
+        return whole;
+    }
+
     let fleet = with_departing(input.fleet, input.inventory);
     for name in fleet.nodes.keys().filter(|name| !input.fleet.nodes.contains_key(*name)) {
         if !whole.steps.iter().any(|step| step.task.as_ref().is_some_and(|it| it.node == *name)) {
@@ -116,17 +123,27 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
         }
     }
 
+    whole.steps.extend(upgrade::workers_plan(input).steps);
+    whole.steps.extend(upgrade::finish(input));
     whole.steps.extend(leave::leave_plan(input).steps);
     whole.steps.extend(move_volumes::gather_plan(input).steps);
     whole.steps.extend(resize_plan(input).steps);
+    whole.steps.splice(..0, upgrade::begin(input));
     whole
 }
 
-/// Returns the next plan. If there is nothing else to do, it removes components from nodes where
-/// the spec no longer has them, and brings together volumes that an application now shares. After
-/// that, it changes server types, if `may_switch_off` is true and no node is blocked.
+/// Returns the next plan. If there is nothing else to do, it finishes an upgrade, removes
+/// components from nodes where the spec no longer has them, and brings together volumes that an
+/// application now shares. After that, it changes server types, if `may_switch_off` is true and no
+/// node is blocked.
 pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
     let mut next = plan(input);
+    if next.is_empty() {
+        next = upgrade::workers_plan(input);
+    }
+    if next.is_empty() {
+        next.steps = upgrade::finish(input);
+    }
     if next.is_empty() {
         next = leave::leave_plan(input);
     }
@@ -134,11 +151,13 @@ pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
         next = move_volumes::gather_plan(input);
     }
 
-    if !may_switch_off || !next.is_empty() {
-        return next;
+    if may_switch_off && next.is_empty() {
+        let resize = resize_plan(input);
+        if resize.blocked.is_empty() {
+            next = resize;
+        }
     }
-    let resize = resize_plan(input);
-    if resize.blocked.is_empty() { resize } else { next }
+    upgrade::labels_first(input, next)
 }
 
 /// Like [`plan`], but with another list of components. Each must come after those that it depends
@@ -167,15 +186,20 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
         plan.steps = retire.steps;
         plan.blocked.extend(retire.blocked);
     }
+
+    if let Some(refused) = upgrade::refuse(input) {
+        // Other findings would only come from comparing with the wrong version.
+        (plan.steps, plan.blocked) = (Vec::new(), vec![refused]);
+    }
     plan
 }
 
 /// Returns how many plans it may take until the platform matches the spec. The first creates
 /// servers and their components. The second handles nodes that did not answer before. Changing
 /// server types takes one more, and the settings that depend on them another. Each server that is
-/// removed takes two. The rest allows for concurrent changes.
+/// removed takes two, and so does the end of an upgrade. The rest allows for concurrent changes.
 pub fn rounds_max(fleet: &Fleet, inventory: &Inventory) -> u32 {
-    retire::dropped(fleet, inventory).fold(7, |rounds, _| rounds + 2)
+    retire::dropped(fleet, inventory).fold(9, |rounds, _| rounds + 2)
 }
 
 fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Plan {
@@ -188,7 +212,7 @@ fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Pla
     let cloud = cloud::plan_cloud(input);
 
     let mut nodes = nodes::plan_nodes(input, &context, components, &leaving);
-    nodes.needs.retain(|need| need.is_worth_sending(spec));
+    nodes.needs.retain(|need| need.is_worth_sending(spec) && !upgrade::postpones(spec, need));
     let is_ignored = |((_, node), standing): &(&(_, NodeName), &Standing)| {
         !spec.fleet.nodes.contains_key(node) && **standing != Standing::Working
     };

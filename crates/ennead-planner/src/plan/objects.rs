@@ -3,7 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use ennead_model::inventory::LABEL_VERSION;
 use ennead_model::{EntryName, Fleet, Node, SiteName, TierName, VolumeName};
+
+use crate::version::OWN;
 
 /// Label of every object of every platform, with the value [`MANAGED_BY`].
 pub const LABEL_MANAGED_BY: &str = "managed-by";
@@ -61,6 +64,7 @@ pub fn server_labels(fleet: &Fleet, node: &Node) -> BTreeMap<String, String> {
     labels.insert("node".to_owned(), node.name.to_string());
     labels.insert("site".to_owned(), node.site.to_string());
     labels.insert("tier".to_owned(), node.tier.to_string());
+    labels.insert(LABEL_VERSION.to_owned(), OWN.to_owned());
     labels
 }
 

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use camino::Utf8PathBuf;
 use ennead_components::Options;
+use ennead_components::kubernetes::minor::{self, Minor};
 use ennead_executor::walk::{StepResult, WalkReport};
 use ennead_model::{Catalogue, Fleet, Known, NodeName, Plan};
 use ennead_planner::plan::{
@@ -139,6 +140,12 @@ impl Storyteller {
             ["fail", effect @ ..] => world.fail(&effect.join(" ")),
             ["mend", effect @ ..] => world.mend(&effect.join(" ")),
             ["updates"] => world.publish_updates(),
+            ["label", node, "with", "ennead", version] => world.label_version(node, Some(version)),
+            ["label", node, "without", "ennead"] => world.label_version(node, None),
+            ["kubernetes", "is", "off", "by", minors] => {
+                let Minor(wanted) = minor::wanted(&self.operator.options);
+                world.install_kubernetes(Minor(wanted.saturating_add_signed(minors.parse()?)));
+            }
             ["foreign", name] => world.add_foreign(name),
             _ => return Err(format!("unknown command {words:?}").into()),
         }

@@ -4,6 +4,7 @@ mod access;
 mod audit;
 mod buckets;
 mod effects;
+mod interrupt;
 mod lock;
 mod net;
 mod preflight;
@@ -11,6 +12,7 @@ mod remembered;
 mod server_types;
 mod spec;
 mod vault;
+mod versions;
 mod vpn;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,13 +45,13 @@ use ennead_terminal::ui;
 use ennead_terminal::units::minute;
 use ennead_vault::{Resolver, Vault};
 use futures::StreamExt as _;
+pub use interrupt::cancelled_by_ctrl_c;
 pub use lock::ChangeLock;
 pub use preflight::check_cloud;
 use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
 pub use server_types::check_spec_live;
 pub use spec::{Checked, check_spec, cloud_access};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 pub use vault::{OperatorVault, certificate_findings, vault_error};
 
@@ -152,7 +154,8 @@ impl Session {
         {
             return Err(secrets_elsewhere(global, &spec, &operator_vault.path(), false));
         }
-        let vault = Arc::new(operator_vault.open_for(purpose)?);
+        let opening = versions::open_vault(global, &spec, &client, &mut operator_vault, purpose);
+        let vault = Arc::new(Box::pin(opening).await?);
 
         let key = vault
             .operator_key()
@@ -268,6 +271,7 @@ impl Session {
 
     /// Uses the cloud's response, unless the platform has different secrets from this vault.
     fn accept(&self, mut cloud: CloudInventory) -> Result<Inventory, CommandError> {
+        self.require_version(&cloud)?;
         let vault = self.operator_vault.path();
         if let Some((_, key)) = cloud.ssh_keys.get_mut(&ssh_key_name(&self.spec.platform)) {
             if is_same_key(key, self.vault.former_operator_public_key()) {
@@ -295,6 +299,7 @@ impl Session {
         let Some(last) = last.filter(|_| error.is_outage()) else {
             return Err(cloud_error(&self.spec, &error));
         };
+        self.require_version(&last.cloud)?;
         let (warning, why) =
             (ui::paint("warning", ui::Tone::Warn), ennead_terminal::error::chain(&error));
         ui::say(format!("{warning}: {why}; using the addresses from {}", minute(last.at)));
@@ -307,8 +312,8 @@ impl Session {
         let vault = self.operator_vault.path();
         let last = Remembered::load(&self.global, &self.spec);
         match last.filter(|last| last.is_fresh(&self.spec, &vault)) {
-            Some(last) => Ok(self.learn(last.cloud)),
-            None => self.observe_cloud_or_remember().await,
+            Some(last) if self.require_version(&last.cloud).is_ok() => Ok(self.learn(last.cloud)),
+            _ => self.observe_cloud_or_remember().await,
         }
     }
 
@@ -571,29 +576,4 @@ fn cloud_error(spec: &Spec, error: &CloudError) -> CommandError {
         other => cloud_hint(other),
     };
     CommandError::from_error(exit, error).hint(hint)
-}
-
-/// Returns a token that is cancelled by Ctrl-C. A second Ctrl-C ends the process immediately.
-///
-/// Call this before the first message about changes. After that, a single Ctrl-C no longer
-/// interrupts a change halfway.
-///
-/// # Errors
-/// The signal handler cannot be installed.
-pub fn cancelled_by_ctrl_c() -> Result<CancellationToken, CommandError> {
-    let mut ctrl_c = signal(SignalKind::interrupt()).or_exit(Exit::Internal)?;
-    let token = CancellationToken::new();
-    let cancel = token.clone();
-
-    tokio::spawn(async move {
-        ctrl_c.recv().await;
-        ennead_terminal::ui::say(
-            "Stopping after the current steps; press Ctrl-C again to stop at once.",
-        );
-        cancel.cancel();
-        ctrl_c.recv().await;
-        #[expect(clippy::exit, reason = "the operator asked twice")]
-        std::process::exit(130);
-    });
-    Ok(token)
 }

@@ -175,8 +175,15 @@ mod tests {
         }
         let (path, lab) = (dir.join("ennead.toml"), "lab".to_owned());
         let build = crate::Build { version: "", source: "" };
-        let global =
-            Global { spec: path, endpoint: None, lab, lab_state: Some(dir), verbose: 0, build };
+        let global = Global {
+            spec: path,
+            endpoint: None,
+            lab,
+            lab_state: Some(dir),
+            verbose: 0,
+            build,
+            version_rule: crate::VersionRule::Same,
+        };
         let mut cloud = spec("").cloud;
 
         let lab = cloud_access(&global, &cloud).unwrap();

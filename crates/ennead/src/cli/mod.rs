@@ -18,6 +18,7 @@ pub(crate) mod new_project;
 pub(crate) mod nodes;
 pub(crate) mod renamed;
 pub(crate) mod secrets;
+mod versions;
 pub(crate) mod volume;
 pub(crate) mod vpn;
 
@@ -108,10 +109,13 @@ pub(crate) struct GlobalArgs {
     pub(crate) verbose: u8,
 }
 
-impl From<GlobalArgs> for Global {
-    fn from(GlobalArgs { spec, endpoint, lab, lab_state, verbose }: GlobalArgs) -> Self {
+impl GlobalArgs {
+    /// Returns what a command is told.
+    pub(crate) fn for_command(self, command: &Command) -> Global {
+        let Self { spec, endpoint, lab, lab_state, verbose } = self;
         let build = Build { version: VERSION, source: env!("ENNEAD_SOURCE") };
-        Self { spec, endpoint, lab, lab_state, verbose, build }
+        let version_rule = command.version_rule();
+        Global { spec, endpoint, lab, lab_state, verbose, build, version_rule }
     }
 }
 

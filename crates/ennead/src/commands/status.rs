@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ennead_host::clock;
 use ennead_model::{ComponentName, Inventory, NodeFacts, NodeName, Role, components};
-use ennead_planner::plan::{MAINTENANCE, RETIREMENT, UPDATE};
+use ennead_planner::plan::{MAINTENANCE, RETIREMENT, UPDATE, UPGRADE};
 use ennead_platform::session::Session;
 use ennead_platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
 use ennead_platform::{Global, supabase, unlogged};
@@ -176,6 +176,9 @@ fn print(status: &Status) {
         ui::line(format!("{word}: {apps}; `ennead app list` and `ennead logs` show why"));
     }
 
+    if let Some(other) = &status.other_version {
+        ui::line(format!("{}: {other}", ui::paint("other version", Tone::Warn)));
+    }
     print_updates(&status.nodes);
     print_warnings(status);
     supabase::warnings(&status.open_objects).for_each(ui::line);
@@ -200,6 +203,7 @@ fn print_maintenance(node: &NodeStatus) {
                 "for `ennead node update`; if that was interrupted, run the same command again"
                     .to_owned()
             }
+            UPGRADE => "for a new version of Kubernetes; `ennead up` finishes that".to_owned(),
             other => {
                 format!("for a {other}; if that was interrupted, run the same command again")
             }

@@ -7,8 +7,8 @@ use ennead_console::Order;
 use ennead_console::view::{Action, Model, Run, Tone};
 use ennead_deploy::versions::roll_back;
 use ennead_model::AppName;
-use ennead_platform::Global;
 use ennead_platform::session::Session;
+use ennead_platform::{Global, VersionRule};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio_util::sync::CancellationToken;
 
@@ -72,7 +72,8 @@ pub(super) async fn execute(
 
 async fn return_to_previous(global: &Global, app: &str) -> Result<(), CommandError> {
     let app = AppName::new(app).or_exit(Exit::Usage)?;
-    roll_back(&Session::open(global).await?, &app, None).await
+    let global = Global { version_rule: VersionRule::Emergency, ..global.clone() };
+    roll_back(&Session::open(&global).await?, &app, None).await
 }
 
 #[cfg(test)]

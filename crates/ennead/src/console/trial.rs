@@ -15,9 +15,9 @@ use ennead_drill::{DrillReport, Fault, Mark, MarkKind, Progress, Target};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::files;
 use ennead_model::NodeName;
-use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
+use ennead_platform::{Global, VersionRule};
 use tokio_util::sync::CancellationToken;
 
 use super::{Shown, change, in_words, sentence};
@@ -62,6 +62,7 @@ async fn cut(
     shown: &Shown,
     cancel: &CancellationToken,
 ) -> Result<(DrillReport, Utf8PathBuf), CommandError> {
+    let global = &Global { version_rule: VersionRule::Same, ..global.clone() };
     let session = Session::open(global).await?;
     // A platform without a public address has no users.
     let addresses = session.public_address().await.ok().map(|it| Addresses::new(&[it]));

@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use ennead_model::inventory::with_maintenance;
+use ennead_model::inventory::{with_maintenance, with_version};
 use ennead_model::{CloudAction, FloatingIpFacts, NodeName, RecordFacts, VolumeFacts, ZoneFacts};
 
 use super::super::EffectError;
@@ -19,6 +19,11 @@ impl State {
             CloudAction::SetMaintenance { server, operation } => {
                 let server = self.server(server)?;
                 let wanted = with_maintenance(&server.labels, operation.as_deref());
+                Ok(std::mem::replace(&mut server.labels, wanted.clone()) != wanted)
+            }
+            CloudAction::SetVersion { server, version, from } => {
+                let server = self.server(server)?;
+                let wanted = with_version(&server.labels, version, from.as_deref());
                 Ok(std::mem::replace(&mut server.labels, wanted.clone()) != wanted)
             }
             CloudAction::SetServerType { server, server_type } => {

@@ -11,6 +11,7 @@ mod nodes;
 mod operate;
 mod reach;
 mod restore;
+mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -18,6 +19,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use ennead_components::declaration::Disruption;
+use ennead_components::kubernetes::minor::Minor;
 use ennead_components::{Component, Context, runs_on};
 use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
 use ennead_model::inventory::installation;
@@ -85,6 +87,8 @@ struct Instance {
     drift: Vec<String>,
     /// The addresses in its files.
     addresses: BTreeSet<Ipv4Addr>,
+    /// Its version of Kubernetes, until it gets an order.
+    other_minor: Option<Minor>,
 }
 
 impl Clone for SimulatedWorld {

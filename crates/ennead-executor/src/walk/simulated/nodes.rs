@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ennead_components::kubernetes::minor;
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{
     ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeAction,
@@ -87,6 +88,7 @@ impl State {
     fn begin_order(&mut self, order: &NodeOrder) -> Result<Begun, EffectError> {
         self.check_answers(&order.node)?;
         let digest = self.digest(order)?;
+        self.note_new_minor(order);
 
         let machine = self.nodes.entry(order.node.clone()).or_default();
         if order.generation < machine.generation {
@@ -122,6 +124,7 @@ impl State {
             instance.started = true;
             instance.broken = false;
             instance.restarting = false;
+            instance.other_minor = None;
             instance.drift.clear();
             let texts = order.actions.iter().flat_map(NodeAction::texts);
             let words =
@@ -234,6 +237,7 @@ impl State {
             };
 
             let mut facts = BTreeMap::new();
+            facts.extend(instance.other_minor.map(|it| (minor::FACT.to_owned(), it.to_string())));
             if name == components::BASE {
                 let updates = machine.is_some_and(|it| it.updates);
                 facts.insert("updates".to_owned(), (if updates { "3" } else { "0" }).to_owned());
