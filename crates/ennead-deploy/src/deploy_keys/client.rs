@@ -4,6 +4,7 @@ use camino::Utf8Path;
 use ennead_host::ssh::{control_directory, open_shell};
 use ennead_host::{Command, Host as _, Identity, SshHost, SshTarget, files};
 use ennead_model::{App, AppName};
+use ennead_planner::version::OWN;
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::check_spec;
@@ -11,7 +12,7 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use tokio::io::AsyncReadExt as _;
 
-use super::{REQUEST, Request, TOKEN, Token, VARIABLE, decode, encode};
+use super::{REQUEST, Request, TOKEN, Token, VARIABLE, VERSION, decode, encode};
 use crate::{export, find, image, oci, origin};
 
 /// Builds and deploys the named applications, or all of the key's, and calls `on_deployed` after
@@ -90,7 +91,8 @@ impl Client {
 
     /// Sends a request, whose output goes to this terminal. Returns its exit status.
     pub async fn ask(&self, request: &Request) -> Result<u8, CommandError> {
-        let status = open_shell(&self.target, &self.identity, &[encode(REQUEST, request)]).await;
+        let words = [encode(REQUEST, request), encode(VERSION, &OWN)];
+        let status = open_shell(&self.target, &self.identity, &words).await;
         Ok(u8::try_from(status.or_exit(Exit::ApplyFailed)?).unwrap_or(u8::MAX))
     }
 

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::uses::Use;
-use super::{Grant, Request, id, images};
+use super::{Grant, Request, VERSION, id, images, require_same_version};
 use crate::cluster::{Cluster, logs_command, open_here};
 use crate::listing::{self, Listed};
 use crate::release::IfUnchanged;
@@ -75,11 +75,18 @@ pub async fn serve(id: &str) -> Result<Answer, CommandError> {
         return Ok(Answer::Done);
     }
     let Some(request) = Request::find_in(&line) else {
+        if line.contains(VERSION) {
+            require_same_version(&line)?;
+        }
         return Err(CommandError::usage(
             "a deploy key opens no shell, and this is not a request that the node knows",
         )
         .hint("use the version of ennead that the platform runs"));
     };
+
+    if request.needs_same_version() {
+        require_same_version(&line)?;
+    }
 
     let (gateway, cluster) = open_here()?;
     let grant = current(&cluster, id).await?.ok_or_else(ended)?;

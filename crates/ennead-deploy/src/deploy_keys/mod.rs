@@ -16,6 +16,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ennead_components::kubernetes::apps::Origin;
 use ennead_host::SshTarget;
 use ennead_model::{App, AppName, PersonName, sha256_hex};
+use ennead_planner::version;
 use ennead_terminal::error::CommandError;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
@@ -34,6 +35,9 @@ const LABEL: &str = "ennead/deploy-key";
 pub const TOKEN: &str = "ennead-deploy-key-";
 /// The beginning of a request.
 const REQUEST: &str = "request-";
+/// The beginning of the word with the client's version of ennead. It is apart from the request, so
+/// that a node can read it even if it does not know the request.
+const VERSION: &str = "version-";
 
 /// What a key may do. Kubernetes keeps it.
 #[derive(Debug, Serialize, Deserialize)]
@@ -59,7 +63,9 @@ pub struct Token {
 /// What a key asks of a node.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Fails unless these applications could be deployed.
+    /// Fails unless these applications could be deployed. Nodes that would not compare the
+    /// versions know it only by its former name, so they refuse it.
+    #[serde(rename = "CheckDeploy", alias = "Check")]
     Check {
         apps: Vec<App>,
     },
@@ -102,6 +108,18 @@ impl Request {
         command.split([' ', ';']).find_map(|word| decode(REQUEST, word))
     }
 
+    /// Returns whether the client must have the node's version. A rollback must work in any case.
+    fn needs_same_version(&self) -> bool {
+        match self {
+            Self::Check { .. } | Self::Deploy { .. } | Self::Run(_) => true,
+            Self::MissingBlobs { .. }
+            | Self::Put { .. }
+            | Self::Rollback { .. }
+            | Self::Apps { .. }
+            | Self::Logs { .. } => false,
+        }
+    }
+
     /// Returns the applications that it names.
     fn apps(&self) -> Vec<&AppName> {
         match self {
@@ -115,6 +133,20 @@ impl Request {
             | Self::Run(Run { app, .. }) => vec![app],
         }
     }
+}
+
+/// Fails unless the command that the SSH server has received comes from this version of ennead.
+fn require_same_version(command: &str) -> Result<(), CommandError> {
+    let named = command.split([' ', ';']).find_map(|word| decode::<String>(VERSION, word));
+    let client = named.and_then(|it| it.parse().ok()).unwrap_or(version::UNNAMED);
+    let own = version::own();
+    if client == own {
+        return Ok(());
+    }
+
+    let message = format!("the platform runs ennead {own}, and this is {client}");
+    let upgrade = if client > own { "or have an operator run `ennead up` first" } else { "" };
+    Err(CommandError::blocked(message).hint(format!("install ennead {own}")).hint(upgrade))
 }
 
 /// Returns a value as one word that needs no quoting.

@@ -49,6 +49,18 @@ fn a_key_is_refused_every_request_about_another_application() {
 }
 
 #[test]
+fn another_version_learns_which_to_install_even_if_its_request_is_unknown() {
+    let from = |version: &str| {
+        require_same_version(&format!("request-unknown {}", encode(VERSION, &version)))
+    };
+    assert!(from(version::OWN).is_ok());
+
+    let install = format!("install ennead {}", version::OWN);
+    assert_eq!(from("0.1.0").unwrap_err().hints, [install]);
+    assert!(from("99.0.0").unwrap_err().hints.concat().contains("`ennead up`"));
+}
+
+#[test]
 fn shell_commands_and_names_that_could_leave_their_place_are_no_requests() {
     let logs =
         |app| encode(REQUEST, &json!({ "Logs": { "app": app, "lines": 1, "follow": false } }));
