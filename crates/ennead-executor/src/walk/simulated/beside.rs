@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use ennead_hcloud::types::Labels;
 use ennead_model::inventory::{with_maintenance, with_version};
 use ennead_model::{CloudAction, FloatingIpFacts, NodeName, RecordFacts, VolumeFacts, ZoneFacts};
 
@@ -13,18 +14,24 @@ use super::cloud::{insert, missing};
 const FLOATING_FIRST: u32 = u32::from_be_bytes([203, 0, 113, 0]);
 
 impl State {
+    fn relabel(
+        &mut self,
+        server: &str,
+        change: impl FnOnce(&Labels) -> Labels,
+    ) -> Result<bool, EffectError> {
+        let server = self.server(server)?;
+        let wanted = change(&server.labels);
+        Ok(std::mem::replace(&mut server.labels, wanted.clone()) != wanted)
+    }
+
     /// Applies an action on an object other than a server. Returns whether something changed.
     pub(super) fn change_beside(&mut self, action: &CloudAction) -> Result<bool, EffectError> {
         match action {
             CloudAction::SetMaintenance { server, operation } => {
-                let server = self.server(server)?;
-                let wanted = with_maintenance(&server.labels, operation.as_deref());
-                Ok(std::mem::replace(&mut server.labels, wanted.clone()) != wanted)
+                self.relabel(server, |it| with_maintenance(it, operation.as_deref()))
             }
             CloudAction::SetVersion { server, version, from } => {
-                let server = self.server(server)?;
-                let wanted = with_version(&server.labels, version, from.as_deref());
-                Ok(std::mem::replace(&mut server.labels, wanted.clone()) != wanted)
+                self.relabel(server, |it| with_version(it, version, from.as_deref()))
             }
             CloudAction::SetServerType { server, server_type } => {
                 let facts = self.server(server)?;
