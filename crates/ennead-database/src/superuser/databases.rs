@@ -14,6 +14,8 @@ use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OldPassword {
     Revoke,
+    /// Like `Revoke`, while replicas use the current one: that is not set again.
+    RevokeOthers,
     /// Old replicas use it until new ones are ready.
     Keep,
 }
@@ -56,18 +58,18 @@ impl Application {
 
         // A new digest, even of the same password, would invalidate the one that the poolers have.
         let can_log_in = "SELECT FROM pg_roles WHERE rolname = $1 AND rolcanlogin";
-        let keeps_old = *old_password == OldPassword::Keep;
-        if !(keeps_old && postgres.finds(can_log_in, &[login.as_str()]).await?) {
+        let is_in_use = *old_password != OldPassword::Revoke;
+        if !(is_in_use && postgres.finds(can_log_in, &[login.as_str()]).await?) {
             postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", login, password)).await?;
         }
 
-        // Of the earlier logins, at most the newest keeps working.
-        let others =
-            "SELECT rolname FROM pg_roles WHERE rolcanlogin AND rolname ~ $1 AND rolname <> $2
-            ORDER BY oid DESC";
+        // Of the earlier logins, at most the newest keeps working. An owner without a password can
+        // log in only so that its jobs run.
+        let others = "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL
+            AND rolname ~ $1 AND rolname <> $2 ORDER BY oid DESC";
         let pattern = format!("^{database}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$");
         let others: Vec<Identifier> = postgres.column(others, &[&pattern, login.as_str()]).await?;
-        for role in others.iter().skip(usize::from(keeps_old)) {
+        for role in others.iter().skip(usize::from(*old_password == OldPassword::Keep)) {
             postgres.run(sql!("ALTER ROLE {} NOLOGIN", role)).await?;
         }
 

@@ -79,6 +79,12 @@ class Tests(unittest.TestCase):
             deploy(*login, "Keep")
         self.assertEqual([logs_in(*login) for login in logins], [False, True, True])
 
+        digest = "SELECT rolpassword FROM pg_authid WHERE rolname = 'shop_0000002'"
+        in_use = sql(digest)
+        deploy(*logins[2], "RevokeOthers")
+        self.assertEqual(([logs_in(*login) for login in logins], sql(digest)), ([False, False, True], in_use))
+
+        deploy(*logins[1], "Keep")
         deploy(*logins[2], "Revoke")
 
         self.assertEqual([logs_in(*login) for login in logins], [False, False, True])
