@@ -19,11 +19,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
 use super::release::IfUnchanged;
+use super::secrets::Values;
 use super::settings::Settings;
 
 /// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows
 /// ten.
-const PARALLEL: usize = 4;
+pub(super) const PARALLEL: usize = 4;
 
 /// Deploys applications with their images from the registries in parallel, except for those that
 /// share a database. After a failure, no more are started.
@@ -92,6 +93,27 @@ pub async fn one(
 pub(super) fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     let context = session.spec().context();
 
+    let (mut secrets, environment) = variables(session, app)?;
+
+    let project = session.spec_path().parent().unwrap_or(".".into());
+    let credentials = super::credentials::Credentials::of(Some(&session.spec().cloud), project);
+    secrets.extend(super::files::read(project, &credentials, app, &environment)?);
+
+    let authorities = authorities(session)?;
+    let home = ennead_components::home::of_app(context.fleet, app).cloned();
+    Ok(Settings { app: app.clone(), host: apps::host(&context, app), home, authorities, secrets })
+}
+
+/// Returns the digest of the platform's CAs.
+pub(super) fn authorities(session: &Session) -> Result<String, CommandError> {
+    let cas = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
+    Ok(sha256_hex(cas.or_exit(Exit::Internal)?))
+}
+
+/// Returns an application's secret variables, and its whole environment.
+pub(super) fn variables(session: &Session, app: &App) -> Result<(Values, Values), CommandError> {
+    let context = session.spec().context();
+
     let declared =
         app.secrets.iter().map(|name| Ok((name.clone(), session.secret(&app.secret_name(name))?)));
     let mut secrets: BTreeMap<_, _> = declared.collect::<Result<_, CommandError>>()?;
@@ -113,14 +135,7 @@ pub(super) fn settings(session: &Session, app: &App) -> Result<Settings, Command
         environment.insert(name.clone(), expanded);
     }
 
-    let project = session.spec_path().parent().unwrap_or(".".into());
-    let credentials = super::credentials::Credentials::of(Some(&session.spec().cloud), project);
-    secrets.extend(super::files::read(project, &credentials, app, &environment)?);
-
-    let cas = session.vault().resolve(&Ref::new(RefKind::Ca, "platform"));
-    let authorities = sha256_hex(cas.or_exit(Exit::Internal)?);
-    let home = ennead_components::home::of_app(context.fleet, app).cloned();
-    Ok(Settings { app: app.clone(), host: apps::host(&context, app), home, authorities, secrets })
+    Ok((secrets, environment))
 }
 
 /// Returns a value of the environment with its variables and secrets filled in.

@@ -34,6 +34,7 @@ mod preview;
 mod prune;
 pub mod registries;
 pub mod release;
+pub mod renew;
 mod rollout;
 pub mod routes;
 mod secrets;

@@ -61,7 +61,7 @@ pub struct Template {
 #[serde(default)]
 pub(crate) struct TemplateMetadata {
     pub(crate) labels: Texts,
-    annotations: Texts,
+    pub(crate) annotations: Texts,
 }
 
 /// The phase of a pod.

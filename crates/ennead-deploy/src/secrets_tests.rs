@@ -240,3 +240,22 @@ async fn a_secret_that_breaks_the_previous_version_too_is_named() {
         platform.expect("one", &[("TOKEN", "good"), (FILE, "")]);
     }
 }
+
+#[tokio::test]
+async fn the_running_version_gets_new_secrets_once_and_keeps_its_image_and_its_file() {
+    let platform = Platform::new();
+    let old = [("TOKEN", "a leaked value"), (FILE, "token: a leaked value;")];
+    platform.deploy("first", &old).await.unwrap();
+    platform.deploy("second", &old).await.unwrap();
+    platform.versions().return_to(None).await.unwrap();
+
+    let today = values(&[("TOKEN", "a fresh value")]);
+    for _ in 0..2 {
+        let stored = Settings::load(&platform.cluster, &platform.app.name).await.unwrap();
+        crate::renew::one(&platform.cluster, stored, &today, "other CAs").await.unwrap();
+
+        platform.expect("first", &[("TOKEN", "a fresh value"), (FILE, "token: a fresh value;")]);
+        assert_eq!(platform.kubernetes.lock().unwrap().sets.len(), 3);
+        assert!(!platform.stores("leaked"));
+    }
+}

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{Restore, goal, in_use, report};
-use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
-use ennead_components::postgres;
+use ennead_components::kubernetes::apps::database_secret;
 use ennead_database::superuser::OldPassword;
 use ennead_model::{Plan, Step};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
@@ -15,7 +14,7 @@ use ennead_terminal::ui;
 use tokio_util::sync::CancellationToken;
 
 use super::operation::{self, Run};
-use super::{database, supabase, unlogged};
+use super::{database, passwords, supabase, unlogged};
 use crate::Global;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
@@ -109,20 +108,14 @@ pub async fn execute(
 /// still have revoked ones.
 async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     let apps = session.spec().fleet.apps.values();
-    let (primary, mut managed) = (database::primary(session).await?, Vec::new());
+    let primary = database::primary(session).await?;
     for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
         let password = session.secret(&database_secret(name))?;
         database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;
-        managed.extend([login_role(name, &password), migration_role(name)]);
     }
     supabase::ensure(session).await?;
 
-    let sql =
-        "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL ORDER BY 1";
-    let roles = database::query(session, &primary, sql).await?;
-    let is_other =
-        |role: &&str| !managed.iter().any(|it| it == role) && !postgres::is_platforms_role(role);
-    let others: Vec<&str> = roles.lines().filter(is_other).collect();
+    let others = passwords::unknown_roles(session).await?;
     if !others.is_empty() {
         ui::say(format!(
             "The vault does not know these roles, so their passwords are those in the backup: {}. \

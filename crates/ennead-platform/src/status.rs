@@ -41,6 +41,9 @@ pub struct Status {
     pub open_objects: Vec<ennead_database::superuser::Open>,
     /// A sentence for each database with unlogged tables.
     pub unlogged_tables: Vec<String>,
+    /// A sentence about a removal of people or a change of all secrets that is unfinished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unfinished_lockout: Option<String>,
     /// Certificates and CAs that expire soon.
     pub certificates: Vec<Finding>,
     /// The project's remaining requests to the cloud's API, as of the last response. `None` until
@@ -131,6 +134,7 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         unused_volumes: unused_volumes(spec, inventory),
         open_objects: Vec::new(),
         unlogged_tables: Vec::new(),
+        unfinished_lockout: None,
         certificates: Vec::new(),
         api_requests_left: None,
     }

@@ -25,6 +25,7 @@ mod spec;
 mod supabase;
 mod text;
 
+pub use operator::without_ssh_keys;
 pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with};
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};
 pub use promise::Promise;

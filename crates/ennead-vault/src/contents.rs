@@ -9,6 +9,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::life::Life;
+use crate::lockout::Lockout;
 use crate::recipients::Recipients;
 use crate::requirements::LeafRequest;
 use crate::trust::Overlap;
@@ -134,6 +135,8 @@ pub struct Vault {
     /// open it.
     #[serde(default, skip_serializing_if = "Recipients::is_empty")]
     pub(super) recipients: Recipients,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) lockout: Option<Lockout>,
 }
 
 impl Vault {
@@ -152,6 +155,7 @@ impl Vault {
             operator: None,
             wireguard: BTreeMap::new(),
             recipients: Recipients::default(),
+            lockout: None,
         }
     }
 

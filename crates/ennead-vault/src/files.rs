@@ -3,6 +3,8 @@
 //!
 //! A change holds a lock while it reads, changes and atomically writes the file.
 
+use std::collections::BTreeSet;
+
 use age::x25519::Identity;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::store;
@@ -155,6 +157,20 @@ impl VaultFiles {
     pub fn remove_recipient(&mut self, who: &str, own_too: bool) -> Result<(), VaultError> {
         let identities = self.own_identities()?;
         self.change_recipients(|vault| vault.remove_recipient(who, &identities, own_too))
+    }
+
+    /// Like [`VaultFiles::remove_recipient`], for those of these names that are recipients. Always
+    /// writes the list, so that repeating it finishes an interrupted removal.
+    pub fn remove_recipients(&mut self, names: &BTreeSet<String>) -> Result<(), VaultError> {
+        let identities = self.own_identities()?;
+        self.change_recipients(|vault| {
+            for name in names {
+                if vault.recipients().any(|(known, _)| known == name) {
+                    vault.remove_recipient(name, &identities, false)?;
+                }
+            }
+            Ok(())
+        })
     }
 
     /// Returns the recipients of this operator's identities. Creates an identity if there is none.

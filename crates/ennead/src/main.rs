@@ -7,7 +7,9 @@
 mod cli;
 mod commands;
 mod console;
+mod lockout;
 mod output;
+mod people;
 mod profile;
 #[cfg(test)]
 mod reference;
@@ -27,6 +29,7 @@ use crate::cli::apps::AppCommand;
 use crate::cli::audit::AuditCommand;
 use crate::cli::drill::DrillCommand;
 use crate::cli::nodes::{NodeCommand, ReplaceArgs};
+use crate::cli::people::PeopleCommand;
 use crate::cli::vpn::VpnCommand;
 use crate::cli::{Cli, Command};
 use crate::error::{CommandError, OrExit};
@@ -150,7 +153,10 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Database(command) => Box::pin(commands::database::run(&global, &command)).await?,
         Command::Node(command) => dispatch_node(&global, &command).await?,
         Command::Supabase(command) => commands::supabase::run(&global, &command).await?,
-        Command::Secret(command) => commands::secrets::run(&global, &command).await?,
+        Command::People(command) => Box::pin(dispatch_people(&global, &command)).await?,
+        Command::Secret(command) => {
+            Box::pin(commands::secrets::run(&global, &command, &async || up(&global).await)).await?
+        }
         Command::Cert(command) => commands::secrets::certs::run(&global, &command).await?,
         Command::Drill(DrillCommand::NewProject(args)) => {
             Box::pin(commands::new_project::run(&global, &args)).await?
@@ -209,6 +215,21 @@ async fn dispatch_node(global: &Global, command: &NodeCommand) -> Result<Exit, C
         NodeCommand::CheckNetwork { json } => commands::net::run(global, *json).await,
         NodeCommand::RecoverEtcd(args) => commands::etcd::run(global, args).await,
     }
+}
+
+async fn dispatch_people(global: &Global, command: &PeopleCommand) -> Result<Exit, CommandError> {
+    match command {
+        PeopleCommand::List { json } => commands::people::list(global, *json).await,
+        PeopleCommand::Remove(args) => {
+            commands::people::remove(global, args, &async || up(global).await).await
+        }
+    }
+}
+
+/// Runs `up` as a step of another command. A leaver's keys must go even if a bucket is too open.
+async fn up(global: &Global) -> Result<Exit, CommandError> {
+    let args = cli::UpArgs { wait: true, allow_open_backups: true, ..cli::UpArgs::default() };
+    Box::pin(commands::up::run(global, &args)).await
 }
 
 /// Rebuilds or deletes a node's server, and lets `up` set it up again.

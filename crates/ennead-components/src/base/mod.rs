@@ -8,6 +8,7 @@ mod spec;
 
 pub use action::Action;
 pub use apply::{Updates, refresh};
+pub use plan::KEY_PATHS;
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

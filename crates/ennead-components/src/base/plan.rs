@@ -29,6 +29,8 @@ const SSH_PORT: u16 = 22;
 /// keys in the spec.
 const OWN_KEY_PATH: &str = "/root/.ssh/authorized_keys";
 const AUTHORIZED_KEYS_PATH: &str = "/root/.ssh/authorized_keys2";
+/// All files with keys that may log in as root.
+pub const KEY_PATHS: [&str; 2] = [OWN_KEY_PATH, AUTHORIZED_KEYS_PATH];
 const HOST_KEY_PATH: &str = "/etc/ssh/ssh_host_ed25519_key";
 /// Memory of the kernel and the system's own services, in MiB.
 const SYSTEM_MIB: u32 = 256;

@@ -25,7 +25,7 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::objects::Kind;
-use crate::one_off::Run;
+use crate::one_off::{self, Run};
 
 /// The environment variable with a [`Token`].
 pub const VARIABLE: &str = "ENNEAD_DEPLOY_KEY";
@@ -165,7 +165,7 @@ pub fn id(public_key: &str) -> String {
 
 impl Grant {
     /// Returns the name of a key's ConfigMap.
-    pub fn object(name: &PersonName) -> String {
+    fn object(name: &PersonName) -> String {
         format!("deploy-key.{name}")
     }
 
@@ -184,6 +184,14 @@ impl Grant {
             cluster.patch(&format!("configmap/{}", Self::object(&grant.name)), &patch).await?;
         }
         Ok(())
+    }
+
+    /// Deletes a key, and ends the commands that it has started.
+    pub async fn revoke(cluster: &Cluster, name: &PersonName) -> Result<(), CommandError> {
+        // Also before, because after an interruption, nothing would lead to them.
+        one_off::end(cluster, one_off::KEY, name.as_str()).await?;
+        cluster.kubectl(&["delete", "configmap", &Self::object(name)]).await?;
+        one_off::end(cluster, one_off::KEY, name.as_str()).await
     }
 
     /// Fails unless the key is for every application that a request names.

@@ -12,7 +12,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ),
     ("Monitor", &["status", "console", "logs", "alerts"]),
     ("Maintain and rehearse", &["node", "drill"]),
-    ("Control access", &["secret", "cert", "vpn", "audit"]),
+    ("Control access", &["people", "secret", "cert", "vpn", "audit"]),
     ("Troubleshoot", &["diagnose", "ssh", "kubectl"]),
     ("Set up your shell", &["completions"]),
 ];

@@ -16,6 +16,7 @@ pub(crate) mod logs;
 mod mentions;
 pub(crate) mod new_project;
 pub(crate) mod nodes;
+pub(crate) mod people;
 pub(crate) mod renamed;
 pub(crate) mod secrets;
 mod versions;
@@ -37,6 +38,7 @@ use crate::cli::backup::{BackupCommand, RestoreArgs};
 use crate::cli::drill::DrillCommand;
 use crate::cli::logs::LogsArgs;
 use crate::cli::nodes::NodeCommand;
+use crate::cli::people::PeopleCommand;
 use crate::cli::secrets::{CertsCommand, SecretsCommand};
 use crate::cli::volume::VolumeCommand;
 use crate::cli::vpn::VpnCommand;
@@ -159,6 +161,9 @@ pub(crate) enum Command {
     /// Show Supabase's keys, test it, or import a project
     #[command(subcommand)]
     Supabase(SupabaseCommand),
+    /// List who has a way in, and remove somebody who leaves
+    #[command(subcommand)]
+    People(PeopleCommand),
     /// Manage secrets and who can read them
     #[command(subcommand)]
     Secret(SecretsCommand),

@@ -32,9 +32,15 @@ pub(crate) enum SecretsCommand {
         /// Name of the secret
         #[arg(required_unless_present = "all")]
         name: Option<String>,
-        /// After a leak: renew everything that can change without downtime, and name the rest
+        /// After a leak: change all secrets of the platform, roll them out, and name what is left
         #[arg(long, conflicts_with = "name")]
         all: bool,
+        /// With --all: show the plan without changing anything
+        #[arg(long, conflicts_with = "name")]
+        dry_run: bool,
+        /// With --all: do not ask
+        #[arg(long, conflicts_with = "name")]
+        yes: bool,
     },
     /// Manage who can read the secrets
     #[command(subcommand)]
@@ -59,7 +65,7 @@ pub(crate) enum RecipientsCommand {
         /// Their public key from `recipients mine`: age1...
         recipient: String,
     },
-    /// Remove somebody; then run `secret rotate --all`, because they may have a copy
+    /// Remove only somebody's key; `people remove` also changes the secrets that they know
     Remove {
         /// Name or public key
         who: String,

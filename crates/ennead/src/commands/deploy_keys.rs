@@ -3,7 +3,7 @@
 use ennead_components::kubernetes;
 use ennead_deploy::cluster::Cluster;
 use ennead_deploy::deploy_keys::{Grant, TOKEN, Token, VARIABLE, encode, id, uses};
-use ennead_deploy::{find, one_off};
+use ennead_deploy::find;
 use ennead_host::{clock, environment};
 use ennead_model::{AppName, PersonName};
 use ennead_platform::Global;
@@ -37,10 +37,8 @@ pub(crate) async fn run(
             add(&session, &cluster, name, apps, expires).await?;
         }
         DeployKeysCommand::Remove { name } if exists(name) => {
-            let remove = ["delete", "configmap", &Grant::object(name)];
             let command = format!("deploy-keys remove {name}");
-            session.audited(&command, 1, cluster.kubectl(&remove)).await?;
-            one_off::end(&cluster, one_off::KEY, name.as_str()).await?;
+            session.audited(&command, 1, Grant::revoke(&cluster, name)).await?;
             ui::say(format!(
                 "{name} is removed. Its holder could read the secrets of its applications: rotate those if it leaked."
             ));

@@ -26,6 +26,7 @@ pub(crate) mod logs;
 pub(crate) mod net;
 pub(crate) mod new_project;
 pub(crate) mod operate;
+pub(crate) mod people;
 pub(crate) mod plan;
 pub(crate) mod redis_cli;
 pub(crate) mod secrets;

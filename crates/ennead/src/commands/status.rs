@@ -9,6 +9,7 @@ use ennead_planner::plan::{MAINTENANCE, RETIREMENT, UPDATE, UPGRADE};
 use ennead_platform::session::Session;
 use ennead_platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
 use ennead_platform::{Global, supabase, unlogged};
+use ennead_vault::Lockout;
 
 use crate::cli::StatusArgs;
 use crate::error::CommandError;
@@ -52,6 +53,7 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
         let inventory = session.ask_nodes(session.observe_cloud_or_remember().await?).await;
         let mut status = status_of(session.spec(), session.endpoint(), &inventory);
         status.certificates = session.vault().certificate_findings(clock::now());
+        status.unfinished_lockout = session.vault().lockout().map(Lockout::reminder);
         if let Some(primary) = primary(&inventory) {
             status.open_objects = supabase::open_objects(&session, primary).await;
             status.unlogged_tables = unlogged::warnings(&session, primary).await;
@@ -249,6 +251,7 @@ fn print_warnings(status: &Status) {
     let mut warnings: BTreeSet<String> = status.away_from_home.iter().cloned().collect();
     warnings.extend(status.unused_volumes.iter().cloned());
     warnings.extend(status.unlogged_tables.iter().cloned());
+    warnings.extend(status.unfinished_lockout.clone());
     for node in &status.nodes {
         for instance in &node.components {
             let Some(component) = ennead_components::find(&instance.name) else { continue };

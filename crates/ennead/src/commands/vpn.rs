@@ -1,13 +1,12 @@
 //! `ennead vpn`: manages access to the private networks.
 
-use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::vpn::{Person, gateways};
 use ennead_host::{clock, files};
 use ennead_model::{Node, PersonName, SiteName};
 use ennead_platform::Global;
 use ennead_platform::session::{Session, check_spec};
 use ennead_spec::Spec;
-use ennead_spec::people::{People, PeopleError, parse_expires};
+use ennead_spec::people::{People, parse_expires};
 use ennead_terminal::units::ago;
 use ennead_vault::new_wireguard_key;
 use jiff::Timestamp;
@@ -16,6 +15,7 @@ use serde::Serialize;
 use crate::cli::vpn::VpnAddArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::people::vpn_file::{VpnFile, people_error};
 use crate::profile::{Gateway, Profile};
 use crate::ui::{self, Cell, Tone};
 
@@ -32,7 +32,7 @@ pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, Comm
             .hint("choose a new file: profiles are never overwritten"));
     }
 
-    let store = Store::lock(&global.spec)?;
+    let store = VpnFile::lock(&global.spec)?;
     let mut people = store.load()?;
     let (private_key, public_key) = new_wireguard_key();
     let options = &spec.options.vpn;
@@ -62,7 +62,7 @@ pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, Comm
 fn hand_over(
     profile: &Profile<'_>,
     args: &VpnAddArgs,
-    store: &Store,
+    store: &VpnFile,
     people: &People,
 ) -> Result<(), CommandError> {
     let Some(out) = &args.out else {
@@ -148,7 +148,7 @@ fn describe(session: &Session, node: &Node) -> Result<Gateway, CommandError> {
 }
 
 pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, CommandError> {
-    let store = Store::lock(&global.spec)?;
+    let store = VpnFile::lock(&global.spec)?;
     let mut people = store.load()?;
     people.remove(name).map_err(people_error)?;
 
@@ -217,31 +217,4 @@ fn row(person: &Listed<'_>, now: Timestamp) -> Vec<Cell> {
         remaining.into(),
         Cell(state.to_owned(), tone),
     ]
-}
-
-/// The file with all people, locked for one command at a time.
-struct Store {
-    path: Utf8PathBuf,
-    _lock: files::FileLock,
-}
-
-impl Store {
-    fn lock(spec: &Utf8Path) -> Result<Self, CommandError> {
-        let path = People::beside(spec);
-        let lock = files::lock(&Utf8PathBuf::from(format!("{path}.lock"))).or_exit(Exit::Usage)?;
-        Ok(Self { path, _lock: lock })
-    }
-
-    fn load(&self) -> Result<People, CommandError> {
-        People::load(&self.path).map_err(people_error)
-    }
-
-    fn save(&self, people: &People) -> Result<(), CommandError> {
-        people.save(&self.path).map_err(people_error)
-    }
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "used in `map_err`")]
-fn people_error(error: PeopleError) -> CommandError {
-    CommandError::from_error(Exit::Usage, &error).hint(error.hint())
 }

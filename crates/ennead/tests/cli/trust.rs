@@ -61,26 +61,20 @@ fn secrets_are_listed_set_and_rotated_and_their_values_never_shown() {
 }
 
 #[test]
-fn after_a_leak_everything_is_renewed_or_named() {
-    let place = place();
+fn after_a_leak_the_plan_names_what_stays_and_nothing_changes_unasked() {
+    let place = Place::new("trust", include_str!("../scenarios/people.toml"));
     place.ennead(&["secret", "list"]).expect_code(0);
-    let old = Scan::of(&place);
+    let vault = || std::fs::read(place.path().join("ennead.secrets.age")).unwrap();
+    let before = vault();
 
-    let rotate = || place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
-    let (first, second) = (rotate(), rotate());
-    assert_eq!(first.out, second.out, "nothing gets worse before `up`");
-
-    let certificates = place.ennead(&["cert", "list", "--json"]).expect_code(0).json();
-    assert_eq!(certificates["authority"], "introduced");
-    let listed = place.ennead(&["secret", "list", "--json"]).expect_code(0).json();
-    for secret in listed.as_array().unwrap() {
-        let name = secret["name"].as_str().unwrap();
-        assert!(secret["can_change"] == true || first.out.contains(name), "{name}: {first:?}");
+    let plan = place.ennead(&["secret", "rotate", "--all", "--dry-run"]).expect_code(0).out;
+    for part in ["Hetzner Console", "volumes-key", "own secrets open: "] {
+        assert!(plan.contains(part), "no {part:?} in:\n{plan}");
     }
+    assert_eq!(Scan::of(&place).found_in(&plan), Vec::<String>::new());
 
-    for scan in [old, Scan::of(&place)] {
-        assert_eq!(scan.found_in(&format!("{first:?} {second:?}")), Vec::<String>::new());
-    }
+    place.ennead(&["secret", "rotate", "--all"]).expect_code(2).expect_error("not confirmed");
+    assert!(vault() == before, "the vault has changed");
 }
 
 #[test]

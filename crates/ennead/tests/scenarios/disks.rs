@@ -129,7 +129,7 @@ fn grow_and_rotate(lab: &TestLab) {
     let (before, old) = (started(), seals());
 
     lab.place.edit_spec("disk_gb = 10", "disk_gb = 20");
-    lab.place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
+    lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
     lab.expect_up();
 
     let size = lab.on_ok("core-2", "blockdev --getsize64 /dev/disk/by-id/scsi-0HC_Volume_*");

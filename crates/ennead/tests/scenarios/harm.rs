@@ -174,14 +174,13 @@ fn older_secrets_are_refused(lab: &TestLab) {
     };
 
     let leaked = keys();
-    lab.place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
-    assert_eq!(keys(), leaked, "nodes can be reached before `up`");
+    lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
+    assert!(keys().iter().all(|key| !leaked.contains(key)), "nodes still accept a leaked key");
 
     let vault = lab.place.path().join("ennead.secrets.age");
     let older = std::fs::read(&vault).unwrap();
     lab.place.ennead(&["secret", "rotate", "postgres-app"]).expect_code(0);
     lab.up();
-    assert!(keys().iter().all(|key| !leaked.contains(key)), "nodes still accept a leaked key");
 
     let newer = std::fs::read(&vault).unwrap();
     std::fs::write(&vault, older).unwrap();

@@ -183,12 +183,10 @@ fn back_up(lab: &TestLab, nodes: &[&str]) {
 
 /// Rotates all secrets, and cuts power as soon as the first node has the component's new ones.
 fn rotate(lab: &TestLab, component: &str, nodes: &[&str]) {
-    lab.place.ennead(&["secret", "rotate", "--all"]).expect_code(0);
-
+    let rotate = ["secret", "rotate", "--all", "--yes"];
     while_writing(lab, || {
-        interrupt(lab, &["up"], &format!("done converge {component}"), nodes);
-        lab.expect_up();
-        lab.place.ennead(&["deploy"]).expect_code(0);
+        interrupt(lab, &rotate, &format!("done converge {component}"), nodes);
+        lab.place.ennead(&rotate).expect_code(0);
     });
     lab.expect_settled();
 }

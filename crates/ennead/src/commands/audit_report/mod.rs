@@ -7,12 +7,9 @@ use std::collections::BTreeMap;
 
 use ennead_audit::{Ending, Run, Verdict};
 use ennead_components::backup::prove::Outcome;
-use ennead_components::kubernetes;
 use ennead_console::report::{Report, Section};
-use ennead_deploy::cluster::Cluster;
-use ennead_deploy::deploy_keys::{Grant, uses};
 use ennead_host::{clock, files};
-use ennead_model::{AppName, Inventory, components};
+use ennead_model::{Inventory, components};
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, backups};
@@ -22,6 +19,7 @@ use jiff::Timestamp;
 use crate::cli::audit::ReportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
+use crate::people::{Way, Ways};
 use crate::ui;
 
 pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, CommandError> {
@@ -31,7 +29,7 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
 
     let sections = async {
         let inventory = session.ask_nodes(session.observe_cloud_or_remember().await?).await;
-        let mut access = access(&session).await;
+        let mut access = access(global, &session).await?;
 
         let runs = session.audited_runs().await?;
         let applied =
@@ -132,44 +130,23 @@ async fn restore_tests(session: &Session) -> Section {
     section
 }
 
-async fn access(session: &Session) -> Section {
-    let about = "People are listed from the files of this report's author, and deploy keys from \
-                 the running platform. Whoever can open the Hetzner project has all rights too; \
-                 ennead has no record of that.";
-    let mut section = Section::new("Who has access", about, &["Who", "To what", "Until"]);
-    let until = |at: Option<Timestamp>| at.map_or_else(|| "no end date".to_owned(), minute);
-    let mut add = |who: &str, what: &str, at| {
-        section.rows.push(vec![who.to_owned(), what.to_owned(), until(at)]);
+async fn access(global: &Global, session: &Session) -> Result<Section, CommandError> {
+    let about = "People are listed from the files of this report's author, and SSH keys and deploy \
+                 keys also from the running platform. Whoever can open the Hetzner project has all \
+                 rights too; ennead has no record of that.";
+    let Ways { ways, mut gaps } = Ways::collect(global, session).await?;
+    gaps.extend(session.vault().lockout().map(|it| format!("{}.", it.reminder())));
+
+    let row = |way: Way| {
+        let until = way.expires.map_or_else(|| "no end date".to_owned(), minute);
+        vec![way.name, way.door.describe(), until]
     };
-
-    let people: Vec<&str> = session.vault().recipients().map(|(name, _)| name).collect();
-    for name in if people.is_empty() { vec!["whoever created the platform"] } else { people } {
-        add(name, "everything: the secrets", None);
-    }
-    for key in &session.spec().operator.ssh_public_keys {
-        let comment = key.splitn(3, ' ').nth(2);
-        add(comment.unwrap_or("an SSH key without a name"), "root on every server", None);
-    }
-    for person in &session.spec().options.vpn.people {
-        add(person.name.as_str(), "the private networks, by VPN", person.expires);
-    }
-
-    if session.spec().fleet.running(kubernetes::NAME).next().is_some() {
-        let grants = async {
-            let cluster = Cluster::open(session).await?;
-            uses::collect(session, &cluster).await?;
-            Grant::find(&cluster, None).await
-        };
-        let grants = grants.await;
-        for grant in grants.iter().flatten().filter(|grant| grant.is_current(clock::now())) {
-            let apps: Vec<&str> = grant.apps.iter().map(AppName::as_str).collect();
-            add(&grant.who(), &format!("the applications {}", apps.join(", ")), grant.expires);
-        }
-        if let Err(CommandError { message, .. }) = grants {
-            section.gaps.push(format!("Deploy keys and their deploys are missing: {message}."));
-        }
-    }
-    section
+    let rows = ways.into_iter().map(row).collect();
+    Ok(Section {
+        rows,
+        gaps,
+        ..Section::new("Who has access", about, &["Who", "To what", "Until"])
+    })
 }
 
 fn encryption(session: &Session, inventory: &Inventory) -> Section {

@@ -12,10 +12,11 @@ use ennead_vault::{SecretFacts, Vault};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Serialize;
 
-use self::rotate::why_immutable;
 use crate::cli::secrets::SecretsCommand;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::lockout::Up;
+use crate::lockout::advice::why_immutable;
 use crate::ui::{self, Cell, Tone};
 
 /// The default editor, which every Debian system has.
@@ -38,14 +39,20 @@ struct Listed<'a> {
 }
 
 /// Lists or changes secrets.
-pub(crate) async fn run(global: &Global, command: &SecretsCommand) -> Result<Exit, CommandError> {
+pub(crate) async fn run(
+    global: &Global,
+    command: &SecretsCommand,
+    up: &impl Up,
+) -> Result<Exit, CommandError> {
     let mut vault = OperatorVault::of_spec(global)?;
     match command {
         SecretsCommand::List { json } => list(&vault.open(false)?, *json),
         SecretsCommand::Set { name } => set(&mut vault, name).await?,
         SecretsCommand::Import { app } => import::run(global, &mut vault, app)?,
         SecretsCommand::Edit => edit(&mut vault).await?,
-        SecretsCommand::Rotate { name: None, .. } => rotate::run(&mut vault)?,
+        SecretsCommand::Rotate { name: None, dry_run, yes, .. } => {
+            rotate::run(global, *dry_run, *yes, up).await?;
+        }
         SecretsCommand::Rotate { name: Some(name), .. } => {
             refuse_immutable(name)?;
             vault.change(|vault, _| vault.rotate_secret(name, clock::now()))?;

@@ -39,7 +39,7 @@ pub(super) fn run(
             vault.files().remove_recipient(who, *own).map_err(|error| vault_error(&error))?;
             ui::say(format!("{who} can no longer open the secrets; {}", share_both(vault)));
             ui::say(
-                "They can still read old copies: `ennead secret rotate --all` renews what is in them.",
+                "They can still read old copies: `ennead secret rotate --all` changes what is in them.",
             );
         }
     }

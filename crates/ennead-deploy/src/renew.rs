@@ -1,0 +1,156 @@
+//! Gives the running versions of applications the secrets in the vault.
+//!
+//! It builds nothing, and takes no application's settings or files from the operator's directory.
+//! So it also works for versions that CI has deployed, and after a rollback.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use ennead_components::kubernetes;
+use ennead_components::leaf::CA_PATH;
+use ennead_components::supabase::REST;
+use ennead_model::{App, AppName};
+use ennead_platform::progress::say_with_time;
+use ennead_platform::session::Session;
+use ennead_platform::{partial, passwords, supabase};
+use ennead_terminal::error::CommandError;
+use futures::{StreamExt as _, stream};
+use serde_json::json;
+
+use super::cluster::Cluster;
+use super::deploy::{PARALLEL, authorities, variables};
+use super::objects::Kind;
+use super::secrets::{Renewal, Secrets, Values, forget_old};
+use super::settings::Settings;
+use super::versions::Versions;
+
+/// Annotation of pods with the digest of the CAs, which makes them start again.
+const AUTHORITIES: &str = "ennead/authorities";
+/// The length of the shortest login that ennead makes. A shorter value may be in a file by chance.
+const VALUE_CHARS_MIN: usize = 9;
+
+/// Restarts the applications whose secrets have changed, and then revokes their old passwords. The
+/// caller must hold the platform's lock.
+pub async fn all(session: &Session) -> Result<(), CommandError> {
+    if session.spec().fleet.running(kubernetes::NAME).next().is_none() {
+        return passwords::revoke_old(session).await;
+    }
+
+    let cluster = Cluster::open(session).await?;
+    let deployed = deployed(session, &cluster).await?;
+    let apps: Vec<&App> = deployed.iter().map(|settings| &settings.app).collect();
+    partial::refuse_deploy(session, &apps).await?;
+
+    passwords::admit_new(session).await?;
+    if apps.iter().any(|app| app.name.as_str() == REST) {
+        supabase::ensure(session).await?;
+    }
+
+    let authorities = authorities(session)?;
+    let renewals = deployed.into_iter().map(async |stored: Settings| {
+        let (today, _) = variables(session, &stored.app)?;
+        Box::pin(one(&cluster, stored, &today, &authorities)).await
+    });
+    // One application that fails must not leave the others with their old secrets.
+    let results: Vec<_> = stream::iter(renewals).buffer_unordered(PARALLEL).collect().await;
+    results.into_iter().collect::<Result<(), _>>()?;
+
+    passwords::revoke_old(session).await
+}
+
+/// Returns the settings of all applications that ennead has deployed.
+async fn deployed(session: &Session, cluster: &Cluster) -> Result<Vec<Settings>, CommandError> {
+    let objects = cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Secret], "app").await?;
+    let workloads = objects.deployments.iter().chain(&objects.cron_jobs);
+    let names: BTreeSet<AppName> =
+        workloads.filter_map(|it| it.metadata.app().parse().ok()).collect();
+
+    let mut all = Vec::new();
+    for name in names {
+        match Settings::find(&objects, &name) {
+            Some(settings) => all.push(settings),
+            None if session.spec().fleet.apps.contains_key(&name) => {
+                all.push(Settings::load(cluster, &name).await?);
+            }
+            // Somebody's own manifest has the same label.
+            None => {}
+        }
+    }
+    Ok(all)
+}
+
+/// Gives one application today's variables, and waits until only replicas with them run.
+pub(super) async fn one(
+    cluster: &Cluster,
+    mut settings: Settings,
+    today: &Values,
+    authorities: &str,
+) -> Result<(), CommandError> {
+    let name = settings.app.name.clone();
+    // Stored first, so that neither a rollback nor a deploy key brings the old values back.
+    let secrets = replace_values(&settings.secrets, today);
+    if secrets != settings.secrets {
+        settings.secrets = secrets;
+        settings.store(cluster).await?;
+    }
+
+    let objects = cluster.get(&[Kind::Deployment, Kind::CronJob], &format!("app={name}")).await?;
+    let deployments = objects.deployments.iter().map(|it| ("deployment", "", &it.spec.template));
+    let scheduled = objects.cron_jobs.iter();
+    let scheduled =
+        scheduled.map(|it| ("cronjob", "/spec/jobTemplate", &it.spec.job_template.spec.template));
+
+    // Many programs read the CAs only when they start.
+    let mut texts = settings.secrets.values().chain(settings.app.environment.values());
+    let needs_cas = settings.authorities != authorities && texts.any(|it| it.contains(CA_PATH));
+
+    for (kind, parent, running) in deployments.chain(scheduled) {
+        let mut template = running.clone();
+        Renewal::of(cluster, &name, running).await?.apply(cluster, &name, &mut template).await?;
+        if needs_cas {
+            template.metadata.annotations.insert(AUTHORITIES.to_owned(), authorities.to_owned());
+        }
+
+        if json!(template) != json!(running) {
+            say_with_time(&format!("{name}: starting the same version with new secrets"));
+            Versions::of(cluster, &name).mark_serving().await?;
+            let path = format!("{parent}/spec/template");
+            let patch = json!([{ "op": "replace", "path": path, "value": template }]);
+            cluster.patch(&format!("{kind}/{name}"), &patch).await?;
+        }
+    }
+
+    // Also without a change, which an interrupted run may have made.
+    Versions::of(cluster, &name).settle_if_deployed().await.map_err(|error| {
+        error.hint(format!("repair it, or stop it with `ennead app scale {name} 0`"))
+    })?;
+    forget_old(cluster, &name, &Secrets::of(&settings.app, &settings.secrets)).await;
+
+    if settings.authorities != authorities {
+        authorities.clone_into(&mut settings.authorities);
+        settings.store(cluster).await?;
+    }
+    Ok(())
+}
+
+/// Gives each stored variable today's value. The other entries are files, whose source may have
+/// changed since: in them, only the old values are replaced.
+fn replace_values(stored: &Values, today: &Values) -> Values {
+    let pairs = stored.iter().filter_map(|(key, old)| Some((old, today.get(key)?)));
+    let mut changes: Vec<_> =
+        pairs.filter(|(old, new)| old != new && old.len() >= VALUE_CHARS_MIN).collect();
+    // A URL comes before the password in it.
+    changes.sort_by_key(|(old, _)| Reverse(old.len()));
+
+    let mut values = stored.clone();
+    for (key, value) in &mut values {
+        if let Some(new) = today.get(key) {
+            value.clone_from(new);
+            continue;
+        }
+        for (old, new) in &changes {
+            *value = value.replace(old.as_str(), new);
+        }
+    }
+    values
+}

@@ -1,0 +1,171 @@
+//! `ennead people`: lists who has a way in, and removes somebody.
+
+use std::collections::BTreeSet;
+
+use ennead_platform::Global;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::{OperatorVault, Session};
+use ennead_terminal::units::minute;
+use ennead_vault::{Lockout, Reach};
+use serde::Serialize;
+
+use crate::cli::people::RemoveArgs;
+use crate::error::CommandError;
+use crate::exit_code::Exit;
+use crate::lockout::{self, Up, advice};
+use crate::people::{Door, Way, Ways, edited_spec};
+use crate::ui::{self, Tone};
+
+/// What is left after a removal that changes no secrets.
+const SECRETS_STAY: &str = "No secret changes. A deploy key can read the secrets of its \
+    applications: if this person had one and you do not trust them, run `ennead secret rotate --all`.";
+
+/// The output of `list --json`.
+#[derive(Debug, Serialize)]
+struct Listed {
+    #[serde(flatten)]
+    found: Ways,
+    /// The command that has to be run again, without `ennead`; null if none is unfinished.
+    unfinished: Option<String>,
+}
+
+pub(crate) async fn list(global: &Global, json: bool) -> Result<Exit, CommandError> {
+    let session = Session::open(global).await?;
+    let found = collect(global, &session).await?;
+    let unfinished = session.vault().lockout();
+    if json {
+        ui::json(&Listed { found, unfinished: unfinished.map(Lockout::command) });
+        return Ok(Exit::Done);
+    }
+
+    let row = |way: &Way| {
+        let you = if matches!(way.door, Door::Vault { is_you: true }) { " (you)" } else { "" };
+        let expires = way.expires.map_or_else(|| "never".to_owned(), minute);
+        let added_by = way.added_by.as_deref().unwrap_or("-");
+        let name = format!("{}{you}", way.name);
+        vec![name.into(), way.door.describe().into(), expires.into(), added_by.into()]
+    };
+    ui::table(&["NAME", "OPENS", "EXPIRES", "ADDED BY"], found.ways.iter().map(row).collect());
+
+    found.gaps.into_iter().chain(unfinished.map(Lockout::reminder)).for_each(|it| warn(&it));
+    ui::say("The members and tokens of the Hetzner project have all rights too.");
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn remove(
+    global: &Global,
+    args: &RemoveArgs,
+    up: &impl Up,
+) -> Result<Exit, CommandError> {
+    let names: BTreeSet<String> = args.names.iter().cloned().collect();
+    let unfinished = OperatorVault::of_spec(global)?.open(false)?.lockout().cloned();
+
+    let reach = match &unfinished {
+        Some(lockout) if names.is_subset(&lockout.names) => {
+            if args.dry_run {
+                ui::line(lockout.reminder());
+                return Ok(Exit::Done);
+            }
+            ui::say(format!("Continuing `ennead {}`.", lockout.command()));
+            lockout.reach
+        }
+        _ => {
+            let (reach, plan) = Box::pin(plan(global, &names, unfinished.as_ref())).await?;
+            if args.dry_run {
+                ui::line(plan.join("\n"));
+                return Ok(Exit::Done);
+            }
+            ui::say(plan.join("\n"));
+            lockout::confirm(args.yes)?;
+            Box::pin(lockout::begin(global, names, reach)).await?;
+            reach
+        }
+    };
+    Box::pin(lockout::finish(global, up)).await?;
+
+    ui::line(format!("Removed: {}.", args.names.join(", ")));
+    if reach == Reach::Secrets {
+        ui::line(Box::pin(advice::last(global)).await?.join("\n"));
+    } else {
+        ui::line(advice::share(global, &Session::open(global).await?));
+        ui::line(SECRETS_STAY);
+    }
+    Ok(Exit::Done)
+}
+
+/// Returns how far these people could get, and the lines that say what their removal does.
+async fn plan(
+    global: &Global,
+    names: &BTreeSet<String>,
+    unfinished: Option<&Lockout>,
+) -> Result<(Reach, Vec<String>), CommandError> {
+    let session = Session::open(global).await?;
+    let Ways { ways, gaps } = collect(global, &session).await?;
+    for gap in &gaps {
+        warn(gap);
+    }
+    refuse(&ways, names)?;
+
+    let (theirs, others): (Vec<Way>, Vec<Way>) = ways.into_iter().partition(|it| it.is_of(names));
+    let reaches = theirs.iter().map(|way| way.door.reach()).chain(unfinished.map(|it| it.reach));
+    let reach = reaches.max().unwrap_or(Reach::Applications);
+
+    let mut lines =
+        if reach == Reach::Secrets { advice::first(session.vault()) } else { Vec::new() };
+    lines.push("ennead does this:".to_owned());
+    for way in &theirs {
+        let added = way.added_by.as_ref().filter(|_| !names.contains(&way.name));
+        let added = added.map(|who| format!("; {who} added it and saw its key"));
+        let (name, opens) = (&way.name, way.door.describe());
+        lines.push(format!("- removes {name} ({opens}{});", added.unwrap_or_default()));
+    }
+    if edited_spec(global, &theirs)?.is_some() {
+        lines.push(format!("- edits `ssh_public_keys` in {};", global.spec));
+    }
+    if let Some(earlier) = unfinished {
+        lines.push(format!("- starts the unfinished `ennead {}` again;", earlier.command()));
+    }
+
+    match reach {
+        Reach::Secrets => lines.extend(advice::steps(session.vault())),
+        Reach::Network => {
+            lines.push("- runs `up`, which also applies other changes of the spec.".to_owned());
+            lines.push(SECRETS_STAY.to_owned());
+        }
+        Reach::Applications => lines.push(SECRETS_STAY.to_owned()),
+    }
+
+    let stay: BTreeSet<&str> = others.iter().map(|way| way.name.as_str()).collect();
+    let stay = Vec::from_iter(stay).join(", ");
+    lines.push(format!("These stay: {stay}. If one is the same person, name it too."));
+    Ok((reach, lines))
+}
+
+/// Fails for an unknown name, and for the operator who runs the command.
+fn refuse(ways: &[Way], names: &BTreeSet<String>) -> Result<(), CommandError> {
+    for name in names {
+        let only = BTreeSet::from([name.clone()]);
+        if !ways.iter().any(|way| way.is_of(&only)) {
+            return Err(CommandError::usage(format!("nobody is called {name}"))
+                .hint("`ennead people list` shows all names")
+                .hint("if they could read the secrets earlier, run `ennead secret rotate --all`"));
+        }
+    }
+
+    let is_you = |way: &&Way| matches!(way.door, Door::Vault { is_you: true });
+    let Some(you) = ways.iter().filter(is_you).find(|way| way.is_of(names)) else { return Ok(()) };
+    if ways.iter().any(|way| matches!(way.door, Door::Vault { is_you: false })) {
+        return Err(CommandError::usage(format!("{} is you", you.name))
+            .hint("another operator has to run this, because you would see the new secrets"));
+    }
+    Err(CommandError::usage(format!("{} is you, and the last operator", you.name))
+        .hint("add your successor with `ennead secret recipients add`, and let them run this"))
+}
+
+async fn collect(global: &Global, session: &Session) -> Result<Ways, CommandError> {
+    tell_while("asking the nodes", Box::pin(Ways::collect(global, session))).await
+}
+
+fn warn(text: &str) {
+    ui::say(format!("{}: {text}", ui::paint("warning", Tone::Warn)));
+}

@@ -1,0 +1,163 @@
+//! What a lockout changes, and what it leaves to the operator.
+
+use ennead_components::{ALL, SecretKind, supabase};
+use ennead_platform::session::{OperatorVault, Session};
+use ennead_platform::{Global, passwords};
+use ennead_vault::{SecretFacts, Vault, phased_secrets};
+
+use crate::error::CommandError;
+use crate::people::{Door, Ways};
+
+const HETZNER: &str = "In the Hetzner Console, remove them from the project and replace its API \
+    tokens. With either, they can become root on every server, or delete it.";
+const PROVIDERS: &str =
+    "Replace the secrets of other providers there, then `ennead secret set NAME`";
+
+/// Returns why a secret cannot be changed by itself on a running platform.
+pub(crate) fn why_immutable(secret: &str) -> Option<&'static str> {
+    if is_phased(secret) {
+        return Some(
+            "nodes must first accept the new one; `ennead secret rotate --all` changes it",
+        );
+    }
+    why_kept(secret)
+}
+
+/// Returns whether a secret gets its new value in the first round.
+pub(super) fn is_replaced_at_once(secret: &SecretFacts<'_>) -> bool {
+    matches!(secret.kind, SecretKind::Generated(_))
+        && !is_phased(secret.name)
+        && why_kept(secret.name).is_none()
+}
+
+fn is_phased(secret: &str) -> bool {
+    phased_secrets().any(|name| name == secret)
+}
+
+fn why_kept(secret: &str) -> Option<&'static str> {
+    // The cluster's database contains a digest of the first token.
+    if secret.starts_with("k3s-") {
+        return Some("K3s refuses a worker with another one; it works only in the private network");
+    }
+    let mut kept = ALL.iter().flat_map(|component| component.kept_secrets);
+    kept.find(|(name, _)| *name == secret).map(|(_, why)| *why)
+}
+
+/// Returns the lines with which the plan of a change of all secrets begins.
+pub(crate) fn first(vault: &Vault) -> Vec<String> {
+    let mut lines = vec!["First, what only you can do:".to_owned(), format!("- {HETZNER}")];
+    lines.extend(providers(vault).map(|it| format!("- {it}")));
+    lines
+}
+
+/// Returns the rest of that plan: its steps, what users notice, and what stays.
+pub(crate) fn steps(vault: &Vault) -> Vec<String> {
+    let mut lines = Vec::from(
+        [
+            "- replaces ennead's SSH key with one `up`, and ends all other SSH connections;",
+            "- replaces the platform's passwords, keys and CA in three rounds. Each runs `up`, and \
+             restarts the running versions of applications whose secrets have changed;",
+            "- revokes the old passwords of databases, and ends their sessions.",
+            "`up` also applies other changes of the spec: `ennead plan` shows them.",
+            "Deploy keys know the nodes' old host keys, so all must be added again afterwards.",
+        ]
+        .map(str::to_owned),
+    );
+    if has_supabase(vault) {
+        lines.push(
+            "Supabase's service key opens all its data from anywhere, so both API keys change: all \
+             users are signed out, and frontends fail until they have the new key."
+                .to_owned(),
+        );
+    }
+    lines.extend(unchanged(vault));
+    lines
+}
+
+/// Returns what is left to the operator after all secrets were changed.
+pub(crate) async fn last(global: &Global) -> Result<Vec<String>, CommandError> {
+    let session = Session::open(global).await?;
+    let vault = session.vault();
+    let mut lines = unchanged(vault);
+
+    let mut todo = vec![share(global, &session)];
+    let Ways { ways, gaps } = Ways::collect(global, &session).await?;
+    todo.extend(gaps);
+    for way in ways.iter().filter(|way| matches!(way.door, Door::DeployKey { .. })) {
+        todo.push(format!(
+            "The deploy key {0} no longer works: `ennead app deploy-key remove {0}`, then add it \
+             again.",
+            way.name
+        ));
+    }
+    if has_supabase(vault) {
+        todo.push("Give your frontends the new key from `ennead supabase keys`.".to_owned());
+    }
+
+    let roles = passwords::unknown_roles(&session).await?;
+    if !roles.is_empty() {
+        todo.push(format!(
+            "The vault does not have the passwords of these roles: {}. `\\password ROLE` in \
+             `ennead psql --superuser` sets another.",
+            roles.join(", ")
+        ));
+    }
+    todo.push(
+        "Root can leave a back door on a server, and until the last round, old keys opened the \
+         tunnels and Kubernetes. If you suspect an attack, run `ennead node replace NODE` \
+         for each server, and then `ennead secret rotate --all`."
+            .to_owned(),
+    );
+    todo.extend(providers(vault));
+    todo.push(format!("{HETZNER} Then run `ennead up`, which gives nodes the new token."));
+
+    lines.push("What only you can do, unless you have done it:".to_owned());
+    lines.extend(todo.iter().map(|it| format!("- {it}")));
+    Ok(lines)
+}
+
+/// Returns the sentence that names the files which colleagues need.
+pub(crate) fn share(global: &Global, session: &Session) -> String {
+    let vault = OperatorVault::of(global, session.spec()).path();
+    format!("Share {vault}, the spec and the files beside them with the other operators.")
+}
+
+fn has_supabase(vault: &Vault) -> bool {
+    vault.secrets().any(|secret| secret.name == supabase::JWT_SECRET)
+}
+
+/// Returns a sentence with the secrets that other providers have issued, if there are any.
+fn providers(vault: &Vault) -> Option<String> {
+    let is_issued = |secret: &SecretFacts<'_>| {
+        matches!(
+            secret.kind,
+            SecretKind::Issued(_) | SecretKind::MailPassword | SecretKind::BucketKey
+        )
+    };
+    let names: Vec<&str> = vault.secrets().filter(is_issued).map(|secret| secret.name).collect();
+    (!names.is_empty()).then(|| format!("{PROVIDERS}: {}.", names.join(", ")))
+}
+
+/// Returns the lines about what a copy of the old vault still opens.
+fn unchanged(vault: &Vault) -> Vec<String> {
+    let mut lines = vec!["This stays open to whoever has the old secrets:".to_owned()];
+    let mut own = Vec::new();
+    for secret in vault.secrets() {
+        if let Some(why) = why_kept(secret.name) {
+            lines.push(format!("- {}: {why}.", secret.name));
+        } else if matches!(secret.kind, SecretKind::Variable { .. } | SecretKind::Shared) {
+            own.push(secret.name);
+        }
+    }
+
+    lines.push("- Their own copies of earlier backups, disks and snapshots.".to_owned());
+    if !own.is_empty() {
+        lines.push(format!(
+            "- Whatever the applications' own secrets open: {}. Unless one encrypts stored data, \
+             replace it at its issuer and `ennead secret set NAME`, or else `ennead secret rotate \
+             NAME`; then `ennead deploy`.",
+            own.join(", ")
+        ));
+    }
+    lines
+}

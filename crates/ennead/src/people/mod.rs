@@ -1,0 +1,291 @@
+//! Everyone who has a way into the platform, for `people` and `audit report`.
+
+pub(crate) mod vpn_file;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ennead_audit::Run;
+use ennead_components::kubernetes;
+use ennead_deploy::cluster::Cluster;
+use ennead_deploy::deploy_keys::{Grant, uses};
+use ennead_host::{clock, files, store};
+use ennead_model::{AppName, NodeName, PersonName};
+use ennead_platform::Global;
+use ennead_platform::session::{OperatorVault, Session, vault_error};
+use ennead_platform::ssh::{other_keys, split_key};
+use ennead_spec::people::People;
+use ennead_spec::without_ssh_keys;
+use ennead_vault::Reach;
+use futures::future::join_all;
+use jiff::Timestamp;
+use serde::Serialize;
+
+use self::vpn_file::{VpnFile, people_error};
+use crate::error::{CommandError, OrExit as _};
+use crate::exit_code::Exit;
+
+/// How many of its last characters name an SSH key without a comment.
+const KEY_END_CHARS: usize = 12;
+
+/// One way into the platform.
+#[derive(Debug, Serialize)]
+pub(crate) struct Way {
+    /// For an SSH key, its comment.
+    pub(crate) name: String,
+    #[serde(flatten)]
+    pub(crate) door: Door,
+    /// Null if never.
+    pub(crate) expires: Option<Timestamp>,
+    /// Who has seen its private key: a recipient of the vault, or else `account@machine`. Null if
+    /// that is unknown, or if ennead did not make the key.
+    pub(crate) added_by: Option<String>,
+}
+
+/// What a [`Way`] opens.
+#[derive(Debug, Serialize)]
+#[serde(tag = "way", rename_all = "snake_case")]
+pub(crate) enum Door {
+    Vault {
+        is_you: bool,
+    },
+    /// A key in the spec.
+    Ssh {
+        public_key: String,
+    },
+    /// A key that these nodes admit, although the spec lacks it.
+    UnlistedSsh {
+        nodes: Vec<NodeName>,
+    },
+    Vpn,
+    DeployKey {
+        apps: Vec<AppName>,
+    },
+}
+
+/// All ways that have not expired.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Ways {
+    pub(crate) ways: Vec<Way>,
+    /// A sentence for each place that could not be asked.
+    pub(crate) gaps: Vec<String>,
+}
+
+impl Way {
+    fn new(name: &str, door: Door) -> Self {
+        Self { name: name.to_owned(), door, expires: None, added_by: None }
+    }
+
+    /// Returns whether it has one of these names, or was added by one. `anna` is also `anna@HOST`.
+    pub(crate) fn is_of(&self, names: &BTreeSet<String>) -> bool {
+        let is_named = |who: &String| {
+            names.contains(who) || who.split_once('@').is_some_and(|(it, _)| names.contains(it))
+        };
+        match self.door {
+            // Two operators may differ only in the domains of their addresses.
+            Door::Vault { .. } => names.contains(&self.name),
+            _ => is_named(&self.name) || self.added_by.as_ref().is_some_and(is_named),
+        }
+    }
+}
+
+impl Door {
+    pub(crate) fn reach(&self) -> Reach {
+        match self {
+            Self::Vault { .. } | Self::Ssh { .. } | Self::UnlistedSsh { .. } => Reach::Secrets,
+            Self::Vpn => Reach::Network,
+            Self::DeployKey { .. } => Reach::Applications,
+        }
+    }
+
+    /// Says what it opens, and how.
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Self::Vault { .. } => "everything: the secrets".to_owned(),
+            Self::Ssh { .. } => "root on every server, by SSH".to_owned(),
+            Self::UnlistedSsh { nodes } => {
+                let nodes: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
+                format!("root on {}, by an SSH key that is not in the spec", nodes.join(", "))
+            }
+            Self::Vpn => "the private networks, by VPN".to_owned(),
+            Self::DeployKey { apps } => {
+                let apps: Vec<&str> = apps.iter().map(AppName::as_str).collect();
+                format!("the applications {}, by a deploy key", apps.join(", "))
+            }
+        }
+    }
+}
+
+impl Ways {
+    /// Collects them from the operator's files, from the nodes and from Kubernetes.
+    pub(crate) async fn collect(global: &Global, session: &Session) -> Result<Self, CommandError> {
+        let mut all = Self::default();
+        let own = OperatorVault::of(global, session.spec()).files().own_recipients();
+        let own = own.map_err(|error| vault_error(&error))?;
+        for (name, recipient) in session.vault().recipients() {
+            let is_you = own.iter().any(|it| it == recipient);
+            all.ways.push(Way::new(name, Door::Vault { is_you }));
+        }
+        if all.ways.is_empty() {
+            all.ways.push(Way::new("operator", Door::Vault { is_you: true }));
+        }
+
+        session.find_nodes().await?;
+        all.add_ssh_keys(session).await;
+
+        let runs = session.audited_runs().await?;
+        let people = People::load(&People::beside(&global.spec)).map_err(people_error)?.people;
+        for person in people.iter().filter(|person| !person.has_expired(clock::now())) {
+            let added_by = who_ran(session, &runs, &format!("vpn add {}", person.name));
+            let way = Way::new(person.name.as_str(), Door::Vpn);
+            all.ways.push(Way { expires: person.expires, added_by, ..way });
+        }
+
+        match deploy_keys(session, &runs).await {
+            Ok(keys) => all.ways.extend(keys),
+            Err(error) => all.gaps.push(format!("Deploy keys are missing: {}.", error.message)),
+        }
+        Ok(all)
+    }
+
+    async fn add_ssh_keys(&mut self, session: &Session) {
+        for line in &session.spec().operator.ssh_public_keys {
+            self.ways.push(Way::new(&key_name(line), Door::Ssh { public_key: line.clone() }));
+        }
+
+        let nodes = || session.spec().fleet.nodes.keys();
+        let answers = join_all(nodes().map(|node| other_keys(session, node))).await;
+        let mut unlisted: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
+        for (node, answer) in nodes().zip(answers) {
+            match answer {
+                Ok(lines) => {
+                    for line in lines {
+                        unlisted.entry(key_name(&line)).or_default().push(node.clone());
+                    }
+                }
+                Err(error) => {
+                    self.gaps.push(format!("SSH keys on {node} are missing: {}.", error.message));
+                }
+            }
+        }
+        for (name, nodes) in unlisted {
+            self.ways.push(Way::new(&name, Door::UnlistedSsh { nodes }));
+        }
+    }
+}
+
+/// Takes people out of the VPN's file, the spec, Kubernetes and the vault. Nodes follow with `up`.
+pub(crate) async fn unlist(
+    global: &Global,
+    session: &Session,
+    names: &BTreeSet<String>,
+) -> Result<(), CommandError> {
+    let mut ways = Ways::collect(global, session).await?.ways;
+    ways.retain(|way| way.is_of(names));
+
+    let profiles = ways.iter().filter(|way| matches!(way.door, Door::Vpn));
+    let profiles: Vec<&str> = profiles.map(|way| way.name.as_str()).collect();
+    if !profiles.is_empty() {
+        let file = VpnFile::lock(&global.spec)?;
+        let mut people = file.load()?;
+        people.people.retain(|person| !profiles.contains(&person.name.as_str()));
+        file.save(&people)?;
+    }
+    if let Some(text) = edited_spec(global, &ways)? {
+        // The spec may be a link, which must stay one.
+        let path = global.spec.canonicalize_utf8().or_exit(Exit::Usage)?;
+        store::replace(&path, text.as_bytes()).or_exit(Exit::Usage)?;
+    }
+
+    // Asked again, because a gap must not pass for a person without keys.
+    let keys = deploy_keys(session, &session.audited_runs().await?).await?;
+    for key in keys.iter().filter(|key| key.is_of(names)) {
+        let name = key.name.parse::<PersonName>().or_exit(Exit::Internal)?;
+        Grant::revoke(&Cluster::open(session).await?, &name).await?;
+    }
+
+    // Last, because only a recipient's key tells what they have added.
+    if session.vault().recipients().next().is_none() {
+        return Ok(());
+    }
+    let mut vault = OperatorVault::of(global, session.spec());
+    vault.files().remove_recipients(names).map_err(|error| vault_error(&error))
+}
+
+/// Returns the spec without the SSH keys among `ways`; `None` if there are none.
+pub(crate) fn edited_spec(global: &Global, ways: &[Way]) -> Result<Option<String>, CommandError> {
+    let (mut keys, mut names) = (Vec::new(), Vec::new());
+    for way in ways {
+        if let Door::Ssh { public_key } = &way.door {
+            keys.push(public_key.as_str());
+            names.push(way.name.as_str());
+        }
+    }
+    if keys.is_empty() {
+        return Ok(None);
+    }
+
+    let names = names.join(", ");
+    let text = files::read_text(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
+    let text = without_ssh_keys(&text, &keys).ok_or_else(|| {
+        CommandError::usage(format!("cannot edit {}", global.spec))
+            .hint(format!("remove the keys of {names} from `ssh_public_keys` yourself"))
+    })?;
+
+    // Without this line, the spec could equal an earlier one, which `up` refuses.
+    let time = clock::now().strftime("%Y-%m-%d %H:%M UTC");
+    Ok(Some(format!("{}\n\n# SSH keys removed on {time}: {names}\n", text.trim_end())))
+}
+
+/// Returns the deploy keys that have not expired, and records what they have done.
+async fn deploy_keys(session: &Session, runs: &[Run]) -> Result<Vec<Way>, CommandError> {
+    if session.spec().fleet.running(kubernetes::NAME).next().is_none() {
+        return Ok(Vec::new());
+    }
+
+    let cluster = Cluster::open(session).await?;
+    uses::collect(session, &cluster).await?;
+    let mut grants = Grant::find(&cluster, None).await?;
+    grants.retain(|grant| grant.is_current(clock::now()));
+
+    let way = |Grant { name, apps, expires, added_by, .. }| {
+        let operator = who_ran(session, runs, &format!("deploy-keys add {name}"));
+        let way = Way::new(name.as_str(), Door::DeployKey { apps });
+        Way { expires, added_by: operator.or(Some(added_by)), ..way }
+    };
+    Ok(grants.into_iter().map(way).collect())
+}
+
+/// Returns who ran a command last: their name in the vault, or else `account@machine`.
+fn who_ran(session: &Session, runs: &[Run], command: &str) -> Option<String> {
+    let who = &runs.iter().rfind(|run| run.command == command)?.who;
+    let recipient = session.vault().recipients().find(|(_, key)| who.key.as_deref() == Some(*key));
+    Some(recipient.map_or(who.name.as_str(), |(name, _)| name).to_owned())
+}
+
+/// Returns a key's comment, or else its end. A node may have sent it, so it gets no control
+/// characters.
+fn key_name(line: &str) -> String {
+    let name = match split_key(line).unwrap_or_default() {
+        (key, "") => key.get(key.len().saturating_sub(KEY_END_CHARS)..).unwrap_or(key),
+        (_, comment) => comment,
+    };
+    name.replace(char::is_control, "?")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_person_has_the_ways_with_their_name_and_those_that_they_added() {
+        let anna = BTreeSet::from(["anna".to_owned()]);
+        let added_by =
+            |who: &str| Way { added_by: Some(who.to_owned()), ..Way::new("ci", Door::Vpn) };
+
+        assert!(Way::new("anna@laptop", Door::Vpn).is_of(&anna) && added_by("anna").is_of(&anna));
+        assert!(
+            !Way::new("annabel", Door::Vpn).is_of(&anna) && !added_by("bert@anna").is_of(&anna)
+        );
+        assert!(!Way::new("anna@example.com", Door::Vault { is_you: false }).is_of(&anna));
+    }
+}
