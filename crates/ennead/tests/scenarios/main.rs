@@ -39,7 +39,9 @@ mod logs;
 mod maintenance;
 mod migrations;
 mod move_in;
+mod old_keys;
 mod operator;
+mod people;
 mod pods;
 mod power;
 mod privileges;
@@ -98,6 +100,7 @@ const SCENARIOS: &[Scenario] = &[
     ("move-in", move_in::checks),
     ("supabase", supabase::checks),
     ("team", team::checks),
+    ("people", people::checks),
     ("tutorial", tutorial::checks),
     ("update", update::checks),
     ("volumes", volumes::checks),

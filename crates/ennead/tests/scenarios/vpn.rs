@@ -42,11 +42,11 @@ pub(super) fn add_and_remove(lab: &TestLab) {
 
     lab.place.ennead(&["vpn", "add", "anna", "--out", "anna.conf"]).expect_code(0);
     lab.expect_up();
-    wait_until("Anna reaches both sites", || reached(lab) == PRIVATE);
+    wait_until("Anna reaches both sites", || reached(lab, &PRIVATE) == PRIVATE);
 
     lab.place.ennead(&["vpn", "remove", "anna"]).expect_code(0);
     lab.expect_up();
-    assert_eq!(reached(lab), [""; 0]);
+    assert_eq!(reached(lab, &PRIVATE), [""; 0]);
 
     std::fs::remove_file(lab.place.path().join("anna.conf")).unwrap();
     lab.put_spec_back(&spec);
@@ -54,8 +54,8 @@ pub(super) fn add_and_remove(lab: &TestLab) {
 }
 
 /// Connects again, and returns the private addresses at which the database answers.
-fn reached(lab: &TestLab) -> Vec<String> {
+pub(super) fn reached(lab: &TestLab, addresses: &[&str]) -> Vec<String> {
     let ask = ["-ec", AS_ANNA, env!("CARGO_BIN_EXE_ennead"), "python3", "-c", ASK];
-    let output = lab.place.program("sh", &ask).args(PRIVATE).output().unwrap();
+    let output = lab.place.program("sh", &ask).args(addresses).output().unwrap();
     Answer::from(output).expect_code(0).out.lines().map(str::to_owned).collect()
 }
