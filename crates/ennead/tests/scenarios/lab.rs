@@ -92,10 +92,15 @@ impl TestLab {
     #[track_caller]
     pub(super) fn up(&self) -> Value {
         let summary = self.place.ennead(&["up", "--json", "--allow-older"]).expect_code(0).json();
+        self.note_entrance(&summary);
+        summary
+    }
+
+    /// Stores the public addresses from a summary of `up`, for [`TestLab::addresses`].
+    pub(super) fn note_entrance(&self, summary: &Value) {
         if let Some(entrance) = summary["entrances"][0].as_str() {
             self.place.put(ENTRANCE, entrance);
         }
-        summary
     }
 
     /// Runs `ennead drill ARGUMENTS`, which must pass, and prints its steps and figures.

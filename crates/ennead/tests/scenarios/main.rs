@@ -44,6 +44,7 @@ mod operator;
 mod people;
 mod pods;
 mod power;
+mod previous;
 mod privileges;
 mod quiet;
 mod realtime;
@@ -62,6 +63,7 @@ mod team;
 mod traps;
 mod tutorial;
 mod update;
+mod upgrade;
 mod visitor;
 mod volume_backups;
 mod volumes;
@@ -103,6 +105,7 @@ const SCENARIOS: &[Scenario] = &[
     ("people", people::checks),
     ("tutorial", tutorial::checks),
     ("update", update::checks),
+    ("upgrade", upgrade::checks),
     ("volumes", volumes::checks),
     ("realtime", realtime::checks),
     ("stock-debian", stock_debian::checks),
