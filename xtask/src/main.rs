@@ -43,7 +43,11 @@ enum Task {
     #[command(subcommand)]
     Bench(bench::Bench),
     /// Build the Debian packages and the archive, with checksums and a software bill of materials
-    Release,
+    Release {
+        /// Build them for yourself, although the scenario `upgrade` has not passed on this code
+        #[arg(long)]
+        untested: bool,
+    },
 }
 
 fn main() -> ExitCode {
@@ -53,7 +57,7 @@ fn main() -> ExitCode {
         Task::Docs => docs().map(success),
         Task::Site => site::build("target/site".as_ref()).map(success),
         Task::Bench(bench) => bench::run(&bench).map(success),
-        Task::Release => release::run_release().map(success),
+        Task::Release { untested } => release::run_release(untested).map(success),
     };
 
     match result {

@@ -24,7 +24,13 @@ const OUT: &str = "target/release-packages";
 const DEPENDS: &str = "curl, openssh-client, procps";
 
 /// Builds everything and writes the packages, their checksums and a software bill of materials.
-pub(crate) fn run_release() -> anyhow::Result<()> {
+pub(crate) fn run_release(is_untested: bool) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        is_untested || crate::test::has_passed("upgrade")?,
+        "the scenario `upgrade` has not passed on this code, so platforms may not reach this \
+         release: run `./test upgrade`, or build packages for yourself with `--untested`"
+    );
+
     let commit_time = output(Command::new("git").args(["log", "-1", "--format=%ct"]))?;
     let version = env!("CARGO_PKG_VERSION");
     let binary = build()?;

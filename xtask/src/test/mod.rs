@@ -133,6 +133,14 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     Ok(if tally.is_pass() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Returns whether the record has a pass on this code for every check of a scenario.
+pub(crate) fn has_passed(scenario: &str) -> anyhow::Result<bool> {
+    let all = catalogue::read()?;
+    let record = Record::read(&all)?;
+    let states = all.iter().filter(|it| it.scenario == scenario).map(|it| record.state(it));
+    Ok(states.min() == Some(State::Passed))
+}
+
 /// Keeps out a second run, which would write to the same logs and remove this one's platform.
 fn lock() -> anyhow::Result<File> {
     std::fs::create_dir_all("target/test")?;
