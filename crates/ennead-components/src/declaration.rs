@@ -132,6 +132,9 @@ pub enum Disruption {
     /// Any number: the instances do not depend on each other.
     #[default]
     Any,
+    /// Working instances change one after another, so that most of them always run. Unlike with
+    /// [`Disruption::OneAtATime`], none waits for an instance that is broken or does not answer.
+    InTurn,
     /// One at a time, and only while all others are healthy, for example because they form a
     /// quorum.
     OneAtATime,

@@ -110,7 +110,7 @@ async fn an_order_installs_the_program_and_a_newer_version_replaces_the_link() {
     files::write(&node.path.join("program"), format!("{PROGRAM}# newer\n")).unwrap();
     let newer = node.pool();
     let observed = newer.observe(&name("n1")).await;
-    assert!(observed.known().is_some(), "the older program answers: {observed:?}");
+    assert!(observed.known().is_some_and(|it| it.has_other_binary), "{observed:?}");
     assert_eq!(files::list(&node.path.join("opt/bin")).unwrap().len(), 1);
 
     assert_eq!(newer.reach(&name("n1"), SOON).await.unwrap(), Reached::Pushed);

@@ -170,6 +170,13 @@ pub struct NodeFacts {
     pub generation: u64,
     /// Version and digest of its ennead binary.
     pub ennead: String,
+    /// Whether that is another binary than the one that the operator's ennead installs. The node
+    /// cannot know, so whoever asks it fills this in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_binary: bool,
+    /// The units whose main process still runs a binary that has been replaced.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub old_daemons: Vec<String>,
     /// `PRETTY_NAME` of its operating system.
     pub os: String,
     pub memory_bytes: u64,
@@ -286,6 +293,13 @@ impl Inventory {
     /// Returns whether a node has answered.
     pub fn answers(&self, node: &NodeName) -> bool {
         self.nodes.get(node).is_some_and(|facts| facts.known().is_some())
+    }
+
+    /// Returns the nodes that have answered with another binary than the operator's.
+    pub fn with_other_binary(&self) -> impl Iterator<Item = &NodeName> {
+        let differs =
+            |facts: &Known<NodeFacts>| facts.known().is_some_and(|it| it.has_other_binary);
+        self.nodes.iter().filter(move |(_, facts)| differs(facts)).map(|(name, _)| name)
     }
 
     /// Returns the state of a component on a node, if it is known.

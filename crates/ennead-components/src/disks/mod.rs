@@ -107,6 +107,8 @@ mod tests {
             let node = NodeFacts {
                 generation: 1,
                 ennead: String::new(),
+                has_other_binary: false,
+                old_daemons: Vec::new(),
                 os: String::new(),
                 memory_bytes: 0,
                 disk_free_bytes: 0,

@@ -6,6 +6,7 @@ mod observe;
 mod plan;
 mod spec;
 
+pub use plan::hold;
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Node, OnChange, Ref, RefKind, Timing, VolumeGroup, components};
+use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing, VolumeGroup, components};
 
 use super::NAME;
 use crate::action::{directory, file, peers, succeeds, udp, unit};
 use crate::cloud_token::{holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Context, Declaration, Priority, Usage, etcd, haproxy, postgres, volumes};
+use crate::{Context, Declaration, Disruption, Priority, Usage, etcd, haproxy, postgres, volumes};
 
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
 const DIR: &str = "/etc/ennead/guard";
@@ -19,6 +19,7 @@ const TOKEN_PATH: &str = "/etc/ennead/guard/cloud-token";
 const UNIT_NAME: &str = "ennead-guard.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-guard.service";
 const HEALTH_DEADLINE_S: u32 = 30;
+const HOLD_DEADLINE_S: u32 = 60;
 
 /// Certificate that the guard presents to etcd and Patroni.
 const CLIENT: Purpose<'static> = Purpose {
@@ -74,7 +75,6 @@ struct Config<'a> {
 #[derive(Template)]
 #[template(path = "guard/templates/ennead-guard.service", escape = "none")]
 struct Unit<'a> {
-    version: &'a str,
     config: &'a str,
 }
 
@@ -89,10 +89,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(CONFIG_PATH, render(&config(context, node))),
             token_file(node, TOKEN_PATH),
-            file(
-                UNIT_PATH,
-                render(&Unit { version: env!("CARGO_PKG_VERSION"), config: CONFIG_PATH }),
-            ),
+            file(UNIT_PATH, render(&Unit { config: CONFIG_PATH })),
         ],
         priorities: vec![(UNIT_NAME.to_owned(), Priority::Heartbeat)],
         // The daemon reads the token for each request, so a new one needs no restart.
@@ -104,7 +101,21 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ports: vec![udp(options.echo_port, peers(&[NAME]), "echo requests of other guards")],
         health: Some(succeeds(&["/usr/local/bin/ennead", "node", "guard", "--status"])),
         health_deadline_s: HEALTH_DEADLINE_S,
+        disruption: Disruption::InTurn,
         ..Declaration::default()
+    }
+}
+
+/// Returns the action that keeps all guards from fencing for some seconds, or with 0, ends that.
+/// Any node with a guard can carry it out.
+pub fn hold(seconds: u32) -> NodeAction {
+    let argv = ["/usr/local/bin/ennead", "node", "guard", "--hold", &seconds.to_string()];
+    NodeAction::Command {
+        argv: argv.map(str::to_owned).to_vec(),
+        stdin: None,
+        user: "root".to_owned(),
+        unless: None,
+        deadline_s: HOLD_DEADLINE_S,
     }
 }
 

@@ -87,12 +87,6 @@ struct Samples<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "keepalived/templates/ennead-entry.service", escape = "none")]
-struct Unit<'a> {
-    version: &'a str,
-}
-
-#[derive(Template)]
 #[template(path = "keepalived/templates/entry.toml", escape = "none")]
 struct Config<'a> {
     node: &'a str,
@@ -136,7 +130,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(CONFIG_PATH, render(&config(context, node, &others))),
             token_file(node, TOKEN_PATH),
-            file(UNIT_PATH, render(&Unit { version: env!("CARGO_PKG_VERSION") })),
+            file(UNIT_PATH, include_str!("templates/ennead-entry.service")),
         ],
         // The daemon reads the token for each request, so a new one needs no restart.
         priorities: vec![(UNIT_NAME.to_owned(), Priority::Query)],

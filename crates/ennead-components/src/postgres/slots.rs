@@ -18,7 +18,6 @@ const SERVICE_PATH: &str = "/etc/systemd/system/ennead-slots.service";
 #[derive(Template)]
 #[template(path = "postgres/templates/ennead-slots.service", escape = "none")]
 struct Service {
-    version: &'static str,
     request: String,
 }
 
@@ -26,7 +25,7 @@ struct Service {
 /// and the slots that remain on a former primary.
 pub(super) fn add(to: &mut Declaration) {
     let request = json!(Request::KeepSlots).to_string();
-    let service = Service { version: env!("CARGO_PKG_VERSION"), request };
+    let service = Service { request };
     to.files.extend([
         file(SERVICE_PATH, render(&service)),
         script(END_READERS_PATH, include_str!("templates/end-readers")),

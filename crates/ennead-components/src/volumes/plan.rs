@@ -20,7 +20,6 @@ const MEMORY_MIB: u32 = 128;
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let key = Ref::new(RefKind::Secret, KEY);
-    let version = format!("# Written by ennead {}.\n", env!("CARGO_PKG_VERSION"));
 
     Declaration {
         packages: ["e2fsprogs", "jose", "restic"].map(str::to_owned).to_vec(),
@@ -32,7 +31,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(SETTINGS_PATH, format!("{:#}\n", serde_json::json!(settings(context, node)))),
             secret_file(KEY_PATH, key.to_string(), "root", "root"),
-            file(UNIT_PATH, version + include_str!("templates/ennead-volumes.service")),
+            file(UNIT_PATH, include_str!("templates/ennead-volumes.service")),
             file(BACKUP_UNIT_PATH, include_str!("templates/ennead-volume-backup@.service")),
         ],
         // Guards switch the worker off if it does not answer.

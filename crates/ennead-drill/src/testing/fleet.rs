@@ -81,6 +81,8 @@ pub(crate) fn healthy(primary: &str) -> Inventory {
         let facts = NodeFacts {
             generation: 1,
             ennead: "0.1.0".to_owned(),
+            has_other_binary: false,
+            old_daemons: Vec::new(),
             os: "Debian GNU/Linux 13 (trixie)".to_owned(),
             memory_bytes: 1 << 30,
             disk_free_bytes: 1 << 30,

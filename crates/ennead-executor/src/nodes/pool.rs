@@ -313,8 +313,8 @@ impl NodePool {
         report_on(order, "ennead node confirm", &output)
     }
 
-    /// Returns a node's state. Changes nothing: if the node lacks this version of the binary, the
-    /// installed version answers.
+    /// Returns a node's state. Changes nothing: the binary that is installed there answers, which
+    /// may be another one than this pool's.
     pub async fn observe(&self, node: &NodeName) -> Known<NodeFacts> {
         self.observe_scope(node, &Scope::ALL).await
     }
@@ -322,7 +322,12 @@ impl NodePool {
     /// Like [`NodePool::observe`], for some components. That takes much less of the node's CPU
     /// time.
     pub async fn observe_scope(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
-        let call = self.call(node, "observe", serde_json::json!(scope).to_string(), OBSERVE);
+        let call = async {
+            let request = serde_json::json!(scope).to_string();
+            let mut facts: NodeFacts = self.call(node, "observe", request, OBSERVE).await?;
+            facts.has_other_binary = !facts.ennead.contains(&self.program().await?.digest16());
+            Ok::<_, NodeError>(facts)
+        };
         match tokio::time::timeout(OBSERVE, call).await {
             Ok(Ok(facts)) => Known::Known(facts),
             Ok(Err(error)) => Known::unknown(ennead_host::with_causes(&error)),
@@ -365,7 +370,7 @@ impl NodePool {
     }
 
     /// Runs a subcommand of `ennead node` with a JSON document as input, and parses its JSON
-    /// output. If the node lacks this version of the binary, the installed version answers.
+    /// output. The installed binary answers, even if the node still keeps a copy of this pool's.
     pub(super) async fn call<T: DeserializeOwned>(
         &self,
         node: &NodeName,
@@ -374,13 +379,10 @@ impl NodePool {
         limit: Duration,
     ) -> Result<T, NodeError> {
         let entry = self.entry(node)?;
-        let path = self.directories.versions.join(self.program().await?.file_name());
 
         // Run with low priority, so that these calls do not delay the node's services.
-        let script = r#"p=$1; [ -x "$p" ] || p=$2; shift 2; exec nice "$p" node "$@""#;
-        let command = Command::new("sh").args(["-c", script, "sh", path.as_str()]);
-        let command = command.arg(self.directories.link.as_str()).args(verb.split(' '));
-        let command = command.stdin(request);
+        let command = Command::new("nice").args([self.directories.link.as_str(), "node"]);
+        let command = command.args(verb.split(' ')).stdin(request);
         let output = run(&entry, &command.deadline(limit)).await?;
 
         let name = format!("ennead node {verb}");

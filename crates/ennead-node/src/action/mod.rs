@@ -16,7 +16,7 @@ use ennead_model::{ComponentName, NodeAction};
 pub(crate) use account::missing as missing_users;
 pub(crate) use package::missing as missing_packages;
 pub(crate) use sysctl::{live_value, same_value};
-pub(crate) use unit::{UnitState, Units, list_units};
+pub(crate) use unit::{UnitState, Units, list_units, show_units};
 
 use crate::observe::require_no_drift;
 use crate::problem::Problem;

@@ -43,7 +43,7 @@ pub(crate) struct UnitState {
     /// The unit that it starts, if it is a timer or watches a path.
     triggers: Option<String>,
     /// 0 if it has no main process.
-    main_pid: u32,
+    pub(crate) main_pid: u32,
     /// The nice value in its settings.
     nice: i8,
 }
@@ -79,7 +79,7 @@ impl UnitState {
 }
 
 /// Returns the state of units, with a single query.
-pub(super) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units, HostError> {
+pub(crate) async fn show_units(host: &dyn Host, names: &[&str]) -> Result<Units, HostError> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }

@@ -72,6 +72,11 @@ impl KeyNames {
         format!("{}maintenance", self.guard)
     }
 
+    /// Declares maintenance while ennead restarts a node's daemons. It has a lease.
+    pub(crate) fn hold(&self) -> String {
+        format!("{}/.restart", self.maintenance())
+    }
+
     /// Prefix of the guards' votes that a worker is dead.
     pub(crate) fn silent(&self, worker: &NodeName) -> String {
         format!("{}volumes/silent/{worker}/", self.guard)

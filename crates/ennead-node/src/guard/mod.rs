@@ -29,8 +29,9 @@
 //!
 //! Keys below `/ennead/guard/SCOPE/`: `leader` and `votes/NODE`, attached to the guard's own lease;
 //! `intent`; `acts/TERM-NUMBER`, each with a lease of ten minutes; `maintenance` and
-//! `maintenance/NODE`, written by people; `reactions/AT/NAME`, with a lease of a minute;
-//! `volumes/...`, for the volumes of applications.
+//! `maintenance/NODE`, written by people; `maintenance/.restart`, with a lease, while `up` restarts
+//! daemons; `reactions/AT/NAME`, with a lease of a minute; `volumes/...`, for the volumes of
+//! applications.
 
 pub(crate) mod cloud;
 mod cluster;
@@ -58,5 +59,5 @@ mod volumes;
 mod workers;
 
 pub use load::{GuardError, load};
-pub use run::{forget_acts, run};
+pub use run::{forget_acts, hold, run};
 pub use status::{STATUS_FILE, read as read_status};

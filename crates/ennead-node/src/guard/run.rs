@@ -20,7 +20,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use super::cloud::Cloud;
 use super::daemon::Daemon;
 use super::echo;
-use super::etcd::Etcd;
+use super::etcd::{Etcd, EtcdError};
 use super::follow;
 use super::keys::KeyNames;
 use super::leader;
@@ -98,12 +98,25 @@ pub async fn run(
 
 /// Resets the count of fences in the last ten minutes. Use it when their cause is known.
 pub async fn forget_acts(config: &Config) -> Result<(), GuardError> {
-    // Right after a deployment, etcd may need longer than the timeout of one request.
     let store = store(config)?;
-    let forgotten = wait_until(Duration::from_secs(15), Duration::from_millis(250), || async {
-        store.forget_acts().await.map_err(|error| crate::problem::chain(&error))
+    until_written(|| store.forget_acts()).await
+}
+
+/// Keeps all guards from fencing for some seconds, or with 0, ends that. Maintenance that people
+/// have declared stays.
+pub async fn hold(config: &Config, seconds: u32) -> Result<(), GuardError> {
+    let store = store(config)?;
+    until_written(|| store.hold(seconds)).await
+}
+
+/// Right after a deployment, etcd may need longer than the timeout of one request.
+async fn until_written<F: Future<Output = Result<(), EtcdError>>>(
+    write: impl Fn() -> F,
+) -> Result<(), GuardError> {
+    let written = wait_until(Duration::from_secs(15), Duration::from_millis(250), || async {
+        write().await.map_err(|error| crate::problem::chain(&error))
     });
-    forgotten.await.map_err(|error| GuardError::Etcd { why: error.to_string() })
+    written.await.map_err(|error| GuardError::Etcd { why: error.to_string() })
 }
 
 async fn run_loop(

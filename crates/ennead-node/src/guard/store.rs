@@ -228,6 +228,18 @@ impl Store {
         self.etcd.txn(&Txn { then: vec![remove], ..Txn::default() }).await.map(drop)
     }
 
+    /// Declares maintenance for some seconds, or with 0, ends it.
+    pub(crate) async fn hold(&self, seconds: u32) -> Result<(), EtcdError> {
+        let key = self.keys.hold();
+        let change = if seconds == 0 {
+            Part::Delete(Keys::One(key))
+        } else {
+            let (lease, _) = self.etcd.grant(seconds.into()).await?;
+            Part::Put { key, value: self.own.as_str().to_owned(), lease: Some(lease.0) }
+        };
+        self.etcd.txn(&Txn { then: vec![change], ..Txn::default() }).await.map(drop)
+    }
+
     /// Reads Patroni's leader key.
     pub(crate) async fn read_lease(&self) -> Result<Option<Holder>, Unanswered> {
         let question = Txn::reading(vec![Part::Range(Keys::One(self.keys.patroni_leader()))]);

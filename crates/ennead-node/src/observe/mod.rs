@@ -1,6 +1,7 @@
 //! Observes a node's current state. Changes nothing, and runs slow queries concurrently. A
 //! component's health or role is unknown if there is no answer within [`LIMIT`].
 
+mod daemons;
 mod drift;
 mod machine;
 
@@ -98,6 +99,8 @@ async fn gather(
     Ok(NodeFacts {
         generation: generation?,
         ennead: machine.ennead,
+        has_other_binary: false,
+        old_daemons: daemons::with_old_code(host, &records).await?,
         os: machine.os,
         memory_bytes: machine.memory_bytes,
         disk_free_bytes: machine.disk_free_bytes,

@@ -5,6 +5,7 @@
 //! fleet + options ──► cloud.rs ──► missing objects, servers that differ
 //!                   firewalls.rs ► what is open to the internet
 //! inventory ────────► nodes.rs ──► which component on which node needs a new order, and why
+//!                     binary.rs ─► nodes with another ennead, and daemons that run an old one
 //!                     hold.rs  ──► what must wait while a node does not answer
 //!                     order.rs ──► what waits for what, gates, risks, deadlines
 //!                     dropped.rs ► servers that the spec no longer has
@@ -26,6 +27,7 @@
 //! crash and every uncertainty is the same: observe and plan again.
 
 mod aliases;
+mod binary;
 mod cloud;
 mod doubt;
 mod down;
@@ -109,12 +111,16 @@ pub fn plan(input: &PlanInput<'_>) -> Plan {
 }
 
 /// Returns a plan for all differences from the spec, for display. [`next_plan`] returns its parts
-/// one after another.
+/// one after another. While nodes have another binary, the later parts are a forecast.
 pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
     let mut whole = plan(input);
     if upgrade::refuse(input).is_some() {
         return whole;
     }
+
+    let installs = binary::install_steps(input);
+    whole.steps.retain(|step| installs.iter().all(|install| install.id != step.id));
+    whole.steps.splice(..0, installs);
 
     let fleet = with_departing(input.fleet, input.inventory);
     for name in fleet.nodes.keys().filter(|name| !input.fleet.nodes.contains_key(*name)) {
@@ -123,6 +129,7 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
         }
     }
 
+    whole.steps.extend(binary::restart_plan(input).steps);
     whole.steps.extend(upgrade::workers_plan(input).steps);
     whole.steps.extend(upgrade::finish(input));
     whole.steps.extend(leave::leave_plan(input).steps);
@@ -132,12 +139,21 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
     whole
 }
 
-/// Returns the next plan. If there is nothing else to do, it finishes an upgrade, removes
-/// components from nodes where the spec no longer has them, and brings together volumes that an
-/// application now shares. After that, it changes server types, if `may_switch_off` is true and no
-/// node is blocked.
+/// Returns the next plan. While a node has another binary, it only installs this one, unless
+/// something is blocked. If there is nothing else to do, it restarts daemons that run old code,
+/// finishes an upgrade, removes components from nodes where the spec no longer has them, and brings
+/// together volumes that an application now shares. After that, it changes server types, if
+/// `may_switch_off` is true and no node is blocked.
 pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
     let mut next = plan(input);
+    let installs = binary::install_steps(input);
+    if !installs.is_empty() && next.blocked.is_empty() {
+        next.steps = installs;
+    }
+
+    if next.is_empty() {
+        next = binary::restart_plan(input);
+    }
     if next.is_empty() {
         next = upgrade::workers_plan(input);
     }
@@ -197,9 +213,10 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
 /// Returns how many plans it may take until the platform matches the spec. The first creates
 /// servers and their components. The second handles nodes that did not answer before. Changing
 /// server types takes one more, and the settings that depend on them another. Each server that is
-/// removed takes two, and so does the end of an upgrade. The rest allows for concurrent changes.
+/// removed takes two, and so do a new binary and the end of an upgrade. The rest allows for
+/// concurrent changes.
 pub fn rounds_max(fleet: &Fleet, inventory: &Inventory) -> u32 {
-    retire::dropped(fleet, inventory).fold(9, |rounds, _| rounds + 2)
+    retire::dropped(fleet, inventory).fold(11, |rounds, _| rounds + 2)
 }
 
 fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Plan {

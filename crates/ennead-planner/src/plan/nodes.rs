@@ -82,6 +82,8 @@ pub(super) struct NodesPart {
     pub(super) standings: BTreeMap<(&'static ComponentName, NodeName), Standing>,
     /// Components of which one instance at a time may be disturbed.
     pub(super) exclusive: BTreeSet<&'static ComponentName>,
+    /// Components whose working instances change one after another, without gates.
+    pub(super) in_turn: BTreeSet<&'static ComponentName>,
     /// Components with an instance that has worked before.
     pub(super) established: BTreeSet<&'static ComponentName>,
     /// Components with at least one healthy instance, whether or not it is in the spec. Such a
@@ -196,8 +198,10 @@ fn plan_node(
     }
 
     for component in on_node {
-        if component.declare(context, node).disruption == Disruption::OneAtATime {
-            part.exclusive.insert(component.name);
+        match component.declare(context, node).disruption {
+            Disruption::Any => {}
+            Disruption::InTurn => part.in_turn.extend([component.name]),
+            Disruption::OneAtATime => part.exclusive.extend([component.name]),
         }
 
         let observed = match &answer {

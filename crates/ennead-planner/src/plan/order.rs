@@ -105,6 +105,8 @@ impl Arrangement<'_> {
                 && self.nodes.established.contains(component.name);
             if one_at_a_time {
                 steps.extend(self.one_at_a_time(&needs));
+            } else if self.nodes.in_turn.contains(component.name) {
+                steps.extend(self.in_turn(needs));
             } else {
                 steps.extend(needs.iter().map(|need| self.step(need, Vec::new(), Vec::new())));
             }
@@ -114,6 +116,23 @@ impl Arrangement<'_> {
 
     fn needs_of(&self, component: &ComponentName) -> impl Iterator<Item = &Need> {
         self.nodes.needs.iter().filter(move |need| need.component.name == component)
+    }
+
+    /// Working instances change one after another, the leader last. The others wait for nothing.
+    fn in_turn(&self, mut needs: Vec<&Need>) -> Vec<Step> {
+        needs.sort_by_key(|need| need.leads);
+
+        let (mut steps, mut previous) = (Vec::new(), Vec::new());
+        for need in needs {
+            if need.standing == Standing::Working {
+                let step = self.step(need, previous, Vec::new());
+                previous = vec![step.id.clone()];
+                steps.push(step);
+            } else {
+                steps.push(self.step(need, Vec::new(), Vec::new()));
+            }
+        }
+        steps
     }
 
     /// Clearly broken members are repaired together, then possibly broken ones one after another;

@@ -139,6 +139,7 @@ impl Storyteller {
             }
             ["fail", effect @ ..] => world.fail(&effect.join(" ")),
             ["mend", effect @ ..] => world.mend(&effect.join(" ")),
+            ["rebuild", "ennead"] => world.rebuild_ennead(),
             ["updates"] => world.publish_updates(),
             ["label", node, "with", "ennead", version] => world.label_version(node, Some(version)),
             ["label", node, "without", "ennead"] => world.label_version(node, None),

@@ -154,6 +154,9 @@ pub(crate) enum AgentCommand {
         /// Reset the guards' count of fenced nodes; they fence at most two in ten minutes
         #[arg(long, conflicts_with = "status")]
         forget_acts: bool,
+        /// Keep all guards from fencing for this long; 0 ends that
+        #[arg(long, value_name = "SECONDS", conflicts_with_all = ["status", "forget_acts"])]
+        hold: Option<u32>,
     },
 }
 

@@ -89,6 +89,10 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             let config = guard::load(config).or_exit(Exit::Internal)?;
             guard::forget_acts(&config).await.or_exit(Exit::Internal)?;
         }
+        AgentCommand::Guard { config, hold: Some(seconds), .. } => {
+            let config = guard::load(config).or_exit(Exit::Internal)?;
+            guard::hold(&config, *seconds).await.or_exit(Exit::Internal)?;
+        }
         AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())

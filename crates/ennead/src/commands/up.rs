@@ -118,13 +118,14 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     // its lab.
     let cloud = &round.inventory.cloud;
     let is_new = cloud.servers.is_empty() && cloud.volumes.is_empty() && !args.restore;
+    let intended = intended_plan(&session, &round, args);
     if args.allow_older || is_new {
         session.allow_older();
     } else if !round.plan.steps.is_empty() {
         session.require_newest().await?;
-        routes::require_all_apps(&session, &round.inventory, &round.plan).await?;
+        routes::require_all_apps(&session, &round.inventory, &intended).await?;
     }
-    partial::refuse_disturbing(&session, &round.plan).await?;
+    partial::refuse_disturbing(&session, &intended).await?;
     leaders::require_a_majority(&session, &round.inventory).await?;
     leaders::require_a_primary(&session, &round.inventory).await?;
 
@@ -159,6 +160,15 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     print_pending_resizes(&session, &inventory);
     redeploy_notices.iter().for_each(ui::say);
     Ok(finish(summary, &session, &inventory, watch, args.json))
+}
+
+/// Returns the plan that must be safe before the run begins. That is the first one, unless it only
+/// installs the binary.
+fn intended_plan(session: &Session, round: &Round, args: &UpArgs) -> Plan {
+    if round.inventory.with_other_binary().next().is_none() {
+        return round.plan.clone();
+    }
+    session.plan(&round.inventory, &args.allow_destroy)
 }
 
 /// Returns why applications need a deploy after this run, if they do.

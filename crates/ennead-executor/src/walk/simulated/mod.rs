@@ -41,6 +41,10 @@ pub struct SimulatedWorld {
 #[derive(Debug, Default, Clone)]
 struct State {
     next_id: u64,
+    /// Counts the operator's builds of ennead.
+    build: u32,
+    /// Whether the guards were told not to fence.
+    is_held: bool,
     cloud: CloudInventory,
     nodes: BTreeMap<NodeName, Machine>,
     /// Members of each component that needs a majority.
@@ -58,6 +62,9 @@ struct State {
 struct Machine {
     /// It has answered since its server was created.
     reached: bool,
+    /// Which of the operator's builds it has, and which one its daemons run.
+    binary: u32,
+    daemons: u32,
     generation: u64,
     /// The generation of its first order.
     joined: u64,

@@ -72,7 +72,11 @@ impl State {
 
     pub(super) fn install(&mut self, node: &NodeName) -> bool {
         let machine = self.nodes.entry(node.clone()).or_default();
-        !std::mem::replace(&mut machine.reached, true)
+        let is_first = !std::mem::replace(&mut machine.reached, true);
+        if is_first {
+            machine.daemons = self.build;
+        }
+        std::mem::replace(&mut machine.binary, self.build) != self.build || is_first
     }
 
     fn digest(&self, order: &NodeOrder) -> Result<Digest, EffectError> {
@@ -89,6 +93,9 @@ impl State {
         self.check_answers(&order.node)?;
         let digest = self.digest(order)?;
         self.note_new_minor(order);
+        if self.nodes.values().any(|it| it.reached && it.binary != self.build) {
+            self.violations.push(format!("{} got an order before all had the binary", order.node));
+        }
 
         let machine = self.nodes.entry(order.node.clone()).or_default();
         if order.generation < machine.generation {
@@ -259,9 +266,12 @@ impl State {
             (name.clone(), observation)
         });
 
+        let runs_old_code = machine.is_some_and(|it| it.daemons != it.binary);
         NodeFacts {
             generation: machine.map_or(0, |machine| machine.generation),
             ennead: "simulated".to_owned(),
+            has_other_binary: machine.is_some_and(|it| it.binary != self.build),
+            old_daemons: Vec::from_iter(runs_old_code.then(|| "ennead-any.service".to_owned())),
             os: "simulated".to_owned(),
             memory_bytes: 0,
             disk_free_bytes: 0,

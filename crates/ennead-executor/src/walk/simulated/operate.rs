@@ -1,6 +1,6 @@
 //! Simulates one-time operations, such as updates and reboots.
 
-use ennead_components::{ComponentAction as _, backup, base, etcd, kubernetes, postgres};
+use ennead_components::{ComponentAction as _, backup, base, etcd, guard, kubernetes, postgres};
 use ennead_model::{
     ComponentName, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, Role, components,
 };
@@ -13,6 +13,11 @@ impl SimulatedWorld {
     /// Makes updates available on all nodes. They need a reboot.
     pub fn publish_updates(&self) {
         self.state().nodes.values_mut().for_each(|machine| machine.updates = true);
+    }
+
+    /// Gives the operator another build of ennead.
+    pub fn rebuild_ennead(&self) {
+        self.state().build += 1;
     }
 }
 
@@ -34,6 +39,13 @@ impl State {
     fn act(&mut self, component: &ComponentName, host: &NodeName, action: &NodeAction) -> bool {
         if *action == NodeAction::Removed {
             return self.remove(component, host);
+        }
+        if let NodeAction::Command { argv, .. } = action {
+            if component == components::GUARD {
+                self.is_held = *action != guard::hold(0);
+            } else if argv.iter().any(|word| word == "try-restart") {
+                return self.restart_daemons(host);
+            }
         }
         if let Some(action) = backup::Action::from_node_action(component, action) {
             return self.restore(host, &action);
@@ -66,6 +78,17 @@ impl State {
             self.continue_with(component, host);
         }
         false
+    }
+
+    fn restart_daemons(&mut self, node: &NodeName) -> bool {
+        let has_guards = self.nodes.keys().any(|it| self.works(components::GUARD, it));
+        if has_guards && !self.is_held {
+            self.violations
+                .push(format!("{node} could have been fenced while its tunnels restarted"));
+        }
+
+        let Some(machine) = self.nodes.get_mut(node) else { return false };
+        std::mem::replace(&mut machine.daemons, machine.binary) != machine.binary
     }
 
     fn update(&mut self, node: &NodeName, action: &base::Action) -> bool {
