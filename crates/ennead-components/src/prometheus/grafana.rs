@@ -13,7 +13,7 @@ use crate::render::render;
 use crate::{Context, Declaration, Peers, Port, SecretRequest, components_of};
 
 /// The secret with the password of `admin`.
-pub(super) const ADMIN_SECRET: &str = "grafana-admin";
+const ADMIN_SECRET: &str = "grafana-admin";
 const PORT: u16 = 3000;
 /// Memory of Grafana, in MiB. An estimate.
 const MEMORY_MIB: u32 = 256;
@@ -22,6 +22,8 @@ const DROP_IN_PATH: &str = "/etc/systemd/system/grafana-server.service.d/ennead.
 const SOURCE_PATH: &str = "/etc/apt/sources.list.d/grafana.sources";
 const KEY_PATH: &str = "/etc/apt/keyrings/grafana.asc";
 const KEY_DEADLINE_S: u32 = 60;
+/// Timeout for Grafana to open its database. The first time, it creates hundreds of tables.
+const DATABASE_DEADLINE_S: u32 = 300;
 /// Outside `/etc/grafana`, because the package changes the owners and modes of the files there.
 const DIRECTORY: &str = "/etc/ennead/grafana";
 const ENVIRONMENT_PATH: &str = "/etc/ennead/grafana/environment";
@@ -122,18 +124,35 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
         .secrets
         .push(SecretRequest::generated(ADMIN_SECRET, "password of `admin` in Grafana"));
 
+    let answers = https_ok(format!("https://{}:{PORT}/api/health", node.address));
     declaration.finish.extend([
         fetch_key(),
         // Not in `packages`: Debian does not package it, and this same order adds its package
         // source.
         NodeAction::Packages { names: vec!["grafana".to_owned()] },
         unit(UNIT, OnChange::Restart, &watches),
+        // Two programs must not create or migrate the tables at once.
+        NodeAction::WaitUntil { condition: answers.clone(), deadline_s: DATABASE_DEADLINE_S },
+        set_password(),
     ]);
     declaration.memory_mib += MEMORY_MIB;
 
-    let answers = https_ok(format!("https://{}:{PORT}/api/health", node.address));
     let others = declaration.health.take();
     declaration.health = Some(Condition::All { of: others.into_iter().chain([answers]).collect() });
+}
+
+/// Gives `admin` the vault's password. This needs no old one, which somebody may have changed.
+fn set_password() -> NodeAction {
+    let reset = "env --chdir=/usr/share/grafana bin/grafana cli --homepath=/usr/share/grafana \
+        --config=/etc/grafana/grafana.ini --configOverrides=cfg:default.paths.data=/var/lib/grafana \
+        admin reset-admin-password --password-from-stdin";
+    NodeAction::Command {
+        argv: reset.split(' ').map(str::to_owned).collect(),
+        stdin: Some(format!("{}\n", Ref::new(RefKind::Secret, ADMIN_SECRET))),
+        user: "grafana".to_owned(),
+        unless: None,
+        deadline_s: DATABASE_DEADLINE_S,
+    }
 }
 
 /// Downloads the vendor's key, and puts it in place only when it is complete.

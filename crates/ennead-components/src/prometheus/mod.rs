@@ -35,10 +35,6 @@ pub static COMPONENT: Component = Component {
     ],
     check: check::check,
     offers: &plan::offers,
-    kept_secrets: &[(
-        grafana::ADMIN_SECRET,
-        "Grafana reads it only at its first start; change the password in Grafana, in your profile",
-    )],
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "alerts pause, and past metrics are lost",
     ..Component::new(NAME, &plan::declare)
