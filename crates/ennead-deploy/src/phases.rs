@@ -160,15 +160,19 @@ impl Phases<'_> {
     /// Supabase's database.
     async fn roll_out(&self, images: &[String]) -> Result<Option<NodeName>, CommandError> {
         let Self { session, cluster, plan, stages } = self;
-        // Only if these applications need that database: its owner can make this step fail, and
-        // that must not block deploys of other applications.
-        let primary = if plan.project.is_some() { supabase::ensure(session).await? } else { None };
-
         let apps = plan.apps.iter().copied().zip(images.iter().map(String::as_str));
         let (first, others): (Vec<_>, Vec<_>) = apps.partition(|(app, _)| comes_first(app));
+        let (early, late): (Vec<_>, Vec<_>) =
+            plan.apps.iter().copied().partition(|app| comes_first(app));
+
+        // Only if these applications need that database: its owner can make this step fail, and
+        // that must not block deploys of other applications.
+        let primary =
+            if plan.project.is_some() { supabase::ensure(session, &early).await? } else { None };
         deploy::all(session, cluster, &first, stages.cancel).await?;
         if let Some((project, primary)) = plan.project.as_ref().zip(primary.as_ref()) {
             Box::pin(project.apply(session, primary, stages.cancel)).await?;
+            supabase::set_passwords(session, primary, &late).await?;
         }
         deploy::all(session, cluster, &others, stages.cancel).await?;
         Ok(primary)

@@ -113,7 +113,7 @@ async fn set_passwords(session: &Session) -> Result<(), CommandError> {
         let password = session.secret(&database_secret(name))?;
         database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;
     }
-    supabase::ensure(session).await?;
+    supabase::ensure(session, &session.spec().fleet.apps.values().collect::<Vec<_>>()).await?;
 
     let others = passwords::unknown_roles(session).await?;
     if !others.is_empty() {

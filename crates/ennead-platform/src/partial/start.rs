@@ -171,7 +171,8 @@ fn admit(session: &Session, name: &DatabaseName) -> Result<Vec<Request>, Command
     }
 
     if *name == supabase::database() && supabase::is_in_spec(session) {
-        requests.push(Request::EnsureSupabase { logins: supabase::logins(session)? });
+        let apps: Vec<_> = session.spec().fleet.apps.values().collect();
+        requests.push(Request::EnsureSupabase { logins: supabase::logins(session, &apps)? });
     }
     Ok(requests)
 }

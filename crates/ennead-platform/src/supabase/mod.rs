@@ -8,7 +8,7 @@ use ennead_components::postgres::interactive_psql;
 use ennead_components::supabase::{AUTH, DATABASE, PREFIX, REST, STORAGE, login_secret};
 use ennead_database::superuser::{Open, Request};
 use ennead_database::{Identifier, Password, Text};
-use ennead_model::{App, DatabaseName, NodeName};
+use ennead_model::{App, DatabaseName, NodeName, Ref, RefKind};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui::{self, Tone};
 
@@ -53,27 +53,42 @@ pub fn database() -> DatabaseName {
     DatabaseName::new(DATABASE).expect("the constant is a valid name")
 }
 
-/// Creates Supabase's database and sets its services' passwords. Returns the primary; `None`
-/// without Supabase.
-pub async fn ensure(session: &Session) -> Result<Option<NodeName>, CommandError> {
+/// Creates Supabase's database, and sets the passwords of those services that are among `apps`.
+/// Returns the primary; `None` without Supabase.
+pub async fn ensure(session: &Session, apps: &[&App]) -> Result<Option<NodeName>, CommandError> {
     if !is_in_spec(session) {
         return Ok(None);
     }
 
     let primary = primary(session).await?;
-    let unpublished = ask(session, &primary, &Request::ensure_supabase(logins(session)?)).await?;
-    warn_of_unpublished(&unpublished);
+    set_passwords(session, &primary, apps).await?;
     create_schemas(session, &primary).await?;
     Ok(Some(primary))
 }
 
-/// Returns the roles of Supabase's services, with their passwords.
-pub(crate) fn logins(session: &Session) -> Result<Vec<(Identifier, Password)>, CommandError> {
+/// Sets the passwords of those services that are among `apps`. A role has only one, so after a
+/// change, a service's old replicas cannot log in: call this just before they are replaced.
+pub async fn set_passwords(
+    session: &Session,
+    primary: &NodeName,
+    apps: &[&App],
+) -> Result<(), CommandError> {
+    let request = Request::ensure_supabase(logins(session, apps)?);
+    warn_of_unpublished(&ask(session, primary, &request).await?);
+    Ok(())
+}
+
+/// Returns the roles with which these applications log in as services, with their passwords.
+pub(crate) fn logins(
+    session: &Session,
+    apps: &[&App],
+) -> Result<Vec<(Identifier, Password)>, CommandError> {
     let mut logins = Vec::new();
     for role in LOGINS {
-        // The vault has no password for a service that is not in the spec.
-        if let Ok(password) = session.secret(&login_secret(role)) {
-            logins.push((identifier(role)?, Password::new(password)));
+        let secret = login_secret(role);
+        let reference = Ref::new(RefKind::Secret, &secret).to_string();
+        if apps.iter().flat_map(|app| app.environment.values()).any(|it| it.contains(&reference)) {
+            logins.push((identifier(role)?, Password::new(session.secret(&secret)?)));
         }
     }
     Ok(logins)
