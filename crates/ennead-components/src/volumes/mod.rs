@@ -28,8 +28,9 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     kept_secrets: &[(
         plan::KEY,
-        "a new key could not unlock the volumes; the key is useless to anyone who has no volume \
-         or snapshot",
+        "whoever has it, and gets an application's volume or a copy of it from Hetzner, reads the \
+         files on it, also later ones, and the key to that volume's backups; remove them from the \
+         Hetzner project. To get a new key, copy the files to a platform with new secrets",
     )],
     observe: |host| Box::pin(observe(host)),
     warnings,
