@@ -274,10 +274,20 @@ mod tests {
     #[test]
     fn secrets_are_only_in_secret_files() {
         use RefKind::{
-            CloudToken, HostKey, Key, OtherSecret, Scram, Secret, SupabaseKey, WgPrivate,
+            CloudToken, Generations, HostKey, Key, OtherSecret, Scram, Secret, SupabaseKey,
+            WgPrivate,
         };
-        let secrets =
-            [CloudToken, HostKey, Key, OtherSecret, Scram, Secret, SupabaseKey, WgPrivate];
+        let secrets = [
+            CloudToken,
+            Generations,
+            HostKey,
+            Key,
+            OtherSecret,
+            Scram,
+            Secret,
+            SupabaseKey,
+            WgPrivate,
+        ];
 
         let (fleet, mut options) = (everything(), Options::default());
         for distribution in [Distribution::Kube, Distribution::K3s] {

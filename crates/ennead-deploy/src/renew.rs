@@ -43,7 +43,7 @@ pub async fn all(session: &Session) -> Result<(), CommandError> {
 
     passwords::admit_new(session).await?;
     if apps.iter().any(|app| app.name.as_str() == REST) {
-        supabase::ensure(session).await?;
+        supabase::ensure(session, &apps).await?;
     }
 
     let authorities = authorities(session)?;

@@ -22,6 +22,12 @@ pub enum RefKind {
     /// the new password, then the old one. Outside a rotation, it is the password itself:
     /// `@{other-secret:valkey-admin}`.
     OtherSecret,
+    /// The current and the earlier values of the backups' passphrase, one on each line:
+    /// `@{generations:backup-passphrase}`.
+    Generations,
+    /// What follows a repository's path while the current passphrase encrypts it, such as `/key-2`:
+    /// `@{generation-directory:backup-passphrase}`.
+    GenerationDirectory,
     /// The SCRAM-SHA-256 verifier of one of PgBouncer's passwords, as PostgreSQL stores it:
     /// `@{scram:postgres-app}`.
     Scram,
@@ -67,9 +73,11 @@ pub enum RefKind {
 
 impl RefKind {
     /// All kinds, with their names in references.
-    pub const ALL: [(Self, &'static str); 20] = [
+    pub const ALL: [(Self, &'static str); 22] = [
         (Self::Secret, "secret"),
         (Self::OtherSecret, "other-secret"),
+        (Self::Generations, "generations"),
+        (Self::GenerationDirectory, "generation-directory"),
         (Self::Scram, "scram"),
         (Self::SupabaseKey, "supabase-key"),
         (Self::Ca, "ca"),

@@ -19,6 +19,7 @@ pub mod new_volumes;
 pub mod node_binary;
 pub mod operation;
 pub mod partial;
+pub mod passphrases;
 pub mod passwords;
 pub mod paths;
 pub mod prices;

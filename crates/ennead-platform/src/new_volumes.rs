@@ -33,6 +33,11 @@ pub async fn prepare_all(
             Err(error) => ui::say(format!("also failed: {}", error.message)),
         }
     }
+    if changed > 0
+        && let Err(why) = volumes::move_to_current_passphrase(session).await
+    {
+        ui::say(format!("older backups of volumes are not moved yet, and nodes try again: {why}"));
+    }
     Ok((changed, failure))
 }
 
@@ -52,13 +57,14 @@ async fn prepare(session: &Session, found: &Found, restores: bool) -> Result<boo
             _ => status.is_empty && restores,
         };
     let is_open = matches!(status.state, State::Mounted | State::Restoring);
-    if is_open && !awaits_restore && (status.has_backup_key || !has_backups) {
+    // Only the worker that has the volume learns this key.
+    let passphrase = session.vault().passphrases().into_iter().next().filter(|_| has_backups);
+    let backup_key = passphrase.map(|passphrase| BackupKey::derive(&passphrase, name));
+    let has_key = |key: &BackupKey| status.backup_repository == Some(key.repository(name));
+    if is_open && !awaits_restore && backup_key.as_ref().is_none_or(has_key) {
         return Ok(false);
     }
 
-    // Only the worker that has the volume learns this key.
-    let passphrase = has_backups.then(|| session.secret(BackupKey::SECRET)).transpose()?;
-    let backup_key = passphrase.map(|passphrase| BackupKey::derive(&passphrase, name));
     let request = Prepare { volume: name.clone(), backup_key, awaits_restore };
 
     let work = async {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use ennead_components::volume_backup::{self, Report, Task, Wait};
 use ennead_components::volume_backup::{Backup, Kind, Restore};
-use ennead_components::volume_backup::{Report, Task, Wait};
 use ennead_components::volumes::{self, State, Status};
 use ennead_components::{COPY_DEADLINE_S, backup};
 use ennead_host::{Command, Host as _, clock};
@@ -131,13 +131,15 @@ pub async fn backups(
     worker: &NodeName,
     volume: &VolumeName,
 ) -> Result<(Vec<Backup>, Vec<String>), CommandError> {
+    // Workers see only the repositories of the current passphrase.
+    let moved = move_to_current_passphrase(session).await;
     let copied = copy_with_bucket(session).await;
     let list = volumes::limited_command("backups").arg(volume.as_str());
     let listed = run(session, worker, list, &format!("listing the backups of {volume}")).await?;
 
     let (backups, mut errors): (_, Vec<String>) =
         serde_json::from_slice(&listed).or_exit(Exit::Internal)?;
-    errors.extend(copied.err());
+    errors.extend(moved.and(copied).err());
     Ok((backups, errors))
 }
 
@@ -220,6 +222,16 @@ pub async fn copy_with_bucket(session: &Session) -> Result<(), String> {
         Some(bucket) => run_task(session, &bucket.node.name, Task::Copy).await,
         None => Ok(()),
     }
+}
+
+/// Moves the backups that earlier passphrases encrypt, on every node. Returns the first error.
+pub async fn move_to_current_passphrase(session: &Session) -> Result<(), String> {
+    if session.vault().passphrases().len() < 2 {
+        return Ok(());
+    }
+    let nodes = session.spec().fleet.running(volume_backup::NAME);
+    let moved = join_all(nodes.map(|node| run_task(session, &node.name, Task::Copy))).await;
+    moved.into_iter().collect()
 }
 
 /// Runs a task on a node that keeps backups. Returns the first error in its report.

@@ -56,9 +56,13 @@ pub(super) struct Password {
     /// The value that servers accept too, while the CA is being replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) other: Option<Secret>,
-    /// Earlier values, the newest first. Only Supabase's signing key has any.
+    /// Earlier values, the newest first. Only Supabase's signing key and the passphrase of backups
+    /// have any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) earlier: Vec<Secret>,
+    /// When the passphrase of backups was replaced, each time, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) changes: Vec<Timestamp>,
 }
 
 /// A certificate authority (CA) of the platform.

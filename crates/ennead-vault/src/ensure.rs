@@ -44,8 +44,8 @@ impl Vault {
                 None => {
                     let value = Secret::new(random_text());
                     let (kind, since) = (kind.clone(), Some(now));
-                    let password =
-                        Password { kind, value, since, other: None, earlier: Vec::new() };
+                    let (earlier, changes) = (Vec::new(), Vec::new());
+                    let password = Password { kind, value, since, other: None, earlier, changes };
                     self.secrets.insert(name.clone(), password);
                 }
             }

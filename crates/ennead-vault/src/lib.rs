@@ -17,6 +17,7 @@ mod files;
 mod keys;
 mod life;
 mod lockout;
+mod passphrases;
 mod recipient;
 mod recipients;
 mod requirements;

@@ -6,6 +6,7 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use ennead_components::backup::{PASSPHRASE, Passphrase};
 use ennead_components::pgbouncer;
 use ennead_components::supabase::KEY_ROLES;
 use ennead_model::inventory::installation;
@@ -26,6 +27,13 @@ impl Vault {
                 .secrets
                 .get(name)
                 .map(|password| password.other.as_ref().unwrap_or(&password.value).expose()),
+            RefKind::Generations => {
+                let lines: Vec<String> = self.passphrases().iter().map(Passphrase::line).collect();
+                return (!lines.is_empty()).then(|| lines.join("\n").into());
+            }
+            RefKind::GenerationDirectory => {
+                return self.passphrases().first().map(|current| current.directory().into());
+            }
             RefKind::Scram => return self.scram(name).map(Cow::Owned),
             RefKind::SupabaseKey => return self.supabase_key(name).map(Cow::Owned),
             RefKind::Ca if name == "etcd" => return self.bundle(|it| &it.for_etcd).map(Cow::Owned),
@@ -62,6 +70,7 @@ impl Vault {
         match kind {
             RefKind::Secret => self.secrets.keys().map(String::as_str).collect(),
             RefKind::OtherSecret => phased_secrets().collect(),
+            RefKind::Generations | RefKind::GenerationDirectory => vec![PASSPHRASE],
             RefKind::Scram => pgbouncer::PASSWORDS.to_vec(),
             RefKind::SupabaseKey => KEY_ROLES.to_vec(),
             RefKind::Ca => self.authority.iter().flat_map(|_| ["platform", "etcd"]).collect(),

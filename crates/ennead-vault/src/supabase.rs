@@ -8,6 +8,7 @@ use std::mem;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ennead_components::backup::PASSPHRASE;
 use ennead_components::supabase::{
     JWKS, JWKS_WITH_SECRET, JWT_SECRET, KEY_ROLES, PRIVATE_KEYS, SIGNING_KEY,
 };
@@ -38,6 +39,9 @@ impl Password {
         let next = mem::replace(&mut self.value, value);
         if name == SIGNING_KEY {
             self.earlier = vec![next, current];
+        } else if name == PASSPHRASE {
+            self.earlier.insert(0, next);
+            self.changes.push(now);
         }
         self.since = Some(now);
     }

@@ -25,6 +25,9 @@ impl Vault {
             }
         }
 
+        for earlier in self.passphrases().into_iter().skip(1) {
+            texts.push((format!("{earlier:?}"), earlier.value.into()));
+        }
         texts.push(("the salt".to_owned(), self.salt.expose().to_owned().into()));
         texts.extend(self.operator_key().map(|key| ("the operator's key".to_owned(), key)));
 

@@ -8,8 +8,10 @@ use ennead_host::{Command, Host, HostError};
 use serde_json::Value;
 
 use super::action::Action;
+use super::generations::{self, Generations};
 use super::keep::keep;
 use super::prove::prove;
+use super::repository::Stanza;
 use super::rescue::rescue;
 use super::restore::start_database;
 use super::store::Store;
@@ -24,6 +26,8 @@ const DEADLINE: Duration = Duration::from_secs(170);
 /// How long pgBackRest waits for a repository, in seconds. It retries a bucket for up to nine times
 /// as long, which would exceed our deadlines with the default of one minute.
 pub(super) const IO_TIMEOUT: &str = "--io-timeout=5";
+/// pgBackRest's status if a repository belongs to another database.
+const OTHER_DATABASE: i32 = 28;
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -59,41 +63,103 @@ pub(super) async fn apply(
     }
 }
 
-async fn create_stanza(
+/// Sets up the current generation of a repository, and starts its first backup.
+pub(super) async fn create_stanza(
     host: &dyn Host,
     stanza: &str,
     store: Store,
 ) -> Result<bool, ComponentError> {
-    let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-ls"]);
-    let list = list.arg(format!("backup/{stanza}"));
-    let existing = host.run_ok(&list).await?.stdout_text();
-
-    // `stanza-create` writes this file last.
-    if existing.lines().any(|file| file == "backup.info") {
+    generations::refuse_later(host, stanza, store).await?;
+    if is_set_up(host, stanza, store).await? {
+        return Ok(false);
+    }
+    // A backup with the previous passphrase holds a lock, and would wait for its WAL in vain.
+    stop_backups(host, store).await?;
+    if is_of_another_database(host, stanza, store).await? {
         return Ok(false);
     }
 
-    if existing.trim().is_empty() {
-        // `stanza-create` cannot resume an interrupted run. Without a backup, archived WAL is
-        // useless.
-        let remove = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-rm", "--recurse"]);
-        host.run_ok(&remove.arg(format!("archive/{stanza}"))).await?;
-    }
-
-    register(host, stanza, store, "stanza-create").await?;
+    adopt(host, stanza, store).await?;
     // Nothing can be restored without a full backup. It may take hours, so this only starts it.
     begin_full(host, store).await?;
     Ok(true)
 }
 
-/// Registers the platform's database with a repository. Retries while the database nodes do not
-/// answer, or while WAL is arriving in the repository.
-pub(super) async fn register(
+/// Returns whether the backups with the last passphrase are of another database, as they are after
+/// the loss of all servers. A backup of the new, empty database must not become the newest.
+async fn is_of_another_database(
     host: &dyn Host,
     stanza: &str,
     store: Store,
-    subcommand: &str,
+) -> Result<bool, ComponentError> {
+    for earlier in generations::passphrases(host).await?.chunks(1).skip(1) {
+        let one = Generations::with(host, store.config(), None, earlier).await?;
+        if !one.info(host, stanza).await?.iter().any(Stanza::may_have_backups) {
+            continue;
+        }
+
+        // In a repository that exists, this only compares.
+        let compare = pgbackrest(stanza).args([&one.option, IO_TIMEOUT, "stanza-create"]);
+        let compared = wait_until(DEADLINE, PAUSE, || async {
+            match host.run_ok(&compare).await {
+                Ok(_) => Ok(false),
+                Err(HostError::Status { status: OTHER_DATABASE, .. }) => Ok(true),
+                Err(error) => Err(error.to_string()),
+            }
+        });
+        return compared.await.map_err(|late| {
+            failure(format!(
+                "cannot compare the database with the backups of the previous passphrase: {late}; \
+                 if those are damaged, `ennead backup create --full` goes on without them"
+            ))
+        });
+    }
+    Ok(false)
+}
+
+async fn is_set_up(host: &dyn Host, stanza: &str, store: Store) -> Result<bool, ComponentError> {
+    // `stanza-create` writes this file last.
+    Ok(backup_files(host, stanza, store).await?.lines().any(|file| file == "backup.info"))
+}
+
+async fn backup_files(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+) -> Result<String, ComponentError> {
+    let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-ls"]);
+    let list = list.arg(format!("backup/{stanza}"));
+    Ok(host.run_ok(&list).await?.stdout_text())
+}
+
+/// Returns the subcommand that makes a repository accept the platform's database, and removes what
+/// is in its way.
+pub(super) async fn adopting(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+) -> Result<&'static str, ComponentError> {
+    if is_set_up(host, stanza, store).await? {
+        return Ok("stanza-upgrade");
+    }
+
+    if backup_files(host, stanza, store).await?.trim().is_empty() {
+        // `stanza-create` cannot resume an interrupted run. Without a backup, archived WAL is
+        // useless.
+        let remove = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-rm", "--recurse"]);
+        host.run_ok(&remove.arg(format!("archive/{stanza}"))).await?;
+    }
+    Ok("stanza-create")
+}
+
+/// Registers the platform's database with a repository. Retries while the database nodes do not
+/// answer, or while WAL is arriving in the repository.
+pub(super) async fn adopt(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
 ) -> Result<(), ComponentError> {
+    let subcommand = adopting(host, stanza, store).await?;
     let command = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, subcommand]);
     let registered = wait_until(DEADLINE, PAUSE, || async {
         let run = host.run_ok(&command);
@@ -127,10 +193,16 @@ async fn begin_full_of_restored(
     for store in stores {
         // The repository may belong to another database: the one that `up` created after all
         // servers were lost.
-        register(host, stanza, store, "stanza-upgrade").await?;
+        adopt(host, stanza, store).await?;
         begin_full(host, store).await?;
     }
     Ok(true)
+}
+
+pub(super) async fn stop_backups(host: &dyn Host, store: Store) -> Result<(), ComponentError> {
+    let backups = ["full", "diff"].map(|kind| store.service(kind));
+    host.run_ok(&Command::new("systemctl").arg("stop").args(backups)).await?;
+    Ok(())
 }
 
 /// Starts a full backup and returns at once. The unit retries while another backup runs.

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::apply::{IO_TIMEOUT, pgbackrest};
 use super::failure;
-use super::repository::{Entry, Target};
+use super::generations::Generations;
+use super::repository::{Entry, Stanza, Target};
 use super::store::Store;
 use crate::component::ComponentError;
 
@@ -44,8 +45,12 @@ struct Listed {
 }
 
 /// All WAL files in a repository: when each path arrived, in seconds since 1970.
-#[derive(Debug)]
-pub(super) struct WalFiles(BTreeMap<String, i64>);
+#[derive(Debug, Default)]
+pub(super) struct WalFiles {
+    arrived: BTreeMap<String, i64>,
+    /// pgBackRest's arguments that print each history of a timeline, by its path.
+    histories: BTreeMap<String, Vec<String>>,
+}
 
 /// A WAL segment.
 #[derive(Debug)]
@@ -84,11 +89,11 @@ pub(super) fn segment_number(name: &str) -> Option<u64> {
 /// Lists a directory of a repository.
 async fn list(
     host: &dyn Host,
-    store: Store,
+    options: &[String],
     stanza: &str,
     arguments: &[&str],
 ) -> Result<BTreeMap<String, Listed>, ComponentError> {
-    let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "--output=json", "repo-ls"]);
+    let list = pgbackrest(stanza).args(options).args([IO_TIMEOUT, "--output=json", "repo-ls"]);
     let list = list.args(arguments.iter().copied()).deadline(LISTED);
     let output = host.run_ok(&list).await?;
     serde_json::from_slice(&output.stdout)
@@ -99,24 +104,68 @@ async fn list(
 pub(super) async fn remove_spares(
     host: &dyn Host,
     stanza: &str,
-    store: Store,
+    options: &[String],
 ) -> Result<(), ComponentError> {
-    for path in WalFiles::of(host, stanza, store).await?.spares() {
-        let remove = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-rm"]);
+    for path in WalFiles::of_one(host, stanza, options).await?.spares() {
+        let remove = pgbackrest(stanza).args(options).args([IO_TIMEOUT, "repo-rm"]);
         host.run_ok(&remove.arg(format!("archive/{stanza}/{path}"))).await?;
     }
     Ok(())
 }
 
 impl WalFiles {
-    /// Reads the list from a repository.
+    /// Reads the list from a repository. If that has several generations, their WAL continues each
+    /// other's, and a path begins with its database's system identifier.
     pub(super) async fn of(
         host: &dyn Host,
         stanza: &str,
-        store: Store,
+        all: &Generations,
     ) -> Result<Self, ComponentError> {
-        let files = list(host, store, stanza, &["--recurse", &format!("archive/{stanza}")]).await?;
-        Ok(Self(files.into_iter().filter_map(|(path, file)| Some((path, file.time?))).collect()))
+        if !all.are_several() {
+            return Self::of_one(host, stanza, std::slice::from_ref(&all.option)).await;
+        }
+
+        let (root, mut files) = (format!("archive/{stanza}"), Self::default());
+        let stanzas = all.info(host, stanza).await?;
+        let databases: Vec<_> = stanzas.iter().flat_map(Stanza::databases).collect();
+        for (key, id, system) in databases {
+            let (options, filter) = (all.select(key), format!("--filter=^[0-9]+-{id}$"));
+            let directories = list(host, &options, stanza, &[&filter, &root]).await?;
+            for directory in directories.keys() {
+                let directory = format!("{root}/{directory}");
+                for (path, file) in list(host, &options, stanza, &["--recurse", &directory]).await?
+                {
+                    let real = format!("{directory}/{path}");
+                    files.add(format!("{system}/{path}"), &file, &options, real);
+                }
+            }
+        }
+        Ok(files)
+    }
+
+    /// Reads the list of the one generation that `options` select.
+    async fn of_one(
+        host: &dyn Host,
+        stanza: &str,
+        options: &[String],
+    ) -> Result<Self, ComponentError> {
+        let (root, mut files) = (format!("archive/{stanza}"), Self::default());
+        for (path, file) in list(host, options, stanza, &["--recurse", &root]).await? {
+            let real = format!("{root}/{path}");
+            files.add(path, &file, options, real);
+        }
+        Ok(files)
+    }
+
+    /// Adds a file that pgBackRest finds with `options` at the path `real`.
+    fn add(&mut self, path: String, file: &Listed, options: &[String], real: String) {
+        let Some(time) = file.time else { return };
+        if path.strip_suffix(".history").is_some() {
+            self.histories.insert(path.clone(), [options, &["repo-get".to_owned(), real]].concat());
+        }
+        // Each generation gets a copy of the current timeline's history.
+        let first = self.arrived.entry(path).or_insert(time);
+        *first = time.min(*first);
     }
 
     /// Reads only the end of the list for one database, such as `17-1`: from just before a segment.
@@ -128,7 +177,8 @@ impl WalFiles {
         segment: &str,
     ) -> Result<Self, ComponentError> {
         let root = format!("archive/{stanza}/{database}");
-        let blocks = list(host, store, stanza, &["--filter=^[0-9A-F]{16}$", &root]).await?;
+        let options = [store.option()];
+        let blocks = list(host, &options, stanza, &["--filter=^[0-9A-F]{16}$", &root]).await?;
         let blocks: Vec<&String> = blocks.keys().filter(|name| name.len() == 16).collect();
         // The segment before it may be in an earlier block.
         let first = segment.get(..16).unwrap_or_default();
@@ -136,15 +186,15 @@ impl WalFiles {
 
         let mut files = BTreeMap::new();
         for block in blocks.into_iter().skip(skipped) {
-            for (name, file) in list(host, store, stanza, &[&format!("{root}/{block}")]).await? {
+            for (name, file) in list(host, &options, stanza, &[&format!("{root}/{block}")]).await? {
                 files.extend(file.time.map(|time| (format!("{database}/{block}/{name}"), time)));
             }
         }
-        Ok(Self(files))
+        Ok(Self { arrived: files, ..Self::default() })
     }
 
     fn segments(&self) -> impl Iterator<Item = Segment<'_>> {
-        self.0.iter().filter_map(|(path, arrived)| {
+        self.arrived.iter().filter_map(|(path, arrived)| {
             let (dir, file) = path.rsplit_once('/')?;
             // Skips `.partial` files: a replica that takes over archives the incomplete last
             // segment under such a name.
@@ -166,9 +216,10 @@ impl WalFiles {
     /// ends with the checksum of the content, and the compression, which tells the sender.
     fn spares(&self) -> Vec<&str> {
         let has_twin = |path: &&str| {
-            path.strip_suffix(".lz4").is_some_and(|it| self.0.contains_key(&format!("{it}.zst")))
+            path.strip_suffix(".lz4")
+                .is_some_and(|it| self.arrived.contains_key(&format!("{it}.zst")))
         };
-        self.0.keys().map(String::as_str).filter(has_twin).collect()
+        self.arrived.keys().map(String::as_str).filter(has_twin).collect()
     }
 
     /// Returns when the newest segment arrived.
@@ -213,7 +264,8 @@ impl Timelines {
         stanza: &str,
         time: Timestamp,
     ) -> Result<Self, ComponentError> {
-        let files = WalFiles::of(host, stanza, Store::Disk).await?;
+        let all = Generations::of(host, Store::Disk.config(), None).await?;
+        let files = WalFiles::of(host, stanza, &all).await?;
         let mut timelines = Self::default();
 
         let databases = || files.segments().map(|segment| (segment.arrived, segment.database));
@@ -228,7 +280,7 @@ impl Timelines {
             timeline.end = timeline.end.max(segment.number);
         }
 
-        for (path, arrived) in &files.0 {
+        for (path, get) in &files.histories {
             let Some(name) = path.strip_prefix(database).and_then(|it| it.strip_suffix(".history"))
             else {
                 continue;
@@ -237,13 +289,13 @@ impl Timelines {
                 continue;
             };
 
-            let get = pgbackrest(stanza).args([&Store::Disk.option(), IO_TIMEOUT, "repo-get"]);
-            let get = get.arg(format!("archive/{stanza}/{path}"));
+            let get = pgbackrest(stanza).arg(IO_TIMEOUT).args(get);
             let continues = parent_timeline(&host.run_ok(&get).await?.stdout_text());
 
-            let new = Timeline { began: *arrived, continues, end: 0 };
+            let arrived = files.arrived[path];
+            let new = Timeline { began: arrived, continues, end: 0 };
             let timeline = timelines.0.entry(number).or_insert(new);
-            *timeline = Timeline { began: timeline.began.min(*arrived), continues, ..*timeline };
+            *timeline = Timeline { began: timeline.began.min(arrived), continues, ..*timeline };
         }
         Ok(timelines)
     }
@@ -324,7 +376,8 @@ mod tests {
     #[test]
     fn only_a_copy_with_the_same_checksum_is_spare() {
         let paths = ["1-aa.lz4", "2-bb.lz4", "2-bb.zst", "3-cc.lz4", "3-dd.zst", "4-ee.zst"];
-        let files = WalFiles(paths.map(|path| (path.to_owned(), 0)).into());
+        let arrived = paths.map(|path| (path.to_owned(), 0)).into();
+        let files = WalFiles { arrived, ..WalFiles::default() };
         assert_eq!(files.spares(), ["2-bb.lz4"]);
     }
 
@@ -333,7 +386,8 @@ mod tests {
         let segment = |number: u32, arrived| {
             (format!("17-1/0000000100000000/00000001000000000000000{number}-ab.zst"), arrived)
         };
-        let files = WalFiles(BTreeMap::from([segment(1, 10), segment(2, 20), segment(5, 50)]));
+        let arrived = BTreeMap::from([segment(1, 10), segment(2, 20), segment(5, 50)]);
+        let files = WalFiles { arrived, ..WalFiles::default() };
         let backup = |segment: u32, stop: i64| -> Entry {
             serde_json::from_value(serde_json::json!({
                 "label": "x", "type": "full", "timestamp": { "stop": stop },

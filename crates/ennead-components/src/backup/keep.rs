@@ -11,16 +11,15 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::place::Repository;
+use super::generations::{Generations, passphrases};
+use super::place::{REPOSITORY_DIRECTORY, Repository};
 use super::repository::{self, has_backup};
 use super::scratch::LONG;
 use super::store::Store;
-use super::{failure, make};
+use super::{Passphrase, apply, failure, make};
 use crate::component::ComponentError;
 use crate::stall;
 
-/// The directory of the repositories, each in a subdirectory with its node's name.
-pub(super) const REPOSITORY_DIRECTORY: &str = "/var/lib/pgbackrest";
 /// The directory of the kept states. The dot sets it apart from the repositories, because no node's
 /// name begins with one.
 const DIR: &str = "/var/lib/pgbackrest/.kept";
@@ -72,8 +71,9 @@ fn without_links(script: &str, repository: &str) -> Command {
 /// Keeps the new files of the node's repository (see [`KEEP`]). Starts a backup into each store
 /// that needs one now.
 pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentError> {
+    let directory = current_directory(&passphrases(host).await?);
     let keep = without_links(KEEP, &order.repository);
-    let keep = keep.args([&order.stanza, &order.days.to_string()]);
+    let keep = keep.args([&order.stanza, &order.days.to_string(), &directory]);
     stall::run_ok(host, &keep.deadline(LONG)).await?;
 
     for store in &order.stores {
@@ -85,7 +85,7 @@ pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentE
             // Another node may have made it.
             make::note_end(host, newest).await?;
         }
-        if newest.is_none() && *store == Store::Disk && has_kept_a_backup(host).await? {
+        if newest.is_none() && *store == Store::Disk && has_kept_a_backup(host, &directory).await? {
             // Somebody has removed the backups. A new backup would become the state that `revert`
             // chooses.
             continue;
@@ -98,8 +98,14 @@ pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentE
     Ok(())
 }
 
-async fn has_kept_a_backup(host: &dyn Host) -> Result<bool, ComponentError> {
-    let find = [DIR, "-maxdepth", "5", "-name", "backup.manifest", "-print", "-quit"];
+fn current_directory(passphrases: &[Passphrase]) -> String {
+    passphrases.first().map(Passphrase::directory).unwrap_or_default()
+}
+
+/// Returns whether a state has a backup in the directory of a generation.
+async fn has_kept_a_backup(host: &dyn Host, directory: &str) -> Result<bool, ComponentError> {
+    let manifest = format!("{DIR}/[^/]*{directory}/backup/[^/]*/[^/]*/backup.manifest");
+    let find = [DIR, "-maxdepth", "6", "-regex", &manifest, "-print", "-quit"];
     // `find` fails if nothing has been kept yet.
     Ok(!host.run(&Command::new("find").args(find)).await?.stdout.is_empty())
 }
@@ -132,7 +138,8 @@ pub async fn kept_states(host: &dyn Host) -> Result<Vec<Timestamp>, ComponentErr
 
 /// Reverts a repository on a node's disk to the newest kept state with a readable backup. With
 /// `before`, only considers states up to that time. Keeps the current state first. Returns when the
-/// restored state began.
+/// restored state began. A backup with an earlier passphrase counts only if no such state has one
+/// with a later passphrase.
 ///
 /// # Errors
 /// There is no such state, or a file cannot be changed.
@@ -142,24 +149,42 @@ pub async fn revert(
     repository: &Repository<'_>,
     before: Option<Timestamp>,
 ) -> Result<Timestamp, ComponentError> {
+    let passphrases = passphrases(host).await?;
+    let directory = current_directory(&passphrases);
     // Not through the unit, which fails if the repository cannot be read.
-    let keep = without_links(KEEP, repository.name).args([stanza, FOREVER_DAYS]);
+    let keep = without_links(KEEP, repository.name).args([stanza, FOREVER_DAYS, &directory]);
     host.run_ok(&keep.deadline(LONG)).await?;
     // No backup may write into the reverted repository.
-    let backups = ["full", "diff"].map(|kind| Store::Disk.service(kind));
-    host.run_ok(&Command::new("systemctl").arg("stop").args(backups)).await?;
+    apply::stop_backups(host, Store::Disk).await?;
 
     let states = kept_states(host).await?;
-    for state in states.iter().rev().filter(|state| before.is_none_or(|time| **state <= time)) {
-        let name = state.strftime(TIME).to_string();
-        let path = format!("{DIR}/{name}");
-        if !has_backup(host, stanza, repository.number, &path).await? {
-            continue;
-        }
+    // A node that `up` has not upgraded yet has no list.
+    for index in 0..passphrases.len().max(1) {
+        let (config, suffix) = match passphrases.get(index..=index).filter(|_| index > 0) {
+            Some(earlier) => {
+                let one = Generations::with(host, Store::Disk.config(), None, earlier).await?;
+                (one.option, current_directory(earlier))
+            }
+            None => (Store::Disk.option(), directory.clone()),
+        };
 
-        let revert = without_links(REVERT, repository.name).arg(name);
-        stall::run_ok(host, &revert.deadline(LONG)).await?;
-        return Ok(*state);
+        for state in states.iter().rev().filter(|it| before.is_none_or(|time| **it <= time)) {
+            let name = state.strftime(TIME).to_string();
+            let path = format!("--repo{}-path={DIR}/{name}{suffix}", repository.number);
+            if !has_backup(host, stanza, [&config, &path]).await? {
+                continue;
+            }
+
+            let revert = without_links(REVERT, repository.name).arg(name);
+            stall::run_ok(host, &revert.deadline(LONG)).await?;
+            // The state may be older than the current generation, which has to take new WAL.
+            if index > 0
+                && let Err(error) = apply::create_stanza(host, stanza, Store::Disk).await
+            {
+                tracing::warn!("run `ennead backup create --full` once the database runs: {error}");
+            }
+            return Ok(*state);
+        }
     }
 
     let oldest = states.first().map_or_else(

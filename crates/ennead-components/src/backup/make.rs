@@ -6,12 +6,12 @@ use ennead_host::clock::{Stopwatch, now, pause_for};
 use ennead_host::{Command, Host, HostError};
 use jiff::{SignedDuration, Timestamp};
 
-use super::apply::{IO_TIMEOUT, pgbackrest};
+use super::apply::{IO_TIMEOUT, adopting, pgbackrest};
 use super::repository::{backups_in, leave_out_silent};
 use super::schedule::S3_END_PATH;
 use super::scratch::LONG;
 use super::store::Store;
-use super::{failure, lease};
+use super::{failure, generations, lease};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::stall;
@@ -34,7 +34,9 @@ pub(super) async fn scheduled(
     kind: &str,
 ) -> Result<(), ComponentError> {
     if store == Store::Disk {
-        return Ok(run(host, stanza, store.config(), kind).await?);
+        run(host, stanza, store.config(), kind).await?;
+        expire_earlier(host, stanza, store).await;
+        return Ok(());
     }
 
     // Several nodes have this timer. The first one makes the backup, and the others find it.
@@ -45,9 +47,18 @@ pub(super) async fn scheduled(
         if new.any(|it| it.kind == kind || it.kind == "full") {
             return Ok(());
         }
-        into_bucket(host, stanza, kind).await
+        into_bucket(host, stanza, kind).await?;
+        expire_earlier(host, stanza, store).await;
+        Ok(())
     })
     .await
+}
+
+/// A failure is only logged: it is no reason to repeat the backup, and the next one tries again.
+async fn expire_earlier(host: &dyn Host, stanza: &str, store: Store) {
+    if let Err(error) = generations::expire(host, stanza, store).await {
+        tracing::warn!("cannot remove backups with earlier passphrases: {error}");
+    }
 }
 
 /// Makes a backup into the bucket for an operator, after any that is running.
@@ -59,8 +70,8 @@ pub(super) async fn requested(
     in_turn(host, stanza, || async {
         if full {
             // The repository may belong to an earlier platform with the same name.
-            let upgrade = [&Store::S3.option(), IO_TIMEOUT, "stanza-upgrade"];
-            host.run_ok(&pgbackrest(stanza).args(upgrade)).await?;
+            let adopt = [&Store::S3.option(), IO_TIMEOUT, adopting(host, stanza, Store::S3).await?];
+            host.run_ok(&pgbackrest(stanza).args(adopt)).await?;
         }
         into_bucket(host, stanza, if full { "full" } else { "diff" }).await
     })
@@ -114,7 +125,10 @@ pub(super) async fn run(
         [format!("--config={config}"), format!("--stanza={stanza}"), format!("--type={kind}")];
     let backup = Command::new("pgbackrest").args(options).user(USER).deadline(LONG);
     let logging = ["--log-level-console=off", "--log-level-stderr=warn", "--no-log-timestamp"];
-    let backup = backup.args(logging).arg("backup");
+    // Its processes read the settings anew, and must not follow a new passphrase's path.
+    let path = generations::first_path(host, config).await?;
+    let path = path.map(|(number, path)| format!("--repo{number}-path={path}"));
+    let backup = backup.args(logging).args(path).arg("backup");
 
     let watch = Stopwatch::start();
     let output = match stall::run_ok(host, &backup).await {

@@ -7,6 +7,7 @@ mod check;
 mod copies;
 pub mod copy;
 mod dropped;
+pub mod generations;
 mod inspect;
 pub mod keep;
 mod lease;
@@ -15,6 +16,7 @@ mod observe;
 mod pace;
 pub mod partial;
 pub mod partial_order;
+mod passphrases;
 mod place;
 mod plan;
 pub mod prove;
@@ -31,6 +33,7 @@ mod store;
 mod watch;
 
 pub use action::Action;
+pub use passphrases::{PASSPHRASE, Passphrase};
 pub use place::{Repository, repositories};
 pub use room::{copy_nodes, scratch_volumes};
 pub use spec::Options;
@@ -41,7 +44,7 @@ use ennead_model::{ComponentName, components};
 use crate::Component;
 use crate::component::ComponentError;
 
-pub(crate) use plan::{PASSPHRASE, is_on_volume};
+pub(crate) use plan::is_on_volume;
 
 pub(crate) const NAME: &ComponentName = components::BACKUP;
 
@@ -54,10 +57,6 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     place: |options, nodes| place::place_beside_databases(&options.backup, nodes),
     holds_data: true,
-    kept_secrets: &[(
-        plan::PASSPHRASE,
-        "a new passphrase could not read existing backups; if they are at S3, replace the access key",
-    )],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),

@@ -3,11 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::{Bucket, Fleet, Node, NodeName, components};
+use ennead_model::{Bucket, Fleet, Node, NodeName, Ref, RefKind, components};
 
 use super::store::Store;
-use super::{NAME, Options};
+use super::{NAME, Options, PASSPHRASE};
 use crate::wal_archive::{is_repository, repository_nodes};
+
+/// The directory of the repositories, each in a subdirectory with its node's name.
+pub(super) const REPOSITORY_DIRECTORY: &str = "/var/lib/pgbackrest";
 
 #[derive(Debug, Clone)]
 pub struct Repository<'a> {
@@ -27,6 +30,15 @@ pub struct Repository<'a> {
 }
 
 impl Repository<'_> {
+    /// Returns the path of its current generation, with a reference.
+    pub(super) fn path(&self, stanza: &str) -> String {
+        let generation = Ref::new(RefKind::GenerationDirectory, PASSPHRASE);
+        match self.store {
+            Store::Disk => format!("{REPOSITORY_DIRECTORY}/{}{generation}", self.name),
+            Store::S3 => format!("/{stanza}{generation}"),
+        }
+    }
+
     /// Returns whether a node makes backups in this repository.
     pub fn is_made_by(&self, node: &Node) -> bool {
         self.makers.iter().any(|maker| maker.name == node.name)

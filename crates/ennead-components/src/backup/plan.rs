@@ -6,13 +6,13 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
 
 use super::action::Action;
 use super::copies::{add_copies, remove_copies};
-use super::keep::REPOSITORY_DIRECTORY;
+use super::generations::PASSPHRASES_PATH;
 use super::pace::{Processes, sources};
-use super::place::{Repository, repositories};
+use super::place::{REPOSITORY_DIRECTORY, Repository, repositories};
 use super::room::copy_nodes;
 use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
-use super::{NAME, Options, rescue, watch};
+use super::{NAME, Options, PASSPHRASE, rescue, watch};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, WalLimits, data_directory};
@@ -20,11 +20,9 @@ use crate::render::render;
 use crate::wal_archive::is_repository;
 use crate::{ComponentAction as _, Context, Declaration, SecretRequest, Usage, bucket};
 
-/// The secret that encrypts the repositories.
-pub(crate) const PASSPHRASE: &str = "backup-passphrase";
 const DIRECTORY: &str = "/etc/pgbackrest";
 const CONFIG_PATH: &str = "/etc/pgbackrest/pgbackrest.conf";
-const COPY_CONFIG_PATH: &str = "/etc/pgbackrest/copy.conf";
+pub(super) const COPY_CONFIG_PATH: &str = "/etc/pgbackrest/copy.conf";
 const TLS_DIRECTORY: &str = "/etc/pgbackrest/tls";
 /// What the server on a database node sees of pgBackRest's settings.
 const SERVER_DIRECTORY: &str = "/etc/pgbackrest/server";
@@ -81,7 +79,6 @@ struct Config<'a> {
     address: String,
     stanza: &'a str,
     repos: Vec<&'a Repository<'a>>,
-    repository_directory: &'a str,
     databases: Vec<&'a str>,
     /// Whether these settings are for pushing WAL to one repository.
     is_push: bool,
@@ -141,6 +138,7 @@ struct DroppedSamples<'a> {
 #[template(path = "backup/templates/samples", escape = "none")]
 struct Samples<'a> {
     path: String,
+    stanza: &'a str,
     /// A file whose modification time is the time of the newest backup in the bucket. Until the
     /// first backup, the modification time of the bucket's settings is used.
     s3_end: Option<&'a str>,
@@ -164,6 +162,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         CA_PATH.into(),
     ];
     let volume = volumes(context, node).next().filter(|_| is_repository(node));
+    let passphrases = Ref::new(RefKind::Generations, PASSPHRASE).to_string();
 
     let mut declaration = Declaration {
         packages: vec!["pgbackrest".to_owned()],
@@ -174,10 +173,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         certificates: vec![leaf(context, node, &certificate)],
         secrets: secrets(context),
-        files: vec![file(
-            DROP_IN_PATH,
-            render(&DropIn { has_volume: volume.is_some(), confined, data }),
-        )],
+        files: vec![
+            file(DROP_IN_PATH, render(&DropIn { has_volume: volume.is_some(), confined, data })),
+            secret_file(PASSPHRASES_PATH, passphrases, "root", USER),
+        ],
         units: vec![unit(SERVER, OnChange::Restart, &watched)],
         ports: vec![tcp(PORT, peers(&[NAME]), "backups").accepts(clients)],
         alerts: include_str!("alerts.yml").to_owned(),
@@ -260,8 +259,12 @@ fn add_repositories(
 
     // Sticky: pgBackRest writes here, but cannot replace root's files.
     declaration.directories.push(directory(REPOSITORY_DIRECTORY, "root", USER, 0o1770));
-    let path = format!("{REPOSITORY_DIRECTORY}/{}/backup/{stanza}", node.name);
-    let condition = Condition::PathExists { path: format!("{path}/latest").into() };
+    let path = format!("{REPOSITORY_DIRECTORY}/{}", node.name);
+    let condition = Condition::Command {
+        argv: ["find", &path, "-maxdepth", "4", "-name", "latest"].map(str::to_owned).to_vec(),
+        user: USER.to_owned(),
+        stdout_contains: Some("latest".to_owned()),
+    };
     if is_repository(node) {
         let deadline_s = crate::COPY_DEADLINE_S;
         declaration.take_over.push(NodeAction::WaitUntil { condition, deadline_s });
@@ -269,7 +272,7 @@ fn add_repositories(
         declaration.certificates.push(leaf(context, node, &BUCKET_CLIENT));
         declaration.samples.push('\n');
     }
-    declaration.samples += &render(&Samples { path, s3_end });
+    declaration.samples += &render(&Samples { path, stanza, s3_end });
 }
 
 /// Configures a database node to push WAL to each repository, and to restore from any.
@@ -366,7 +369,6 @@ fn config<'a>(
         spool: String::new(),
         data_directory: data_directory(context.options.postgres.version),
         socket_directory: SOCKET_DIRECTORY,
-        repository_directory: REPOSITORY_DIRECTORY,
         passphrase: Ref::new(RefKind::Secret, PASSPHRASE).to_string(),
         s3_secret: s3_secret.map(|it| it.to_string()).unwrap_or_default(),
         ca: CA_PATH,

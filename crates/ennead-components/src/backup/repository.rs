@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::action::Action;
 use super::apply::{self, IO_TIMEOUT, pgbackrest};
 use super::archive::{Gap, WalFiles, remove_spares};
+use super::generations::Generations;
+use super::plan::COPY_CONFIG_PATH;
 use super::store::Store;
 use super::{failure, make};
 use crate::component::ComponentError;
@@ -27,6 +29,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// pgBackRest's code for a repository that it cannot read.
 const UNREADABLE: u32 = 99;
+/// Its code for a repository that has never been set up.
+const MISSING: u32 = 1;
 
 /// How many backups a restore tries: those of a week. The newest may be damaged, or belong to a
 /// state that an earlier restore has undone. An older backup leads to the same time, with more WAL
@@ -62,6 +66,20 @@ pub(super) struct Source {
     pub(super) skipped: usize,
 }
 
+/// A backup that can be restored.
+#[derive(Debug)]
+pub(super) struct Found {
+    pub(super) label: String,
+    /// Size of its database in bytes.
+    pub(super) bytes: u64,
+    /// pgBackRest's options to read its files.
+    pub(super) own: Vec<String>,
+    /// The options to restore it, with which its WAL is fetched too.
+    pub(super) with_wal: Vec<String>,
+    /// Whether that WAL may be in several generations.
+    pub(super) spans_generations: bool,
+}
+
 /// The state to restore the database to.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Target {
@@ -84,16 +102,43 @@ pub struct Contents {
 }
 
 #[derive(Deserialize)]
-struct Stanza {
+pub(super) struct Stanza {
     #[serde(default)]
     archive: Vec<Archived>,
-    backup: Vec<Entry>,
+    pub(super) backup: Vec<Entry>,
     db: Vec<Database>,
     repo: Vec<Repository>,
 }
 
+impl Stanza {
+    pub(super) fn is_present_in(&self, key: usize) -> bool {
+        self.repo.iter().any(|it| it.key == key && it.status.code != MISSING)
+    }
+
+    pub(super) fn may_have_backups(&self) -> bool {
+        !self.backup.is_empty() || self.repo.iter().any(|it| it.status.code == UNREADABLE)
+    }
+
+    /// Returns each repository's number, with the number and the system identifier of a database.
+    pub(super) fn databases(&self) -> impl Iterator<Item = (usize, u64, u64)> {
+        self.db.iter().map(|it| (it.repository, it.id, it.system))
+    }
+
+    /// Makes backups name their database by its system identifier: generations number their
+    /// databases independently.
+    fn name_by_system(&mut self) {
+        for Entry { database, .. } in &mut self.backup {
+            let is_its =
+                |it: &&Database| (it.repository, it.id) == (database.repository, database.id);
+            database.id = self.db.iter().find(is_its).map_or(0, |it| it.system);
+        }
+    }
+}
+
 #[derive(Deserialize)]
 struct Repository {
+    #[serde(default)]
+    key: usize,
     status: Status,
 }
 
@@ -146,6 +191,11 @@ struct Needed {
 }
 
 impl Entry {
+    /// Returns the number of its repository in the settings that it was listed with.
+    pub(super) fn key(&self) -> usize {
+        self.database.repository
+    }
+
     /// Returns whether it belongs to a database in pgBackRest's notation, for example `17-1`.
     pub(super) fn is_of(&self, database: &str) -> bool {
         database.rsplit('-').next() == Some(self.database.id.to_string().as_str())
@@ -195,7 +245,10 @@ async fn stanzas(
     info(host, stanza.into_iter().chain([store.option()]).collect()).await
 }
 
-async fn info(host: &dyn Host, options: Vec<String>) -> Result<Vec<Stanza>, ComponentError> {
+pub(super) async fn info(
+    host: &dyn Host,
+    options: Vec<String>,
+) -> Result<Vec<Stanza>, ComponentError> {
     let info = Command::new("pgbackrest").args(options).args([IO_TIMEOUT, "--output=json", "info"]);
     let info = info.user(USER).deadline(INFO);
 
@@ -209,22 +262,26 @@ pub(super) async fn known_databases(
     host: &dyn Host,
     stanza: &str,
 ) -> Result<Vec<Database>, ComponentError> {
-    let stanzas = stanzas(host, Store::Disk, Some(stanza)).await?;
-    Ok(stanzas.into_iter().flat_map(|stanza| stanza.db).collect())
+    let all = Generations::of(host, Store::Disk.config(), None).await?;
+    let databases = all.info(host, stanza).await?.into_iter().flat_map(|stanza| stanza.db);
+    Ok(databases
+        .map(|it| Database { repository: all.part(it.repository).repository, ..it })
+        .collect())
 }
 
 /// Returns the newest WAL in each repository of a node's settings, by the repository's number: the
-/// database's number in that repository, and the name of its last segment.
+/// generation, the database's number in it, and the name of its last segment.
 pub(super) async fn newest_wal(
     host: &dyn Host,
     stanza: &str,
-) -> Result<BTreeMap<usize, (u64, String)>, ComponentError> {
-    let stanzas = stanzas(host, Store::Disk, Some(stanza)).await?;
+) -> Result<BTreeMap<usize, (u32, u64, String)>, ComponentError> {
+    let all = Generations::of(host, Store::Disk.config(), None).await?;
     let mut newest = BTreeMap::new();
-    for archive in stanzas.into_iter().flat_map(|stanza| stanza.archive) {
+    for archive in all.info(host, stanza).await?.into_iter().flat_map(|stanza| stanza.archive) {
         let Some(segment) = archive.max else { continue };
-        let latest = newest.entry(archive.database.repository).or_default();
-        *latest = (archive.database.id, segment).max(std::mem::take(latest));
+        let part = all.part(archive.database.repository);
+        let latest = newest.entry(part.repository).or_default();
+        *latest = (part.generation, archive.database.id, segment).max(std::mem::take(latest));
     }
     Ok(newest)
 }
@@ -241,7 +298,7 @@ pub(super) async fn newest_segment(
     let Some(Stanza { archive, db, repo, .. }) = info(host, options).await?.pop() else {
         return Ok(None);
     };
-    if let Some(Repository { status }) = repo.iter().find(|it| it.status.code == UNREADABLE) {
+    if let Some(Repository { status, .. }) = repo.iter().find(|it| it.status.code == UNREADABLE) {
         return Err(failure(status.message.clone()));
     }
 
@@ -249,8 +306,7 @@ pub(super) async fn newest_segment(
     Ok(archive.into_iter().find(|it| Some(it.database.id) == id).and_then(|it| it.max))
 }
 
-/// Finds a backup to restore from: its name, and the size of its database in bytes. `None` if no
-/// backup is old enough, or all have been skipped.
+/// Finds a backup to restore from. `None` if no backup is old enough, or all have been skipped.
 ///
 /// # Errors
 /// No repository can be read, for example with a wrong passphrase.
@@ -259,29 +315,41 @@ pub(super) async fn find(
     stanza: &str,
     source: Source,
     target: Option<Target>,
-) -> Result<Option<(String, u64)>, ComponentError> {
-    let stanzas = stanzas(host, Store::Disk, Some(stanza)).await?;
+) -> Result<Option<Found>, ComponentError> {
+    let config = source.repository.map_or(COPY_CONFIG_PATH, |_| Store::Disk.config());
+    let all = Generations::of(host, config, source.repository).await?;
+    let stanzas = all.info(host, stanza).await?;
     require_readable(&stanzas)?;
 
-    let all = stanzas.into_iter().flat_map(|stanza| stanza.backup);
     let is_candidate = |entry: &Entry| {
-        source.repository.is_none_or(|number| number == entry.database.repository)
+        source.repository.is_none_or(|number| number == all.part(entry.key()).repository)
             && target.is_none_or(|target| entry.timestamp.stop <= target.time.as_second())
     };
-    let candidates: Vec<Entry> = all.filter(is_candidate).collect();
-    let chosen = candidates.into_iter().rev().nth(source.skipped);
-    Ok(chosen.map(|entry| (entry.label, entry.info.size)))
+    let entries = stanzas.into_iter().flat_map(|stanza| stanza.backup);
+    let mut candidates: Vec<Entry> = entries.filter(is_candidate).collect();
+    candidates.sort_by_key(Entry::finished);
+    let Some(chosen) = candidates.into_iter().rev().nth(source.skipped) else { return Ok(None) };
+
+    let (own, spans_generations) = (all.select(chosen.key()), all.are_several());
+    let with_wal = if spans_generations { vec![all.option] } else { own.clone() };
+    Ok(Some(Found {
+        label: chosen.label,
+        bytes: chosen.info.size,
+        own,
+        with_wal,
+        spans_generations,
+    }))
 }
 
 /// Fails if a repository cannot be read and the others have no backups.
 fn require_readable(stanzas: &[Stanza]) -> Result<(), ComponentError> {
     let mut repositories = stanzas.iter().flat_map(|stanza| &stanza.repo);
     match repositories.find(|it| it.status.code == UNREADABLE) {
-        Some(Repository { status }) if stanzas.iter().all(|it| it.backup.is_empty()) => {
+        Some(Repository { status, .. }) if stanzas.iter().all(|it| it.backup.is_empty()) => {
             let why = status.message.lines().next().unwrap_or_default();
             let what = format!(
-                "no backup can be read: {why} `ennead backup repair` recovers destroyed backups; if \
-                 `backup-passphrase` was replaced in the vault, only the old passphrase can decrypt them"
+                "no backup can be read: {why} `ennead backup repair` recovers destroyed backups; only \
+                 the secrets of the platform that made them can decrypt them"
             );
             Err(failure(what))
         }
@@ -300,7 +368,7 @@ fn backups(stanzas: Vec<Stanza>) -> Vec<Backup> {
     stanzas.into_iter().flat_map(|stanza| stanza.backup).map(backup).collect()
 }
 
-/// Returns all backups of the node's own repository, the oldest first.
+/// Returns the backups with the current passphrase in the node's own repository, the oldest first.
 ///
 /// # Errors
 /// The node does not answer, or pgBackRest cannot read the repository.
@@ -308,15 +376,14 @@ pub async fn all_backups(host: &dyn Host) -> Result<Vec<Backup>, ComponentError>
     Ok(backups(stanzas(host, Store::Disk, None).await?))
 }
 
-/// Returns whether a directory with the content of the node's repository has a readable backup.
+/// Returns whether the repository that pgBackRest's options select has a readable backup.
 pub(super) async fn has_backup(
     host: &dyn Host,
     stanza: &str,
-    number: usize,
-    path: &str,
+    options: [&str; 2],
 ) -> Result<bool, ComponentError> {
     let info = Command::new("pgbackrest").arg(format!("--stanza={stanza}"));
-    let info = info.args([format!("--repo{number}-path={path}"), "--output=json".to_owned()]);
+    let info = info.args(options).arg("--output=json");
 
     // As root, because nobody else has access to the directory.
     let output = host.run(&info.arg("info")).await?.stdout_text().replace(char::is_control, " ");
@@ -333,15 +400,19 @@ pub async fn contents(
     stanza: &str,
     store: Store,
 ) -> Result<Contents, ComponentError> {
-    let stanzas = stanzas(host, store, Some(stanza)).await?;
+    let all = Generations::of(host, store.config(), None).await?;
+    let mut stanzas = all.info(host, stanza).await?;
     require_readable(&stanzas)?;
+    if all.are_several() {
+        stanzas.iter_mut().for_each(Stanza::name_by_system);
+    }
 
-    let files = WalFiles::of(host, stanza, store).await?;
+    let files = WalFiles::of(host, stanza, &all).await?;
     let gaps = files.gaps(stanzas.iter().flat_map(|stanza| &stanza.backup));
     Ok(Contents { backups: backups(stanzas), changes_until: files.until(), gaps })
 }
 
-/// Returns the backups in a repository of the node, the oldest first.
+/// Returns the backups with the current passphrase in a repository of the node, the oldest first.
 pub(super) async fn backups_in(
     host: &dyn Host,
     stanza: &str,
@@ -350,7 +421,7 @@ pub(super) async fn backups_in(
     Ok(backups(stanzas(host, store, Some(stanza)).await?))
 }
 
-/// Returns when the newest backup in a repository of the node ended, and whether WAL is missing
+/// Returns when the newest backup with the current passphrase ended, and whether WAL is missing
 /// since. Unlike [`contents`], it does not list the WAL of earlier backups.
 pub(super) async fn newest(
     host: &dyn Host,
@@ -394,7 +465,7 @@ pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), Co
     if full {
         // The repository may belong to another database, from an earlier platform with the same
         // name.
-        apply::register(host, stanza, Store::Disk, "stanza-upgrade").await?;
+        apply::adopt(host, stanza, Store::Disk).await?;
     }
 
     let kind = if full { "full" } else { "diff" };
@@ -433,11 +504,21 @@ pub async fn verify(
     stanza: &str,
     store: Store,
 ) -> Result<Vec<String>, ComponentError> {
-    // pgBackRest reads neither copy of a segment that it finds twice, and reports an error.
-    remove_spares(host, stanza, store).await?;
+    let mut problems = Vec::new();
+    for options in Generations::of(host, store.config(), None).await?.each(host, stanza).await? {
+        // pgBackRest reads neither copy of a segment that it finds twice, and reports an error.
+        remove_spares(host, stanza, &options).await?;
+        problems.extend(verify_generation(host, stanza, options).await?);
+    }
+    Ok(problems)
+}
 
-    let command =
-        pgbackrest(stanza).args([&store.option(), "--output=text", "--verbose", "verify"]);
+async fn verify_generation(
+    host: &dyn Host,
+    stanza: &str,
+    options: Vec<String>,
+) -> Result<Vec<String>, ComponentError> {
+    let command = pgbackrest(stanza).args(options).args(["--output=text", "--verbose", "verify"]);
     let output = stall::run_ok(host, &command.clone().deadline(DEADLINE)).await?.stdout_text();
 
     let mut lines = output.lines().map(str::trim).skip_while(|line| !line.starts_with("status:"));

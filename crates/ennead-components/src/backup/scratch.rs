@@ -40,9 +40,6 @@ pub(super) const HOME: &str = "/var/lib/ennead-scratch";
 /// PostgreSQL's message if no transaction was committed after the requested time.
 const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target was reached";
 
-/// pgBackRest's option with which a node restores for tests and copies.
-const OWN_REPOSITORY: &str = "--config=/etc/pgbackrest/copy.conf";
-
 /// Where to restore a database, and with which binaries.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[expect(clippy::unsafe_derive_deserialize, reason = "only `tokio::select!` has unsafe code")]
@@ -304,22 +301,20 @@ impl Scratch {
         selection: Option<Selection<'_>>,
     ) -> Result<Option<Restored>, ComponentError> {
         let backup = find(host, &self.stanza, source, target).await?;
-        let Some((backup, bytes)) = backup else { return Ok(None) };
+        let Some(backup) = backup else { return Ok(None) };
 
-        let repository = source
-            .repository
-            .map_or_else(|| OWN_REPOSITORY.to_owned(), |number| format!("--repo={number}"));
         let left_out = match selection {
-            Some(it) => it.left_out(host, (&self.stanza, &repository), &backup).await?,
+            Some(it) => it.left_out(host, &self.stanza, &backup).await?,
             None => LeftOut::default(),
         };
         host.make_directory(self.dir.as_str().into(), USER, USER, 0o700).await?;
-        space::require(host, &self.dir, bytes.saturating_sub(left_out.bytes)).await?;
+        space::require(host, &self.dir, backup.bytes.saturating_sub(left_out.bytes)).await?;
 
         let watch = Stopwatch::start();
         let mut restore = self
             .apart(pgbackrest(&self.stanza))
-            .args([repository, format!("--set={backup}"), format!("--pg1-path={}", self.dir)])
+            .args(&backup.with_wal)
+            .args([format!("--set={}", backup.label), format!("--pg1-path={}", self.dir)])
             .args(left_out.options())
             .arg("--io-timeout=10");
         match (stop, target) {
@@ -337,8 +332,16 @@ impl Scratch {
             }
             (Stop::AtTarget, None) => {}
         }
-        if let Some(target) = target {
-            restore = restore.arg(format!("--target-timeline={}", target.timeline));
+        let tolerance = if left_out.oids.is_empty() { "" } else { TOLERATE_EMPTY_PAGES };
+        let mut options = tolerance.to_owned();
+        match target {
+            // pgBackRest would look for the timeline's history only in the backup's generation.
+            Some(Target { timeline, .. }) if backup.spans_generations => {
+                restore = restore.arg("--target-timeline=current");
+                options = format!("{options} -c recovery_target_timeline={timeline}");
+            }
+            Some(target) => restore = restore.arg(format!("--target-timeline={}", target.timeline)),
+            None => {}
         }
 
         let output = stall::run(host, &restore.arg("restore").deadline(LONG)).await?;
@@ -351,8 +354,7 @@ impl Scratch {
         let copy = watch.elapsed();
 
         left_out.mark(host, &self.dir).await?;
-        let options = if left_out.oids.is_empty() { "" } else { TOLERATE_EMPTY_PAGES };
-        match (self.recover(host, options).await, target) {
+        match (self.recover(host, &options).await, target) {
             (Err(error), Some(target)) if error.to_string().contains(NO_LATER_COMMIT) => {
                 self.recover(host, &format!("{options} -c recovery_target_time=''")).await?;
                 self.require_end(host, target).await?;

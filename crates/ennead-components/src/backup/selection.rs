@@ -13,6 +13,7 @@ use serde::Deserialize;
 
 use super::apply::pgbackrest;
 use super::failure;
+use super::repository::Found;
 use super::scratch::{LONG, Scratch};
 use crate::component::ComponentError;
 use crate::postgres::USER;
@@ -54,15 +55,15 @@ struct Value {
 }
 
 impl Selection<'_> {
-    /// Returns what to leave out of a backup. `repository` is pgBackRest's option that selects it.
+    /// Returns what to leave out of a backup.
     pub(super) async fn left_out(
         self,
         host: &dyn Host,
-        (stanza, repository): (&str, &str),
-        backup: &str,
+        stanza: &str,
+        backup: &Found,
     ) -> Result<LeftOut, ComponentError> {
-        let path = format!("backup/{stanza}/{backup}/backup.manifest");
-        let get = pgbackrest(stanza).args([repository, "--io-timeout=10", "repo-get", &path]);
+        let path = format!("backup/{stanza}/{}/backup.manifest", backup.label);
+        let get = pgbackrest(stanza).args(&backup.own).args(["--io-timeout=10", "repo-get", &path]);
         let manifest = stall::run_ok(host, &get.deadline(LONG)).await?.stdout_text();
         Ok(self.left_out_of(&manifest))
     }

@@ -21,7 +21,7 @@ pub const NAME: &ComponentName = components::VOLUME_BACKUP;
 pub const PORT: u16 = 8433;
 /// Contains the [`Settings`], as JSON.
 pub const SETTINGS_PATH: &str = "/etc/ennead/volume-backup.json";
-/// Contains the secret `backup-passphrase`.
+/// Contains the values of the secret `backup-passphrase`, for [`backup::Passphrase::list`].
 pub const PASSPHRASE_PATH: &str = "/etc/ennead/volume-backup/secrets/passphrase";
 /// Contains the secret part of the bucket's key, on the node that copies backups there.
 pub const BUCKET_SECRET_PATH: &str = "/etc/ennead/volume-backup/secrets/bucket";
@@ -72,7 +72,8 @@ pub struct Bucket {
 pub enum Task {
     /// Creates the repositories and their logins.
     Prepare,
-    /// Copies backups to the bucket, and fetches from it those that the node lacks.
+    /// Moves backups out of the repositories of earlier passphrases. Copies backups to the bucket,
+    /// and fetches from it those that the node lacks.
     Copy,
     /// Removes the backups that are older than `retention_days`.
     Expire,
@@ -138,12 +139,22 @@ pub struct Report {
 pub struct BackupKey(String);
 
 impl BackupKey {
-    /// The secret that all keys are derived from.
-    pub const SECRET: &str = backup::PASSPHRASE;
-
     /// Derives a volume's key. The passphrase is random, so a plain digest is enough.
-    pub fn derive(passphrase: &str, volume: &VolumeName) -> Self {
-        Self(sha256_hex(format!("volume {volume}\n{passphrase}")))
+    pub fn derive(passphrase: &backup::Passphrase, volume: &VolumeName) -> Self {
+        let digest = sha256_hex(format!("volume {volume}\n{}", passphrase.value));
+        Self(match passphrase.generation {
+            1 => digest,
+            number => format!("{digest}.{number}"),
+        })
+    }
+
+    /// Returns the name of the repository that it opens, which is also the name of the login. Each
+    /// generation of the passphrase has its own.
+    pub fn repository(&self, volume: &VolumeName) -> String {
+        match self.0.split_once('.') {
+            Some((_, generation)) => format!("{volume}.{generation}"),
+            None => volume.to_string(),
+        }
     }
 
     /// Returns the password that encrypts the repository.

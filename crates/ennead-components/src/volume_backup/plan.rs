@@ -4,8 +4,8 @@ use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::{
-    BUCKET_SECRET_PATH, BackupKey, Bucket, DIRECTORY, NAME, PASSPHRASE_PATH, PORT, REPOSITORIES,
-    SCRATCH, SCRATCH_MIB, SETTINGS_PATH, Settings, Task,
+    BUCKET_SECRET_PATH, Bucket, DIRECTORY, NAME, PASSPHRASE_PATH, PORT, REPOSITORIES, SCRATCH,
+    SCRATCH_MIB, SETTINGS_PATH, Settings, Task,
 };
 use crate::action::{directory, file, peers, secret_file, tcp, unit, unit_off};
 use crate::backup::{self, Store};
@@ -81,8 +81,13 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         Server { sandbox, node, port: PORT, certificate, secrets: SECRETS, prepare, room_gb };
 
     let server_path = format!("{SYSTEM}/{SERVER}");
-    let watched =
-        [SETTINGS_PATH.into(), server_path.clone().into(), CERTIFICATE.cert_path(), CA_PATH.into()];
+    let watched = [
+        SETTINGS_PATH.into(),
+        PASSPHRASE_PATH.into(),
+        server_path.clone().into(),
+        CERTIFICATE.cert_path(),
+        CA_PATH.into(),
+    ];
 
     let (name, home) = (USER.to_owned(), REPOSITORIES.into());
     let mut declaration = Declaration {
@@ -140,15 +145,14 @@ fn settings_files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
             is_in_lab: bucket.is_in_lab,
         }),
     };
-    let secret = |path, name: &str| {
-        secret_file(path, Ref::new(RefKind::Secret, name).to_string(), "root", USER)
-    };
+    let secret =
+        |path, kind, name: &str| secret_file(path, Ref::new(kind, name).to_string(), "root", USER);
 
     vec![
         file(SETTINGS_PATH, format!("{:#}\n", serde_json::json!(settings))),
-        secret(PASSPHRASE_PATH, BackupKey::SECRET),
+        secret(PASSPHRASE_PATH, RefKind::Generations, backup::PASSPHRASE),
         match bucket {
-            Some(bucket) => secret(BUCKET_SECRET_PATH, &bucket.secret_name()),
+            Some(bucket) => secret(BUCKET_SECRET_PATH, RefKind::Secret, &bucket.secret_name()),
             None => NodeAction::Absent { path: BUCKET_SECRET_PATH.into() },
         },
     ]

@@ -54,8 +54,9 @@ pub struct Status {
     /// Used and free bytes, while it is mounted.
     pub space: Option<(u64, u64)>,
     pub is_empty: bool,
-    /// Whether it has the key to its backups.
-    pub has_backup_key: bool,
+    /// The repository that its key to backups opens; `None` if it has no key.
+    #[serde(default)]
+    pub backup_repository: Option<String>,
     pub backed_up: Option<Timestamp>,
     /// The last time at which all its files had a backup: it was backed up, or found empty.
     pub covered: Option<Timestamp>,

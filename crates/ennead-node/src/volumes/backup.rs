@@ -63,7 +63,7 @@ async fn back_up_everywhere(
     }
 
     let restic = restic_for(volume)?;
-    let repositories = repositories(settings, volume, &restic);
+    let repositories = repositories(settings, volume, &restic)?;
     let listing = Listing::of(&repositories).await?;
 
     let waiting = volume.waiting();
@@ -115,7 +115,7 @@ pub async fn backups(name: &VolumeName) -> Result<(Vec<Backup>, Vec<String>)> {
     let settings = settings()?;
     let volume = Volume::named(&settings, name)?;
     let restic = restic_for(&volume)?;
-    let repositories = repositories(&settings, &volume, &restic);
+    let repositories = repositories(&settings, &volume, &restic)?;
     let listing = Listing::of(&repositories).await?;
 
     let mut backups = BTreeMap::new();
@@ -144,7 +144,7 @@ pub(super) fn restic_for(volume: &Volume<'_>) -> Result<Command> {
     let cache = format!("{CACHES}/{}", volume.name);
     let restic = restic::program(&key).args(["--cacert", CA_PATH, "--cache-dir", &cache]);
     Ok(restic
-        .env("RESTIC_REST_USERNAME", volume.name.as_str())
+        .env("RESTIC_REST_USERNAME", key.repository(volume.name))
         .env("RESTIC_REST_PASSWORD", key.login()))
 }
 
@@ -152,11 +152,12 @@ pub(super) fn repositories<'a>(
     settings: &'a Settings,
     volume: &Volume<'_>,
     restic: &'a Command,
-) -> Vec<Repository<'a>> {
+) -> Result<Vec<Repository<'a>>> {
+    let name = volume.backup_key()?.repository(volume.name);
     let nodes = settings.repositories.iter();
     let repositories = nodes.map(|(node, address)| {
-        let location = format!("rest:https://{address}:{PORT}/{}/", volume.name);
+        let location = format!("rest:https://{address}:{PORT}/{name}/");
         Repository { name: node.as_str(), location, restic }
     });
-    repositories.collect()
+    Ok(repositories.collect())
 }

@@ -7,6 +7,7 @@
 mod backup;
 mod cluster;
 mod daemon;
+mod earlier;
 mod frozen;
 mod locks;
 mod repository;

@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use camino::Utf8Path;
+use ennead_components::backup::Passphrase;
 use ennead_components::leaf::CA_PATH;
 use ennead_components::volume_backup::{
     BUCKET_SECRET_PATH, BackupKey, PASSPHRASE_PATH, REPOSITORIES, Report, SETTINGS_PATH, Settings,
@@ -18,22 +19,34 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
 use super::restic::{self, Listing, Repository};
 use super::waiting::{LONG, Waiting};
-use super::{Result, VolumeError, host, locks, missing, read_json, read_secret, snapshot, trial};
+use super::{
+    Result, VolumeError, earlier, host, locks, missing, read_json, read_secret, snapshot, trial,
+};
 
 /// Snapshots that one command removes. More may not fit in its arguments.
-const FORGET_MAX: usize = 10_000;
+pub(super) const FORGET_MAX: usize = 10_000;
 
 /// Carries out a task for every volume, and records how it ended.
 pub async fn run_task(task: Task) -> Result<()> {
     let settings: Settings = read_json(SETTINGS_PATH)?.ok_or_else(|| missing(SETTINGS_PATH))?;
-    let passphrase = read_secret(PASSPHRASE_PATH)?;
+    let passphrases = Passphrase::list(&read_secret(PASSPHRASE_PATH)?);
+    let (current, former) = passphrases.split_first().ok_or_else(|| missing(PASSPHRASE_PATH))?;
     let directory = Utf8Path::new(REPOSITORIES);
 
     let mut logins = Vec::new();
     let mut errors = Vec::new();
     for volume in &settings.volumes {
-        let key = BackupKey::derive(&passphrase, volume);
+        let key = BackupKey::derive(current, volume);
         logins.push(login(volume, &key));
+        for passphrase in former.iter().filter(|_| task == Task::Copy) {
+            let old = BackupKey::derive(passphrase, volume);
+            if let Err(error) = move_backups(&settings, volume, &old, &key).await {
+                let name = old.repository(volume);
+                errors.push(format!(
+                    "the volume {volume}, from its former repository {name}: {error}"
+                ));
+            }
+        }
         if let Err(error) = execute(task, &settings, volume, &key).await {
             errors.push(format!("the volume {volume}: {error}"));
         }
@@ -74,6 +87,43 @@ pub async fn repository_metrics() -> Result<String> {
     Ok(text)
 }
 
+/// Returns the repositories that a key opens: on the disk, and then in the bucket.
+fn repositories<'a>(
+    settings: &Settings,
+    volume: &VolumeName,
+    key: &BackupKey,
+    restic: &'a Command,
+) -> Vec<Repository<'a>> {
+    let name = key.repository(volume);
+    let location = format!("{REPOSITORIES}/{name}");
+    let mut all = vec![Repository { name: "on disk", location, restic }];
+    if let Some(bucket) = &settings.bucket {
+        let location = format!("s3:{}/{name}", bucket.url);
+        all.push(Repository { name: "in the bucket", location, restic });
+    }
+    all
+}
+
+/// Moves a volume's backups from the repositories of one key to those of another.
+async fn move_backups(
+    settings: &Settings,
+    volume: &VolumeName,
+    from: &BackupKey,
+    to: &BackupKey,
+) -> Result<()> {
+    let old = restic_for(settings, from)?;
+    let new = restic_for(settings, to)?.env("RESTIC_FROM_PASSWORD", from.password());
+    let note = Utf8Path::new(REPOSITORIES).join(Task::Copy.wait_name());
+    let waiting = Waiting { volume, note: &note };
+
+    let mut result = Ok(());
+    let sources = repositories(settings, volume, from, &old);
+    for (source, target) in sources.iter().zip(repositories(settings, volume, to, &new)) {
+        result = result.and(earlier::move_all(source, &target, &waiting).await);
+    }
+    result
+}
+
 async fn execute(
     task: Task,
     settings: &Settings,
@@ -81,19 +131,7 @@ async fn execute(
     key: &BackupKey,
 ) -> Result<()> {
     let restic = restic_for(settings, key)?;
-    let on_disk = Repository {
-        name: "on disk",
-        location: format!("{REPOSITORIES}/{volume}"),
-        restic: &restic,
-    };
-    let mut all = vec![on_disk];
-    if let Some(bucket) = &settings.bucket {
-        all.push(Repository {
-            name: "in the bucket",
-            location: format!("s3:{}/{volume}", bucket.url),
-            restic: &restic,
-        });
-    }
+    let all = repositories(settings, volume, key, &restic);
 
     let note = Utf8Path::new(REPOSITORIES).join(task.wait_name());
     let waiting = Waiting { volume, note: &note };
@@ -186,5 +224,5 @@ fn restic_for(settings: &Settings, key: &BackupKey) -> Result<Command> {
 /// Returns a line of `.htpasswd`. The password is 256 random bits, so a fast digest is enough.
 fn login(volume: &VolumeName, key: &BackupKey) -> String {
     let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, key.login().as_bytes());
-    format!("{volume}:{{SHA}}{}\n", BASE64_STANDARD.encode(hash))
+    format!("{}:{{SHA}}{}\n", key.repository(volume), BASE64_STANDARD.encode(hash))
 }

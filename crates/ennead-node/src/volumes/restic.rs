@@ -187,9 +187,13 @@ impl Repository<'_> {
             .ok_or_else(|| VolumeError(format!("{}: restic did not list {id}", self.name)))?)
     }
 
-    pub(super) async fn create_if_missing(&self) -> Result<()> {
+    pub(super) async fn exists(&self) -> Result<bool> {
         let config = self.command(&["cat", "config", "--no-lock"]).deadline(LIST_MAX);
-        if self.run(&config, &[NO_REPOSITORY]).await?.status == NO_REPOSITORY {
+        Ok(self.run(&config, &[NO_REPOSITORY]).await?.status != NO_REPOSITORY)
+    }
+
+    pub(super) async fn create_if_missing(&self) -> Result<()> {
+        if !self.exists().await? {
             self.run(&self.command(&["init"]), &[]).await?;
         }
         Ok(())

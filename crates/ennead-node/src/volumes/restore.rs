@@ -72,7 +72,7 @@ async fn replace_files(
     path: &[String],
 ) -> Result<()> {
     let restic = restic_for(volume)?;
-    let repositories = repositories(settings, volume, &restic);
+    let repositories = repositories(settings, volume, &restic)?;
     let listing = Listing::of(&repositories).await?;
 
     let mut sources: Vec<Source<'_>> = Vec::new();

@@ -161,7 +161,7 @@ impl<'a> Volume<'a> {
             state: self.state()?,
             space: None,
             is_empty: false,
-            has_backup_key: false,
+            backup_repository: None,
             backed_up: None,
             covered: None,
             backup_error: None,
@@ -171,7 +171,7 @@ impl<'a> Volume<'a> {
             let space = space(&self.root)?;
             status.space = Some((space.used, space.free));
             status.is_empty = self.is_empty()?;
-            status.has_backup_key = files::exists(&self.stored("backup-key"))?;
+            status.backup_repository = self.backup_key().ok().map(|key| key.repository(self.name));
             status.backed_up = self.time_in("backed-up")?;
             status.covered = self.covered()?;
         }

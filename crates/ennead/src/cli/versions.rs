@@ -9,6 +9,7 @@ use super::apps::{AppCommand, DeployKeysCommand, SupabaseCommand};
 use super::backup::BackupCommand;
 use super::database::DatabaseCommand;
 use super::nodes::NodeCommand;
+use super::people::PeopleCommand;
 use super::secrets::CertsCommand;
 use super::volume::VolumeCommand;
 use super::vpn::VpnCommand;
@@ -52,6 +53,8 @@ impl Command {
             Self::Supabase(SupabaseCommand::Keys) => Upgrade,
             Self::Cert(CertsCommand::List { .. }) => Any,
             Self::Cert(CertsCommand::Rotate(_)) => Same,
+            Self::People(PeopleCommand::List { .. }) => Any,
+            Self::People(PeopleCommand::Remove { .. }) => Same,
             Self::Volume(VolumeCommand::List { .. }) => Any,
             Self::Volume(VolumeCommand::Move(_)) => Emergency,
             // These change only a file; `up` does the rest.

@@ -21,7 +21,9 @@ use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{
     AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet,
 };
-use ennead_platform::{Global, leaders, new_volumes, partial, purchase, restore, status, supabase};
+use ennead_platform::{
+    Global, leaders, new_volumes, partial, passphrases, purchase, restore, status, supabase,
+};
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
@@ -73,7 +75,7 @@ struct Round {
 /// Makes the platform match the spec.
 pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandError> {
     let watch = Stopwatch::start();
-    let session = Session::open_to_plan(global, args.dry_run).await?;
+    let session = passphrases::open_for_up(global, args.dry_run).await?;
     let mut summary = Summary { platform: session.spec().platform.clone(), ..Summary::default() };
     let mut args = args.clone();
 

@@ -101,7 +101,7 @@ fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
         (app.replace(VALUE, "short"), "has 5 characters"),
         ("sed -i /^postgres-app/d \"$1\"".to_owned(), "the line of postgres-app is missing"),
         ("rm \"$1\"".to_owned(), "the editor left no file"),
-        (app.replace("postgres-app", "backup-passphrase"), "backup-passphrase cannot be changed"),
+        (app.replace("postgres-app", "valkey-admin"), "valkey-admin cannot be changed"),
     ] {
         edit(&script).expect_code(2).expect_error(error);
     }

@@ -273,6 +273,21 @@ class Tests(unittest.TestCase):
         self.assertIn("nothing was changed", restore(frozen, check=False).stderr)
         self.assertFalse(Kubernetes.has_stopped)
 
+    def test_a_new_passphrase_moves_the_backups_to_a_repository_that_the_old_one_does_not_open(self):
+        back_up()
+        path, before = "/etc/ennead/volume-backup/secrets/passphrase", len(os.listdir(f"{FIRST}/notes/snapshots"))
+        self.addCleanup(write, path, "phrase")
+        write(path, "third 3\nnever-used 2\nphrase")
+        task("copy")
+
+        self.assertEqual(run("find", f"{FIRST}/notes/data", f"{FIRST}/notes/snapshots", "-type", "f").stdout, "")
+        moved = ["restic", "--no-cache", "--no-lock", "--repo", f"{FIRST}/notes.3"]
+        self.assertEqual(run("env", f"RESTIC_PASSWORD={KEY}", *moved, "snapshots", check=False).returncode, 12)
+        key = hashlib.sha256(b"volume notes\nthird").hexdigest()
+        run("env", f"RESTIC_PASSWORD={key}.3", *moved, "check", "--read-data")
+        self.assertEqual(len(os.listdir(f"{FIRST}/notes.3/snapshots")), before)
+        self.assertGreater(before, 0)
+
     def test_the_weekly_test_restores_files_within_its_room(self):
         run("sh", "-ec", """truncate -s 200M large; for name in $(seq 8); do yes | head -c 20M > $name; done
             mkdir closed; echo text | tee closed/file unreadable; chmod 0 closed unreadable""", cwd=DATA)

@@ -133,7 +133,8 @@ fn kubernetes(lab: &TestLab) -> Vec<bool> {
     let opens = |option: &str| {
         let curl = "curl -sko /dev/null -w '%{http_code}' https://10.2.0.21:6443/api";
         let script = format!("cat > /run/anna.pem; {curl} {option}");
-        let answer = lab.place.ennead_with_input(&["ssh", "rest", "--", "sh", "-c", &script], &login);
+        let answer =
+            lab.place.ennead_with_input(&["ssh", "rest", "--", "sh", "-c", &script], &login);
         assert!(["200", "401"].contains(&answer.out.as_str()), "{answer:?}");
         answer.out == "200"
     };
@@ -172,7 +173,8 @@ pub(super) fn database(lab: &TestLab) -> Vec<bool> {
 }
 
 fn has_a_session(lab: &TestLab) -> bool {
-    !lab.sql_on("data", "SELECT pid FROM pg_stat_activity WHERE application_name = 'anna'").is_empty()
+    !lab.sql_on("data", "SELECT pid FROM pg_stat_activity WHERE application_name = 'anna'")
+        .is_empty()
 }
 
 pub(super) fn in_replica(lab: &TestLab, script: &str) -> Answer {

@@ -48,7 +48,8 @@ pub(super) fn checks() -> Checks {
         let removals: Vec<&str> = runs.lines().filter(is_removal).collect();
         assert!(removals.len() == 1 && removals[0].contains("done"), "{runs}");
     });
-    checks.run("somebody with only a profile and a deploy key goes without a rotation", remove_bert);
+    checks
+        .run("somebody with only a profile and a deploy key goes without a rotation", remove_bert);
     checks.run("the old backups restore", restore);
 
     checks

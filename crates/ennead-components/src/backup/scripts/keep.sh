@@ -1,7 +1,8 @@
 # shellcheck shell=dash disable=SC2012,SC2174
 set -eu; export LC_ALL=C
-live=$1 kept=$2 stanza=$3 days=$4 info="backup/$3/backup.info"
-for path in "$live" "$live/archive" "$live/archive/$stanza" "$live/backup" "$live/backup/$stanza" "$live/$info"; do
+# Only the directory of the current passphrase, $5, gets new files. A state has those of all passphrases.
+live=$1 kept=$2 days=$4 archive=".$5/archive/$3" info=".$5/backup/$3/backup.info"
+for path in "$live" "$live$5" "$live$5/archive" "$live/$archive" "$live$5/backup" "$live$5/backup/$3" "$live/$info"; do
   [ ! -L "$path" ] || { echo "$path is a link, so new backups are not protected: find out who made it" >&2; exit 1; }
 done
 [ -e "$live/$info" ] || exit 0
@@ -12,8 +13,8 @@ own() { find "$@" -type f -user postgres -exec sh -c 'chown root:postgres "$@" &
 # Prints the directories of WAL that have changed since the last run. Each has up to 256 segments. Unlike the time of
 # modification, their owner cannot set back the time of change.
 changed() {
-  cd "$live"; [ ! -d "archive/$stanza" ] || find "archive/$stanza" -ignore_readdir_race -maxdepth 2 -type d \
-    -cnewer "$kept/.looked" -regextype posix-extended -regex "archive/$stanza/[0-9]+-[0-9]+(/[0-9A-F]{16})?"
+  cd "$live"; [ ! -d "$archive" ] || find "$archive" -ignore_readdir_race -maxdepth 2 -type d \
+    -cnewer "$kept/.looked" -regextype posix-extended -regex "$archive/[0-9]+-[0-9]+(/[0-9A-F]{16})?"
 }
 wal() {
   cd "$1"; [ ! -d "$2" ] || find "$2" -maxdepth 1 -regextype posix-extended -type f -regex \
@@ -36,7 +37,7 @@ else
   cp -al "$live" .new 2> /dev/null || [ -e ".new/$info" ]
   find .new ! -type d \( ! -type f -o -name '*.pgbackrest.tmp' \) -delete
   # An unfinished backup is still written to, even if it was interrupted.
-  find ".new/backup/$stanza" -mindepth 1 -maxdepth 1 -type d -name '2*' \
+  find .new -maxdepth 4 -type d -regextype posix-extended -regex ".new(/key-[0-9]+)?/backup/$3/2[^/]*" -prune \
     -exec sh -c '[ -e "$1/backup.manifest" ] || rm -rf "$1"' sh {} \;
   own .new
   # The copy may be incomplete, so the next run compares all WAL.
