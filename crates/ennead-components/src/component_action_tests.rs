@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::orders::everything;
 use crate::{
     ALL, ComponentAction, Context, Options, backup, base, etcd, firewall, keepalived, kubernetes,
-    order_for, postgres, prometheus, registry, valkey,
+    order_for, postgres, prometheus, registry, valkey, wireguard,
 };
 
 /// Returns the rows of the table of actions.
@@ -51,6 +51,7 @@ fn actions_keep_their_bytes() {
         check::<prometheus::Action>(),
         check::<registry::Action>(),
         check::<valkey::Action>(),
+        check::<wireguard::Action>(),
     ];
     assert_eq!(counts.iter().sum::<usize>(), rows().len());
 }

@@ -20,7 +20,7 @@ pub enum RefKind {
     Secret,
     /// The second value that servers accept for a password that is rotated along with the CA: first
     /// the new password, then the old one. Outside a rotation, it is the password itself:
-    /// `@{other-secret:valkey-admin}`.
+    /// `@{other-secret:valkey-admin}`. For a cache's password, it is the previous one.
     OtherSecret,
     /// The current and the earlier values of the backups' passphrase, one on each line:
     /// `@{generations:backup-passphrase}`.
@@ -41,10 +41,13 @@ pub enum RefKind {
     Cert,
     /// A leaf certificate's private key as PEM: `@{key:NAME/NODE}`.
     Key,
-    /// A WireGuard private key in base64: `@{wg-private:NODE}`.
+    /// A WireGuard private key in base64: `@{wg-private:INTERFACE/NODE}` for the tunnels between
+    /// sites, `@{wg-private:NODE}` for a gateway of the VPN.
     WgPrivate,
-    /// A WireGuard public key in base64: `@{wg-public:NODE}`.
+    /// A WireGuard public key in base64, named like its private key: `@{wg-public:wg0/NODE}`.
     WgPublic,
+    /// The name of the interface through which nodes send to other sites: `@{wg-interface:in-use}`.
+    WgInterface,
     /// An SSH host private key in OpenSSH PEM: `@{host-key:NODE}`.
     HostKey,
     /// An SSH host public key, one line: `@{host-public-key:NODE}`.
@@ -73,7 +76,7 @@ pub enum RefKind {
 
 impl RefKind {
     /// All kinds, with their names in references.
-    pub const ALL: [(Self, &'static str); 22] = [
+    pub const ALL: [(Self, &'static str); 23] = [
         (Self::Secret, "secret"),
         (Self::OtherSecret, "other-secret"),
         (Self::Generations, "generations"),
@@ -85,6 +88,7 @@ impl RefKind {
         (Self::Key, "key"),
         (Self::WgPrivate, "wg-private"),
         (Self::WgPublic, "wg-public"),
+        (Self::WgInterface, "wg-interface"),
         (Self::HostKey, "host-key"),
         (Self::HostPublicKey, "host-public-key"),
         (Self::OperatorPublicKey, "operator-public-key"),

@@ -13,9 +13,10 @@ use crate::lockout::Lockout;
 use crate::recipients::Recipients;
 use crate::requirements::LeafRequest;
 use crate::trust::Overlap;
+use crate::wireguard::Seeds;
 
 /// Version of the JSON inside the encrypted file.
-pub(super) const FORMAT_VERSION: u32 = 5;
+pub(super) const FORMAT_VERSION: u32 = 6;
 
 /// A text that `Debug` does not show and that is wiped from memory when it is dropped. It is
 /// serialized only to be encrypted.
@@ -53,7 +54,8 @@ pub(super) struct Password {
     /// When the value was created or set; absent if it comes from version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Timestamp>,
-    /// The value that servers accept too, while the CA is being replaced.
+    /// The value that servers accept too, while the CA is being replaced or after a cache's
+    /// password has changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) other: Option<Secret>,
     /// Earlier values, the newest first. Only Supabase's signing key and the passphrase of backups
@@ -134,7 +136,11 @@ pub struct Vault {
     pub(super) hosts: BTreeMap<NodeName, KeyPair>,
     /// The operator's SSH key.
     pub(super) operator: Option<KeyPair>,
+    /// Each node's first WireGuard key.
     pub(super) wireguard: BTreeMap<NodeName, KeyPair>,
+    /// What has replaced those keys.
+    #[serde(default, skip_serializing_if = "Seeds::is_empty")]
+    pub(super) wireguard_seeds: Seeds,
     /// Who can open the file, by name. Empty as long as only the identity that created the file can
     /// open it.
     #[serde(default, skip_serializing_if = "Recipients::is_empty")]
@@ -158,6 +164,7 @@ impl Vault {
             hosts: BTreeMap::new(),
             operator: None,
             wireguard: BTreeMap::new(),
+            wireguard_seeds: Seeds::default(),
             recipients: Recipients::default(),
             lockout: None,
         }

@@ -1,9 +1,12 @@
 //! Creates the passwords, keys and certificates that a vault lacks.
 
+use std::mem;
+
+use ennead_components::kubernetes;
 use jiff::Timestamp;
 
 use crate::VaultError;
-use crate::contents::{Authority, Password, Secret, Vault};
+use crate::contents::{Authority, FORMAT_VERSION, Password, Secret, Vault};
 use crate::keys::{random_text, ssh_key_pair, wireguard_key_pair};
 use crate::requirements::{LeafRequest, Requirements};
 
@@ -19,7 +22,9 @@ impl Vault {
     pub fn ensure(&mut self, wanted: &Requirements, now: Timestamp) -> Result<bool, VaultError> {
         let created = self.ensure_present(wanted, now)?;
         let forgot = self.forget_previous_signing_key(now);
-        Ok(self.renew(wanted, now)? || created || forgot)
+        // From now on, an older ennead says which one to use, and changes nothing back.
+        let is_older = mem::replace(&mut self.format_version, FORMAT_VERSION) < FORMAT_VERSION;
+        Ok(self.renew(wanted, now)? || created || forgot || is_older)
     }
 
     /// Creates what is missing, but does not change what exists: for read-only commands, which then
@@ -42,7 +47,7 @@ impl Vault {
                 Some(secret) if secret.kind == *kind => continue,
                 Some(secret) => secret.kind.clone_from(kind),
                 None => {
-                    let value = Secret::new(random_text());
+                    let value = self.first_value(name);
                     let (kind, since) = (kind.clone(), Some(now));
                     let (earlier, changes) = (Vec::new(), Vec::new());
                     let password = Password { kind, value, since, other: None, earlier, changes };
@@ -81,6 +86,15 @@ impl Vault {
             }
         }
         Ok(changed)
+    }
+
+    fn first_value(&self, name: &str) -> Secret {
+        // Until version 0.2, K3s had this secret as its token, and it cannot take another one.
+        let former = self.secrets.get(kubernetes::SECRET);
+        match former.filter(|_| name == kubernetes::K3S_TOKEN_SECRET) {
+            Some(former) => former.value.clone(),
+            None => Secret::new(random_text()),
+        }
     }
 
     fn renew(&mut self, wanted: &Requirements, now: Timestamp) -> Result<bool, VaultError> {

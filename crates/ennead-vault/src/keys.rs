@@ -83,7 +83,10 @@ pub fn new_ssh_key() -> Result<(String, String), VaultError> {
 }
 
 pub(super) fn wireguard_key_pair() -> KeyPair {
-    let mut private: [u8; 32] = rand::rng().random();
+    wireguard_key_pair_of(rand::rng().random())
+}
+
+pub(super) fn wireguard_key_pair_of(mut private: [u8; 32]) -> KeyPair {
     // Clamped as `wg genkey` does, so that every tool shows the key as it is stored.
     private[0] &= 0b1111_1000;
     private[31] = (private[31] & 0b0111_1111) | 0b0100_0000;

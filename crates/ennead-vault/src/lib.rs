@@ -28,6 +28,7 @@ mod secrets;
 mod supabase;
 mod texts;
 mod trust;
+mod wireguard;
 
 pub use authority::new_certificate;
 pub use certificates::CertificateFacts;

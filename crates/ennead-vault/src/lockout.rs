@@ -51,7 +51,8 @@ impl Lockout {
         if self.names.is_empty() {
             return "secret rotate --all".to_owned();
         }
-        format!("people remove {}", Vec::from_iter(self.names.iter().cloned()).join(" "))
+        let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
+        format!("people remove {}", names.join(" "))
     }
 
     /// Returns a sentence which says that it is unfinished, and what to do.

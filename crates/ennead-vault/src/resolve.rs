@@ -9,6 +9,8 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use ennead_components::backup::{PASSPHRASE, Passphrase};
 use ennead_components::pgbouncer;
 use ennead_components::supabase::KEY_ROLES;
+use ennead_components::valkey::is_cache_secret;
+use ennead_components::wireguard::IN_USE;
 use ennead_model::inventory::installation;
 use ennead_model::{Fingerprints, NodeName, Ref, RefKind, RefResolver, ResolveError, sha256_hex};
 
@@ -40,8 +42,11 @@ impl Vault {
             RefKind::Ca => return self.trusted_authorities().map(Cow::Owned),
             RefKind::Cert => self.leaves.get(name).map(|leaf| leaf.certificate.as_str()),
             RefKind::Key => self.leaves.get(name).map(|leaf| leaf.key.expose()),
-            RefKind::WgPrivate => self.wireguard.get(name).map(|pair| pair.private.expose()),
-            RefKind::WgPublic => self.wireguard.get(name).map(|pair| pair.public.as_str()),
+            RefKind::WgPrivate => {
+                return Some(self.wireguard_key(name)?.private.expose().to_owned().into());
+            }
+            RefKind::WgPublic => return Some(self.wireguard_key(name)?.public.into()),
+            RefKind::WgInterface => (name == IN_USE).then(|| self.wireguard_seeds.in_use()),
             RefKind::HostKey => self.hosts.get(name).map(|pair| pair.private.expose()),
             RefKind::HostPublicKey => self.host_public_key(name),
             RefKind::OperatorPublicKey if name == "platform" => self.operator_public_key(),
@@ -66,18 +71,24 @@ impl Vault {
         Some(scram_verifier(password, salt.as_bytes()))
     }
 
-    pub(super) fn names(&self, kind: RefKind) -> Vec<&str> {
-        match kind {
+    pub(super) fn names(&self, kind: RefKind) -> Vec<String> {
+        let names: Vec<&str> = match kind {
             RefKind::Secret => self.secrets.keys().map(String::as_str).collect(),
-            RefKind::OtherSecret => phased_secrets().collect(),
+            RefKind::OtherSecret => {
+                let caches = self.secrets().filter(|it| is_cache_secret(it.name, it.kind));
+                let mut names: Vec<&str> = caches.map(|it| it.name).collect();
+                for name in phased_secrets() {
+                    names.push(name);
+                }
+                names
+            }
             RefKind::Generations | RefKind::GenerationDirectory => vec![PASSPHRASE],
             RefKind::Scram => pgbouncer::PASSWORDS.to_vec(),
             RefKind::SupabaseKey => KEY_ROLES.to_vec(),
             RefKind::Ca => self.authority.iter().flat_map(|_| ["platform", "etcd"]).collect(),
             RefKind::Cert | RefKind::Key => self.leaves.keys().map(String::as_str).collect(),
-            RefKind::WgPrivate | RefKind::WgPublic => {
-                self.wireguard.keys().map(NodeName::as_str).collect()
-            }
+            RefKind::WgPrivate | RefKind::WgPublic => return self.wireguard_names(),
+            RefKind::WgInterface => vec![IN_USE],
             RefKind::HostKey | RefKind::HostPublicKey => {
                 self.hosts.keys().map(NodeName::as_str).collect()
             }
@@ -92,7 +103,8 @@ impl Vault {
             | RefKind::FloatingIp
             | RefKind::FloatingIpId
             | RefKind::VolumeId => Vec::new(),
-        }
+        };
+        names.into_iter().map(str::to_owned).collect()
     }
 
     /// Returns a fingerprint of every value: part of a digest over a salt of this vault, the
@@ -101,7 +113,7 @@ impl Vault {
         let mut fingerprints = Fingerprints::new();
         for (kind, _) in RefKind::ALL {
             for name in self.names(kind) {
-                let Some(value) = self.value(kind, name) else { continue };
+                let Some(value) = self.value(kind, &name) else { continue };
                 let reference = Ref::new(kind, name);
                 let fingerprint = self.fingerprint(&reference, &value);
                 fingerprints.insert(reference, fingerprint);
@@ -119,8 +131,8 @@ impl Vault {
 
 impl RefResolver for Vault {
     fn resolve(&self, reference: &Ref) -> Result<String, ResolveError> {
-        let wrong_ca = reference.kind == RefKind::Ca
-            && !self.names(RefKind::Ca).contains(&reference.name.as_str());
+        let wrong_ca =
+            reference.kind == RefKind::Ca && !self.names(RefKind::Ca).contains(&reference.name);
         let value = self.value(reference.kind, &reference.name).filter(|_| !wrong_ca);
         value.map(Cow::into_owned).ok_or_else(|| ResolveError::Unknown {
             reference: reference.to_string(),
@@ -328,7 +340,7 @@ mod tests {
     fn fingerprints_differ_between_vaults_and_cover_every_value() {
         let (one, two) = (vault(), vault());
         assert_eq!(one.fingerprints(), one.clone().fingerprints());
-        assert_eq!(one.fingerprints().len(), 8);
+        assert_eq!(one.fingerprints().len(), 13);
         for (reference, fingerprint) in one.fingerprints() {
             assert_eq!(fingerprint.len(), 16);
             assert_ne!(two.fingerprints()[&reference], fingerprint, "{reference}");

@@ -81,6 +81,29 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_cache_accepts_its_old_password_until_the_last_phase() {
+        let now = "2026-11-23T12:00:00Z".parse().unwrap();
+        let mut wanted = Requirements::nothing("demo", []);
+        wanted.secrets.insert("cache-shop".to_owned(), String::new().into());
+        let mut vault = Vault::new();
+        vault.ensure(&wanted, now).unwrap();
+        let accepted = |vault: &Vault| {
+            [RefKind::Secret, RefKind::OtherSecret]
+                .map(|kind| vault.value(kind, "cache-shop").unwrap().into_owned())
+        };
+        let [old, _] = accepted(&vault);
+
+        vault.rotate_all(&wanted, now, |_| true).unwrap();
+        let [new, _] = accepted(&vault);
+        assert_ne!(new, old);
+
+        for other in [&old, &new] {
+            vault.advance_trust(&wanted, &Rollout::Everywhere, now).unwrap();
+            assert_eq!(accepted(&vault), [new.clone(), other.clone()]);
+        }
+    }
+
+    #[test]
     fn everything_picked_is_replaced_and_old_ssh_keys_work_until_nodes_have_the_new_ones() {
         let now = "2026-11-23T12:00:00Z".parse().unwrap();
         let mut wanted = Requirements::nothing("demo", ["a".parse().unwrap()]);

@@ -12,6 +12,7 @@ use ennead_components::backup::PASSPHRASE;
 use ennead_components::supabase::{
     JWKS, JWKS_WITH_SECRET, JWT_SECRET, KEY_ROLES, PRIVATE_KEYS, SIGNING_KEY,
 };
+use ennead_components::valkey::is_cache_secret;
 use ennead_model::sha256_hex;
 use jiff::{SignedDuration, Timestamp};
 use p256::elliptic_curve::sec1::ToEncodedPoint as _;
@@ -42,6 +43,8 @@ impl Password {
         } else if name == PASSPHRASE {
             self.earlier.insert(0, next);
             self.changes.push(now);
+        } else if is_cache_secret(name, &self.kind) {
+            self.other = Some(next);
         }
         self.since = Some(now);
     }

@@ -19,7 +19,7 @@ impl Vault {
                     | RefKind::HostKey
             );
             for name in self.names(kind).into_iter().filter(|_| is_secret) {
-                if let Some(value) = self.value(kind, name) {
+                if let Some(value) = self.value(kind, &name) {
                     texts.push((Ref::new(kind, name).to_string(), value.into_owned().into()));
                 }
             }

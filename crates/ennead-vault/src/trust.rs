@@ -19,6 +19,7 @@
 //! without a new certificate, the order of a service that only watches the CA file would not
 //! change.
 
+use ennead_components::valkey::is_cache_secret;
 use ennead_model::Finding;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -176,6 +177,12 @@ impl Vault {
                 password.advance(next, now);
             }
         }
+        for (name, password) in &mut changed.secrets {
+            if next == TrustPhase::Single && is_cache_secret(name, &password.kind) {
+                password.other = None;
+            }
+        }
+        changed.wireguard_seeds.advance(next);
         changed.reissue(wanted, now, |_, _| true)?;
         *self = changed;
         Ok(next)

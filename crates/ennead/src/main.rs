@@ -176,6 +176,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Vpn(VpnCommand::Add(args)) => commands::vpn::add(&global, &args).await?,
         Command::Vpn(VpnCommand::List { json }) => commands::vpn::list(&global, json)?,
         Command::Vpn(VpnCommand::Remove { name }) => commands::vpn::remove(&global, &name).await?,
+        Command::Vpn(VpnCommand::Rotate) => commands::vpn::rotate(&global)?,
         Command::Vpn(VpnCommand::Kubeconfig) => commands::kubernetes::print_config(&global).await?,
         #[cfg(not(target_os = "linux"))]
         Command::Lab { .. } => {

@@ -11,6 +11,9 @@ use crate::{ComponentAction, Subject};
 pub enum Action {
     /// Derives the keys that all API servers share.
     Keys,
+    /// Encrypts all Secrets with the key in use, while there are two. It names the control planes,
+    /// so that it runs again when one has left: that one may have written with the previous key.
+    Encrypt(Vec<NodeName>),
     /// Grants permissions, and applies the admission policies.
     Access,
     /// Moves replicas to workers and sites that have none.
@@ -31,6 +34,7 @@ impl ComponentAction for Action {
     fn timeout_s(&self) -> u32 {
         match self {
             Self::Keys | Self::Access | Self::Spread | Self::SpreadNow | Self::Forget(_) => 90,
+            Self::Encrypt(_) => 300,
             // Disruption budgets may delay the eviction of pods.
             Self::Drain(_) => 200,
             Self::Uncordon(_) => 60,

@@ -1,24 +1,17 @@
-//! Node-side actions, such as creating the keys that all API servers share, and draining workers.
+//! Node-side actions, such as granting permissions and draining workers.
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use ennead_host::Host;
 use ennead_host::clock::wait_until;
-use ennead_host::{FileWrite, Host};
-use ennead_model::{NodeName, sha256_hex};
+use ennead_model::NodeName;
 
 use super::action::Action;
-use super::plan::{ACCESS_PATH, ACCOUNTS_PATH, ADMISSION_PATH, ENCRYPTION_PATH, SECRET_PATH};
+use super::plan::{ACCESS_PATH, ADMISSION_PATH};
 use super::spread::{Returned, spread};
-use super::{NAME, kubectl};
+use super::{NAME, keys, kubectl};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
-
-/// A private P-256 key in DER, without the public key, has these bytes before and after the 32
-/// bytes of the number. Source: RFC 5915, section 3.
-const KEY_HEAD: [u8; 7] = [0x30, 0x31, 0x02, 0x01, 0x01, 0x04, 0x20];
-const KEY_TAIL: [u8; 12] = [0xa0, 0x0a, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
 
 /// How long an API server may take to answer after its start.
 const ACCESS_MAX: Duration = Duration::from_secs(80);
@@ -34,7 +27,8 @@ pub(super) async fn apply(
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
     match Action::parse(verb, arguments)? {
-        Action::Keys => keys(host).await,
+        Action::Keys => keys::derive_all(host).await,
+        Action::Encrypt(_) => keys::encrypt_again(host).await,
         Action::Access => access(host).await,
         Action::Spread => spread(host, Returned::None).await,
         Action::SpreadNow => spread(host, Returned::Unnamed).await,
@@ -53,65 +47,6 @@ pub async fn uncordon(host: &dyn Host, worker: &str) -> Result<bool, ComponentEr
         spread(host, Returned::Worker(worker)).await?;
     }
     Ok(changed)
-}
-
-/// Derives the keys for tokens and for encryption from one secret of the platform. So all API
-/// servers have the same keys, and the vault has only one secret.
-async fn keys(host: &dyn Host) -> Result<bool, ComponentError> {
-    let secret = host.read(SECRET_PATH.into()).await?.unwrap_or_default();
-    let secret = String::from_utf8_lossy(&secret);
-    if secret.is_empty() {
-        let what = format!("{SECRET_PATH} is empty");
-        return Err(ComponentError::Answer { component: NAME, what });
-    }
-
-    let accounts = accounts_key(&derive("accounts", &secret));
-    let encryption = encryption(&derive("encryption", &secret));
-
-    let changed = write(host, ACCOUNTS_PATH, accounts).await?;
-    Ok(write(host, ENCRYPTION_PATH, encryption).await? || changed)
-}
-
-/// Returns 32 bytes for one purpose. The secret has 192 random bits, so a plain digest is enough.
-fn derive(purpose: &str, secret: &str) -> Vec<u8> {
-    let digits = sha256_hex(format!("{purpose}\n{secret}"));
-    let byte =
-        |at: usize| digits.get(at..at + 2).and_then(|pair| u8::from_str_radix(pair, 16).ok());
-    (0..digits.len()).step_by(2).filter_map(byte).collect()
-}
-
-fn accounts_key(number: &[u8]) -> String {
-    let der = [&KEY_HEAD, number, &KEY_TAIL].concat();
-    let text = STANDARD.encode(der);
-    let (first, rest) = text.split_at(64);
-    format!("-----BEGIN EC PRIVATE KEY-----\n{first}\n{rest}\n-----END EC PRIVATE KEY-----\n")
-}
-
-/// Returns the settings for encryption. The second provider reads secrets that were stored before
-/// encryption was enabled.
-fn encryption(key: &[u8]) -> String {
-    format!(
-        "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n  \
-         - resources: [secrets]\n    providers:\n      \
-         - secretbox: {{ keys: [{{ name: platform, secret: \"{}\" }}] }}\n      - identity: {{}}\n",
-        STANDARD.encode(key)
-    )
-}
-
-async fn write(host: &dyn Host, path: &str, content: String) -> Result<bool, ComponentError> {
-    if host.read(path.into()).await?.as_deref() == Some(content.as_bytes()) {
-        return Ok(false);
-    }
-
-    let file = FileWrite {
-        path: path.into(),
-        content: content.into_bytes(),
-        owner: "root".to_owned(),
-        group: NAME.to_string(),
-        mode: 0o640,
-    };
-    host.write(&file).await?;
-    Ok(true)
 }
 
 /// Grants the platform's services their permissions, and applies the admission policies. Every node
@@ -197,16 +132,5 @@ mod tests {
         let removes =
             |line: &String| line.contains(" delete ") && line.contains("earlier-versions");
         assert!(lines.iter().any(removes), "{lines:?}");
-    }
-
-    #[test]
-    fn keys_follow_from_the_secret_and_differ_by_purpose() {
-        let (one, two) = (derive("accounts", "x"), derive("encryption", "x"));
-        assert_eq!((one.len(), two.len()), (32, 32));
-        assert_ne!(one, two);
-        assert_eq!(one, derive("accounts", "x"));
-
-        // `openssl ec` reads it.
-        assert!(accounts_key(&one).contains("\nMDECAQEEI"));
     }
 }

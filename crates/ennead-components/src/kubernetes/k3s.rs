@@ -9,7 +9,7 @@ use ennead_model::{Node, NodeAction, Ref, RefKind, components};
 
 use super::access::SERVER;
 use super::plan::{
-    API_PORT, AUTHENTICATION_PATH, NODE_PORTS, SCHEDULER_PATH, SECRET, SECRET_PATH, certificates,
+    API_PORT, AUTHENTICATION_PATH, NODE_PORTS, SCHEDULER_PATH, SECRET_PATH, certificates,
     scheduler_config, service_unit, store, unit_path,
 };
 use super::{NAME, SERVICES, cluster_prefix};
@@ -25,6 +25,8 @@ pub(crate) const JOIN_PORT: u16 = API_PORT - 1;
 /// Where K3s looks for its options, on control planes and workers.
 pub(crate) const CONFIG_PATH: &str = "/etc/rancher/k3s/config.yaml";
 
+/// The token of control planes. K3s encrypts its own keys with it.
+pub const TOKEN_SECRET: &str = "k3s-token";
 /// The secret with which workers join. It grants no other access.
 const JOIN_SECRET: &str = "kubernetes-join";
 const JOIN_PATH: &str = "/etc/kubernetes/join";
@@ -102,9 +104,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, mut shared: Declaratio
     shared.artifacts.push(K3S.id.to_owned());
     shared.directories.extend(directories());
     shared.certificates.extend(certificates(context, node));
-    shared.secrets.push(request);
+    let token = SecretRequest::generated(TOKEN_SECRET, "lets control planes join K3s");
+    shared.secrets.extend([token, request]);
     shared.files.extend([
-        secret_file(SECRET_PATH, Ref::new(RefKind::Secret, SECRET).to_string(), "root", NAME),
+        secret_file(SECRET_PATH, Ref::new(RefKind::Secret, TOKEN_SECRET).to_string(), "root", NAME),
         join,
         scheduler_config("/var/lib/rancher/k3s/server/cred/scheduler.kubeconfig"),
         file(CONFIG_PATH, render(&config)),

@@ -9,6 +9,7 @@ mod container;
 pub mod deploy_keys;
 mod init;
 pub(crate) mod k3s;
+mod keys;
 pub mod minor;
 mod observe;
 pub(crate) mod placement;
@@ -25,8 +26,9 @@ pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
 pub use action::Action;
 pub use apply::{drain, uncordon};
+pub use k3s::TOKEN_SECRET as K3S_TOKEN_SECRET;
 pub use observe::short_of_replicas;
-pub use plan::{API_PORT, NODE_PORTS};
+pub use plan::{API_PORT, NODE_PORTS, SECRET};
 pub use spec::{Distribution, Options};
 
 use ennead_model::fleet::Prefix;
@@ -57,10 +59,11 @@ pub static COMPONENT: Component = Component {
     // would still list the node.
     can_leave: |_| false,
     kept_secrets: &[(
-        plan::SECRET,
-        "Kubernetes could not decrypt its data with a new secret; the secret works only inside \
-         the private network",
+        k3s::TOKEN_SECRET,
+        "K3s could not decrypt its own keys with a new token; inside the private network, the \
+         token gives all rights in Kubernetes; only a new platform has another one",
     )],
+    phased_secrets: &[plan::SECRET],
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),

@@ -22,10 +22,14 @@ pub const API_PORT: u16 = 6443;
 pub const NODE_PORTS: std::ops::RangeInclusive<u16> = 30000..=32767;
 
 /// The secret from which the keys of all API servers are derived.
-pub(super) const SECRET: &str = "kubernetes";
+pub const SECRET: &str = "kubernetes";
 pub(super) const SECRET_PATH: &str = "/etc/kubernetes/secret";
+/// The value that is accepted too while the secret changes.
+pub(super) const OTHER_SECRET_PATH: &str = "/etc/kubernetes/other-secret";
 /// The key that signs the tokens of pods. It is derived from the secret on the node.
 pub(super) const ACCOUNTS_PATH: &str = "/etc/kubernetes/accounts.pem";
+/// The key for tokens that is derived from the other value. It only verifies.
+pub(super) const OTHER_ACCOUNTS_PATH: &str = "/etc/kubernetes/other-accounts.pem";
 /// The key that encrypts the secrets in the store. It is derived from the secret on the node.
 pub(super) const ENCRYPTION_PATH: &str = "/etc/kubernetes/encryption.yaml";
 /// Permissions of the platform's own services.
@@ -127,8 +131,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
     let login_path = |purpose: &Purpose<'_>| format!("/etc/kubernetes/{}.conf", purpose.name);
     let (controllers, scheduler) = (login_path(&CONTROLLERS), login_path(&SCHEDULER));
-    let shared = shared(context, node);
     let [api, administrator, pusher] = certificates(context, node);
+    let secret = |path, kind| secret_file(path, Ref::new(kind, SECRET).to_string(), "root", NAME);
+
+    let mut shared = shared(context, node);
+    let purpose = "encrypts the secrets of Kubernetes and signs the tokens of its pods";
+    shared.secrets.push(SecretRequest::generated(SECRET, purpose));
+    let members = context.fleet.running(NAME).map(|member| member.name.clone()).collect();
+    shared.finish.push(Action::Encrypt(members).to_node_action());
 
     Declaration {
         certificates: vec![
@@ -139,7 +149,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             pusher,
         ],
         files: [
-            secret_file(SECRET_PATH, Ref::new(RefKind::Secret, SECRET).to_string(), "root", NAME),
+            secret(SECRET_PATH, RefKind::Secret),
+            secret(OTHER_SECRET_PATH, RefKind::OtherSecret),
             login(node, &controllers, CONTROLLERS),
             login(node, &scheduler, SCHEDULER),
             scheduler_config(&scheduler),
@@ -150,7 +161,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         .collect(),
         prepare: vec![Action::Keys.to_node_action()],
         units: vec![
-            service_unit(&SERVER, &[SECRET_PATH, AUTHENTICATION_PATH]),
+            service_unit(&SERVER, &[SECRET_PATH, OTHER_SECRET_PATH, AUTHENTICATION_PATH]),
             service_unit(&CONTROLLERS, &[&controllers, SECRET_PATH]),
             service_unit(&SCHEDULER, &[&scheduler, SCHEDULER_PATH]),
         ],
@@ -175,13 +186,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             directory("/etc/kubernetes", "root", NAME, 0o750),
             directory(SERVER.directory, "root", NAME, 0o750),
         ],
-        secrets: [SecretRequest::generated(
-            SECRET,
-            "encrypts the secrets of Kubernetes and signs the tokens of its pods",
-        )]
-        .into_iter()
-        .chain(super::apps::secret_requests(context))
-        .collect(),
+        secrets: super::apps::secret_requests(context),
         files: vec![
             login(node, ADMIN_PATH, ADMIN),
             file(ACCESS_PATH, include_str!("templates/access.yaml")),

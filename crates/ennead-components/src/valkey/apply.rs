@@ -158,10 +158,21 @@ impl Local<'_> {
         Ok(!unused.is_empty())
     }
 
+    /// Valkey does not tell with which password a client has logged in. So if the applications'
+    /// user loses one, all its connections are closed.
     async fn load_users(&self, cache: &Cache) -> Result<bool, ComponentError> {
-        let load = client(self.nodes.own, cache.port).args(["ACL", "LOAD"]);
-        self.require(load, &format!("{} did not load its users", cache.group())).await?;
-        Ok(false)
+        let own = || client(self.nodes.own, cache.port);
+        let running = self.run(own().args(["ACL", "LIST"])).await?;
+        let is_revoked = loses_password(&running, &self.read(&cache.users_path()).await?);
+
+        // One client sends both, so an interruption cannot leave only the first done.
+        let close = if is_revoked { "CLIENT KILL USER default\n" } else { "" };
+        let answers = self.run(own().stdin(format!("ACL LOAD\n{close}"))).await?;
+        if answers.lines().next() != Some("OK") {
+            let group = cache.group();
+            return Err(failure(format!("{group} did not load its users: {}", answers.trim())));
+        }
+        Ok(is_revoked)
     }
 
     /// Promotes a replica that has all data, if `old` is a primary with replicas, and returns it.
@@ -254,4 +265,27 @@ impl Local<'_> {
 /// Returns the settings that make an instance a replica of `source`, or else a primary.
 fn role(cache: &Cache, source: Option<Ipv4Addr>) -> String {
     source.map(|source| format!("replicaof {source} {}\n", cache.port)).unwrap_or_default()
+}
+
+/// Returns whether the user `default` has a password in `running`, the output of `ACL LIST` with
+/// digests, that it lacks in the file `wanted`.
+fn loses_password(running: &str, wanted: &str) -> bool {
+    let rules = |text: &str, sign: char| -> Vec<String> {
+        let line = text.lines().find(|line| line.starts_with("user default ")).unwrap_or_default();
+        line.split(' ').filter_map(|rule| rule.strip_prefix(sign)).map(str::to_owned).collect()
+    };
+    let kept: Vec<String> = rules(wanted, '>').iter().map(sha256_hex).collect();
+    rules(running, '#').iter().any(|digest| !kept.contains(digest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_are_closed_only_when_a_password_ends() {
+        let running = format!("user admin on #00 ~*\nuser default on #{} ~*", sha256_hex("old"));
+        assert!(!loses_password(&running, "user default on >new >old ~*"));
+        assert!(loses_password(&running, "user default on >new >new ~*\nuser admin on >old"));
+    }
 }

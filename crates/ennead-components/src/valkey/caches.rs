@@ -6,7 +6,7 @@ use ennead_model::{AppName, Fleet, sha256_hex};
 use serde::{Deserialize, Serialize};
 
 use crate::leaf::internal_name;
-use crate::{Context, SecretRequest};
+use crate::{Context, SecretKind, SecretRequest};
 
 /// The administrator's password. Replicas and Sentinels log in with it too.
 pub const ADMIN_SECRET: &str = "valkey-admin";
@@ -14,6 +14,7 @@ pub const ADMIN_SECRET: &str = "valkey-admin";
 pub(crate) const PROBE_SECRET: &str = "valkey-probe";
 /// The password of the metrics exporter.
 pub(super) const METRICS_SECRET: &str = "valkey-metrics";
+const SECRET_PREFIX: &str = "cache-";
 /// The variable with the name of an application's cache, for when the spec no longer has it.
 pub const NAME_VARIABLE: &str = "ENNEAD_CACHE";
 
@@ -124,5 +125,11 @@ pub(crate) fn host(context: &Context<'_>) -> String {
 }
 
 pub(crate) fn cache_secret(name: &impl std::fmt::Display) -> String {
-    format!("cache-{name}")
+    format!("{SECRET_PREFIX}{name}")
+}
+
+/// Returns whether a secret is the password of a cache. Instances accept its previous value too,
+/// because applications have that until they are deployed again.
+pub fn is_cache_secret(name: &str, kind: &SecretKind) -> bool {
+    name.starts_with(SECRET_PREFIX) && matches!(kind, SecretKind::Generated(_))
 }

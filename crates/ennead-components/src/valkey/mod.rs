@@ -10,7 +10,7 @@ mod plan;
 mod spec;
 
 pub use action::Action;
-pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches};
+pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches, is_cache_secret};
 pub(crate) use caches::{PROBE_SECRET, cache_secret, host, variables};
 pub use instance::console;
 pub use observe::leads;

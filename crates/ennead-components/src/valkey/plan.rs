@@ -83,6 +83,7 @@ struct Users {
     probe: Ref,
     other_probe: Ref,
     password: Ref,
+    other_password: Ref,
 }
 
 #[derive(Template)]
@@ -242,6 +243,7 @@ fn instance_files(context: &Context<'_>, node: &Node, cache: &Cache) -> [NodeAct
         probe: secret(PROBE_SECRET),
         other_probe: Ref::new(RefKind::OtherSecret, PROBE_SECRET),
         password: secret(&cache_secret(&cache.name)),
+        other_password: Ref::new(RefKind::OtherSecret, cache_secret(&cache.name)),
     };
 
     [

@@ -19,8 +19,8 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 
     let wrong_port = match options.port {
         0 => Some("port 0 cannot be used".to_owned()),
-        wireguard::PORT => {
-            Some(format!("port {} is already used by the tunnels between sites", wireguard::PORT))
+        port if wireguard::uses_port(port) => {
+            Some(format!("port {port} is already used by the tunnels between sites"))
         }
         _ => None,
     };

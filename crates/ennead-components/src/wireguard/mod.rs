@@ -1,17 +1,24 @@
 //! Tunnels between the nodes of different sites. See `README.md`.
 
+mod action;
+mod apply;
 mod plan;
 
-pub(crate) use plan::PORT;
+pub use action::Action;
+pub(crate) use plan::uses_port;
+pub use plan::{IN_USE, INTERFACES};
 
 pub use crate::NoOptions as Options;
 
-use ennead_model::components;
+use ennead_model::{ComponentName, components};
 
 use crate::Component;
+
+const NAME: &ComponentName = components::WIREGUARD;
 
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::FIREWALL],
     everywhere: plan::has_several_sites,
-    ..Component::new(components::WIREGUARD, &plan::declare)
+    apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    ..Component::new(NAME, &plan::declare)
 };

@@ -1,38 +1,56 @@
 //! What WireGuard needs on a node.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 use askama::Template;
 use ennead_model::fleet::Prefix;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
+use super::action::Action;
 use crate::action::{directory, file, script, secret_file, succeeds, udp, unit};
 use crate::render::render;
-use crate::{Context, Declaration, Interface, Peers, Priority};
+use crate::{ComponentAction as _, Context, Declaration, Interface, Peers, Priority};
 
-/// The interface. The unit and the path of its configuration contain the name too.
-const INTERFACE: &str = "wg0";
-/// UDP port on the public address, as usual for WireGuard.
-pub(crate) const PORT: u16 = 51820;
-const CONFIG_PATH: &str = "/etc/wireguard/wg0.conf";
+/// The two interfaces, each with keys of its own and a tunnel to every peer. Nodes accept packets
+/// from both and send through one, so the keys of the other can change without a pause.
+pub const INTERFACES: [&str; 2] = ["wg0", "wg1"];
+/// The name in the reference to the interface through which nodes send.
+pub const IN_USE: &str = "in-use";
+
+/// One of the [`INTERFACES`].
+struct Tunnels {
+    interface: &'static str,
+    /// UDP port on the public address.
+    port: u16,
+    unit: &'static str,
+}
+
+/// Services that need other sites start after the first unit, and that starts after the second.
+const TUNNELS: [Tunnels; 2] = [
+    Tunnels { interface: INTERFACES[0], port: 51820, unit: "ennead-wireguard.service" },
+    Tunnels { interface: INTERFACES[1], port: 51819, unit: "ennead-wireguard-1.service" },
+];
+
 const RULES_PATH: &str = "/etc/wireguard/peers.nft";
-const UNIT_NAME: &str = "ennead-wireguard.service";
-const UNIT_PATH: &str = "/etc/systemd/system/ennead-wireguard.service";
-const CHECK_PATH: &str = "/etc/ennead/check-tunnels";
+/// A file with only the name of the interface in use.
+pub(super) const IN_USE_PATH: &str = "/etc/wireguard/in-use";
+pub(super) const ROUTE_PATH: &str = "/etc/wireguard/set-routes";
+pub(super) const CHECK_PATH: &str = "/etc/ennead/check-tunnels";
 /// How long the first handshake may take, in seconds: the peers start at about the same time.
 const HEALTH_DEADLINE_S: u32 = 60;
 
 struct Peer {
     name: String,
     address: String,
-    public_key: String,
-    public_address: String,
+    public_key: Ref,
+    public_address: Ref,
 }
 
 #[derive(Template)]
-#[template(path = "wireguard/templates/wg0.conf", escape = "none")]
+#[template(path = "wireguard/templates/wg.conf", escape = "none")]
 struct Config {
-    private_key: String,
+    private_key: Ref,
     peers: Vec<Peer>,
     port: u16,
 }
@@ -40,18 +58,30 @@ struct Config {
 #[derive(Template)]
 #[template(path = "wireguard/templates/ennead-wireguard.service", escape = "none")]
 struct Unit<'a> {
+    interface: &'a str,
+    after: Option<&'a str>,
     config: &'a str,
-    address: String,
     peers: &'a str,
-    prefixes: &'a [String],
     rules: Option<&'a str>,
+}
+
+#[derive(Template)]
+#[template(path = "wireguard/templates/set-routes", escape = "none")]
+struct Routes<'a> {
+    address: Ipv4Addr,
+    prefixes: &'a [Prefix],
 }
 
 #[derive(Template)]
 #[template(path = "wireguard/templates/check-tunnels", escape = "none")]
 struct Check<'a> {
     peers: &'a str,
-    prefixes: &'a [String],
+    prefixes: &'a [Prefix],
+}
+
+/// Returns whether the tunnels listen on this UDP port.
+pub(crate) fn uses_port(port: u16) -> bool {
+    TUNNELS.iter().any(|tunnels| tunnels.port == port)
 }
 
 /// Returns whether nodes are in more than one site.
@@ -61,80 +91,90 @@ pub(super) fn has_several_sites(context: &Context<'_>) -> bool {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
-    let peers = peers(context, node);
-    let addresses: Vec<&str> = peers.iter().map(|peer| peer.address.as_str()).collect();
-    let prefixes = other_prefixes(context, node);
+    let peers: Vec<&Node> =
+        context.fleet.nodes.values().filter(|it| it.site != node.site).collect();
+    let addresses: Vec<String> = peers.iter().map(|peer| peer.address.to_string()).collect();
     let addresses = addresses.join(" ");
-    let routes: Vec<String> = prefixes.iter().map(Prefix::to_string).collect();
+    let prefixes = other_prefixes(context, node);
+    let is_encrypted = context.options.disks.encrypted;
 
-    let address = node.address.to_string();
-    let rules = context.options.disks.encrypted.then(|| only_from(&peers));
-    let unit_file = render(&Unit {
-        config: CONFIG_PATH,
-        address,
-        peers: &addresses,
-        prefixes: &routes,
-        rules: rules.as_ref().map(|_| RULES_PATH),
-    });
-
-    let check = render(&Check { peers: &addresses, prefixes: &routes });
-    let config = Config {
-        private_key: Ref::new(RefKind::WgPrivate, &node.name).to_string(),
-        peers,
-        port: PORT,
-    };
-
-    Declaration {
+    let mut declaration = Declaration {
         packages: ["wireguard-tools", "iproute2", "iputils-ping"].map(str::to_owned).to_vec(),
         directories: vec![directory("/etc/wireguard", "root", "root", 0o700)],
-        files: [
-            secret_file(CONFIG_PATH, render(&config), "root", "root"),
-            file(UNIT_PATH, unit_file),
-            script(CHECK_PATH, check),
-        ]
-        .into_iter()
-        .chain(rules)
-        .collect(),
-        priorities: vec![(UNIT_NAME.to_owned(), Priority::Heartbeat)],
-        units: vec![unit(UNIT_NAME, OnChange::Reload, &[CONFIG_PATH.into(), UNIT_PATH.into()])],
-        finish: vec![restore_routes()],
-        ports: vec![udp(PORT, Peers::World, "tunnels from nodes of other sites")],
-        interfaces: vec![Interface {
-            name: INTERFACE.to_owned(),
-            carries: prefixes,
-            forwards: false,
-            has_containers: false,
-        }],
+        files: vec![
+            file(IN_USE_PATH, format!("{}\n", Ref::new(RefKind::WgInterface, IN_USE))),
+            script(ROUTE_PATH, render(&Routes { address: node.address, prefixes: &prefixes })),
+            script(CHECK_PATH, render(&Check { peers: &addresses, prefixes: &prefixes })),
+        ],
+        finish: vec![Action::Route.to_node_action()],
         health: Some(health()),
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()
+    };
+    declaration.files.extend(is_encrypted.then(|| only_from(&peers)));
+
+    for (index, tunnels) in TUNNELS.iter().enumerate() {
+        let config_path = format!("/etc/wireguard/{}.conf", tunnels.interface);
+        let unit_path = format!("/etc/systemd/system/{}", tunnels.unit);
+        let unit_file = render(&Unit {
+            interface: tunnels.interface,
+            after: TUNNELS.get(index + 1).map(|next| next.unit),
+            config: &config_path,
+            peers: &addresses,
+            rules: is_encrypted.then_some(RULES_PATH),
+        });
+        declaration.files.extend([
+            secret_file(&config_path, config(tunnels, node, &peers), "root", "root"),
+            file(&unit_path, unit_file),
+        ]);
+
+        let watches = [config_path.into(), unit_path.into()];
+        declaration.units.push(unit(tunnels.unit, OnChange::Reload, &watches));
+        declaration.priorities.push((tunnels.unit.to_owned(), Priority::Heartbeat));
+        declaration.ports.push(udp(
+            tunnels.port,
+            Peers::World,
+            "tunnels from nodes of other sites",
+        ));
+        declaration.interfaces.push(Interface {
+            name: tunnels.interface.to_owned(),
+            carries: prefixes.clone(),
+            forwards: false,
+            has_containers: false,
+        });
     }
+    declaration
+}
+
+fn config(tunnels: &Tunnels, node: &Node, peers: &[&Node]) -> String {
+    let key = |kind, node: &Node| Ref::new(kind, format!("{}/{}", tunnels.interface, node.name));
+    let peers = peers.iter().map(|&peer| Peer {
+        name: peer.name.to_string(),
+        address: peer.address.to_string(),
+        public_key: key(RefKind::WgPublic, peer),
+        public_address: Ref::new(RefKind::PublicIp, &peer.name),
+    });
+    let private_key = key(RefKind::WgPrivate, node);
+    render(&Config { private_key, peers: peers.collect(), port: tunnels.port })
 }
 
 /// Returns rules that accept tunnel traffic only from the peers' public addresses. WireGuard
 /// follows a peer to any address, so the key on a stolen disk could otherwise reach the nodes that
 /// unlock the disk.
-fn only_from(peers: &[Peer]) -> NodeAction {
-    let addresses: Vec<&str> = peers.iter().map(|peer| peer.public_address.as_str()).collect();
+fn only_from(peers: &[&Node]) -> NodeAction {
+    let addresses = peers.iter().map(|peer| Ref::new(RefKind::PublicIp, &peer.name).to_string());
+    let addresses = addresses.collect::<Vec<_>>().join(", ");
+    let of_port = |Tunnels { port, .. }| {
+        format!(
+            "        udp dport {port} ip saddr {{ {addresses} }} accept\n        udp dport {port} drop\n"
+        )
+    };
     let rules = format!(
         "# Written by ennead.\ntable inet ennead-tunnels\ndelete table inet ennead-tunnels\ntable inet ennead-tunnels {{\n    \
-         chain input {{\n        type filter hook input priority filter;\n        \
-         udp dport {PORT} ip saddr {{ {} }} accept\n        udp dport {PORT} drop\n    }}\n}}\n",
-        addresses.join(", ")
+         chain input {{\n        type filter hook input priority filter;\n{}    }}\n}}\n",
+        TUNNELS.map(of_port).concat()
     );
     file(RULES_PATH, rules)
-}
-
-fn peers(context: &Context<'_>, node: &Node) -> Vec<Peer> {
-    let others = context.fleet.nodes.values().filter(|other| other.site != node.site);
-    others
-        .map(|other| Peer {
-            name: other.name.to_string(),
-            address: other.address.to_string(),
-            public_key: Ref::new(RefKind::WgPublic, &other.name).to_string(),
-            public_address: Ref::new(RefKind::PublicIp, &other.name).to_string(),
-        })
-        .collect()
 }
 
 /// Returns the prefixes of the other sites that have nodes.
@@ -145,19 +185,8 @@ fn other_prefixes(context: &Context<'_>, node: &Node) -> Vec<Prefix> {
     sites.map(|site| site.private_prefix).collect()
 }
 
-/// The unit sets the routes only when it starts or reloads.
-fn restore_routes() -> NodeAction {
-    NodeAction::Command {
-        argv: ["systemctl", "reload", UNIT_NAME].map(str::to_owned).to_vec(),
-        stdin: None,
-        user: "root".to_owned(),
-        unless: Some(succeeds(&[CHECK_PATH, "--routes"])),
-        deadline_s: HEALTH_DEADLINE_S,
-    }
-}
-
-/// Healthy if there is a route to every other site, and any peer answers through its tunnel.
+/// Healthy if both interfaces run, there is a route to every other site, and any peer answers.
 fn health() -> Condition {
-    let runs = Condition::UnitActive { unit: UNIT_NAME.to_owned() };
-    Condition::All { of: vec![runs, succeeds(&[CHECK_PATH])] }
+    let runs = TUNNELS.map(|tunnels| Condition::UnitActive { unit: tunnels.unit.to_owned() });
+    Condition::All { of: runs.into_iter().chain([succeeds(&[CHECK_PATH])]).collect() }
 }

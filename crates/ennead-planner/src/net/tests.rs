@@ -82,6 +82,7 @@ fn pairs_match_the_declarations() {
     10.1.0.11:5432/tcp true: postgres: PostgreSQL
     10.1.0.11:8008/tcp true: postgres: Patroni's REST API
     10.1.0.11:9187/tcp false: postgres: metrics
+    10.1.0.11:51819/udp true: wireguard: tunnels from nodes of other sites
     10.1.0.11:51820/udp true: wireguard: tunnels from nodes of other sites
     "#);
 }
@@ -96,8 +97,8 @@ fn guards_reach_each_other_and_the_database_and_people_reach_gateways() {
         of.map(|pair| pair.target.to_string()).collect()
     };
 
-    let database = "10.1.0.11:2379/tcp 10.1.0.11:5432/tcp 10.1.0.11:8008/tcp 10.1.0.11:51820/udp \
-                    10.1.0.11:51821/udp";
+    let database = "10.1.0.11:2379/tcp 10.1.0.11:5432/tcp 10.1.0.11:8008/tcp 10.1.0.11:51819/udp \
+                    10.1.0.11:51820/udp 10.1.0.11:51821/udp";
     assert_eq!(allowed("edge-2", "data-1").join(" "), database);
     assert!(allowed("edge-2", "edge-1").contains(&"10.1.0.12:7433/udp".to_owned()));
     assert!(!allowed("data-1", "edge-1").contains(&"10.1.0.12:7433/udp".to_owned()));

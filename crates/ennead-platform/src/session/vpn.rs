@@ -14,7 +14,7 @@ impl Session {
         self.resolver.public_ip(node.as_str())
     }
 
-    /// Returns a node's WireGuard public key.
+    /// Returns a gateway's WireGuard public key.
     pub fn wireguard_public_key(&self, node: &NodeName) -> Result<String, CommandError> {
         self.resolver.resolve(&Ref::new(RefKind::WgPublic, node)).or_exit(Exit::Internal)
     }

@@ -59,6 +59,7 @@ impl Command {
             Self::Volume(VolumeCommand::Move(_)) => Emergency,
             // These change only a file; `up` does the rest.
             Self::Vpn(VpnCommand::Add(_) | VpnCommand::Remove { .. }) => Any,
+            Self::Vpn(VpnCommand::Rotate) => Same,
             Self::Vpn(VpnCommand::List { .. } | VpnCommand::Kubeconfig) => Any,
         }
     }

@@ -23,6 +23,8 @@ pub(crate) enum VpnCommand {
         #[arg(value_parser = PersonName::from_str)]
         name: PersonName,
     },
+    /// Give the gateways new keys, which every profile then needs
+    Rotate,
     /// Print a kubeconfig with which other tools reach Kubernetes through the VPN
     Kubeconfig,
 }

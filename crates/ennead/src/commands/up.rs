@@ -116,20 +116,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         return print_plan(&round.plan, args.json);
     }
 
-    // The audit log outlives a platform that was deleted without `ennead down`, for example with
-    // its lab.
-    let cloud = &round.inventory.cloud;
-    let is_new = cloud.servers.is_empty() && cloud.volumes.is_empty() && !args.restore;
-    let intended = intended_plan(&session, &round, args);
-    if args.allow_older || is_new {
-        session.allow_older();
-    } else if !round.plan.steps.is_empty() {
-        session.require_newest().await?;
-        routes::require_all_apps(&session, &round.inventory, &intended).await?;
-    }
-    partial::refuse_disturbing(&session, &intended).await?;
-    leaders::require_a_majority(&session, &round.inventory).await?;
-    leaders::require_a_primary(&session, &round.inventory).await?;
+    require_safe(&session, &round, args).await?;
 
     // Printed again at the end: the run may be interrupted, or so long that nobody sees its first
     // lines.
@@ -162,6 +149,24 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     print_pending_resizes(&session, &inventory);
     redeploy_notices.iter().for_each(ui::say);
     Ok(finish(summary, &session, &inventory, watch, args.json))
+}
+
+/// Fails if the run would undo newer changes, or if the platform is in no state for it.
+async fn require_safe(session: &Session, round: &Round, args: &UpArgs) -> Result<(), CommandError> {
+    // The audit log outlives a platform that was deleted without `ennead down`, for example with
+    // its lab.
+    let cloud = &round.inventory.cloud;
+    let is_new = cloud.servers.is_empty() && cloud.volumes.is_empty() && !args.restore;
+    let intended = intended_plan(session, round, args);
+    if args.allow_older || is_new {
+        session.allow_older();
+    } else if !round.plan.steps.is_empty() {
+        session.require_newest().await?;
+        routes::require_all_apps(session, &round.inventory, &intended).await?;
+    }
+    partial::refuse_disturbing(session, &intended).await?;
+    leaders::require_a_majority(session, &round.inventory).await?;
+    leaders::require_a_primary(session, &round.inventory).await
 }
 
 /// Returns the plan that must be safe before the run begins. That is the first one, unless it only

@@ -2,9 +2,9 @@
 
 use ennead_components::vpn::{Person, gateways};
 use ennead_host::{clock, files};
-use ennead_model::{Node, PersonName, SiteName};
+use ennead_model::{Node, PersonName, Ref, RefKind, RefResolver as _, SiteName};
 use ennead_platform::Global;
-use ennead_platform::session::{Session, check_spec};
+use ennead_platform::session::{OperatorVault, Session, check_spec};
 use ennead_spec::Spec;
 use ennead_spec::people::{People, parse_expires};
 use ennead_terminal::units::ago;
@@ -156,6 +156,29 @@ pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, C
     session.observe_cloud().await?;
     session.audited(&format!("vpn remove {name}"), 1, async { store.save(&people) }).await?;
     ui::say(format!("{name} is removed; `ennead up` cuts them off."));
+    Ok(Exit::Done)
+}
+
+pub(crate) fn rotate(global: &Global) -> Result<Exit, CommandError> {
+    let (spec, _) = check_spec(&global.spec)?.accepted()?;
+    choose(&spec, None)?;
+
+    let vault = OperatorVault::of(global, &spec).change(|vault, _| {
+        vault.rotate_vpn_keys();
+        Ok(vault.clone())
+    })?;
+
+    let mut rows = Vec::new();
+    for node in gateways(&spec.fleet) {
+        let key =
+            vault.resolve(&Ref::new(RefKind::WgPublic, &node.name)).or_exit(Exit::Internal)?;
+        rows.push(vec![node.name.as_str().into(), key.into()]);
+    }
+    ui::table(&["GATEWAY", "PUBLIC KEY"], rows);
+    ui::say(
+        "Send these keys to everybody in `ennead vpn list`. After `ennead up`, a profile works \
+         only with its gateway's new key in the line `PublicKey`.",
+    );
     Ok(Exit::Done)
 }
 

@@ -5,6 +5,7 @@ mod import;
 mod recipients;
 mod rotate;
 
+use ennead_components::valkey::is_cache_secret;
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, vault_error};
@@ -24,6 +25,9 @@ const EDITOR: &str = "vi";
 
 /// The operator's next step.
 const ROLL_OUT: &str = "run `ennead up` next, or `ennead deploy` for secrets of applications";
+
+const ROLL_OUT_CACHE: &str = "run `ennead deploy` next. The previous value works until the next \
+                              change: after a leak, repeat both commands";
 
 /// A secret in the output of `list --json`.
 #[derive(Debug, Serialize)]
@@ -55,8 +59,12 @@ pub(crate) async fn run(
         }
         SecretsCommand::Rotate { name: Some(name), .. } => {
             refuse_immutable(name)?;
-            vault.change(|vault, _| vault.rotate_secret(name, clock::now()))?;
-            ui::say(format!("{name} has a new value; {ROLL_OUT}."));
+            let is_of_cache = vault.change(|vault, _| {
+                vault.rotate_secret(name, clock::now())?;
+                Ok(vault.secrets().any(|it| it.name == name && is_cache_secret(name, it.kind)))
+            })?;
+            let next = if is_of_cache { ROLL_OUT_CACHE } else { ROLL_OUT };
+            ui::say(format!("{name} has a new value; {next}."));
         }
         SecretsCommand::Recipients(command) => recipients::run(&mut vault, command)?,
     }
