@@ -1,7 +1,5 @@
 //! Creates the passwords, keys and certificates that a vault lacks.
 
-use std::mem;
-
 use ennead_components::kubernetes;
 use jiff::Timestamp;
 
@@ -22,9 +20,20 @@ impl Vault {
     pub fn ensure(&mut self, wanted: &Requirements, now: Timestamp) -> Result<bool, VaultError> {
         let created = self.ensure_present(wanted, now)?;
         let forgot = self.forget_previous_signing_key(now);
-        // From now on, an older ennead says which one to use, and changes nothing back.
-        let is_older = mem::replace(&mut self.format_version, FORMAT_VERSION) < FORMAT_VERSION;
-        Ok(self.renew(wanted, now)? || created || forgot || is_older)
+        Ok(self.renew(wanted, now)? || created || forgot)
+    }
+
+    /// Returns whether [`Vault::raise_format`] would change it.
+    pub fn has_older_format(&self) -> bool {
+        self.format_version < FORMAT_VERSION
+    }
+
+    /// Makes an older ennead refuse this vault, and makes every copy of it an older revision.
+    pub fn raise_format(&mut self) {
+        if self.has_older_format() {
+            self.format_version = FORMAT_VERSION;
+            self.revise();
+        }
     }
 
     /// Creates what is missing, but does not change what exists: for read-only commands, which then
@@ -192,6 +201,17 @@ mod tests {
 
         assert!(!vault.ensure(&wanted(), now() + DAY * 19).unwrap());
         assert_eq!(changed_refs(&before, &vault), Vec::<String>::new());
+    }
+
+    #[test]
+    fn an_older_format_stays_until_it_is_raised_and_then_its_copies_are_older() {
+        let mut vault = Vault { format_version: FORMAT_VERSION - 1, ..Vault::new() };
+        vault.ensure(&wanted(), now()).unwrap();
+        let copy = vault.clone();
+        assert!(copy.has_older_format());
+
+        vault.raise_format();
+        assert!(!vault.has_older_format() && !copy.descends_from(vault.revision()));
     }
 
     #[test]

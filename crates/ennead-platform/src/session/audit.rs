@@ -53,10 +53,11 @@ impl Session {
         }
 
         let recorder = self.recorder()?;
+        let revision = self.raised_revision.get().copied().unwrap_or_else(|| self.vault.revision());
         let make = |copies_seen| Event::Began {
             command: command.to_owned(),
             spec_sha256: Digest(self.spec_sha256.clone()),
-            secrets_revision: sends_secrets.then(|| self.vault.revision()),
+            secrets_revision: sends_secrets.then_some(revision),
             plan_sha256: plan.map(digest),
             copies_seen,
         };

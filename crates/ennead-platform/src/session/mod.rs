@@ -98,6 +98,8 @@ pub struct Session {
     /// Set once the spec and the secrets are known to be the newest, or the operator accepts older
     /// ones.
     is_newest: OnceLock<()>,
+    /// The vault's revision after [`Session::raise_vault_format`].
+    raised_revision: OnceLock<u64>,
 }
 
 /// The result of walking a plan.
@@ -196,6 +198,7 @@ impl Session {
             artifacts: OnceLock::new(),
             zones: OnceLock::new(),
             is_newest: OnceLock::new(),
+            raised_revision: OnceLock::new(),
         })
     }
 

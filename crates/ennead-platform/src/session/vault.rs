@@ -95,6 +95,24 @@ impl OperatorVault {
 }
 
 impl Session {
+    /// Makes an ennead that knows no version labels refuse the platform: it cannot read the vault
+    /// any more, and the audit log calls its copies older. For `up`, before its first record; until
+    /// then, the platform's own version must keep working.
+    pub fn raise_vault_format(&self) -> Result<(), CommandError> {
+        // A trial in the lab shares its vault with the platform in the real cloud.
+        let is_trial = self.is_lab() && !self.spec.cloud.is_lab();
+        if is_trial || !self.vault.has_older_format() {
+            return Ok(());
+        }
+
+        let revision = self.operator_vault.clone().change(|vault, _| {
+            vault.raise_format();
+            Ok(vault.revision())
+        })?;
+        self.raised_revision.get_or_init(|| revision);
+        Ok(())
+    }
+
     /// Records in the vault that the nodes have the certificates and SSH keys of this run.
     pub fn confirm_rolled_out(&self, inventory: &Inventory) -> Result<(), CommandError> {
         let has_former_keys = self.vault.former_operator_key().is_some();

@@ -124,6 +124,7 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     redeploy_notices.iter().for_each(ui::say);
 
     if !round.plan.steps.is_empty() {
+        session.raise_vault_format()?;
         let audit = session.begin_audit("up", Some(&round.plan)).await?;
         let mut tally = nothing_yet();
         let rounds = Rounds { session: &session, args, audit: &audit, cancel: &cancel };
