@@ -64,6 +64,7 @@ pub(super) fn checks() -> Checks {
     checks.run("the old backup of the volume restores", restore_the_volume);
     checks.run("the old backup of the database restores", restore_the_database);
     checks.run("another build of the same version restarts every daemon", rebuild);
+    checks.run("the old ennead cannot change it back", refuse_the_old_ennead);
 
     checks
 }
@@ -125,6 +126,14 @@ fn fill(lab: &TestLab) {
     old(lab, &in_replica(&["echo after the backup > /data/note"]));
 
     place.put("steady-before", &on_all(STEADY, |arguments| old(lab, arguments)));
+    copy_vault(place, "before");
+}
+
+/// Saves the old spec as `NAME.toml`, and the present vault as the one that belongs to it.
+fn copy_vault(place: &Place, name: &str) {
+    place.put(&format!("{name}.toml"), OLD_SPEC);
+    let vault = |name: &str| place.path().join(format!("{name}.secrets.age"));
+    std::fs::copy(vault("ennead"), vault(name)).unwrap();
 }
 
 fn name_edits(_: &TestLab) {
@@ -238,4 +247,16 @@ fn rebuild(lab: &TestLab) {
 
     expect_all_to_run_other_than(lab, replaced.trim());
     assert_eq!(steady(), before);
+}
+
+/// It knows no version labels, so only the vault stops it: the present one, and a copy from before.
+fn refuse_the_old_ennead(lab: &TestLab) {
+    let up = |spec: &str| run(&lab.place, &previous::binary(), &["--spec", spec, "up"]);
+    let installed = || lab.on_ok(NODES[0], "readlink /usr/local/bin/ennead");
+    let before = installed();
+
+    copy_vault(&lab.place, "after");
+    up("after.toml").expect_code(2).expect_error("has format");
+    up("before.toml").expect_code(4).expect_error("is older than the secrets");
+    assert_eq!(installed(), before);
 }
