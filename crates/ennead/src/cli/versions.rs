@@ -10,7 +10,7 @@ use super::backup::BackupCommand;
 use super::database::DatabaseCommand;
 use super::nodes::NodeCommand;
 use super::people::PeopleCommand;
-use super::secrets::CertsCommand;
+use super::secrets::{CertsCommand, SecretsCommand};
 use super::volume::VolumeCommand;
 use super::vpn::VpnCommand;
 
@@ -18,6 +18,8 @@ impl Command {
     #[expect(clippy::match_same_arms, reason = "commands are grouped by the reason")]
     pub(crate) fn version_rule(&self) -> VersionRule {
         match self {
+            // It runs `up`, and replaces the replicas of applications.
+            Self::Secret(SecretsCommand::Rotate { all: true, .. }) => Same,
             // These reach no platform. A new version may need a secret before its `up`.
             Self::Init(_)
             | Self::Check(_)
