@@ -30,6 +30,10 @@ pub(super) async fn move_all(
     if let Some(id) = lacking(target, &snapshots).await?.first() {
         return Err(VolumeError(format!("{}: restic has not copied {id}", source.name)));
     }
+    // A worker can add to the target. A snapshot that only names the same files, or false data
+    // under their checksums, would pass for a copy.
+    let check = target.command(&["check", "--read-data", "--quiet", "--no-lock"]);
+    target.run(&check, &[]).await?;
 
     // No login opens it any more, so its locks are those of processes that were cut off.
     source.run(&source.command(&["unlock", "--quiet", "--remove-all"]), &[]).await?;
