@@ -1,8 +1,9 @@
 //! Forgets earlier passphrases of backups, once no repository needs them.
 
 use ennead_components::backup::generations::oldest_in_use;
-use ennead_components::backup::repositories;
-use ennead_host::clock;
+use ennead_components::backup::{Passphrase, repositories};
+use ennead_components::volume_backup::{self, PASSPHRASE_PATH};
+use ennead_host::{Host as _, clock};
 use ennead_terminal::error::{CommandError, chain};
 use ennead_terminal::ui;
 use jiff::SignedDuration;
@@ -49,6 +50,17 @@ async fn in_use(session: &Session, days: u32) -> Result<u32, String> {
         let (_, host) = maker(session.pool(), &repository).await?;
         let generation = oldest_in_use(&host, &spec.platform, repository.store, days).await;
         oldest.push(generation.map_err(|error| chain(&error))?);
+    }
+
+    // A node that has missed a change moves nothing, and reports success.
+    let current = session.vault().passphrases().first().map(|it| it.generation);
+    for node in spec.fleet.running(volume_backup::NAME) {
+        let host = session.pool().host(&node.name).await.map_err(|error| chain(&error))?;
+        let file = host.read(PASSPHRASE_PATH.into()).await.map_err(|error| chain(&error))?;
+        let known = Passphrase::list(&String::from_utf8_lossy(&file.unwrap_or_default()));
+        if known.first().map(|it| it.generation) != current {
+            return Err(format!("{} does not have the current passphrase yet", node.name));
+        }
     }
     volumes::move_to_current_passphrase(session).await?;
     Ok(oldest.into_iter().min().unwrap_or(0))
