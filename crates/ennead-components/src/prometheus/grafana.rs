@@ -143,11 +143,14 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
 
 /// Gives `admin` the vault's password. This needs no old one, which somebody may have changed.
 fn set_password() -> NodeAction {
-    let reset = "env --chdir=/usr/share/grafana bin/grafana cli --homepath=/usr/share/grafana \
-        --config=/etc/grafana/grafana.ini --configOverrides=cfg:default.paths.data=/var/lib/grafana \
-        admin reset-admin-password --password-from-stdin";
+    let cli = "env --chdir=/usr/share/grafana bin/grafana cli --homepath=/usr/share/grafana \
+        --config=/etc/grafana/grafana.ini";
+    // Those of the package's unit. The defaults are below the home path, which belongs to root.
+    let paths = "--configOverrides=cfg:default.paths.data=/var/lib/grafana \
+        cfg:default.paths.logs=/var/log/grafana cfg:default.paths.plugins=/var/lib/grafana/plugins";
+    let reset = [paths, "admin", "reset-admin-password", "--password-from-stdin"];
     NodeAction::Command {
-        argv: reset.split(' ').map(str::to_owned).collect(),
+        argv: cli.split(' ').chain(reset).map(str::to_owned).collect(),
         stdin: Some(format!("{}\n", Ref::new(RefKind::Secret, ADMIN_SECRET))),
         user: "grafana".to_owned(),
         unless: None,
