@@ -35,12 +35,13 @@ fn is_phased(secret: &str) -> bool {
 }
 
 fn why_kept(secret: &str) -> Option<&'static str> {
-    // The cluster's database contains a digest of the first token.
-    if secret.starts_with("k3s-") {
-        return Some("K3s refuses a worker with another one; it works only in the private network");
-    }
     let mut kept = ALL.iter().flat_map(|component| component.kept_secrets);
-    kept.find(|(name, _)| *name == secret).map(|(_, why)| *why)
+    if let Some((_, why)) = kept.find(|(name, _)| *name == secret) {
+        return Some(*why);
+    }
+    // Each worker has a password `k3s-NODE`. The cluster's database has a digest of the first.
+    let why = "K3s refuses a worker with another one; it works only in the private network";
+    secret.starts_with("k3s-").then_some(why)
 }
 
 /// Returns the lines with which the plan of a change of all secrets begins.
