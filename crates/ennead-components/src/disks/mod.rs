@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use moves::{Moves, data_stays, moves};
 pub use node::{BACKINGS_PATH, Helper, PROBLEM_PATH, SETTINGS_PATH, Seen, Settings};
+pub use plan::RECOVERY;
 pub(crate) use plan::key_generation;
 pub(crate) use volume::{database_volume, database_volume_name, volume_id};
 

@@ -9,7 +9,8 @@ use super::{
 use crate::action::{file, succeeds, unit};
 use crate::{Context, Declaration, SecretRequest};
 
-const RECOVERY: &str = "disk-recovery";
+/// The secret that unlocks a node's disks if no other node can.
+pub const RECOVERY: &str = "disk-recovery";
 /// How many other nodes can unlock a node: enough for the loss of any two, or of a site.
 const HELPERS: usize = 4;
 /// Timeout for mounting, growing and unlocking, in seconds.

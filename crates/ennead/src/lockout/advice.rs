@@ -1,6 +1,6 @@
 //! What a lockout changes, and what it leaves to the operator.
 
-use ennead_components::{ALL, SecretKind, supabase};
+use ennead_components::{ALL, SecretKind, disks, supabase, vpn};
 use ennead_platform::session::{OperatorVault, Session};
 use ennead_platform::{Global, passwords};
 use ennead_vault::{SecretFacts, Vault, phased_secrets};
@@ -94,6 +94,7 @@ pub(crate) async fn last(global: &Global) -> Result<Vec<String>, CommandError> {
     if has_supabase(vault) {
         todo.push("Give your frontends the new key from `ennead supabase keys`.".to_owned());
     }
+    todo.extend(for_components(&session).into_iter().map(str::to_owned));
 
     let roles = passwords::unknown_roles(&session).await?;
     if !roles.is_empty() {
@@ -115,6 +116,32 @@ pub(crate) async fn last(global: &Global) -> Result<Vec<String>, CommandError> {
     lines.push("What only you can do, unless you have done it:".to_owned());
     lines.extend(todo.iter().map(|it| format!("- {it}")));
     Ok(lines)
+}
+
+/// Returns what is left to do for the optional components that the platform runs.
+fn for_components(session: &Session) -> Vec<&'static str> {
+    let spec = session.spec();
+    let mut todo = Vec::new();
+    if !vpn::gateways(&spec.fleet).is_empty() {
+        todo.push(
+            "The VPN's gateways keep their keys, because profiles contain them. They let nobody \
+             in, but somebody on a person's network path could pose as a gateway. To change them: \
+             `ennead vpn rotate`, then `ennead up`.",
+        );
+    }
+    if spec.options.prometheus.grafana {
+        todo.push(
+            "In Grafana, `admin` has a new password. End the open sessions there, and remove the \
+             users and tokens that should not stay.",
+        );
+    }
+    if spec.options.haproxy.acme_contact.is_some() {
+        todo.push(
+            "Root could read the keys of public certificates. With them, somebody on a visitor's \
+             network path can pose as your sites until those certificates expire or are revoked.",
+        );
+    }
+    todo
 }
 
 /// Returns the sentence that names the files which colleagues need.
@@ -151,6 +178,14 @@ fn unchanged(vault: &Vault) -> Vec<String> {
         }
     }
 
+    if vault.secrets().any(|secret| secret.name == disks::RECOVERY) {
+        lines.push(
+            "- The keys of encrypted disks, which root could read: with a disk or a snapshot from \
+             Hetzner, they open the node's data and secrets, also later ones. `ennead node replace \
+             NODE` gives a node's own disk a new key."
+                .to_owned(),
+        );
+    }
     lines.push("- Their own copies of earlier backups, disks and snapshots.".to_owned());
     if !own.is_empty() {
         lines.push(format!(
