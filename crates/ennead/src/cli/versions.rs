@@ -60,8 +60,7 @@ impl Command {
             Self::Volume(VolumeCommand::List { .. }) => Any,
             Self::Volume(VolumeCommand::Move(_)) => Emergency,
             // These change only a file; `up` does the rest.
-            Self::Vpn(VpnCommand::Add(_) | VpnCommand::Remove { .. }) => Any,
-            Self::Vpn(VpnCommand::Rotate) => Same,
+            Self::Vpn(VpnCommand::Add(_) | VpnCommand::Remove { .. } | VpnCommand::Rotate) => Any,
             Self::Vpn(VpnCommand::List { .. } | VpnCommand::Kubeconfig) => Any,
         }
     }

@@ -29,12 +29,13 @@ pub(super) const ATTEMPTS: [(&str, Attempt); 10] = [
         vec![!vpn::reached(lab, &["10.1.0.11"]).is_empty()]
     }),
     ("the deploy key that she added opens nothing", deploy_key),
-    ("a node's old keys open no tunnel between sites", tunnels),
     ("an old certificate or token does not open Kubernetes", kubernetes),
     ("no old password opens the database", database),
     ("her session in the database has ended", |lab| vec![has_a_session(lab)]),
     ("no old password opens the cache", cache),
     ("the old passphrase does not open a new backup", backup),
+    // Last, because a handshake that succeeds cuts the real node off for a while.
+    ("a node's old keys open no tunnel between sites", tunnels),
 ];
 
 /// Returns the vault in a directory, with her identity.
