@@ -208,6 +208,8 @@ pub struct Interface {
     /// Whether the interface leads to the node's containers. They reach only ports with
     /// [`Port::for_containers`].
     pub has_containers: bool,
+    /// Whether people arrive through it. They reach the node's ports that all nodes may use.
+    pub has_people: bool,
 }
 
 /// What a certificate may be used for.

@@ -57,6 +57,8 @@ struct Rules<'a> {
     for_world: Vec<Rule>,
     for_nodes: Vec<Rule>,
     for_operator: Vec<Rule>,
+    /// Interfaces through which people arrive.
+    people: Vec<String>,
     /// Interfaces of the node's own containers.
     containers: Vec<String>,
     /// Ports of this node that they may reach.
@@ -91,6 +93,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         for_world: Vec::new(),
         for_nodes: Vec::new(),
         for_operator: Vec::new(),
+        people: names(&interfaces, |it| it.has_people),
         containers: names(&interfaces, |it| it.has_containers),
         for_containers: Vec::new(),
         services: String::new(),

@@ -343,6 +343,7 @@ fn interfaces() -> Vec<Interface> {
         carries: vec![cluster_prefix()],
         forwards: true,
         has_containers,
+        has_people: false,
     };
     vec![interface(INTERFACE, false), interface("veth*", true)]
 }

@@ -132,6 +132,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             carries: vec![options.prefix],
             forwards: true,
             has_containers: false,
+            has_people: true,
         }],
         health: Some(Condition::All {
             of: vec![

@@ -141,6 +141,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             carries: prefixes.clone(),
             forwards: false,
             has_containers: false,
+            has_people: false,
         });
     }
     declaration
