@@ -41,7 +41,7 @@ pub async fn other_keys(session: &Session, node: &NodeName) -> Result<Vec<String
     Ok(text.lines().filter(is_other).map(str::to_owned).collect())
 }
 
-/// Ends all SSH connections to a node except this session's: a connection outlives its key.
+/// Ends all SSH connections to a node except ennead's own: a connection outlives its key.
 pub async fn end_other_connections(session: &Session, node: &NodeName) -> Result<(), CommandError> {
     let look = async || {
         let processes = session.run_on(node, Command::new("sh").args(["-c", PROCESSES])).await?;

@@ -125,7 +125,7 @@ pub(super) async fn run(
         [format!("--config={config}"), format!("--stanza={stanza}"), format!("--type={kind}")];
     let backup = Command::new("pgbackrest").args(options).user(USER).deadline(LONG);
     let logging = ["--log-level-console=off", "--log-level-stderr=warn", "--no-log-timestamp"];
-    // Its processes read the settings anew, and must not follow a new passphrase's path.
+    // Its processes read the settings again, and must not follow a new passphrase's path.
     let path = generations::first_path(host, config).await?;
     let path = path.map(|(number, path)| format!("--repo{number}-path={path}"));
     let backup = backup.args(logging).args(path).arg("backup");

@@ -43,7 +43,7 @@ pub(super) async fn derive_all(host: &dyn Host) -> Result<bool, ComponentError> 
 
 /// While there are two keys, makes the node's API server store every Secret with the one in use.
 /// Each node does this after its own restart, so the last one does it when no API server writes
-/// with the previous key any more.
+/// with the previous key anymore.
 pub(super) async fn encrypt_again(host: &dyn Host) -> Result<bool, ComponentError> {
     if read(host, SECRET_PATH).await? == read(host, OTHER_SECRET_PATH).await? {
         return Ok(false);

@@ -35,7 +35,7 @@ pub(super) async fn move_all(
     let check = target.command(&["check", "--read-data", "--quiet", "--no-lock"]);
     target.run(&check, &[]).await?;
 
-    // No login opens it any more, so its locks are those of processes that were cut off.
+    // No login opens it now, so its locks are those of processes that were cut off.
     source.run(&source.command(&["unlock", "--quiet", "--remove-all"]), &[]).await?;
     for some in snapshots.chunks(FORGET_MAX) {
         let ids = some.iter().map(|snapshot| snapshot.id.as_str());

@@ -96,7 +96,7 @@ impl OperatorVault {
 
 impl Session {
     /// Makes an ennead that knows no version labels refuse the platform: it cannot read the vault
-    /// any more, and the audit log calls its copies older. For `up`, before its first record; until
+    /// anymore, and the audit log calls its copies older. For `up`, before its first record; until
     /// then, the platform's own version must keep working.
     pub fn raise_vault_format(&self) -> Result<(), CommandError> {
         // A trial in the lab shares its vault with the platform in the real cloud.

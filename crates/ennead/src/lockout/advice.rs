@@ -8,8 +8,8 @@ use ennead_vault::{SecretFacts, Vault, phased_secrets};
 use crate::error::CommandError;
 use crate::people::{Door, Ways};
 
-const HETZNER: &str = "In the Hetzner Console, remove them from the project and replace its API \
-    tokens. With either, they can become root on every server, or delete it.";
+const HETZNER: &str = "In the Hetzner Console, remove every member who must not stay, and replace \
+    the project's API tokens. Members and tokens can become root on every server, or delete it.";
 const PROVIDERS: &str =
     "Replace the secrets of other providers there, then `ennead secret set NAME`";
 
@@ -57,7 +57,8 @@ pub(crate) fn steps(vault: &Vault) -> Vec<String> {
         [
             "- replaces ennead's SSH key with one `up`, and ends all other SSH connections;",
             "- replaces the platform's passwords, keys and CA in three rounds. Each runs `up`, and \
-             restarts the running versions of applications whose secrets have changed;",
+             restarts the running versions of applications whose secrets have changed. \
+             One with a volume is down while it restarts;",
             "- revokes the old passwords of databases, and ends their sessions.",
             "`up` also applies other changes of the spec: `ennead plan` shows them.",
             "Deploy keys know the nodes' old host keys, so all must be added again afterwards.",
