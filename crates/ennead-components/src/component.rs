@@ -5,11 +5,13 @@ use std::pin::Pin;
 use std::sync::LazyLock;
 
 use ennead_host::{Host, HostError};
-use ennead_model::{ComponentName, Condition, Finding, Fleet, Inventory, Node, NodeName, Role};
+use ennead_model::{
+    Changes, ComponentName, Condition, Finding, Fleet, Inventory, Node, NodeName, Notice, Role,
+};
 use thiserror::Error;
 
-use crate::Options;
 use crate::declaration::{Declaration, Disruption};
+use crate::{Options, Topics};
 
 /// The input of a declaration. Pure data: no host, clock or random source.
 #[derive(Debug, Clone, Copy)]
@@ -129,6 +131,7 @@ pub type Facts = BTreeMap<String, String>;
 pub type Declare = dyn Fn(&Context<'_>, &Node) -> Declaration + Sync;
 type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ComponentError>> + Send + 'a>>;
 type Apply = for<'a> fn(&'a dyn Host, &'a str, &'a serde_json::Value) -> Answer<'a, bool>;
+type Notices = fn(&Context<'_>, &Changes) -> Vec<Notice>;
 
 /// A component: data and functions.
 pub struct Component {
@@ -154,6 +157,11 @@ pub struct Component {
     /// What users notice while no instance runs, and what is lost with the disk of the last
     /// instance.
     pub without: &'static str,
+    /// Returns what its order for a node provides, so that plans can give causes.
+    pub topics: fn(&Context<'_>, &Node) -> Topics,
+    /// Returns what users can notice when its order changes. With `None`, connections are cut if a
+    /// unit with [`Priority::Query`](crate::Priority::Query) restarts, and nothing else is noticed.
+    pub notices: Option<Notices>,
     /// Whether it can be removed from a running node, by stopping its units and deleting its files.
     pub can_leave: fn(&Inventory) -> bool,
     /// Its secrets that cannot change while it runs, each with the reason and what to do after a
@@ -185,6 +193,8 @@ impl Component {
             check: |_| Vec::new(),
             holds_data: false,
             without: "",
+            topics: |_, _| Topics::new(),
+            notices: None,
             can_leave: |_| true,
             kept_secrets: &[],
             phased_secrets: &[],

@@ -41,6 +41,7 @@ mod limits;
 pub mod logs;
 pub mod metrics;
 mod monitoring;
+mod notice;
 pub mod orders;
 pub mod pgbouncer;
 pub mod pooler;
@@ -67,6 +68,7 @@ pub use declaration::{
     Certificate, Declaration, Disruption, Endpoint, Exporter, Interface, Peers, Port, Protocol,
     Usage,
 };
+pub use notice::{Topics, notices};
 pub use orders::{RequiredCredentials, image_packages, order_for, wanted};
 pub use priority::Priority;
 pub use secret::{SecretKind, SecretRequest};

@@ -8,11 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use ennead_model::fleet::Prefix;
+use ennead_model::outline::short_digest;
 use ennead_model::{
     Fleet, Node, NodeAction, NodeName, NodeOrder, Ref, RefKind, Site, SiteName, TierName,
 };
 
 use crate::disks::{self, Moves};
+use crate::notice::STORAGE;
 use crate::{
     ALL, Certificate, Component, Context, Declaration, Options, SecretRequest, components_of,
 };
@@ -45,8 +47,19 @@ pub fn order_for(component: &Component, context: &Context<'_>, node: &Node) -> N
     order.health.clone_from(&declaration.health);
 
     let moves = disks::moves(component, context, node, &declaration);
+    let mut topics = (component.topics)(context, node);
+    topics.insert(STORAGE.to_owned(), storage(&moves));
+    order.topics = topics.into_iter().map(|(name, text)| (name, short_digest(&text))).collect();
+
     add_actions(&mut order, declaration, moves);
     order
+}
+
+/// Returns a text that changes with the directories that move, but not with the units.
+fn storage(moves: &Moves) -> String {
+    let all = moves.keys.iter().chain(&moves.data);
+    let commands = all.filter(|action| matches!(action, NodeAction::Command { .. }));
+    commands.map(NodeAction::summary).collect()
 }
 
 fn add_actions(order: &mut NodeOrder, declaration: Declaration, moves: Moves) {

@@ -9,6 +9,7 @@ use crate::cloud::CloudRule;
 use crate::digest::Digest;
 use crate::known::Known;
 use crate::names::{ComponentName, NodeName};
+use crate::outline::Outline;
 use crate::role::Role;
 
 /// Version of the inventory's JSON.
@@ -195,6 +196,9 @@ pub struct NodeFacts {
 pub struct Observation {
     /// Digest of the last completed order; `None` if a later one was started but not completed.
     pub applied: Option<Digest>,
+    /// The outline of that order; `None` also if an earlier version of ennead has sent it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outline: Option<Box<Outline>>,
     /// What has changed since that order, one line each.
     pub drift: Vec<String>,
     /// Whether its health condition holds.

@@ -20,6 +20,7 @@ pub mod mount;
 pub mod names;
 pub mod order;
 pub mod outcome;
+pub mod outline;
 pub mod plan;
 pub mod reach;
 pub mod reference;
@@ -50,7 +51,8 @@ pub use names::{
 };
 pub use order::{Condition, NodeAction, NodeOrder, OnChange};
 pub use outcome::{ActionReport, NodeReport, Outcome};
-pub use plan::{Blocked, Gate, Plan, Risk, Step, StepAction, StepId, Task};
+pub use outline::{Changes, Outline};
+pub use plan::{Blocked, Gate, Notice, Plan, Risk, Step, StepAction, StepId, Task};
 pub use reference::{Fingerprints, Ref, RefKind, RefResolver, ResolveError};
 pub use role::Role;
 pub use route::{Backends, HostMatch, Route, wildcard_domain};

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::{Digest, sha256_hex};
 use crate::names::{ComponentName, NodeName};
+use crate::outline::{Digests, Outline};
 use crate::reference::{Fingerprints, Ref, RefResolver, ResolveError, references, resolve_text};
 
 /// Version of the order's JSON.
@@ -33,6 +34,13 @@ pub struct NodeOrder {
     /// [`NodeOrder::digest_with`] at the time of sending. The next plan compares it to find out
     /// whether the order must be sent again.
     pub digest: Option<Digest>,
+    /// What it provides, in the operator's terms, such as `the cache shop`. Plans name the topics
+    /// that come, go or get another digest. They are not part of the order's digest.
+    #[serde(default, skip_serializing_if = "Digests::is_empty")]
+    pub topics: Digests,
+    /// [`Outline::of`] at the time of sending. The node stores it with the digest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outline: Option<Box<Outline>>,
     /// Whether this is a one-time part of an operation: it does not define the component's state,
     /// and the node does not record it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -230,6 +238,8 @@ impl NodeOrder {
             component,
             generation: 0,
             digest: None,
+            topics: Digests::new(),
+            outline: None,
             once: false,
             actions: Vec::new(),
             confirm: Vec::new(),

@@ -22,7 +22,8 @@ impl fmt::Display for StepId {
     }
 }
 
-/// How a step can affect the platform's users.
+/// What a step can do to the platform. It decides what may run, so it does not depend on which
+/// parts of an order change. [`Notice`] says what users can notice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Risk {
@@ -32,6 +33,31 @@ pub enum Risk {
     Restart,
     /// Data is destroyed.
     Destroys,
+}
+
+/// What the platform's users can notice of a step. The texts are names, such as `the cache shop`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "of", rename_all = "snake_case")]
+pub enum Notice {
+    /// Requests to it wait for a moment.
+    Wait(String),
+    /// Its connections are cut, and clients must connect again.
+    Cut(String),
+    /// This application restarts.
+    Restart(String),
+    /// The plan cannot rule out that a service is interrupted.
+    Interruption,
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Wait(what) => write!(f, "a short wait for {what}"),
+            Self::Cut(what) => write!(f, "connections to {what} are cut"),
+            Self::Restart(app) => write!(f, "the application {app} restarts"),
+            Self::Interruption => f.write_str("an interruption cannot be ruled out"),
+        }
+    }
 }
 
 /// What a step does.
@@ -85,8 +111,11 @@ pub struct Step {
     pub after: Vec<StepId>,
     /// Conditions that must hold before it starts.
     pub gates: Vec<Gate>,
-    /// How it can affect users.
+    /// What it can do to the platform.
     pub risk: Risk,
+    /// What users can notice; empty if nothing.
+    #[serde(default)]
+    pub notices: Vec<Notice>,
     /// Timeout in seconds for its gates, and then for a cloud action or for a node to answer. It
     /// does not apply to uploads and orders, which continue as long as they make progress.
     pub deadline_s: u32,

@@ -108,6 +108,7 @@ async fn store_record(
 ) {
     if is_complete && sync(host, report).await {
         record.applied.clone_from(&order.digest);
+        record.outline.clone_from(&order.outline);
     }
 
     let watch = Stopwatch::start();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use camino::Utf8PathBuf;
-use ennead_model::{Condition, Digest, NodeAction, NodeOrder, sha256_hex};
+use ennead_model::{Condition, Digest, NodeAction, NodeOrder, Outline, sha256_hex};
 use serde::{Deserialize, Serialize};
 
 /// Version of the record's JSON.
@@ -16,6 +16,9 @@ pub(crate) struct Record {
     pub(crate) format_version: u32,
     pub(crate) generation: u64,
     pub(crate) applied: Option<Digest>,
+    /// Written with `applied`. Records of earlier versions have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) outline: Option<Box<Outline>>,
     pub(crate) health: Option<Condition>,
     pub(crate) expected: Expected,
     /// Kernel settings that only the container's host can change, with the errors.
@@ -111,6 +114,7 @@ impl Record {
             format_version: RECORD_FORMAT_VERSION,
             generation: order.generation,
             applied: None,
+            outline: None,
             health: order.health.clone(),
             expected: Expected::of(order.all_actions()),
             out_of_reach: BTreeMap::new(),

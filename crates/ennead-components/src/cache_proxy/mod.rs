@@ -4,9 +4,10 @@ mod plan;
 
 use ennead_model::{ComponentName, Node, components};
 
-use crate::Component;
 pub use crate::NoOptions as Options;
 use crate::component::place_on;
+use crate::notice::each;
+use crate::{Component, valkey};
 
 pub const NAME: &ComponentName = components::CACHE_PROXY;
 
@@ -17,5 +18,6 @@ pub static COMPONENT: Component = Component {
         let needs = |node: &&Node| has_valkey && node.components.contains(components::KUBELET);
         place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
     },
+    topics: |context, _| each("cache", valkey::caches(context.fleet).iter().map(|it| &it.name)),
     ..Component::new(NAME, &plan::declare)
 };

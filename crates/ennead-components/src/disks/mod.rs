@@ -7,7 +7,7 @@ mod plan;
 mod volume;
 
 use ennead_host::{Command, Host};
-use ennead_model::{ComponentName, Inventory, components};
+use ennead_model::{ComponentName, Inventory, Notice, components};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use moves::{Moves, data_stays, moves};
@@ -18,6 +18,7 @@ pub(crate) use volume::{database_volume, database_volume_name, volume_id};
 
 use crate::Component;
 use crate::component::{ComponentError, Facts, Observed};
+use crate::notice::when;
 
 const NAME: &ComponentName = components::DISKS;
 /// The port on which `tang` helps other nodes to unlock their disks.
@@ -42,6 +43,12 @@ pub static COMPONENT: Component = Component {
     can_leave: |inventory| all_report(inventory, NO_DIRS),
     observe: |host| Box::pin(observe(host)),
     warnings,
+    topics: |context, node| {
+        let layout = (context.options.disks.encrypted, database_volume(context, node).is_some());
+        [("the layout of the disks".to_owned(), format!("{layout:?}"))].into()
+    },
+    // Services stop while their data moves.
+    notices: Some(|_, changes| when(!changes.changed.is_empty(), Notice::Interruption)),
     ..Component::new(NAME, &plan::declare)
 };
 
@@ -103,8 +110,14 @@ mod tests {
         let can_leave = |reported: &[(&str, &str)], is_one_silent: bool| {
             let facts = reported.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
             let health = Known::unknown("not asked");
-            let observed =
-                Observation { applied: None, drift: Vec::new(), health, role: None, facts };
+            let observed = Observation {
+                applied: None,
+                outline: None,
+                drift: Vec::new(),
+                health,
+                role: None,
+                facts,
+            };
             let node = NodeFacts {
                 generation: 1,
                 ennead: String::new(),

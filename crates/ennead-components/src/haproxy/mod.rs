@@ -3,6 +3,7 @@
 mod check;
 pub(crate) mod gate;
 mod hosts;
+mod notices;
 mod observe;
 mod plan;
 mod spec;
@@ -39,5 +40,7 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     host_name: |context| Some(crate::leaf::database_name(context)),
     without: "the database and the public address cannot be reached",
+    topics: notices::topics,
+    notices: Some(notices::of),
     ..Component::new(NAME, &plan::declare)
 };

@@ -10,9 +10,10 @@ mod pods;
 pub use crate::NoOptions as Options;
 pub use action::Action;
 
-use ennead_model::{ComponentName, components};
+use ennead_model::{ComponentName, Notice, components};
 
 use crate::Component;
+use crate::notice::when;
 
 const NAME: &ComponentName = components::KEEPALIVED;
 
@@ -22,5 +23,10 @@ pub static COMPONENT: Component = Component {
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    // The address stays while ennead's own daemon restarts, but may move if Keepalived does.
+    notices: Some(|_, changes| {
+        let may_move = changes.interrupts("keepalived.service");
+        when(may_move, Notice::Cut("the public address".to_owned()))
+    }),
     ..Component::new(NAME, &plan::declare)
 };

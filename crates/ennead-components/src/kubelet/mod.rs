@@ -12,8 +12,9 @@ mod spec;
 pub(crate) use plan::{KUBELET, METRICS_PORT};
 pub use spec::Options;
 
-use ennead_model::{ComponentName, Node, components};
+use ennead_model::{ComponentName, Node, Notice, components};
 
+use crate::notice::when;
 use crate::{Component, Context, Declaration};
 
 pub const NAME: &ComponentName = components::KUBELET;
@@ -37,6 +38,11 @@ pub static COMPONENT: Component = Component {
         plan::declare(context, node, context.options.kubelet.pods_memory_mib.unwrap_or(0), 0)
     },
     without: "all applications pause",
+    // Pods keep running, but their network, DNS or readiness may pause.
+    notices: Some(|_, changes| {
+        let pauses = !changes.restarts.is_empty() || !changes.stops.is_empty();
+        when(pauses, Notice::Wait("applications".to_owned()))
+    }),
     ..Component::new(NAME, &declare)
 };
 

@@ -12,7 +12,7 @@ pub use spec::Options;
 
 use ennead_model::{ComponentName, components};
 
-use crate::Component;
+use crate::{Component, notice, postgres};
 
 pub const NAME: &ComponentName = components::PGBOUNCER;
 
@@ -20,5 +20,6 @@ pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],
     check: check::check,
     without: "the database cannot be reached",
+    topics: |context, _| notice::databases(&postgres::Shares::of(context).named),
     ..Component::new(NAME, &plan::declare)
 };

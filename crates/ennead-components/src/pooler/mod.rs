@@ -7,7 +7,7 @@ use ennead_model::{ComponentName, Node, components};
 pub use crate::NoOptions as Options;
 use crate::component::place_on;
 use crate::leaf::internal_name;
-use crate::{Component, Context};
+use crate::{Component, Context, notice, postgres};
 
 pub const NAME: &ComponentName = components::POOLER;
 /// The port for pods, on [`crate::PODS_ADDRESS`].
@@ -30,5 +30,6 @@ pub static COMPONENT: Component = Component {
         let needs = |node: &&Node| has_database && node.components.contains(components::KUBELET);
         place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
     },
+    topics: |context, _| notice::databases(&postgres::Shares::of(context).named),
     ..Component::new(NAME, &plan::declare)
 };

@@ -16,6 +16,7 @@ mod late;
 mod limits;
 mod memory;
 mod metrics;
+mod notices;
 mod observe;
 mod plan;
 mod rejoin;
@@ -107,5 +108,7 @@ pub static COMPONENT: Component = Component {
     observe: |host| Box::pin(observe::observe(host)),
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    topics: notices::topics,
+    notices: Some(notices::of),
     ..Component::new(NAME, &plan::declare)
 };

@@ -169,7 +169,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         certificates: vec![leaf(context, node, &PATRONI), database_leaf(context, node, &SERVER)],
         secrets: secrets(),
         files: vec![
-            secret_file(CONFIG_PATH, render(&config(context, node)), "root", USER),
+            secret_file(CONFIG_PATH, config_text(context, node), "root", USER),
             secret_file(APP_PASSFILE, app_password, USER, "root"),
             file(DROP_IN_PATH, render(&drop_in)),
             script(ROLE_CHANGED_PATH, render(&role_changed)),
@@ -364,6 +364,11 @@ fn configure(context: &Context<'_>) -> Configure {
         key: format!("/service/{}/config", context.fleet.platform),
         settings: cluster_settings(context),
     }
+}
+
+/// Returns the text of Patroni's settings file.
+pub(super) fn config_text(context: &Context<'_>, node: &Node) -> String {
+    render(&config(context, node))
 }
 
 fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {

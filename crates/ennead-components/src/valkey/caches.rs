@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ennead_model::{AppName, Fleet, sha256_hex};
+use ennead_model::{AppName, Changes, Fleet, Notice, sha256_hex};
 use serde::{Deserialize, Serialize};
 
 use crate::leaf::internal_name;
@@ -74,6 +74,18 @@ pub fn caches(fleet: &Fleet) -> Vec<Cache> {
     let mut names: BTreeSet<_> = fleet.apps.values().filter_map(|app| app.cache.as_ref()).collect();
     names.extend(fleet.leaving_apps.iter().filter_map(|app| app.cache.as_ref()));
     names.into_iter().map(Cache::new).collect()
+}
+
+/// An instance hands over before it restarts, and the proxies then close its connections. Clients
+/// do not use Sentinel.
+pub(super) fn notices(context: &Context<'_>, changes: &Changes) -> Vec<Notice> {
+    let mut notices: Vec<Notice> = changes.removed.iter().cloned().map(Notice::Cut).collect();
+    for cache in caches(context.fleet) {
+        if changes.interrupts(&cache.unit()) {
+            notices.push(Notice::Cut(format!("the cache {}", cache.name)));
+        }
+    }
+    notices
 }
 
 pub(super) fn secrets(context: &Context<'_>) -> Vec<SecretRequest> {

@@ -18,6 +18,7 @@ pub use spec::{EVICTIONS, Options};
 
 use ennead_model::{ComponentName, components};
 
+use crate::notice::each;
 use crate::{Component, Context};
 
 pub const NAME: &ComponentName = components::VALKEY;
@@ -48,5 +49,7 @@ pub static COMPONENT: Component = Component {
     warnings: observe::warnings,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "the cache pauses and starts empty",
+    topics: |context, _| each("cache", caches(context.fleet).iter().map(|it| &it.name)),
+    notices: Some(caches::notices),
     ..Component::new(NAME, &plan::declare)
 };

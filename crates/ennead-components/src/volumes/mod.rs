@@ -5,7 +5,7 @@ mod node;
 mod plan;
 
 use ennead_host::{Command, Host};
-use ennead_model::{ComponentName, Fleet, Node, Site, components};
+use ennead_model::{ComponentName, Fleet, Node, Notice, Site, components};
 
 pub use node::{
     KEY_PATH, PORT, SETTINGS_PATH, Settings, State, Status, VolumeSettings, WAIT_PATH, backup_unit,
@@ -16,6 +16,7 @@ pub use crate::NoOptions as Options;
 use crate::cloud_token::holds_token;
 use crate::component::{ComponentError, Facts, Observed, place_on};
 use crate::limits::limited;
+use crate::notice::{each, when};
 
 pub const NAME: &ComponentName = components::VOLUMES;
 /// Usage of a volume in percent from which `status` warns.
@@ -34,6 +35,9 @@ pub static COMPONENT: Component = Component {
     )],
     observe: |host| Box::pin(observe(host)),
     warnings,
+    topics: |context, _| each("volume", context.fleet.app_volumes().into_keys()),
+    // Volumes stay mounted while the daemon restarts. If one goes, its applications stop.
+    notices: Some(|_, changes| when(!changes.removed.is_empty(), Notice::Interruption)),
     ..Component::new(NAME, &plan::declare)
 };
 

@@ -7,10 +7,11 @@ mod spec;
 pub use plan::gateways;
 pub use spec::{Options, Person};
 
-use ennead_model::{ComponentName, components};
+use ennead_model::{ComponentName, Notice, components};
 
 use crate::Component;
 use crate::component::place_on;
+use crate::notice::when;
 
 const NAME: &ComponentName = components::VPN;
 
@@ -23,5 +24,9 @@ pub static COMPONENT: Component = Component {
         }
     },
     without: "the VPN pauses, and gets another address",
+    // A reload replaces the route to people's devices.
+    notices: Some(|_, changes| {
+        when(!changes.reloads.is_empty(), Notice::Wait("the VPN".to_owned()))
+    }),
     ..Component::new(NAME, &plan::declare)
 };

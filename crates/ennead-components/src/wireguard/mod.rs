@@ -10,9 +10,10 @@ pub use plan::{IN_USE, INTERFACES};
 
 pub use crate::NoOptions as Options;
 
-use ennead_model::{ComponentName, components};
+use ennead_model::{ComponentName, Notice, components};
 
 use crate::Component;
+use crate::notice::when;
 
 const NAME: &ComponentName = components::WIREGUARD;
 
@@ -20,5 +21,10 @@ pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::FIREWALL],
     everywhere: plan::has_several_sites,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    // A reload may start new handshakes.
+    notices: Some(|_, changes| {
+        let pauses = !changes.reloads.is_empty() || !changes.restarts.is_empty();
+        when(pauses, Notice::Wait("other sites".to_owned()))
+    }),
     ..Component::new(NAME, &plan::declare)
 };

@@ -57,6 +57,7 @@ pub(crate) fn healthy(primary: &str) -> Inventory {
         for component in node.components {
             let mut instance = Observation {
                 applied: None,
+                outline: None,
                 drift: Vec::new(),
                 health: Known::Known(Health::Healthy),
                 role: None,

@@ -82,6 +82,7 @@ fn step(name: &str, after: &[&str]) -> Step {
         after: after.iter().map(|id| StepId((*id).to_owned())).collect(),
         gates: Vec::new(),
         risk: Risk::None,
+        notices: Vec::new(),
         deadline_s: 20,
         why: "a test".to_owned(),
     }

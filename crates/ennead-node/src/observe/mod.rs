@@ -135,6 +135,7 @@ async fn observe_component(
     }
     Observation {
         applied: record.applied.clone(),
+        outline: record.outline.clone(),
         drift: observed.drift,
         health,
         role: observed.role,

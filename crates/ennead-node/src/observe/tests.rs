@@ -13,6 +13,7 @@ fn order() -> NodeOrder {
     let mut order = NodeOrder::new("shop", node, ComponentName::new("etcd").unwrap());
     order.generation = 3;
     order.digest = Some(Digest("d".to_owned()));
+    order.outline = Some(Box::default());
     order.health = Some(Condition::PathExists { path: "/run/etcd".into() });
     order.actions = vec![
         NodeAction::Packages { names: vec!["etcd-server".to_owned()] },
@@ -68,6 +69,7 @@ async fn an_unchanged_node_has_no_drift_and_is_not_modified() {
     let observed = facts(&host).await;
     assert_eq!((observed.drift.clone(), observed.is_healthy()), (Vec::<String>::new(), true));
     assert_eq!(observed.applied, order().digest);
+    assert_eq!(observed.outline, order().outline);
 
     let lines = host.lines();
     assert!(

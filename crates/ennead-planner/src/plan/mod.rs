@@ -5,6 +5,7 @@
 //! fleet + options ──► cloud.rs ──► missing objects, servers that differ
 //!                   firewalls.rs ► what is open to the internet
 //! inventory ────────► nodes.rs ──► which component on which node needs a new order, and why
+//!                     causes.rs ─► what a new order changes, in words
 //!                     binary.rs ─► nodes with another ennead, and daemons that run an old one
 //!                     hold.rs  ──► what must wait while a node does not answer
 //!                     order.rs ──► what waits for what, gates, risks, deadlines
@@ -28,6 +29,7 @@
 
 mod aliases;
 mod binary;
+mod causes;
 mod cloud;
 mod doubt;
 mod down;

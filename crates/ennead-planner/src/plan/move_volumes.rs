@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 
 use ennead_components::{ALL, volumes};
 use ennead_model::{
-    Blocked, CloudAction, Node, NodeAction, NodeName, Plan, VolumeGroup, VolumeName,
+    Blocked, CloudAction, Node, NodeAction, NodeName, Notice, Plan, VolumeGroup, VolumeName,
 };
 
 use super::PlanInput;
@@ -191,7 +191,15 @@ impl<'a> Steps<'a> {
 
     /// Unmounts a group on a worker, after stopping the applications that use it.
     fn release(&mut self, node: &Node, worker: &NodeName, group: &VolumeGroup) {
-        self.on_worker(node, worker, "release-volumes", "release", group).restarts();
+        let mut notices = Vec::new();
+        for app in self.context.fleet.apps.values() {
+            if app.volumes.keys().any(|volume| group.contains(volume)) {
+                notices.push(Notice::Restart(app.name.to_string()));
+            }
+        }
+        self.on_worker(node, worker, "release-volumes", "release", group)
+            .restarts()
+            .notices(notices);
     }
 
     fn on_worker(

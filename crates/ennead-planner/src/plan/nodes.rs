@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::declaration::Disruption;
-use ennead_components::{Component, Context, order_for, runs_on};
+use ennead_components::{Component, Context, notices, order_for, runs_on};
 use ennead_model::{
-    Blocked, ComponentName, Health, Known, Node, NodeFacts, NodeName, NodeOrder, Observation, Ref,
-    RefKind, ResolveError, Risk, Role, ServerFacts,
+    Blocked, Changes, ComponentName, Fingerprints, Health, Known, Node, NodeFacts, NodeName,
+    NodeOrder, Notice, Observation, Ref, RefKind, ResolveError, Risk, Role, ServerFacts,
 };
 
-use super::PlanInput;
 use super::retire::{RETIREMENT, has_a_role};
+use super::{PlanInput, causes};
 
 /// The observed state of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,8 +40,10 @@ pub(super) struct Need {
     pub(super) leads: bool,
     /// Whether health is the only reason: sending the order again changes nothing that works.
     pub(super) only_health: bool,
-    /// How sending the order can affect users.
+    /// What sending the order can do to the instance.
     pub(super) risk: Risk,
+    /// What users can notice of that.
+    pub(super) notices: Vec<Notice>,
     /// The reason, as a sentence.
     pub(super) why: String,
 }
@@ -227,11 +229,25 @@ fn plan_node(
             }
         }
 
-        if let Some((why, risk)) = observed.need(&order) {
-            let leads = observed.role().is_some_and(Role::leads);
-            let only_health = observed.is_as_ordered(&order);
-            part.needs.push(Need { component, order, standing, leads, only_health, risk, why });
-        }
+        let changes = observed.changes(&order, input.fingerprints);
+        let Some((why, risk)) = observed.need(&order, changes.as_ref()) else { continue };
+        // The outline does not tell what it takes to undo drift.
+        let known = changes.as_ref().filter(|_| !observed.has_drifted());
+        let notices =
+            if risk == Risk::None { Vec::new() } else { notices(component, context, node, known) };
+
+        let leads = observed.role().is_some_and(Role::leads);
+        let only_health = observed.is_as_ordered(&order);
+        part.needs.push(Need {
+            component,
+            order,
+            standing,
+            leads,
+            only_health,
+            risk,
+            notices,
+            why,
+        });
     }
 }
 
@@ -280,9 +296,21 @@ impl<'a> Observed<'a> {
             && observation.drift.is_empty()
     }
 
+    fn has_drifted(self) -> bool {
+        matches!(self, Self::Instance(observation) if !observation.drift.is_empty())
+    }
+
+    /// Returns how the order differs from the last completed one; `None` if it does not, or if
+    /// that is not known.
+    fn changes(self, order: &NodeOrder, fingerprints: &Fingerprints) -> Option<Changes> {
+        let Self::Instance(observation) = self else { return None };
+        let outline = observation.outline.as_ref()?;
+        (order.digest != observation.applied).then(|| outline.changes(order, fingerprints))
+    }
+
     /// Returns why the order has to be sent and the risk of doing so, or `None` if nothing is
     /// needed.
-    fn need(self, order: &NodeOrder) -> Option<(String, Risk)> {
+    fn need(self, order: &NodeOrder, changes: Option<&Changes>) -> Option<(String, Risk)> {
         let observation = match self {
             Self::NoServer => return Some(("its server is new".to_owned(), Risk::None)),
             Self::Nothing => return Some(("it was never applied there".to_owned(), Risk::None)),
@@ -295,18 +323,17 @@ impl<'a> Observed<'a> {
             return Some(("its last order was not completed".to_owned(), risk));
         }
 
-        if order.digest.is_none() {
-            let why = "its order refers to something that does not exist yet";
-            return Some((why.to_owned(), Risk::Restart));
-        }
+        let mut reasons = Vec::new();
         if order.digest != observation.applied {
-            let why = "its order has changed since it was applied";
-            return Some((why.to_owned(), Risk::Restart));
+            let unknown = "it differs, but an earlier ennead set it up and recorded no details";
+            reasons.push(changes.map_or_else(|| unknown.to_owned(), causes::describe));
         }
-
         if let [first, rest @ ..] = observation.drift.as_slice() {
             let more = if rest.is_empty() { String::new() } else { format!(" (+{})", rest.len()) };
-            return Some((format!("it drifted: {first}{more}"), Risk::Restart));
+            reasons.push(format!("it drifted: {first}{more}"));
+        }
+        if !reasons.is_empty() {
+            return Some((reasons.join("; "), Risk::Restart));
         }
 
         match &observation.health {

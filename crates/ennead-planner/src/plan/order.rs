@@ -220,6 +220,7 @@ impl Arrangement<'_> {
             after,
             gates,
             risk: need.risk,
+            notices: need.notices.clone(),
             deadline_s,
             why: need.why.clone(),
         }

@@ -2,13 +2,13 @@
 //!
 //! If anything is blocked, the text shows only that, because nothing else happens until it is
 //! resolved. Otherwise, it shows the steps in the cloud, the connections to nodes, and each
-//! component's steps with their reason, risk and dependencies. The plan's JSON always contains
-//! everything. Neither contains secrets: orders contain only references, and the text does not show
-//! orders.
+//! component's steps with their causes, their dependencies and what users can notice. The plan's
+//! JSON always contains everything. Neither contains secrets: orders contain only references, and
+//! the text does not show orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ennead_model::{CloudAction, Plan, Risk, Step, StepAction};
+use ennead_model::{CloudAction, ComponentName, Notice, Plan, Risk, Step, StepAction};
 
 /// Returns the plan as text that ends with a newline.
 pub fn render_plan(plan: &Plan) -> String {
@@ -34,7 +34,7 @@ pub fn render_plan(plan: &Plan) -> String {
         render_components(plan, &mut text);
         render_total(plan, &mut text);
         if !operation.is_empty() {
-            line(&mut text, "\nthen one node after another");
+            line(&mut text, "\nthen one node after another, which users can notice");
         }
     }
 
@@ -66,13 +66,18 @@ fn step_count(steps: usize) -> String {
 
 /// Renders one line for each node, with its steps in order.
 fn render_operation(steps: &[Step], text: &mut String) {
-    let tasks: Vec<_> =
-        steps.iter().filter_map(|step| Some((step.task.as_ref()?, &step.why))).collect();
+    let tasks: Vec<_> = steps.iter().filter_map(|step| Some((step.task.as_ref()?, step))).collect();
     for tasks in tasks.chunk_by(|one, next| one.0.node == next.0.node) {
         let mut names: Vec<String> =
             tasks.iter().map(|(task, _)| task.name.replace('-', " ")).collect();
         names.dedup();
-        line(text, &format!("  {}: {}: {}", tasks[0].0.node, tasks[0].1, names.join(", ")));
+
+        // Every operation may interrupt something, so only what is known is worth a remark.
+        let mut known: BTreeSet<&Notice> = tasks.iter().flat_map(|it| &it.1.notices).collect();
+        known.remove(&Notice::Interruption);
+        let (task, step) = tasks[0];
+        let remark = noticed(known);
+        line(text, &format!("  {}: {}: {}{remark}", task.node, step.why, names.join(", ")));
     }
 }
 
@@ -124,11 +129,10 @@ fn render_components(plan: &Plan, text: &mut String) {
 
     for (component, steps) in groups {
         line(text, &format!("\n{component} ({}){}", steps.len(), waits(plan, component, &steps)));
-        let width = steps.iter().filter_map(|s| s.node()).map(|n| n.as_str().len()).max();
-        for step in steps {
-            let node = step.node().map_or("", |node| node.as_str());
-            let width = width.unwrap_or_default();
-            line(text, &format!("  ~ {node:width$}  {}{}", step.why, remarks(step)));
+        let says = |step: &Step| format!("{}{}", step.why, remarks(step));
+        for alike in steps.chunk_by(|one, next| says(one) == says(next)) {
+            let nodes: Vec<&str> = alike.iter().filter_map(|s| Some(s.node()?.as_str())).collect();
+            line(text, &format!("  ~ {}: {}", nodes.join(", "), says(alike[0])));
         }
     }
 }
@@ -159,12 +163,17 @@ fn waits(plan: &Plan, component: &str, steps: &[&Step]) -> String {
     parts.join(", ")
 }
 
-/// Returns the step's risk and gates, for the end of its line.
+/// Returns a remark with what users can notice; empty if that is nothing.
+fn noticed<'a>(notices: impl IntoIterator<Item = &'a Notice>) -> String {
+    let all: Vec<String> = notices.into_iter().map(Notice::to_string).collect();
+    if all.is_empty() { String::new() } else { format!(" [{}]", all.join("; ")) }
+}
+
+/// Returns the step's harm and gates, for the end of its line.
 fn remarks(step: &Step) -> String {
-    let risk = match step.risk {
-        Risk::None => "",
-        Risk::Restart => " [may restart]",
-        Risk::Destroys => " [destroys]",
+    let harm = match step.risk {
+        Risk::None | Risk::Restart => noticed(&step.notices),
+        Risk::Destroys => " [destroys]".to_owned(),
     };
 
     let mut gates: Vec<&str> = step.gates.iter().map(|gate| gate.node.as_str()).collect();
@@ -174,17 +183,12 @@ fn remarks(step: &Step) -> String {
         [] => String::new(),
         nodes => format!(", when healthy: {}", nodes.join(", ")),
     };
-    format!("{risk}{gates}")
+    format!("{harm}{gates}")
 }
 
 fn render_total(plan: &Plan, text: &mut String) {
-    let count = |risk: Risk| plan.steps.iter().filter(|step| step.risk == risk).count();
     let mut parts = vec![step_count(plan.steps.len())];
-    match count(Risk::Restart) {
-        0 => {}
-        restarts => parts.push(format!("{restarts} may restart a running instance")),
-    }
-    match count(Risk::Destroys) {
+    match plan.steps.iter().filter(|step| step.risk == Risk::Destroys).count() {
         0 => {}
         destroys if plan.steps.iter().all(deletes_only_servers) => {
             parts.push(format!("{destroys} permanently destroy a server and its disk"));
@@ -192,7 +196,22 @@ fn render_total(plan: &Plan, text: &mut String) {
         destroys => parts.push(format!("{destroys} permanently destroy something")),
     }
 
-    line(text, &format!("\n{}", parts.join(", ")));
+    let total = parts.join(", ");
+    match plan.steps.iter().filter(|step| !step.notices.is_empty()).count() {
+        0 => line(text, &format!("\n{total}; users notice none")),
+        count => line(text, &format!("\n{total}; users can notice {count}:")),
+    }
+
+    let mut sources: BTreeMap<&Notice, BTreeSet<&str>> = BTreeMap::new();
+    for step in &plan.steps {
+        let source = step.component().map_or("cloud", ComponentName::as_str);
+        for notice in &step.notices {
+            sources.entry(notice).or_default().insert(source);
+        }
+    }
+    for (notice, names) in sources {
+        line(text, &format!("  {notice} ({})", Vec::from_iter(names).join(", ")));
+    }
 }
 
 fn deletes_only_servers(step: &Step) -> bool {

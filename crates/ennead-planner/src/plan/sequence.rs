@@ -7,7 +7,7 @@ use ennead_components::{ComponentAction, Context};
 use ennead_model::plan::PLAN_FORMAT_VERSION;
 use ennead_model::{
     Blocked, CloudAction, ComponentName, Fleet, Gate, Node, NodeAction, NodeName, NodeOrder,
-    Observation, Plan, Risk, Role, Step, StepAction, StepId, Task,
+    Notice, Observation, Plan, Risk, Role, Step, StepAction, StepId, Task,
 };
 
 use super::PlanInput;
@@ -35,10 +35,15 @@ impl Added<'_> {
         self.0.deadline_s += gates.timeout_s;
     }
 
-    /// Makes `plan` warn that the step restarts something. A component's action knows this itself.
+    /// Marks the step as one that restarts something. A component's action knows this itself.
     pub(super) fn restarts(&mut self) -> &mut Self {
         self.0.risk = self.0.risk.max(Risk::Restart);
         self
+    }
+
+    /// Says what users can notice, if that is known.
+    pub(super) fn notices(&mut self, notices: Vec<Notice>) {
+        self.0.notices = notices;
     }
 }
 
@@ -146,6 +151,8 @@ impl<'a> Steps<'a> {
             after: previous.into_iter().collect(),
             gates: Vec::new(),
             risk,
+            // Operations take nodes out of use, or replace their data.
+            notices: vec![Notice::Interruption],
             deadline_s,
             why: self.why.clone(),
         });

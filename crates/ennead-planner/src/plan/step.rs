@@ -1,6 +1,6 @@
 //! IDs and timeouts of steps.
 
-use ennead_model::{CloudAction, ComponentName, NodeName, Risk, Step, StepAction, StepId};
+use ennead_model::{CloudAction, ComponentName, NodeName, Notice, Risk, Step, StepAction, StepId};
 
 /// Timeout in seconds for creating, changing or deleting a small object. The cloud takes a second
 /// or two; the rest allows for rate limits and locks.
@@ -46,6 +46,16 @@ pub(super) fn cloud_step(
     why: impl Into<String>,
 ) -> Step {
     let destroys = action.destroys();
+    let takes_away = matches!(
+        action,
+        CloudAction::DeleteServer { .. }
+            | CloudAction::RebuildServer { .. }
+            | CloudAction::DeleteFloatingIp { .. }
+            | CloudAction::DeleteVolume { .. }
+            | CloudAction::DeleteRecords { .. }
+            | CloudAction::DeleteAlias { .. }
+            | CloudAction::DeleteZone { .. }
+    );
     let deadline_s = match action {
         CloudAction::CreateServer { .. }
         | CloudAction::AttachNetwork { .. }
@@ -63,6 +73,7 @@ pub(super) fn cloud_step(
         after,
         gates: Vec::new(),
         risk: if destroys { Risk::Destroys } else { Risk::None },
+        notices: if takes_away { vec![Notice::Interruption] } else { Vec::new() },
         deadline_s,
         why: why.into(),
     }
@@ -77,6 +88,7 @@ pub(super) fn reach_step(node: &NodeName, after: Vec<StepId>, why: impl Into<Str
         after,
         gates: Vec::new(),
         risk: Risk::None,
+        notices: Vec::new(),
         deadline_s: REACH_S,
         why: why.into(),
     }

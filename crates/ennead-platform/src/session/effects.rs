@@ -14,7 +14,7 @@ use ennead_host::clock::{Stopwatch, strictly};
 use ennead_host::{Command, Host as _, environment};
 use ennead_model::RefResolver as _;
 use ennead_model::{
-    CloudAction, Condition, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, RefKind,
+    CloudAction, Condition, NodeAction, NodeName, NodeOrder, NodeReport, Outcome, Outline, RefKind,
 };
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
 use ennead_terminal::error::{CommandError, chain};
@@ -218,6 +218,7 @@ impl Effects for RealEffects<'_> {
         let fingerprints = self.resolver.fingerprints();
         let mut resolved = order.resolve(self.resolver.as_ref()).map_err(effect_error)?;
         resolved.digest = Some(order.digest_with(&fingerprints).map_err(effect_error)?);
+        resolved.outline = Some(Box::new(Outline::of(order, &fingerprints)));
         let report = self.pool.converge(&resolved, ORDER_MAX).await;
         report.map_err(|error| node_error(&error))
     }

@@ -25,7 +25,7 @@ use ennead_model::inventory::INVENTORY_FORMAT_VERSION;
 use ennead_model::inventory::installation;
 use ennead_model::{
     CloudAction, CloudInventory, ComponentName, Condition, Digest, Fingerprints, Inventory, Node,
-    NodeName, NodeOrder, NodeReport, Ref, RefKind, sha256_hex,
+    NodeName, NodeOrder, NodeReport, Outline, Ref, RefKind, sha256_hex,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -85,6 +85,7 @@ struct Machine {
 #[derive(Debug, Default, Clone)]
 struct Instance {
     applied: Option<Digest>,
+    outline: Option<Box<Outline>>,
     health: Option<Condition>,
     /// It has been started.
     started: bool,

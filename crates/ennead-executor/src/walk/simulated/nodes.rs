@@ -6,7 +6,7 @@ use ennead_components::kubernetes::minor;
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{
     ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeAction,
-    NodeFacts, NodeName, NodeOrder, NodeReport, Observation, Outcome, Role, ServerFacts,
+    NodeFacts, NodeName, NodeOrder, NodeReport, Observation, Outcome, Outline, Role, ServerFacts,
     components,
 };
 
@@ -79,19 +79,21 @@ impl State {
         std::mem::replace(&mut machine.binary, self.build) != self.build || is_first
     }
 
-    fn digest(&self, order: &NodeOrder) -> Result<Digest, EffectError> {
+    /// Returns an order's digest, and the fingerprints that it covers.
+    fn digest(&self, order: &NodeOrder) -> Result<(Digest, Fingerprints), EffectError> {
         let unreadable = |error| EffectError::new(format!("{}: {error}", order.component));
         let references = order.references().map_err(unreadable)?;
         let pairs = references
             .into_iter()
             .filter_map(|reference| Some((reference.clone(), self.fingerprint(&reference)?)));
         let fingerprints: Fingerprints = pairs.collect();
-        order.digest_with(&fingerprints).map_err(unreadable)
+        let digest = order.digest_with(&fingerprints).map_err(unreadable)?;
+        Ok((digest, fingerprints))
     }
 
     fn begin_order(&mut self, order: &NodeOrder) -> Result<Begun, EffectError> {
         self.check_answers(&order.node)?;
-        let digest = self.digest(order)?;
+        let (digest, _) = self.digest(order)?;
         self.note_new_minor(order);
         if self.nodes.values().any(|it| it.reached && it.binary != self.build) {
             self.violations.push(format!("{} got an order before all had the binary", order.node));
@@ -111,6 +113,7 @@ impl State {
         let changes = instance.applied.as_ref() != Some(&digest) || !instance.drift.is_empty();
         let restarts = changes && instance.started;
         instance.applied = None;
+        instance.outline = None;
         if restarts {
             self.note_disturbance(&order.component, &order.node);
         }
@@ -141,9 +144,10 @@ impl State {
     }
 
     fn end_order(&mut self, order: &NodeOrder) -> Result<(), EffectError> {
-        let digest = self.digest(order)?;
+        let (digest, fingerprints) = self.digest(order)?;
         if let Some(instance) = self.instance_mut(&order.component, &order.node) {
             instance.applied = Some(digest);
+            instance.outline = Some(Box::new(Outline::of(order, &fingerprints)));
         }
         Ok(())
     }
@@ -258,6 +262,7 @@ impl State {
 
             let observation = Observation {
                 applied: instance.applied.clone(),
+                outline: instance.outline.clone(),
                 drift: instance.drift.clone(),
                 health: Known::Known(health),
                 role: self.role(name, node),

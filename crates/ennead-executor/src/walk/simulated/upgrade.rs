@@ -22,6 +22,7 @@ impl SimulatedWorld {
                 if let Some(instance) = machine.instances.get_mut(name) {
                     instance.other_minor = Some(minor);
                     instance.applied = Some(Digest(minor.to_string()));
+                    instance.outline = None;
                 }
             }
         }
