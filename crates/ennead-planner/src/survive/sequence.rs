@@ -65,9 +65,10 @@ pub fn maintain(layout: &Layout, server: usize) -> Outcomes {
     let away = Servers::one(server);
     let alive = layout.all.minus(away);
     let situation = Situation { alive, sides: &[alive] };
+    let services = services::judge_planned(layout, alive);
     let set = layout.members.minus(away);
     if set.is_empty() || set == layout.members || !layout.decides(alive) {
-        return lose(layout, away);
+        return Outcomes { services, ..lose(layout, away) };
     }
 
     let databases = set.iter().map(|primary| Database { primary, set, running: true });
@@ -82,6 +83,6 @@ pub fn maintain(layout: &Layout, server: usize) -> Outcomes {
 
     outcomes.writes = outcomes.writes.worse(moved);
     outcomes.reads = outcomes.reads.worse(moved);
-    outcomes.services = services::judge_planned(layout, alive);
+    outcomes.services = services;
     outcomes
 }

@@ -64,3 +64,14 @@ fn the_matrix_has_a_row_for_each_service() {
     assert_eq!(names[names.len() - 3..], ["applications", "cache", "kubernetes"]);
     assert!(matrix.rows.iter().all(|row| row.cells.len() == matrix.columns.len()));
 }
+
+#[test]
+fn maintenance_of_the_only_worker_loses_nothing_of_its_volumes() {
+    let mut layout = super::layout(&[0, 0, 0, 0], &[0, 1, 2], &[0, 1, 2], &[0, 1, 2], 1);
+    let others = layout.members;
+    let needs = Needs::Volumes { watchers: others, movers: others, backups: others };
+    layout.services = vec![service("it", &[3], needs)];
+
+    assert_eq!(after(&layout, &[3]), Outcome::DataLost { up_to_s: 3600 });
+    assert_eq!(maintain(&layout, 3).services[0].outcome, Outcome::Down);
+}
