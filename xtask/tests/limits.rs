@@ -49,6 +49,7 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
          postgres/ennead-rejoin.service
          postgres/ennead-survey.service prometheus/ask-database.service prometheus/grafana.conf
          tang/ennead-tang@.service valkey/ennead-sentinel.service volumes/ennead-volumes.service
+         volumes/ennead-volume-flush.service
          vpn/ennead-vpn-expire.service vpn/ennead-vpn.service wireguard/ennead-wireguard.service
          ennead-node/src/guard/workers.rs",
     ),

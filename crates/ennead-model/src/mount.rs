@@ -15,6 +15,9 @@ pub struct Mount {
     pub path: String,
     /// The size that this application asks for, in GB, within [`VOLUME_GB`].
     pub size_gb: Option<u32>,
+    /// Whether this application asks that a write returns only when it is on the volume.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sync: bool,
 }
 
 /// Persistent volumes that must be on one worker, because applications mount them together.
@@ -30,6 +33,11 @@ impl Fleet {
             *size_gb = mount.size_gb.unwrap_or(0).max(*size_gb);
         }
         volumes
+    }
+
+    /// Returns whether each write to a persistent volume is synced: if any application asks for it.
+    pub fn syncs_each_write(&self, volume: &VolumeName) -> bool {
+        self.apps.values().filter_map(|app| app.volumes.get(volume)).any(|mount| mount.sync)
     }
 
     /// Returns the volumes that belong to a node: its additional disks, and scratch volumes.

@@ -26,13 +26,14 @@ pub(crate) fn read_mounts(app: &Section<'_, '_>) -> BTreeMap<VolumeName, Mount> 
     let Some(section) = app.section("volumes") else { return mounts };
 
     for (name, entry) in section.texts_or_sections() {
-        let (path, size_gb) = match &entry {
-            Ok(path) => (Some(*path), None),
+        let (path, size_gb, sync) = match &entry {
+            Ok(path) => (Some(*path), None, false),
             Err(table) => {
                 let path = table.required_text("path", "/data");
                 let size_gb = table.integer_in("size_gb", VOLUME_GB);
+                let sync = table.boolean("sync").unwrap_or(false);
                 table.finish();
-                (path, size_gb)
+                (path, size_gb, sync)
             }
         };
         let (Some(volume), Some(path)) = (named(&section, VolumeName::new(name)), path) else {
@@ -45,7 +46,7 @@ pub(crate) fn read_mounts(app: &Section<'_, '_>) -> BTreeMap<VolumeName, Mount> 
         } else if mounts.values().any(|other| other.path == path) {
             refuse(section.place(name), format!("another volume is mounted at {path}"));
         } else {
-            mounts.insert(volume, Mount { path: path.to_owned(), size_gb });
+            mounts.insert(volume, Mount { path: path.to_owned(), size_gb, sync });
         }
     }
     mounts

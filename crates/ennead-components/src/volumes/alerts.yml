@@ -17,6 +17,19 @@ groups:
         annotations:
           summary: "the volume {{ $labels.volume }} is {{ $value | humanizePercentage }} full"
           runbook: "raise its `size_gb`, then run `ennead up`"
+      - alert: VolumeWriteFailed
+        expr: time() - max by (instance, volume) (ennead_volume_write_error_seconds) < 3600
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} could not write to the volume {{ $labels.volume }}: files may be damaged"
+          runbook: "`ennead status` says when and why; check the files of that time"
+      - alert: VolumeFlushSlow
+        expr: max by (instance, volume) (ennead_volume_unflushed_seconds) >= 10
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "a power cut could lose {{ $value }} s of writes to the volume {{ $labels.volume }}"
+          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u ennead-volume-flush` shows the slow flushes"
       - alert: VolumeBackupOld
         expr: time() - max by (volume) (ennead_volume_backup_end_seconds) > 3 * 3600
         for: 10m

@@ -8,7 +8,8 @@ use ennead_host::{Command, Host};
 use ennead_model::{ComponentName, Fleet, Node, Notice, Site, components};
 
 pub use node::{
-    KEY_PATH, PORT, SETTINGS_PATH, Settings, State, Status, VolumeSettings, WAIT_PATH, backup_unit,
+    KEY_PATH, PORT, SETTINGS_PATH, Settings, State, Status, UNSYNCED_S, VolumeSettings, WAIT_PATH,
+    backup_unit,
 };
 
 use crate::Component;
@@ -21,6 +22,8 @@ use crate::notice::{each, when};
 pub const NAME: &ComponentName = components::VOLUMES;
 /// Usage of a volume in percent from which `status` warns.
 const USED_WARNING: u64 = 85;
+/// Seconds of unflushed writes from which `status` warns, as the alert does.
+const UNFLUSHED_WARNING_S: u64 = 10;
 /// restic's share of the node's memory, as in its units. It holds a whole directory at once.
 const RESTIC_PERCENT: u8 = 50;
 
@@ -96,6 +99,19 @@ async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
 /// Returns what is wrong with a volume, and what to do.
 fn problem(status: &Status) -> Option<String> {
     let name = &status.name;
+    if let Some((time, why)) = &status.write_error {
+        return Some(format!(
+            "the volume {name} could not be written at {time:.0}: {why}; check the files of that \
+             time, and restore damaged ones with `ennead restore --volume {name} --path PATH`"
+        ));
+    }
+    if let Some(seconds @ UNFLUSHED_WARNING_S..) = status.unflushed_s {
+        return Some(format!(
+            "the volume {name} has not been flushed for {seconds} s, so a power cut could lose \
+             what was written since; see `journalctl -u ennead-volume-flush` on the worker"
+        ));
+    }
+
     let problem = match &status.state {
         State::New | State::Released => "is not mounted; run `ennead up`".to_owned(),
         State::Restoring => {

@@ -17,6 +17,9 @@ pub const KEY_PATH: &str = "/etc/ennead/volumes/key";
 pub const WAIT_PATH: &str = "/run/ennead-volumes/wait.json";
 /// The TCP port on which a worker tells guards which volumes are attached to it, as a JSON list.
 pub const PORT: u16 = 7434;
+/// Seconds of writes that a power cut may lose, unless they were synced. This is the pause between
+/// two flushes, and the time of both, for a volume that keeps up with its writers.
+pub const UNSYNCED_S: u32 = 2;
 
 /// Returns the unit that backs up a volume.
 pub fn backup_unit(volume: &VolumeName) -> String {
@@ -44,6 +47,9 @@ pub struct VolumeSettings {
     /// The cloud's ID, which is part of the device's name.
     pub id: String,
     pub size_gb: u32,
+    /// Whether a write returns only when it is on the volume.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sync: bool,
 }
 
 /// A volume that is attached to a worker.
@@ -62,6 +68,12 @@ pub struct Status {
     pub covered: Option<Timestamp>,
     /// Why the last backup on this worker failed, if it did.
     pub backup_error: Option<String>,
+    /// Seconds of writes that a power cut could lose now; `None` before the first flush.
+    #[serde(default)]
+    pub unflushed_s: Option<u64>,
+    /// When and why a flush on this worker last failed, if that was within a day.
+    #[serde(default)]
+    pub write_error: Option<(Timestamp, String)>,
 }
 
 impl Status {

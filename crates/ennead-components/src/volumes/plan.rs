@@ -12,10 +12,12 @@ use crate::{Context, Declaration, Priority, SecretRequest, kubelet};
 pub(super) const KEY: &str = "volumes-key";
 const UNIT: &str = "ennead-volumes.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-volumes.service";
+const FLUSH_UNIT: &str = "ennead-volume-flush.service";
+const FLUSH_UNIT_PATH: &str = "/etc/systemd/system/ennead-volume-flush.service";
 const BACKUP_UNIT_PATH: &str = "/etc/systemd/system/ennead-volume-backup@.service";
 /// The applications of a volume that has left the spec have a minute to stop.
 const HEALTH_DEADLINE_S: u32 = 120;
-/// Memory of the daemon and of restic, in MiB. An estimate.
+/// Memory of the daemons and of restic, in MiB. An estimate.
 const MEMORY_MIB: u32 = 128;
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
@@ -32,15 +34,20 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(SETTINGS_PATH, format!("{:#}\n", serde_json::json!(settings(context, node)))),
             secret_file(KEY_PATH, key.to_string(), "root", "root"),
             file(UNIT_PATH, include_str!("templates/ennead-volumes.service")),
+            file(FLUSH_UNIT_PATH, include_str!("templates/ennead-volume-flush.service")),
             file(BACKUP_UNIT_PATH, include_str!("templates/ennead-volume-backup@.service")),
         ],
         // Guards switch the worker off if it does not answer.
         priorities: vec![(UNIT.to_owned(), Priority::Heartbeat)],
-        units: vec![unit(UNIT, OnChange::Restart, &[SETTINGS_PATH.into(), UNIT_PATH.into()])],
+        units: vec![
+            unit(FLUSH_UNIT, OnChange::Restart, &[FLUSH_UNIT_PATH.into()]),
+            unit(UNIT, OnChange::Restart, &[SETTINGS_PATH.into(), UNIT_PATH.into()]),
+        ],
         ports: vec![tcp(PORT, peers(&[components::GUARD]), "which volumes a worker has")],
         health: Some(Condition::All {
             of: vec![
                 Condition::UnitActive { unit: UNIT.to_owned() },
+                Condition::UnitActive { unit: FLUSH_UNIT.to_owned() },
                 succeeds(&["/usr/local/bin/ennead", "node", "volumes", "check"]),
             ],
         }),
@@ -54,10 +61,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 
 fn settings(context: &Context<'_>, node: &Node) -> Settings {
     let volumes = context.fleet.app_volumes().into_iter().map(|(name, size_gb)| {
-        (
-            name.clone(),
-            VolumeSettings { id: Ref::new(RefKind::VolumeId, name).to_string(), size_gb },
-        )
+        let id = Ref::new(RefKind::VolumeId, name).to_string();
+        (name.clone(), VolumeSettings { id, size_gb, sync: context.fleet.syncs_each_write(name) })
     });
 
     let mut repositories: Vec<&Node> = context.fleet.running(components::VOLUME_BACKUP).collect();

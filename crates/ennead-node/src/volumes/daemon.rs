@@ -4,7 +4,7 @@
 //! Each round reads the devices, mounts and marks again, so a crash at any step leaves nothing to
 //! repair:
 //!
-//! 1. Mount and unlock each volume that is attached and not released.
+//! 1. Mount and unlock each volume that is attached and not released, with or without `sync`.
 //! 2. Label the worker for exactly the volumes that are ready, then stop the pods of all others.
 //! 3. Unmount the volumes that are released, detached or no longer in the spec, once their pods
 //!    have ended.
@@ -96,10 +96,16 @@ impl Daemon<'_> {
                 files::remove(&volume.backup_error_path())?;
             } else if !volume.is_stale() && volume.state()? != State::Released {
                 unwanted.retain(|name| name != volume.name.as_str());
-                report(&volume, volume.open().await)?;
+                let mut opened = volume.open().await;
                 if volume.state()? == State::Mounted {
                     served.insert(volume.name.clone());
                 }
+                // After the state was read, so that a restore cannot end between the two, and
+                // leave its applications without `sync`.
+                if opened.is_ok() {
+                    opened = volume.remount().await;
+                }
+                report(&volume, opened)?;
             }
         }
 
@@ -191,7 +197,7 @@ async fn remove_former_caches(settings: &Settings) -> Result<()> {
     Ok(())
 }
 
-/// Unmounts a volume once its pods have ended.
+/// Unmounts a volume once its pods have ended. This fails during a flush, until the next round.
 async fn close(name: &str, in_use: &Result<BTreeSet<VolumeName>>) -> Result<()> {
     match in_use {
         Err(error) => Err(VolumeError(error.to_string())),

@@ -8,6 +8,7 @@ mod backup;
 mod cluster;
 mod daemon;
 mod earlier;
+mod flush;
 mod frozen;
 mod locks;
 mod repository;
@@ -31,6 +32,7 @@ use ennead_model::VolumeName;
 pub use self::backup::{back_up, backups, thaw};
 use self::cluster::Cluster;
 pub use self::daemon::run;
+pub use self::flush::flush;
 pub use self::repository::{repository_metrics, run_task};
 pub use self::restore::restore;
 use self::volume::Volume;
@@ -67,12 +69,25 @@ pub fn statuses() -> Result<Vec<Status>> {
     Volume::all(&settings).filter(Volume::is_attached).map(|volume| volume.status()).collect()
 }
 
-/// Fails while a volume that has left the spec is mounted, so that `up` does not delete it yet.
+/// Fails while a volume that has left the spec is mounted, so that `up` does not delete it yet, and
+/// while applications have one whose `sync` differs from the spec.
 pub fn check() -> Result<()> {
     let settings = settings()?;
     for name in volume::mounted()? {
         if !settings.volumes.contains_key(name.as_str()) {
             return Err(VolumeError(format!("the volume {name} is still mounted")));
+        }
+    }
+
+    for volume in Volume::all(&settings) {
+        // `status` reports a volume whose state cannot be read.
+        if matches!(volume.state(), Ok(State::Mounted))
+            && let Some(option) = volume.missing_option()?
+        {
+            let (name, why) = (volume.name, volume.problem());
+            return Err(VolumeError(format!(
+                "the volume {name} is not mounted with `{option}`: {why}"
+            )));
         }
     }
     Ok(())
@@ -85,7 +100,9 @@ pub fn metrics() -> Result<String> {
     let mut text = String::new();
 
     for name in settings.volumes.keys() {
-        let status = statuses.iter().find(|it| it.name == *name && it.state == State::Mounted);
+        let attached = statuses.iter().find(|it| it.name == *name);
+        let write_error = attached.and_then(|it| it.write_error.as_ref());
+        let status = attached.filter(|it| it.state == State::Mounted);
         let used = status.and_then(Status::used_percent);
         let backed_up = if settings.repositories.is_empty() {
             None
@@ -97,6 +114,8 @@ pub fn metrics() -> Result<String> {
             ("mounted", Some(u8::from(status.is_some()).to_string())),
             ("used_ratio", used.map(|percent| format!("{percent}e-2"))),
             ("backup_end_seconds", backed_up.map(|seconds| seconds.to_string())),
+            ("unflushed_seconds", status.and_then(|it| it.unflushed_s).map(|it| it.to_string())),
+            ("write_error_seconds", write_error.map(|(time, _)| time.as_second().to_string())),
         ] {
             if let Some(value) = value {
                 // Writing to a String cannot fail.

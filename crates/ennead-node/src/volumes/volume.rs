@@ -20,14 +20,15 @@ use ennead_components::volumes::{KEY_PATH, Settings, State, Status, VolumeSettin
 use ennead_host::files::FileLock;
 use ennead_host::{Host as _, clock, files};
 use ennead_model::VolumeName;
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Mode, OFlags, StatVfsMountFlags};
 
 use super::waiting::Waiting;
-use super::{Result, VolumeError, call, host, read_json, read_secret};
+use super::{Result, VolumeError, call, flush, host, read_json, read_secret};
 use crate::disks::{EncryptedDir, allow_encryption, device_path, grow_file_system, space};
 
 pub(super) const MOUNTS: &str = "/mnt/ennead-volumes";
 pub(super) const RUNTIME: &str = "/run/ennead-volumes";
+const RESTORE_MARK: &str = "encrypted/restoring";
 
 /// A volume of the spec, which may be attached to this worker.
 pub(super) struct Volume<'a> {
@@ -66,7 +67,7 @@ impl<'a> Volume<'a> {
     }
 
     pub(super) fn restore_mark(&self) -> Utf8PathBuf {
-        self.stored("restoring")
+        self.root.join(RESTORE_MARK)
     }
 
     pub(super) fn release_mark(&self) -> Utf8PathBuf {
@@ -165,6 +166,8 @@ impl<'a> Volume<'a> {
             backed_up: None,
             covered: None,
             backup_error: None,
+            unflushed_s: None,
+            write_error: flush::write_error(self.name.as_str())?,
         };
 
         if matches!(status.state, State::Mounted | State::Restoring) {
@@ -174,6 +177,7 @@ impl<'a> Volume<'a> {
             status.backup_repository = self.backup_key().ok().map(|key| key.repository(self.name));
             status.backed_up = self.time_in("backed-up")?;
             status.covered = self.covered()?;
+            status.unflushed_s = flush::unflushed_s(self.name.as_str())?;
         }
         status.backup_error = files::read_text(&self.backup_error_path())?;
         Ok(status)
@@ -228,7 +232,8 @@ impl<'a> Volume<'a> {
             let device = device_path(&self.settings.id);
             files::make_private_directory(&self.root)?;
             allow_encryption(&host, &device).await?;
-            call("mount", &["-o", "discard,nodev,nosuid", &device, self.root.as_str()]).await?;
+            let options = format!("discard,nodev,nosuid,{}", sync_option(self.settings.sync));
+            call("mount", &["-o", &options, &device, self.root.as_str()]).await?;
         }
 
         if self.is_locked()? {
@@ -241,6 +246,23 @@ impl<'a> Volume<'a> {
             })?;
         }
         Ok(())
+    }
+
+    /// Returns the option `sync` or `async`, if the mounted volume should have it and does not.
+    pub(super) fn missing_option(&self) -> Result<Option<&'static str>> {
+        let mount = rustix::fs::statvfs(self.root.as_str()).map_err(|error| {
+            VolumeError(format!("cannot inspect the volume {}: {error}", self.name))
+        })?;
+        // A restore syncs once, at its end.
+        let wanted = self.settings.sync && !is_being_replaced(&self.root);
+        let has = mount.f_flag.contains(StatVfsMountFlags::SYNCHRONOUS);
+        Ok((has != wanted).then_some(sync_option(wanted)))
+    }
+
+    /// Gives it its missing option, also for the files that are open. Fails while it is frozen.
+    pub(super) async fn remount(&self) -> Result<()> {
+        let Some(option) = self.missing_option()? else { return Ok(()) };
+        call("mount", &["-o", &format!("remount,{option}"), self.root.as_str()]).await
     }
 
     /// Lets the file system fill the volume.
@@ -282,6 +304,16 @@ impl<'a> Volume<'a> {
         }
         call("sync", &["--file-system", self.root.as_str()]).await
     }
+}
+
+fn sync_option(is_sync: bool) -> &'static str {
+    if is_sync { "sync" } else { "async" }
+}
+
+/// Returns whether a restore has stopped the applications of the volume at this mount point, and
+/// begun to change its files. Until then, the mark is empty.
+pub(super) fn is_being_replaced(root: &Utf8Path) -> bool {
+    root.join(RESTORE_MARK).metadata().is_ok_and(|mark| mark.len() > 0)
 }
 
 /// Returns the names of the mounted volumes, including those that are no longer in the spec.

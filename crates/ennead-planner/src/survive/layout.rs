@@ -1,8 +1,10 @@
 //! The properties of a fleet that determine which losses it survives: which servers vote, which
 //! have the data, and where clients connect.
 
+use std::collections::BTreeMap;
+
 use ennead_components::Options;
-use ennead_model::{ComponentName, Fleet, NodeName, SiteName, Timing, components};
+use ennead_model::{ComponentName, Fleet, NodeName, SiteName, Timing, VolumeName, components};
 
 use super::entries::{self, PlacedEntry};
 use super::services::{self, PlacedService};
@@ -71,6 +73,8 @@ pub struct Layout {
     pub services: Vec<PlacedService>,
     /// The entries, to which users connect.
     pub entries: Vec<PlacedEntry>,
+    /// The persistent volumes, each with the seconds of unsynced writes that a power cut may lose.
+    pub unsynced_s: BTreeMap<VolumeName, u32>,
 }
 
 impl Layout {
@@ -107,6 +111,7 @@ impl Layout {
             settings: Settings::of(options),
             services: services::place(fleet, options),
             entries: entries::place(fleet),
+            unsynced_s: services::unsynced_s(fleet),
         })
     }
 

@@ -1,5 +1,8 @@
 //! The full report of the losses that a platform survives.
 
+use std::collections::BTreeMap;
+
+use ennead_model::VolumeName;
 use serde::Serialize;
 
 use super::entries;
@@ -28,6 +31,9 @@ pub struct Survival {
     pub matrix: Matrix,
     /// How the times are calculated.
     pub times: Vec<Formula>,
+    /// The persistent volumes, each with the seconds of unsynced writes that a power cut may lose.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unsynced_s: BTreeMap<VolumeName, u32>,
 }
 
 /// Computes the full report. Pure.
@@ -41,5 +47,6 @@ pub fn survive(layout: &Layout) -> Survival {
             .into_iter()
             .chain(entries::explain(layout))
             .collect(),
+        unsynced_s: layout.unsynced_s.clone(),
     }
 }

@@ -1,8 +1,10 @@
 //! Determines what happens to the cache, the Kubernetes control plane and the applications after a
 //! loss.
 
+use std::collections::BTreeMap;
+
 use ennead_components::{Options, kubelet, valkey, volumes, wal_archive};
-use ennead_model::{ComponentName, Fleet, Node, components};
+use ennead_model::{ComponentName, Fleet, Node, VolumeName, components};
 
 use super::layout::Layout;
 use super::outcome::{Outcome, Reason, Verdict};
@@ -89,6 +91,16 @@ fn place_volumes(fleet: &Fleet, options: &Options) -> Option<PlacedService> {
     };
     let (name, servers) = ("applications with volumes".to_owned(), workers.iter().collect());
     Some(PlacedService { name, servers, needs, after_s: VOLUME_MOVE_S, promised: false })
+}
+
+/// Returns the seconds of unsynced writes that each persistent volume may lose in a power cut.
+pub(super) fn unsynced_s(fleet: &Fleet) -> BTreeMap<VolumeName, u32> {
+    let mut all = BTreeMap::new();
+    for name in fleet.app_volumes().into_keys() {
+        let seconds = if fleet.syncs_each_write(name) { 0 } else { volumes::UNSYNCED_S };
+        all.insert(name.clone(), seconds);
+    }
+    all
 }
 
 /// Returns what happens to each service if only these servers are left and can reach each other.

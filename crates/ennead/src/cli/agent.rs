@@ -171,7 +171,11 @@ impl AgentCommand {
                 | Self::Restore
                 | Self::Realtime
                 | Self::Webhooks
-                | Self::Volumes(NodeVolumesCommand::Run | NodeVolumesCommand::BackUp { .. })
+                | Self::Volumes(
+                    NodeVolumesCommand::Run
+                        | NodeVolumesCommand::Flush
+                        | NodeVolumesCommand::BackUp { .. }
+                )
         )
     }
 
@@ -184,6 +188,7 @@ impl AgentCommand {
                 | Self::Pools { .. }
                 | Self::Observe
                 | Self::Health
+                | Self::Volumes(NodeVolumesCommand::Flush)
         )
     }
 }
@@ -193,9 +198,11 @@ impl AgentCommand {
 pub(crate) enum NodeVolumesCommand {
     /// Keep the attached volumes mounted and backed up
     Run,
+    /// Flush the mounted volumes twice a second
+    Flush,
     /// Print the attached volumes as JSON
     Status,
-    /// Fail while a volume that has left the spec is mounted
+    /// Fail while the mounts differ from the spec
     Check,
     /// Print the metrics of the volumes
     Metrics,

@@ -170,6 +170,7 @@ async fn run_volumes(command: &NodeVolumesCommand) -> Result<(), CommandError> {
     let print = |text: String| text.lines().for_each(ui::line);
     let done = match command {
         NodeVolumesCommand::Run => volumes::run().await,
+        NodeVolumesCommand::Flush => volumes::flush().await,
         NodeVolumesCommand::Status => volumes::statuses().map(|all| ui::json(&all)),
         NodeVolumesCommand::Check => volumes::check(),
         NodeVolumesCommand::Metrics => volumes::metrics().map(print),

@@ -1,4 +1,6 @@
 """Backs up and restores a volume on a real ext4, with the real restic. One machine is the worker and both backup nodes."""
+import datetime
+import fcntl
 import hashlib
 import http.server
 import json
@@ -6,6 +8,7 @@ import os
 import re
 import signal
 import stat
+import struct
 import subprocess
 import threading
 import time
@@ -115,6 +118,24 @@ class Kubernetes(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def attach():
+    run("mount", "-o", "loop", "/tmp/disk", ROOT)
+    run("ln", "-sf", run("findmnt", "-no", "SOURCE", ROOT).stdout.strip(), "/dev/disk/by-id/scsi-0HC_Volume_1")
+
+
+def cut_power():
+    """Stops the volume's file system without writing anything: EXT4_IOC_SHUTDOWN with NOLOGFLUSH."""
+    assert os.path.ismount(ROOT)
+    directory = os.open(ROOT, os.O_RDONLY)
+    fcntl.ioctl(directory, 0x8004587D, struct.pack("I", 2))
+    os.close(directory)
+
+
+def wait_for_flush():
+    now, path = time.time(), f"{RUNTIME}/notes.flushed"
+    wait_until(lambda: os.path.exists(path) and datetime.datetime.fromisoformat(read(path)).timestamp() > now)
+
+
 def mount_volume():
     os.mknod("/dev/loop-control", stat.S_IFCHR, os.makedev(10, 237))
     for number in range(256):
@@ -122,8 +143,7 @@ def mount_volume():
     run("mkfs.ext4", "-q", "-N", "400000", "/tmp/disk", "1G")
     for directory in [ROOT, RUNTIME, "/dev/disk/by-id"]:
         os.makedirs(directory)
-    run("mount", "-o", "loop", "/tmp/disk", ROOT)
-    os.symlink(run("findmnt", "-no", "SOURCE", ROOT).stdout.strip(), "/dev/disk/by-id/scsi-0HC_Volume_1")
+    attach()
     write(f"{ROOT}/encrypted/key", "")
     write(f"{ROOT}/encrypted/backup-key", json.dumps(KEY))
 
@@ -164,6 +184,30 @@ class Tests(unittest.TestCase):
             f"find {FIRST}/notes/*/ {SECOND}/notes/*/ -type f ! -path '*/keys/*' -delete")
         write(f"{DATA}/database", "old")
         Kubernetes.has_stopped = False
+
+    def test_unsynced_files_survive_a_power_cut_and_a_failed_flush_is_reported(self):
+        self.addCleanup(run, "rm", "-f", f"{RUNTIME}/notes.flushed", f"{RUNTIME}/notes.write-error")
+        daemon = subprocess.Popen(["ennead", "node", "volumes", "flush"])
+        self.addCleanup(kill, daemon)
+        run("sh", "-ec", "sync -f .; printf new > created; printf new > part; mv part renamed; printf new 1<> database", cwd=DATA)
+        wait_for_flush()
+        self.assertRegex(ennead("metrics").stdout, r'unflushed_seconds{volume="notes"} \d')
+
+        daemon.send_signal(signal.SIGSTOP)
+        os.waitpid(daemon.pid, os.WUNTRACED)
+        write(f"{DATA}/late", "lost")
+        cut_power()
+        daemon.send_signal(signal.SIGCONT)
+        try:
+            wait_until(lambda: os.path.exists(f"{RUNTIME}/notes.write-error"))
+        finally:
+            wait_until(lambda: run("umount", ROOT, check=False).returncode == 0)
+            attach()
+
+        self.assertEqual(run("grep", "-r", "-H", "", ".", cwd=DATA).stdout.count(":new"), 3)
+        self.assertEqual(run("cat", f"{DATA}/late", check=False).stdout, "")
+        self.assertIn("Input/output error", json.loads(ennead("status").stdout)[0]["write_error"][1])
+        self.assertIn("write_error_seconds", ennead("metrics").stdout)
 
     def test_the_frozen_pass_leaves_unchanged_files_out_and_restores_to_its_moment(self):
         for directory in ["flat", "cold [*]", "moved/deep", "gone", "replaced"]:

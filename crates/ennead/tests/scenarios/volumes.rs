@@ -34,6 +34,19 @@ ephemeral = ["/data"]
 volumes = { notes = "/notes", spare = "/spare" }
 "#;
 
+/// Writes as most applications do, without `fsync`: a new file, one that is then renamed, and over
+/// an old one.
+const WRITE_UNSYNCED: &str = "mkdir unsynced; cd unsynced; printf old > overwritten; sync -f .
+printf new > created; printf new > part; mv part renamed; printf new 1<> overwritten";
+
+/// Stops the flushes after the next one of `notes`. From then on, only `sync = true` saves a file.
+const LAST_FLUSH: &str = r#"now=$(date +%s%N)
+until [ "$(date +%s%N -f /run/ennead-volumes/notes.flushed)" -gt "$now" ]; do
+  [ $((tries += 1)) -lt 200 ] || exit 1
+  sleep 0.1
+done
+systemctl stop ennead-volume-flush"#;
+
 pub(super) const WORKERS: [&str; 2] = ["starter-app-1", "starter-app-2"];
 
 /// Returns the first check of `volumes` and `realtime`.
@@ -55,9 +68,7 @@ pub(super) fn checks() -> Checks {
     checks.run("a new version and an evicted replica wait for the one before", replace_replicas);
     checks.run("`volume move` and `maintenance` move the volumes", move_on_purpose);
     checks.run("an interrupted move is undone by `up`", interrupt_a_move);
-    checks.run("the guards move the volumes after a power loss", |lab| {
-        survive(lab, |worker| lab.power(&[worker], "poweroff", "off"));
-    });
+    checks.run("the guards move the volumes after a power loss", lose_power);
     checks.run("the guards fence a worker that hangs, and it comes back", hang);
     checks.run("no volume moves while the cloud confirms no power-off", lose_the_host);
     volume_backups::add(&mut checks);
@@ -136,6 +147,40 @@ fn survive(lab: &TestLab, harm: impl FnOnce(&str)) -> String {
     lab.expect_up();
     expect_file(lab, "last", &text);
     worker
+}
+
+fn lose_power(lab: &TestLab) {
+    let in_reader =
+        |script: &str| lab.place.ennead(&["app", "exec", "reader", "--", "sh", "-ec", script]);
+    let write = |path: &str| {
+        in_reader(&format!("cd {path}; rm -rf unsynced; {WRITE_UNSYNCED}")).expect_code(0);
+    };
+    let started = || in_reader("cut -d' ' -f22 /proc/1/stat").out;
+    wait_until("the reader runs", || !started().is_empty());
+
+    let (before, plain) = (started(), r#"spare = "/spare""#);
+    let synced = r#"spare = { path = "/spare", sync = true }"#;
+    lab.place.edit_spec(plain, synced);
+    lab.expect_up();
+    // The `up` after the power loss undoes it.
+    lab.place.edit_spec(synced, plain);
+    assert_eq!(started(), before, "`sync = true` has restarted the application");
+
+    survive(lab, |worker| {
+        write("/notes");
+        lab.on_ok(worker, LAST_FLUSH);
+        write("/spare");
+        lab.power(&[worker], "poweroff", "off");
+    });
+
+    let worker = holder(lab);
+    for volume in ["notes", "spare"] {
+        let read = format!("cd /var/lib/ennead-volumes/{volume}/unsynced && grep -H '' *");
+        let files = lab.on_ok(&worker, &read);
+        assert_eq!(files, "created:new\noverwritten:new\nrenamed:new\n", "{volume}");
+    }
+    let options = lab.on_ok(&worker, "findmnt -no OPTIONS /mnt/ennead-volumes/spare");
+    assert!(!options.contains("sync") && options.contains("nosuid,nodev"), "{options}");
 }
 
 fn hang(lab: &TestLab) {

@@ -32,5 +32,6 @@ pub(super) fn layout(
         settings: Settings::of(&Options::default()),
         services: Vec::new(),
         entries: Vec::new(),
+        unsynced_s: std::collections::BTreeMap::new(),
     }
 }

@@ -75,3 +75,20 @@ fn maintenance_of_the_only_worker_loses_nothing_of_its_volumes() {
     assert_eq!(after(&layout, &[3]), Outcome::DataLost { up_to_s: 3600 });
     assert_eq!(maintain(&layout, 3).services[0].outcome, Outcome::Down);
 }
+
+#[test]
+fn a_shared_volume_loses_nothing_if_one_application_asks_for_that() {
+    let apps = r#"
+[apps.one]
+image = "one"
+volumes = { plain = "/plain", shared = "/shared" }
+[apps.two]
+image = "two"
+volumes = { shared = { path = "/shared", sync = true } }
+"#;
+    let text = PRESETS.iter().find(|it| it.name == "starter").unwrap().text.to_owned() + apps;
+    let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
+    let unsynced_s = survive(&Layout::of(&spec.fleet, &spec.options).unwrap()).unsynced_s;
+    let found: Vec<_> = unsynced_s.iter().map(|(name, it)| (name.as_str(), *it)).collect();
+    assert_eq!(found, [("plain", 2), ("shared", 0)]);
+}

@@ -12,10 +12,19 @@ pub(super) fn compute(spec: &Spec) -> Result<Survival, CommandError> {
     Ok(survive(&layout(spec)?))
 }
 
-/// Prints how each fault affects each service, then each promise that the layout breaks.
+/// Prints how each fault affects each service, what volumes lose, and each promise that the layout
+/// breaks.
 pub(super) fn print(survival: &Survival) {
     table(&survival.matrix);
     ui::line("");
+
+    for (volume, seconds) in &survival.unsynced_s {
+        let loss = match seconds {
+            0 => "no finished write".to_owned(),
+            _ => format!("up to {seconds} s of unsynced writes; `sync = true` prevents that"),
+        };
+        ui::line(format!("If its worker loses power, the volume {volume} loses {loss}."));
+    }
 
     for broken in survival.promises.iter().filter(|it| !it.kept) {
         let preset = broken.preset.map(|name| format!(" The preset `{name}` can."));
