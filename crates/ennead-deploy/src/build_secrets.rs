@@ -15,7 +15,7 @@ const SEARCHED_BYTES_MIN: usize = 16;
 const HIDDEN_BYTES_MIN: usize = 4;
 
 /// The IDs and values of the secrets for one build.
-pub(super) struct BuildSecrets(Vec<(String, String)>);
+pub(super) struct BuildSecrets(pub(super) Vec<(String, String)>);
 
 /// Returns the environment variable that overrides the vault. Without the prefix, a repository's
 /// spec could read any variable of CI.

@@ -10,7 +10,7 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use serde_json::Value;
 
-use super::builder::{BUILD_MAX, BuildJob, Facts, PLATFORM, PULL_MAX};
+use super::builder::{BuildJob, Facts, PLATFORM, PULL_MAX};
 use super::dockerfile::{FILES, bases, rewrite};
 
 /// The shell's exit status for a command that is not found.
@@ -53,7 +53,7 @@ fn platform_option() -> Option<String> {
 
 /// Builds an image, and returns its ID. `store` is the directory for this application's layers.
 pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String, CommandError> {
-    let BuildJob { app, source, context, dockerfile_path: path, .. } = job;
+    let BuildJob { source, context, dockerfile_path: path, .. } = job;
     let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
     let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
 
@@ -89,11 +89,9 @@ pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String
         .args(platform_option())
         .args(job.options())
         .args(has_cas.then(|| format!("--volume=/etc/ssl/certs:{CA_DIRECTORY}:ro")));
-    let build = short_names(build, work.path())?.deadline(BUILD_MAX);
+    let build = short_names(build, work.path())?;
 
-    let building = format!("building {}", app.name);
-    let output = tell_while(&building, LocalHost::new("this machine").run(&build)).await;
-    let output = output.or_exit(Exit::ApplyFailed)?;
+    let output = Box::pin(job.run(&build)).await?;
     if output.success() {
         let id = files::read_text(&id).or_exit(Exit::Internal)?.unwrap_or_default();
         return Ok(id.trim().to_owned());

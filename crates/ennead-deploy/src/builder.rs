@@ -12,7 +12,6 @@ use super::build_secrets::BuildSecrets;
 
 /// The platform of all nodes.
 pub(super) const PLATFORM: &str = "linux/amd64";
-pub(super) const BUILD_MAX: Duration = Duration::from_hours(1);
 pub(super) const PULL_MAX: Duration = Duration::from_mins(30);
 /// Number of lines shown of a failed build.
 const BUILD_LINES: usize = 30;

@@ -9,7 +9,7 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use serde::Deserialize;
 
-use super::builder::{BUILD_MAX, BuildJob, Facts, PLATFORM, PULL_MAX};
+use super::builder::{BuildJob, Facts, PLATFORM, PULL_MAX};
 use super::oci::{self, Blob, Manifest};
 
 const EXPORT_MAX: Duration = Duration::from_mins(30);
@@ -59,21 +59,21 @@ pub(super) async fn build(job: &BuildJob<'_>) -> Result<String, CommandError> {
     // A concurrent build of another checkout may overwrite the usual tag.
     let unique = format!("{}:build-{:x}", job.name, rand::random::<u64>());
     let secret = |id| format!("--secret=id={id},src={}/secrets/values/{id}", work.path());
-    let build = docker(["build", "--progress=plain", "--label=ennead=application"])
+    // BuildKit reports its steps on standard error.
+    let build = Command::new("sh")
+        .args(["-c", r#"exec docker "$@" 2>&1"#, "sh"])
+        .args(["build", "--progress=plain", "--label=ennead=application"])
         .args(["--platform", PLATFORM, "--tag", &job.name, "--tag", &unique])
         .args(["--file", dockerfile.as_str()])
         .args(job.options())
         .args(job.app.build_secrets().iter().map(secret))
         .arg(job.context.as_str())
         .env("DOCKER_BUILDKIT", "1")
-        .env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1")
-        .deadline(BUILD_MAX);
+        .env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
 
-    let building = format!("building {}", job.app.name);
-    let output = tell_while(&building, LocalHost::new("this machine").run(&build)).await;
-    let output = output.or_exit(Exit::ApplyFailed)?;
+    let output = Box::pin(job.run(&build)).await?;
     if !output.success() {
-        return Err(job.failure(&String::from_utf8_lossy(&output.stderr)));
+        return Err(job.failure(&output.stdout_text()));
     }
 
     let image = inspect(&unique).await?.id;

@@ -6,6 +6,7 @@
 mod bucket;
 mod build_paths;
 mod build_secrets;
+mod build_steps;
 mod buildah;
 mod builder;
 mod built_in;

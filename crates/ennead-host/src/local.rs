@@ -117,6 +117,7 @@ pub async fn read_lines(
     let failed =
         |source| HostError::Start { host: host.name.clone(), command: command.to_string(), source };
     let mut child = host.process(command)?.spawn().map_err(failed)?;
+    let mut group = Group::of(&child);
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
 
     let read = async {
@@ -133,12 +134,19 @@ pub async fn read_lines(
 
     let (pipes, mut errors) = (Streams::default(), Vec::new());
     let (status, ()) = tokio::join!(read, pipes.drain(stderr, &mut errors));
+    group.leader = None;
     Ok(Output { status: status.map_err(failed)?, stdout: Vec::new(), stderr: errors })
 }
 
 /// Kills a program's process group when dropped, unless `leader` is `None`.
 struct Group {
     leader: Option<Pid>,
+}
+
+impl Group {
+    fn of(child: &Child) -> Self {
+        Self { leader: child.id().and_then(|id| i32::try_from(id).ok()).map(Pid::from_raw) }
+    }
 }
 
 impl Drop for Group {
@@ -196,8 +204,7 @@ impl Host for LocalHost {
             source,
         };
         let child = self.process(command)?.spawn().map_err(start)?;
-        let leader = child.id().and_then(|id| i32::try_from(id).ok()).map(Pid::from_raw);
-        let mut group = Group { leader };
+        let mut group = Group::of(&child);
 
         let (pipes, input) = (Streams::default(), command.stdin_text().unwrap_or_default());
         let exchange = communicate(child, input.as_bytes(), &pipes);
