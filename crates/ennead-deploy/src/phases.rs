@@ -4,7 +4,7 @@
 use ennead_host::clock;
 use ennead_model::{App, AppName, NodeName, RunningApp};
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
-use ennead_platform::{Global, partial, supabase};
+use ennead_platform::{Global, partial, supabase, volumes};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
@@ -42,7 +42,13 @@ pub async fn plan<'s>(
 ) -> Result<DeployPlan<'s>, CommandError> {
     let apps = choose(session.spec(), options.apps)?;
     list_new_secrets(session.vault(), &apps, begun, options.dry_run);
-    DeployPlan::new(session, apps).await
+    let plan = DeployPlan::new(session, apps)?;
+
+    // A dry run lists what `up` must do first.
+    if !options.dry_run {
+        volumes::require_mounted(session, &plan.apps).await?;
+    }
+    Ok(plan)
 }
 
 /// Builds the plan's applications, and runs them.

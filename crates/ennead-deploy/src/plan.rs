@@ -2,7 +2,7 @@
 
 use ennead_model::App;
 use ennead_platform::session::Session;
-use ennead_platform::{supabase, volumes};
+use ennead_platform::supabase;
 use ennead_terminal::error::CommandError;
 
 /// What a deploy builds, migrates, rolls out and prunes.
@@ -20,9 +20,8 @@ pub struct DeployPlan<'s> {
 impl<'s> DeployPlan<'s> {
     /// Plans to deploy these applications. Fails early for problems that should not wait until
     /// after a long build.
-    pub(crate) async fn new(session: &Session, apps: Vec<&'s App>) -> Result<Self, CommandError> {
+    pub(crate) fn new(session: &Session, apps: Vec<&'s App>) -> Result<Self, CommandError> {
         let project = supabase::Project::for_deploy(session, &apps)?;
-        volumes::require_mounted(session, &apps).await?;
         Ok(Self { apps, project, to_prune: Vec::new(), not_in_spec: Vec::new() })
     }
 }

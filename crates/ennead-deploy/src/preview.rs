@@ -6,6 +6,7 @@
 use ennead_components::kubernetes::apps::Origin;
 use ennead_model::{App, AppSource, RunningApp, Step};
 use ennead_platform::session::Session;
+use ennead_platform::volumes;
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use serde_json::Value;
@@ -20,6 +21,8 @@ use super::{deploy, prune, release, routes};
 pub(crate) struct Preview<'a> {
     pub(super) spec: &'a Spec,
     pub(super) plan: &'a DeployPlan<'a>,
+    /// What `up` must do before the deploy: a name, and what happens to it.
+    pub(super) left_to_up: Vec<(String, String)>,
     /// The objects of all applications in Kubernetes.
     pub(super) running: Objects,
     /// What the plan's applications would get.
@@ -46,14 +49,26 @@ impl Row {
 }
 
 impl<'a> Preview<'a> {
-    /// Observes the platform. Fails if it finds something that would stop the deploy.
+    /// Observes the platform. Fails if it finds something that would stop the deploy even after
+    /// `up`.
     pub(crate) async fn of(
         session: &'a Session,
         cluster: &Cluster,
         plan: &'a DeployPlan<'a>,
     ) -> Result<Self, CommandError> {
         let to_prune = prune::describe(cluster, &plan.to_prune).await?;
-        let steps = Box::pin(routes::preview(session, cluster, &plan.not_in_spec)).await?;
+        let inventory = Box::pin(session.observe()).await?;
+        let steps = routes::preview(session, cluster, &inventory, &plan.not_in_spec);
+        let steps = Box::pin(steps).await?;
+
+        let mut left_to_up = Vec::new();
+        for found in Box::pin(volumes::left_to_up(session, &plan.apps)).await? {
+            let action = if found.size_gb.is_none() { "buy and mount" } else { "mount" };
+            left_to_up.push((found.name.to_string(), format!("{action} the volume")));
+        }
+        for (component, node) in routes::missing_proxies(&session.spec().fleet, &inventory) {
+            left_to_up.push((node.to_string(), format!("install {component}")));
+        }
 
         let mut pending_files = Vec::new();
         if let Some(project) = &plan.project {
@@ -65,14 +80,17 @@ impl<'a> Preview<'a> {
         let running = cluster.get(&kinds, "app").await?;
         let settings = plan.apps.iter().map(|app| deploy::settings(session, app));
         let settings = settings.collect::<Result<_, _>>()?;
-        Ok(Self { spec: session.spec(), plan, running, settings, pending_files, to_prune, steps })
+        let spec = session.spec();
+        Ok(Self { spec, plan, left_to_up, running, settings, pending_files, to_prune, steps })
     }
 
     /// Returns the text, with a section for each phase that has something to do.
     pub(crate) fn text(&self) -> String {
         let step = |step: &Step| Row::new('~', step.summary(), &step.why);
         let pruned = |app: &RunningApp| Row::new('-', &app.name, "its data and secrets stay");
+        let first = self.left_to_up.iter().map(|(name, action)| Row::new('+', name, action));
         let sections = [
+            ("first run `ennead up`, which will", first.collect()),
             ("build", self.builds()),
             ("migrate", self.migrations()),
             ("roll out", self.rollouts()),
@@ -139,8 +157,10 @@ impl<'a> Preview<'a> {
         } else if self.runs_with(wanted) {
             let detail = "same settings; replace the running version only if the image has changed";
             return Row::new('~', &app.name, detail);
-        } else {
+        } else if app.volumes.is_empty() {
             "replace the running version"
+        } else {
+            "stop the running version, then start the new one"
         };
 
         let stored = Settings::find(&self.running, &app.name);

@@ -78,6 +78,10 @@ impl Stages<'_> {
         }
 
         session.require_newest().await?;
+        if let Some((component, node)) = missing_proxies(&session.spec().fleet, &inventory).pop() {
+            let message = format!("{node} has no {component} yet");
+            return Err(CommandError::blocked(message).hint("run `ennead up` first"));
+        }
         checked_steps(session, cluster, &inventory, &whole, not_in_spec).await?;
 
         let fleet = Fleet { leaving_apps: to_prune.to_vec(), ..session.spec().fleet.clone() };
@@ -130,14 +134,14 @@ impl Stages<'_> {
 pub(super) async fn preview(
     session: &Session,
     cluster: &Cluster,
+    inventory: &Inventory,
     not_in_spec: &[String],
 ) -> Result<Vec<Step>, CommandError> {
-    let inventory = session.observe().await?;
-    let whole = session.plan(&inventory, &[]);
-    if !lacks_any(&inventory, &whole, |_| true) {
+    let whole = session.plan(inventory, &[]);
+    if !lacks_any(inventory, &whole, |_| true) {
         return Ok(Vec::new());
     }
-    checked_steps(session, cluster, &inventory, &whole, not_in_spec).await
+    checked_steps(session, cluster, inventory, &whole, not_in_spec).await
 }
 
 /// Returns a deploy's part of the whole plan. Fails if that would cut applications off.
@@ -148,7 +152,6 @@ async fn checked_steps(
     whole: &Plan,
     not_in_spec: &[String],
 ) -> Result<Vec<Step>, CommandError> {
-    require_proxies(&session.spec().fleet, inventory)?;
     refuse_to_cut_off(&known_to_nodes(cluster, not_in_spec).await?)?;
 
     let needed = only_for_apps(session.spec(), inventory, whole.clone(), |_| true);
@@ -158,19 +161,22 @@ async fn checked_steps(
     Ok(needed.steps)
 }
 
-/// Fails if a worker has no pooler or no proxy yet: its new replicas could not reach their data.
-fn require_proxies(fleet: &Fleet, inventory: &Inventory) -> Result<(), CommandError> {
+/// Returns the poolers and proxies that `up` has yet to install on workers. Without them, new
+/// replicas could not reach their data.
+pub(super) fn missing_proxies(
+    fleet: &Fleet,
+    inventory: &Inventory,
+) -> Vec<(&'static ComponentName, NodeName)> {
+    let mut missing = Vec::new();
     for component in [pooler::NAME, cache_proxy::NAME] {
         let lacks = |node: &&Node| {
             inventory.answers(&node.name)
                 && inventory.observation(node.name.as_str(), component).is_none()
         };
-        if let Some(node) = fleet.running(component).find(lacks) {
-            let message = format!("{} has no {component} yet", node.name);
-            return Err(CommandError::blocked(message).hint("run `ennead up` first"));
-        }
+        let nodes = fleet.running(component).filter(lacks);
+        missing.extend(nodes.map(|node| (component, node.name.clone())));
     }
-    Ok(())
+    missing
 }
 
 /// Returns what to do after `up`, if it is about to give each cache a Valkey of its own.

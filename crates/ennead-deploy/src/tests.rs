@@ -223,6 +223,7 @@ async fn preview<'a>(wanted: &'a Spec, plan: &'a DeployPlan<'a>, generation: u64
     Preview {
         spec: wanted,
         plan,
+        left_to_up: Vec::new(),
         running: Objects::read(&[Kind::Deployment, Kind::Secret], &lists.concat()).unwrap(),
         settings: plan.apps.iter().copied().map(settings_of).collect(),
         pending_files: Vec::new(),
@@ -256,6 +257,7 @@ async fn a_dry_run_shows_every_phase() {
     let blog = RunningApp { name: "blog".parse().unwrap(), route, database: None, cache: None };
 
     let preview = Preview {
+        left_to_up: vec![("pages".to_owned(), "buy and mount the volume".to_owned())],
         pending_files: vec!["1_tables.sql"],
         to_prune: vec![blog],
         steps: vec![step],
@@ -264,6 +266,9 @@ async fn a_dry_run_shows_every_phase() {
 
     let expected = format!(
         "plan for {platform}
+
+first run `ennead up`, which will (1)
+  + pages  buy and mount the volume
 
 build (2)
   ~ shop  pull shop

@@ -104,14 +104,27 @@ async fn find_in(session: &Session, cloud: &CloudInventory, name: &VolumeName) -
 
 /// Fails unless the volumes of these applications are ready for them. Only `up` buys one.
 pub async fn require_mounted(session: &Session, apps: &[&App]) -> Result<(), CommandError> {
+    left_to_up(session, apps).await?.iter().try_for_each(|found| found.open_on().map(drop))
+}
+
+/// Returns those volumes of these applications that `up` has yet to buy or to mount. Fails if one
+/// is not ready for another reason.
+pub async fn left_to_up(session: &Session, apps: &[&App]) -> Result<Vec<Found>, CommandError> {
+    let mut left = Vec::new();
     if apps.iter().all(|app| app.volumes.is_empty()) {
-        return Ok(());
+        return Ok(left);
     }
 
     for found in find_all(session).await? {
         if !apps.iter().any(|app| app.volumes.contains_key(&found.name)) {
             continue;
         }
+        let state = found.status.as_ref().map(|it| &it.state);
+        if found.worker.is_none() || matches!(state, Some(State::New | State::Released)) {
+            left.push(found);
+            continue;
+        }
+
         found.open_on()?;
         if found.status.is_some_and(|status| status.state == State::Restoring) {
             let name = found.name;
@@ -121,7 +134,7 @@ pub async fn require_mounted(session: &Session, apps: &[&App]) -> Result<(), Com
                 )));
         }
     }
-    Ok(())
+    Ok(left)
 }
 
 /// Returns a volume's backups, oldest first, and the errors of repositories that could not be

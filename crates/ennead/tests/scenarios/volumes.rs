@@ -235,6 +235,8 @@ fn delete_and_add(lab: &TestLab) {
     lab.place.ennead(&["up", "--confirm", "starter-spare"]).expect_code(0);
 
     lab.place.put("ennead.toml", &(spec + "# The volume is back.\n"));
+    let plan = lab.place.ennead(&["deploy", "--dry-run"]).expect_code(0).out;
+    assert!(plan.contains("spare  buy and mount the volume"), "{plan}");
     lab.place.ennead(&["deploy"]).expect_hint("run `ennead up`");
     // It has backups, so no application gets it empty.
     lab.place.ennead(&["up"]).expect_hint("ennead restore --volume spare");
