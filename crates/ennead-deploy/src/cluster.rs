@@ -4,12 +4,13 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ennead_components::haproxy;
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
 use ennead_components::kubernetes::shell::{self, ProbeResult};
 use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
 use ennead_host::clock::{Stopwatch, wait_sparingly, wait_until};
 use ennead_host::{Command, Host, LocalHost, files, one_line};
-use ennead_model::{AppName, Node, NodeName};
+use ennead_model::{AppName, Node, NodeName, components};
 use ennead_platform::progress::{TELL_EVERY, say_with_time};
 use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -18,9 +19,11 @@ use ennead_terminal::ui;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use serde_json::Value;
+use tokio_util::sync::CancellationToken;
 
+use super::downtime::Activity;
 use super::objects::{Kind, Objects};
-use super::rollout::{PodState, Rollout, Wait, of_deployment};
+use super::rollout::{PodState, Rollout, Wait, of_deployment, of_urgent_deployment};
 
 /// Timeout for each replica of a new version to become ready: some applications take minutes to
 /// load.
@@ -34,6 +37,10 @@ const PAUSE: Duration = Duration::from_millis(300);
 pub struct Cluster {
     pub host: Arc<dyn Host>,
     pub server: Node,
+    /// The load balancers that can be asked about routes.
+    pub(super) balancers: Vec<Arc<dyn Host>>,
+    /// Gives up a new version for which an application is down.
+    pub(super) cancel: CancellationToken,
     pub(super) timing: Timing,
 }
 
@@ -50,6 +57,17 @@ pub(super) struct Timing {
 
 const TIMING: Timing =
     Timing { look: TELL_EVERY, stuck: Duration::from_mins(2), retry: Duration::from_secs(2) };
+
+/// What [`Cluster::follow`] waits for.
+#[derive(Clone, Copy)]
+pub(crate) struct Awaited {
+    /// For example "the migration".
+    pub(crate) name: &'static str,
+    /// Timeout for each pod that makes progress.
+    pub(crate) max: Duration,
+    /// Whether the application is down meanwhile, so that a pod is given up sooner.
+    pub(crate) is_urgent: bool,
+}
 
 /// Why an application or a job does not run, and the pod whose log may explain it.
 pub struct Failure {
@@ -78,12 +96,22 @@ impl Cluster {
     /// Connects to a control plane node that answers.
     pub async fn open(session: &Session) -> Result<Self, CommandError> {
         let server = server(session).await?.clone();
-        Ok(Self { host: Arc::new(session.host(&server.name)), server, timing: TIMING })
+        let mut balancers: Vec<Arc<dyn Host>> = Vec::new();
+        for node in session.running(components::HAPROXY).await? {
+            if haproxy::entries(&session.spec().fleet, node).next().is_some() {
+                balancers.push(Arc::new(session.host(&node.name)));
+            }
+        }
+
+        let (host, cancel) = (Arc::new(session.host(&server.name)), CancellationToken::new());
+        Ok(Self { host, server, balancers, cancel, timing: TIMING })
     }
 
-    /// Connects to the control plane of the local node.
+    /// Connects to the control plane of the local node. It can ask only that node's load balancer.
     pub(crate) fn here(server: Node) -> Self {
-        Self { host: Arc::new(LocalHost::new(server.name.as_str())), server, timing: TIMING }
+        let host: Arc<dyn Host> = Arc::new(LocalHost::new(server.name.as_str()));
+        let (balancers, cancel) = (vec![Arc::clone(&host)], CancellationToken::new());
+        Self { host, server, balancers, cancel, timing: TIMING }
     }
 
     /// Returns whether the connection goes through this node.
@@ -160,7 +188,8 @@ impl Cluster {
     pub async fn rolled_out(&self, app: &AppName) -> Result<(), Failure> {
         let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
         let selector = format!("app={app}");
-        self.follow(app, &kinds, &selector, ROLLOUT_MAX, of_deployment).await?;
+        let awaited = Awaited { name: "its replicas", max: ROLLOUT_MAX, is_urgent: false };
+        self.follow(app, &kinds, &selector, awaited, of_deployment).await?;
 
         // Kubernetes no longer counts a replica that is stopping, but load balancers still send it
         // requests for a moment. After the drain time it gets none, even if it is slow to exit or
@@ -176,14 +205,27 @@ impl Cluster {
         Ok(())
     }
 
-    /// Watches objects until they are ready or have failed, and reports what is missing. A running
-    /// pod may take up to `ready_max` to become ready; a pod that does not start fails sooner.
-    pub async fn follow(
+    /// Like [`Self::rolled_out`], for an application that is down meanwhile.
+    pub(crate) async fn rolled_out_urgently(&self, app: &AppName) -> Result<(), Failure> {
+        let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
+        let selector = format!("app={app}");
+        let awaited = Awaited { name: "its replica", max: ROLLOUT_MAX, is_urgent: true };
+        let follow = Box::pin(self.follow(app, &kinds, &selector, awaited, of_urgent_deployment));
+
+        let ended = self.cancel.run_until_cancelled(follow).await;
+        ended.unwrap_or_else(|| {
+            Err(Failure { pod: String::new(), why: "Ctrl-C ended the wait for it".to_owned() })
+        })
+    }
+
+    /// Watches objects until they are ready or have failed, and reports what is missing. A pod that
+    /// makes no progress fails before its timeout.
+    pub(crate) async fn follow(
         &self,
         app: &AppName,
         kinds: &[Kind],
         selector: &str,
-        ready_max: Duration,
+        awaited: Awaited,
         judge: impl Fn(&Objects) -> Rollout,
     ) -> Result<(), Failure> {
         let look = || async {
@@ -191,10 +233,10 @@ impl Cluster {
             objects.map_or_else(|error| Rollout::Waits(Wait::of(error.message)), |it| judge(&it))
         };
 
+        let whole = Stopwatch::start();
         // Both timeouts start again for each replica.
-        let (mut watch, mut stuck, mut pod) =
-            (Stopwatch::start(), Stopwatch::start(), String::new());
-        let mut shown = String::new();
+        let (mut watch, mut stuck, mut pod) = (whole, whole, String::new());
+        let (mut shown, mut activity) = (String::new(), Activity::default());
 
         loop {
             let ended = wait_sparingly(self.timing.look, PAUSE, || async {
@@ -214,32 +256,48 @@ impl Cluster {
                 Rollout::Waits(wait) => wait,
             };
 
-            let (outlook, why) = self.examine(&wait).await;
+            let (mut outlook, mut why) = self.examine(&wait, awaited.is_urgent).await;
             if !pod.is_empty() && wait.pod != pod {
                 (watch, stuck) = (Stopwatch::start(), Stopwatch::start());
             }
             pod.clone_from(&wait.pod);
+
+            let runs = matches!(wait.state, PodState::Runs { .. });
+            let may_hang = awaited.is_urgent && runs && outlook == Outlook::Progressing;
+            if may_hang && Box::pin(activity.is_idle(self, &pod)).await {
+                outlook = Outlook::Stuck;
+                why.push_str("; it logs nothing new, and uses no CPU");
+            }
 
             let has_failed = match outlook {
                 Outlook::Progressing => {
                     stuck = Stopwatch::start();
                     false
                 }
-                Outlook::Stuck => stuck.elapsed() >= self.timing.stuck,
+                Outlook::Stuck => stuck.elapsed() >= self.stuck_max(&wait, awaited),
                 Outlook::Failed => true,
             };
-            if has_failed || watch.elapsed() >= ready_max {
-                return Err(Failure { pod: wait.pod, why });
+            if has_failed || watch.elapsed() >= awaited.max {
+                return Err(Failure { pod, why });
             }
 
-            say_with_time(&format!(
-                "{app}: not ready yet ({} s): {why}",
-                watch.elapsed().as_secs()
-            ));
-            if matches!(wait.state, PodState::Runs { .. }) {
-                self.show_new_lines(app, &wait.pod, &mut shown).await;
+            let (name, seconds) = (awaited.name, whole.elapsed().as_secs());
+            say_with_time(&format!("{app}: waiting for {name} ({seconds} s): {why}"));
+            if runs {
+                self.show_new_lines(app, &pod, &mut shown).await;
             }
         }
+    }
+
+    /// Returns how long a pod may make no progress. A busy worker gets its time even while the
+    /// application is down, because the previous version would need it too.
+    fn stuck_max(&self, wait: &Wait, awaited: Awaited) -> Duration {
+        let is_at_fault = match wait.state {
+            PodState::Runs { .. } => true,
+            PodState::Blocked => !wait.pod.is_empty(),
+            PodState::Stops | PodState::Starts => false,
+        };
+        if awaited.is_urgent && is_at_fault { self.timing.stuck / 2 } else { self.timing.stuck }
     }
 
     /// Prints the last lines of a failed pod's log with the application's name, because several are
@@ -272,10 +330,10 @@ impl Cluster {
 
     /// Finds out why a pod is not ready: from the application's response to a probe, or from the
     /// pod's last event.
-    async fn examine(&self, wait: &Wait) -> (Outlook, String) {
+    async fn examine(&self, wait: &Wait, is_urgent: bool) -> (Outlook, String) {
         let why = wait.why.clone();
         match &wait.state {
-            PodState::Blocked => (Outlook::Stuck, why),
+            PodState::Blocked | PodState::Stops => (Outlook::Stuck, why),
             PodState::Runs { probe } if probe.is_empty() => (Outlook::Progressing, why),
             PodState::Runs { probe } => {
                 let probe = shell::report(probe);
@@ -285,6 +343,10 @@ impl Cluster {
                 let outlook = match ProbeResult::parse(&output) {
                     // The server works, but has no such page.
                     ProbeResult::Status(400..500) => Outlook::Stuck,
+                    // Servers that are still starting answer 502 or 503.
+                    ProbeResult::Status(500) if is_urgent => Outlook::Stuck,
+                    // Kubernetes has yet to notice that.
+                    ProbeResult::Status(0..400) => return (Outlook::Progressing, why),
                     ProbeResult::LocalOnly => Outlook::Failed,
                     ProbeResult::Status(_) | ProbeResult::NoAnswer => Outlook::Progressing,
                 };
@@ -298,7 +360,7 @@ impl Cluster {
                 };
                 let outlook =
                     if last.reason == "Pulling" { Outlook::Progressing } else { Outlook::Stuck };
-                (outlook, format!("{why}; {}", last.message))
+                (outlook, format!("{why} (last event: {})", last.message))
             }
         }
     }

@@ -3,6 +3,7 @@
 //! `plan.rs` says what a deploy does, `phases.rs` carries it out, and `deploy.rs` has the steps for
 //! each application. `deploy_keys/` does the same for those who have no vault.
 
+mod balancers;
 mod bucket;
 mod build_paths;
 mod build_secrets;
@@ -16,6 +17,7 @@ pub mod deploy;
 pub mod deploy_keys;
 mod docker;
 mod dockerfile;
+mod downtime;
 mod export;
 mod files;
 mod functions;

@@ -17,11 +17,12 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, Failure};
+use super::cluster::{Awaited, Cluster, Failure};
 use super::objects::{Kind, Objects, Workload};
 use super::rollout::{Rollout, of_job};
 
-const MIGRATION_MAX: Duration = Duration::from_mins(30);
+const MIGRATION: Awaited =
+    Awaited { name: "the migration", max: Duration::from_mins(30), is_urgent: false };
 /// Annotation that marks a job as cancelled, so that the next deploy knows even if this one is
 /// killed.
 const CANCELLED: &str = "ennead/cancelled";
@@ -31,6 +32,7 @@ const DATABASE: &str = "ennead/database";
 const LOCK_TIMEOUT_S: u32 = 3;
 /// Timeout for one request to the node, which may wait for open transactions.
 const REQUEST_MAX: Duration = Duration::from_secs(45);
+const NOT_REPLACED: &str = "the previous version, if there is one, was not stopped";
 
 #[derive(Clone)]
 struct Migration<'a> {
@@ -159,7 +161,7 @@ impl Migration<'_> {
             of_job(objects)
         };
 
-        let ended = self.cluster.follow(self.app, &kinds, &selector, MIGRATION_MAX, judge);
+        let ended = self.cluster.follow(self.app, &kinds, &selector, MIGRATION, judge);
         let ended = tokio::select! {
             biased;
             () = self.until_queries_queue_up() => return Err(Stop::Cancelled),
@@ -200,7 +202,7 @@ impl Migration<'_> {
                 "an earlier attempt to build the index failed, perhaps because of duplicate \
                  values; run `REINDEX INDEX CONCURRENTLY {first}` in `ennead psql -d {database}`"
             ))
-            .hint("the previous version still runs, if there is one"))
+            .hint(NOT_REPLACED))
     }
 
     /// Ends the migration, and says what the user must check.
@@ -234,7 +236,7 @@ impl Migration<'_> {
                  docs/guide/deploy.md; `lock_timeout_s = 0` in [apps.{app}] lets queries wait instead"
             ));
         }
-        error.hint("the previous version still runs, if there is one")
+        error.hint(NOT_REPLACED)
     }
 
     /// Shows the log, and removes the job and its sessions. Returns whether they are gone.

@@ -24,7 +24,11 @@ objects! {
     Metadata { name: String, uid: String, generation: u64, labels: Texts, annotations: Texts, deletion_timestamp: Option<String> }
     // A deployment, a replica set, a job or a cron job.
     Workload { metadata: Metadata, spec: WorkloadSpec, status: WorkloadStatus }
-    WorkloadSpec { replicas: u64, backoff_limit: u64, template: Template, job_template: JobTemplate }
+    WorkloadSpec {
+        replicas: u64, backoff_limit: u64, strategy: Strategy, template: Template,
+        job_template: JobTemplate
+    }
+    Strategy { r#type: String }
     JobTemplate { spec: JobSpec }
     JobSpec { template: Template }
     WorkloadStatus {
@@ -37,7 +41,10 @@ objects! {
     Container { liveness_probe: Probe }
     Probe { exec: Exec }
     Exec { command: Vec<String> }
-    PodStatus { phase: Phase, conditions: Vec<Condition>, container_statuses: Vec<ContainerStatus> }
+    PodStatus {
+        phase: Phase, conditions: Vec<Condition>,
+        container_statuses: Vec<ContainerStatus>, init_container_statuses: Vec<ContainerStatus>
+    }
     Condition { r#type: String, status: String, message: String }
     ContainerStatus { restart_count: u64, state: ContainerState, last_state: ContainerState }
     ContainerState { running: Option<Value>, waiting: Option<Cause>, terminated: Option<Cause> }
@@ -160,6 +167,11 @@ impl Objects {
         let deployment = self.deployment(set.metadata.app());
         deployment
             .is_some_and(|deployment| deployment.metadata.revision() == set.metadata.revision())
+    }
+
+    /// Returns whether the deployment stops its replica before it starts the next.
+    pub(super) fn stops_first(&self) -> bool {
+        self.deployments.first().is_some_and(|it| it.spec.strategy.r#type == "Recreate")
     }
 
     /// Returns the node of each pod that is ready.

@@ -12,7 +12,7 @@ use ennead_terminal::ui;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, Failure};
+use super::cluster::{Awaited, Cluster, Failure};
 use super::objects::{Kind, Objects, Phase, RunState, Template};
 use super::rollout::{Rollout, of_job};
 
@@ -22,7 +22,9 @@ pub(crate) const APP: &str = "ennead/run";
 pub const KEY: &str = "ennead/run-by";
 /// How long a command may run, and how long Kubernetes keeps its log afterwards.
 const DAY: Duration = Duration::from_hours(24);
-const START_MAX: Duration = Duration::from_mins(10);
+const START: Awaited =
+    Awaited { name: "the run to start", max: Duration::from_mins(10), is_urgent: false };
+const END: Awaited = Awaited { name: "the run to end", max: DAY, is_urgent: false };
 /// Runs kubectl with its arguments, then deletes the job. The first three arguments start kubectl.
 const ATTACH: &str = r#"trap '"$1" "$2" "$3" delete job "$0" --wait=false > /dev/null' EXIT; "$@""#;
 
@@ -73,7 +75,7 @@ pub async fn start(
         _ => of_job(objects),
     };
     let (kinds, selector) = ([Kind::Job, Kind::Pod], format!("job-name={name}"));
-    if let Err(failure) = cluster.follow(app, &kinds, &selector, START_MAX, has_started).await {
+    if let Err(failure) = cluster.follow(app, &kinds, &selector, START, has_started).await {
         cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await?;
         return Err(failed(run, &failure));
     }
@@ -116,7 +118,7 @@ async fn start_scheduled(
     }
 
     let selector = format!("job-name={name}");
-    let ended = cluster.follow(app, &[Kind::Job, Kind::Pod], &selector, DAY, of_job).await;
+    let ended = cluster.follow(app, &[Kind::Job, Kind::Pod], &selector, END, of_job).await;
     let log = cluster.kubectl(&["logs", "--selector", &selector, "--tail=1000"]).await;
     log.unwrap_or_default().lines().for_each(ui::line);
     ended.map_err(|failure| failed(run, &failure))

@@ -63,7 +63,7 @@ pub async fn carry_out(
 
     let _lock = session.lock("deploy", true).await?;
     partial::refuse_deploy(session, &plan.apps).await?;
-    let cluster = Cluster::open(session).await?;
+    let mut cluster = Cluster::open(session).await?;
     bucket::try_all(session, &cluster, &plan.apps).await?;
     if !options.allow_open_backups {
         open_backups::refuse(session, cluster.host.as_ref(), Some("nobody"), &plan.apps).await?;
@@ -72,6 +72,7 @@ pub async fn carry_out(
 
     let plan = &*plan;
     let cancel = cancelled_by_ctrl_c()?;
+    cluster.cancel = cancel.clone();
     let names: Vec<&str> = plan.apps.iter().map(|app| app.name.as_str()).collect();
     let command = format!("deploy {}", names.join(" "));
     let deployed = session.audited_with(&command, plan.apps.len(), async |audit| {
@@ -190,7 +191,7 @@ impl Phases<'_> {
             self.stages.switch(!prepared.to_prune.is_empty()).await?;
         }
         for app in &self.plan.apps {
-            routes::wait_for_requests(self.session, app).await?;
+            routes::wait_for_requests(self.cluster, app).await?;
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
 
 use super::cluster::Cluster;
+use super::downtime::{Downtime, is_up, wait_for_image};
 use super::migration::migrate;
 use super::objects::{Objects, Workload};
 use super::rollout::{Rollout, of_deployment};
@@ -64,16 +65,11 @@ pub(super) async fn roll_out(
 
     let versions = Versions::of(cluster, &app.name);
     let objects = versions.mark_serving().await?;
+    let mut downtime = None;
     if if_unchanged == IfUnchanged::Keep && runs(&objects, release) {
         say_with_time(&format!("{name}: unchanged"));
     } else {
-        say_with_time(&format!("{name}: starting"));
-        let before = objects.deployments.first().map(|it| it.metadata.generation);
-        let mut deployment = apps::deployment(release);
-        deployment["metadata"]["annotations"][FINGERPRINT] =
-            fingerprint(release, before.unwrap_or(0) + 1).into();
-        cluster.send(if before.is_some() { "replace" } else { "create" }, &deployment).await?;
-        serve_or_roll_back(cluster, release, &versions).await?;
+        downtime = Box::pin(replace(cluster, release, &objects)).await?;
     }
 
     // Only now do all replicas have the port that the service uses.
@@ -81,6 +77,13 @@ pub(super) async fn roll_out(
         Some(service) => cluster.apply(&service).await?,
         None => cluster.remove("service", name).await?,
     }
+    // Not a failure: the route may have yet to move, and a deploy tests it after that.
+    if let Some(downtime) = downtime
+        && let Err(error) = Box::pin(versions.report(downtime)).await
+    {
+        say_with_time(&error.message);
+    }
+
     cluster.remove("cronjob", name).await?;
     forget_old(cluster, &app.name, &secrets).await;
     Ok(())
@@ -124,26 +127,57 @@ pub(super) fn runs(objects: &Objects, release: &Release<'_>) -> bool {
     is_same && of_deployment(objects) == Rollout::Done
 }
 
-/// Waits until only the new version is running. If it fails, rolls back to the last version that
-/// served requests, or removes the application if there is none.
-async fn serve_or_roll_back(
+/// Starts a release instead of the deployment in `objects`, and waits until only it is running.
+/// Returns the downtime, if the old replica had to stop first.
+async fn replace(
     cluster: &Cluster,
     release: &Release<'_>,
-    versions: &Versions<'_>,
-) -> Result<(), CommandError> {
-    let Err(failure) = versions.wait_until_serving().await else { return Ok(()) };
+    objects: &Objects,
+) -> Result<Option<Downtime>, CommandError> {
+    let (app, was_up) = (release.app, is_up(objects));
+    let name = &app.name;
 
-    let app = &release.app.name;
-    cluster.show_log(app, &failure.pod).await;
+    let goes_down = was_up && !app.volumes.is_empty() && app.replicas > 0;
+    if goes_down {
+        Box::pin(wait_for_image(cluster, release)).await?;
+        if cluster.cancel.is_cancelled() {
+            return Err(CommandError::failed(format!("stopped before {name} was replaced"))
+                .hint("run the same command again to continue"));
+        }
+        say_with_time(&format!("{name}: starting; the old version stops first"));
+    } else {
+        say_with_time(&format!("{name}: starting"));
+    }
+
+    let before = objects.deployments.first().map(|it| it.metadata.generation);
+    let mut deployment = apps::deployment(release);
+    deployment["metadata"]["annotations"][FINGERPRINT] =
+        fingerprint(release, before.unwrap_or(0) + 1).into();
+    let downtime = goes_down.then(Downtime::begin);
+    cluster.send(if before.is_some() { "replace" } else { "create" }, &deployment).await?;
+
+    let versions = Versions::of(cluster, name);
+    let Err(failure) = versions.wait_until_serving(downtime).await else { return Ok(downtime) };
+    cluster.show_log(name, &failure.pod).await;
     let error =
-        CommandError::failed(format!("{app}: the new version does not run: {}", failure.why));
-    let Some(restored) = Box::pin(versions.undo_deploy()).await? else {
-        cluster.remove("deployment,service,pdb", app.as_str()).await?;
-        return Err(error.hint("it was removed, because no earlier version has served requests"));
+        CommandError::failed(format!("{name}: the new version does not run: {}", failure.why));
+
+    let restored = match Box::pin(versions.undo_deploy()).await {
+        Ok(Some(secrets)) => secrets,
+        Ok(None) => {
+            cluster.remove("deployment,service,pdb", name.as_str()).await?;
+            let hint = "it was removed, because no earlier version has served requests";
+            return Err(error.hint(hint));
+        }
+        Err(cause) => return Err(versions.did_not_return(error, &cause)),
     };
 
-    let error = error.hint("the previous version still runs");
-    let outdated = Secrets::of(release.app, &release.secrets).variables_that_differ(&restored);
+    let error = error.hint(match downtime {
+        Some(downtime) => format!("the previous version runs again; {name} {}", downtime.text()),
+        None if was_up && app.volumes.is_empty() => "the previous version still runs".to_owned(),
+        None => "the previous version was restored".to_owned(),
+    });
+    let outdated = Secrets::of(app, &release.secrets).variables_that_differ(&restored);
     if outdated.is_empty() {
         return Err(error);
     }

@@ -95,16 +95,19 @@ pub(super) async fn one(
     }
 
     let objects = cluster.get(&[Kind::Deployment, Kind::CronJob], &format!("app={name}")).await?;
-    let deployments = objects.deployments.iter().map(|it| ("deployment", "", &it.spec.template));
+    let deployments = objects.deployments.iter().map(|it| ("deployment", &it.spec.template));
     let scheduled = objects.cron_jobs.iter();
-    let scheduled =
-        scheduled.map(|it| ("cronjob", "/spec/jobTemplate", &it.spec.job_template.spec.template));
+    let scheduled = scheduled.map(|it| ("cronjob", &it.spec.job_template.spec.template));
 
     // Many programs read the CAs only when they start.
     let mut texts = settings.secrets.values().chain(settings.app.environment.values());
     let needs_cas = settings.authorities != authorities && texts.any(|it| it.contains(CA_PATH));
 
-    for (kind, parent, running) in deployments.chain(scheduled) {
+    let versions = Versions::of(cluster, &name);
+    let with_hint = |error: CommandError| {
+        error.hint(format!("repair it, or stop it with `ennead app scale {name} 0`"))
+    };
+    for (kind, running) in deployments.chain(scheduled) {
         let mut template = running.clone();
         Renewal::of(cluster, &name, running).await?.apply(cluster, &name, &mut template).await?;
         if needs_cas {
@@ -113,17 +116,19 @@ pub(super) async fn one(
 
         if json!(template) != json!(running) {
             say_with_time(&format!("{name}: starting the same version with new secrets"));
-            Versions::of(cluster, &name).mark_serving().await?;
-            let path = format!("{parent}/spec/template");
-            let patch = json!([{ "op": "replace", "path": path, "value": template }]);
-            cluster.patch(&format!("{kind}/{name}"), &patch).await?;
+            if kind == "deployment" {
+                versions.mark_serving().await?;
+                Box::pin(versions.restart_with(template)).await.map_err(with_hint)?;
+            } else {
+                let path = "/spec/jobTemplate/spec/template";
+                let patch = json!([{ "op": "replace", "path": path, "value": template }]);
+                cluster.patch(&format!("{kind}/{name}"), &patch).await?;
+            }
         }
     }
 
     // Also without a change, which an interrupted run may have made.
-    Versions::of(cluster, &name).settle_if_deployed().await.map_err(|error| {
-        error.hint(format!("repair it, or stop it with `ennead app scale {name} 0`"))
-    })?;
+    versions.settle_if_deployed().await.map_err(with_hint)?;
     forget_old(cluster, &name, &Secrets::of(&settings.app, &settings.secrets)).await;
 
     if settings.authorities != authorities {

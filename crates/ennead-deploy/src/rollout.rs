@@ -39,6 +39,8 @@ pub enum PodState {
     /// There is no pod, or Kubernetes has said what it lacks, such as a worker with enough room.
     #[default]
     Blocked,
+    /// It is an old one, which must end before the next one starts.
+    Stops,
     /// Its container is being created.
     Starts,
     /// Its process is running. `probe` is the command that sends it a request; empty if it has no
@@ -54,6 +56,15 @@ impl Wait {
 
 /// Returns the state of a deployment. `objects` contains it, its replica sets and its pods.
 pub(super) fn of_deployment(objects: &Objects) -> Rollout {
+    judge(objects, permanent_failure)
+}
+
+/// Like [`of_deployment`], while the application is down: a replica gets no second attempt.
+pub(super) fn of_urgent_deployment(objects: &Objects) -> Rollout {
+    judge(objects, |pod| permanent_failure(pod).or_else(|| first_failure(pod)))
+}
+
+fn judge(objects: &Objects, failure: fn(&Pod) -> Option<Rollout>) -> Rollout {
     let Some(deployment) = objects.deployments.first() else {
         return Rollout::Waits(Wait::of("Kubernetes does not know it yet"));
     };
@@ -77,14 +88,34 @@ pub(super) fn of_deployment(objects: &Objects) -> Rollout {
     };
     let pods =
         || objects.pods.iter().filter(|pod| hash(&pod.metadata) == newest).filter(is_starting);
-    if let Some(failed) = pods().find_map(permanent_failure) {
+    if let Some(failed) = pods().find_map(failure) {
         return failed;
     }
 
-    let wait = pods().find_map(unready).unwrap_or_default();
-    let more = if wait.why.is_empty() { "" } else { "; " };
-    let why = format!("{available} of {wanted} replicas are ready{more}{}", wait.why);
-    Rollout::Waits(Wait { why, ..wait })
+    let is_stopping = |pod: &&Pod| pod.metadata.deletion_timestamp.is_some();
+    let is_held_up = objects.stops_first() && pods().all(|pod| pod.spec.node_name.is_empty());
+    if let Some(old) = objects.pods.iter().find(is_stopping).filter(|_| is_held_up) {
+        let why = "the old replica is stopping; if it ignores SIGTERM, that takes a minute";
+        let pod = old.metadata.name.clone();
+        return Rollout::Waits(Wait { pod, state: PodState::Stops, ..Wait::of(why) });
+    }
+
+    // The deployment's own count includes old replicas.
+    let ready = current.map_or(0, |set| set.status.available_replicas);
+    if ready >= wanted {
+        return Rollout::Waits(Wait::of(match status.replicas.saturating_sub(wanted) {
+            0 => "Kubernetes has yet to count the replicas".to_owned(),
+            1 => "1 old replica has yet to stop".to_owned(),
+            surplus => format!("{surplus} old replicas have yet to stop"),
+        }));
+    }
+
+    let mut wait = pods().find_map(unready).unwrap_or_else(|| Wait::of("it is being started"));
+    if wanted > 1 {
+        let new = if status.replicas > status.updated_replicas { "new " } else { "" };
+        wait.why = format!("{ready} of {wanted} {new}replicas are ready; the next: {}", wait.why);
+    }
+    Rollout::Waits(wait)
 }
 
 /// The label with which Kubernetes ties pods to their replica set.
@@ -120,7 +151,7 @@ pub(super) fn of_job(objects: &Objects) -> Rollout {
 }
 
 /// Returns why a pod is not ready; `None` if it is ready.
-fn unready(pod: &Pod) -> Option<Wait> {
+pub(super) fn unready(pod: &Pod) -> Option<Wait> {
     let wait = |state, why| Some(Wait { why, pod: pod.metadata.name.clone(), state });
     if let Some(condition) = pod.condition("PodScheduled", "False") {
         return wait(PodState::Blocked, format!("no worker takes it: {}", condition.message));
@@ -130,13 +161,13 @@ fn unready(pod: &Pod) -> Option<Wait> {
     if state.running.is_some() {
         pod.condition("Ready", "False")?;
         let probe = pod.spec.containers.first()?.liveness_probe.exec.command.clone();
-        return wait(PodState::Runs { probe }, "it runs and is not ready".to_owned());
+        return wait(PodState::Runs { probe }, "its process runs, but is not ready".to_owned());
     }
 
     let Cause { reason, message, .. } = state.waiting.as_ref()?;
     // The cause comes last, after addresses in quotes.
     match message.rsplit("\": ").next().unwrap_or_default() {
-        "" => wait(PodState::Starts, reason.clone()),
+        "" => wait(PodState::Starts, "its container is starting".to_owned()),
         cause => wait(PodState::Blocked, format!("{reason}: {cause}")),
     }
 }
@@ -157,6 +188,27 @@ fn permanent_failure(pod: &Pod) -> Option<Rollout> {
         _ => ended.unwrap_or_else(|| "it does not stay up".to_owned()),
     };
     Some(Rollout::Failed { pod: pod.metadata.name.clone(), why })
+}
+
+/// Returns why a pod's first attempt has failed; `None` if it has not.
+fn first_failure(pod: &Pod) -> Option<Rollout> {
+    let failed = |why| Some(Rollout::Failed { pod: pod.metadata.name.clone(), why });
+    let fillers = pod.status.init_container_statuses.iter().map(|it| (it, true));
+
+    for (container, may_end) in fillers.chain(pod.status.container_statuses.iter().zip([false])) {
+        let ended = container.state.terminated.as_ref();
+        if let Some(cause) = ended.or(container.last_state.terminated.as_ref())
+            && !(may_end && cause.exit_code == 0)
+        {
+            return failed(end(cause));
+        }
+        if let Some(cause) = &container.state.waiting
+            && cause.reason == "ImagePullBackOff"
+        {
+            return failed(format!("its image cannot be pulled: {}", cause.message));
+        }
+    }
+    None
 }
 
 /// Returns how a container ended.

@@ -7,10 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ennead_components::{
-    Context, cache_proxy, find, haproxy, kubelet, order_for, pgbouncer, pooler, valkey,
-    volume_backup, volumes,
+    Context, cache_proxy, find, kubelet, order_for, pgbouncer, pooler, valkey, volume_backup,
+    volumes,
 };
-use ennead_host::clock;
 use ennead_model::{
     App, CloudAction, ComponentName, Fleet, Inventory, Node, NodeName, NodeOrder, Plan, RunningApp,
     Step, StepAction, StepId, components,
@@ -22,9 +21,6 @@ use ennead_platform::session::{AuditRun, Session};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
-use futures::future::join_all;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -47,9 +43,6 @@ const KNOW_APPS: [&ComponentName; 5] =
 /// These list the caches of their nodes, and change only together with them.
 const FOLLOW_CACHES: [&ComponentName; 3] =
     [components::FIREWALL, components::METRICS, components::PROMETHEUS];
-/// Timeout for a load balancer to find a new application's replicas.
-const NOTICED_MAX: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(200);
 /// Timeout for Kubernetes to list its applications.
 const UNKNOWN_MAX: Duration = Duration::from_secs(15);
 
@@ -280,57 +273,12 @@ fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
         .hint("`ennead up --allow-older` removes their routes and cache access"))
 }
 
-/// Waits until the load balancers send requests to an application. They notice its first replica
-/// slightly later than Kubernetes.
-pub async fn wait_for_requests(session: &Session, app: &App) -> Result<(), CommandError> {
-    let Some(route) = app.route.as_ref().filter(|_| app.replicas > 0) else { return Ok(()) };
-    let fleet = &session.spec().fleet;
-    let balancers = session.running(components::HAPROXY).await?.into_iter();
-    let balancers = balancers.filter(|node| haproxy::entries(fleet, node).next().is_some());
-
-    let serves = async |node: &Node| {
-        match statistics(session, &node.name).await {
-            Some(csv) if !haproxy::serves(&csv, route.name.as_str()) => Err(String::new()),
-            // A load balancer that does not answer receives no requests either.
-            _ => Ok(()),
-        }
-    };
-
-    let waits = balancers.map(async |node| {
-        let is_late =
-            clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, || serves(node))).await.is_err();
-        if is_late {
-            ui::say(format!(
-                "{}: the load balancer {} does not send requests to it yet; see `ennead status`",
-                app.name, node.name
-            ));
-        }
-        is_late
-    });
-
-    let late = join_all(waits).await;
-    if late.is_empty() || late.contains(&false) {
+/// Waits until the load balancers send requests to an application, if it should get any.
+pub async fn wait_for_requests(cluster: &Cluster, app: &App) -> Result<(), CommandError> {
+    if app.route.is_none() || app.replicas == 0 {
         return Ok(());
     }
-    let message = format!("{} runs, but no load balancer sends requests to it", app.name);
-    Err(CommandError::failed(message).hint("see `ennead status`"))
-}
-
-/// Returns the statistics of a node's load balancer as CSV.
-async fn statistics(session: &Session, node: &NodeName) -> Option<String> {
-    let host = timeout(NOTICED_MAX / 4, session.pool().host(node)).await.ok()?.ok()?;
-    let forward = host.forward_to_socket(haproxy::SOCKET).await.ok()?;
-
-    let read = async {
-        let mut stream = UnixStream::connect(forward.path()).await?;
-        stream.write_all(b"show stat\n").await?;
-        let mut text = String::new();
-        stream.read_to_string(&mut text).await.map(|_| text)
-    };
-
-    let text = timeout(NOTICED_MAX / 4, read).await;
-    forward.close().await;
-    text.ok()?.ok().filter(|text| !text.is_empty())
+    cluster.wait_for_requests(&app.name).await
 }
 
 fn lacks_any(inventory: &Inventory, plan: &Plan, pick: fn(&ComponentName) -> bool) -> bool {

@@ -8,8 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin, Release};
 use ennead_components::kubernetes::variables::keep_replaced;
-use ennead_host::FakeHost;
 use ennead_host::fake::output;
+use ennead_host::{FakeHost, Host};
 use ennead_model::{App, Fingerprints, Inventory, Node, RunningApp, Step, components};
 use ennead_planner::plan::{PlanInput, plan};
 use ennead_spec::Spec;
@@ -25,7 +25,7 @@ use super::release::{IfUnchanged, roll_out};
 use super::rollout::{Rollout, of_deployment, of_job};
 use super::settings::Settings;
 
-fn spec(settings: &str) -> Spec {
+pub(super) fn spec(settings: &str) -> Spec {
     crate::testing::spec(&format!(
         "[apps.shop]\nimage = \"shop\"\nport = 80\npath = \"/\"\n{settings}"
     ))
@@ -91,7 +91,7 @@ fn control_plane(pod: Option<Value>, served: bool, probe: &'static str) -> Arc<F
     }))
 }
 
-fn settings_of(app: &App) -> Settings {
+pub(super) fn settings_of(app: &App) -> Settings {
     let secrets = BTreeMap::from([(DIRECT_URL.to_owned(), "postgresql://u:p@h/shop".to_owned())]);
     let (host, authorities) = (String::new(), String::new());
     Settings { app: app.clone(), host, home: None, authorities, secrets }
@@ -100,7 +100,8 @@ fn settings_of(app: &App) -> Settings {
 pub(super) fn cluster(host: &Arc<FakeHost>) -> Cluster {
     let server = spec("").fleet.nodes.values().next().unwrap().clone();
     let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
-    Cluster { host: host.clone(), server, timing }
+    let balancer: Arc<dyn Host> = host.clone();
+    Cluster { host: host.clone(), balancers: vec![balancer], timing, ..Cluster::here(server) }
 }
 
 pub(super) async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError> {
@@ -120,8 +121,8 @@ async fn a_crash_rolls_back_to_the_version_that_served_last() {
     let error = deploy(&host, "").await.unwrap_err();
     assert_eq!(error.message, "shop: the new version does not run: it ended with status 3");
 
-    let patch: Value =
-        serde_json::from_str(host.ran().last().unwrap().stdin.as_ref().unwrap()).unwrap();
+    let patch = host.ran().into_iter().find(|ran| ran.line.contains(" patch ")).unwrap();
+    let patch: Value = serde_json::from_str(&patch.stdin.unwrap()).unwrap();
     assert_eq!(
         patch[0]["value"],
         json!({ "metadata": { "labels": {}, "annotations": {} }, "spec": { "of": "second" } })
@@ -168,11 +169,7 @@ async fn a_rollout_ends_after_the_last_old_replica_has_stopped_serving() {
     }));
 
     let spec = spec("");
-    let server = spec.fleet.nodes.values().next().unwrap().clone();
-    let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
-    let cluster = Cluster { host: host.clone(), server, timing };
-
-    assert!(cluster.rolled_out(&spec.fleet.apps["shop"].name).await.is_ok());
+    assert!(cluster(&host).rolled_out(&spec.fleet.apps["shop"].name).await.is_ok());
     assert_eq!(count(&host, "/pods"), 3);
 }
 
@@ -334,6 +331,29 @@ fn a_drained_pod_and_earlier_restarts_do_not_fail_a_rollout() {
     assert!(matches!(rollout(&rebooted, 1), Rollout::Waits(_)));
     assert!(matches!(rollout(&evicted, 1), Rollout::Failed { .. }));
     assert_eq!(rollout(&evicted, 2), Rollout::Done);
+}
+
+#[test]
+fn progress_counts_only_the_newest_version_as_ready() {
+    // Replicas that are wanted, that exist, that are new, and that are new and ready.
+    for ([wanted, all, new, ready], why) in [
+        ([2, 3, 2, 2], "1 old replica has yet to stop"),
+        ([0, 1, 1, 1], "1 old replica has yet to stop"),
+        ([2, 3, 1, 0], "0 of 2 new replicas are ready; the next: it is being started"),
+        ([3, 2, 2, 2], "2 of 3 replicas are ready; the next: it is being started"),
+    ] {
+        let available: u8 = all - new + ready;
+        let status =
+            json!({ "replicas": all, "updatedReplicas": new, "availableReplicas": available });
+        let (metadata, spec) = (metadata("shop", "1", None), json!({ "replicas": wanted }));
+        let deployment = json!({ "metadata": metadata, "spec": spec, "status": status });
+        let mut set = replica_set("new", "1", None);
+        set["status"] = json!({ "availableReplicas": ready });
+
+        let lists = [deployment, set].map(|item| json!({ "items": [item] }).to_string()).concat();
+        let objects = Objects::read(&[Kind::Deployment, Kind::ReplicaSet], &lists).unwrap();
+        assert!(matches!(of_deployment(&objects), Rollout::Waits(it) if it.why == why), "{why}");
+    }
 }
 
 #[test]

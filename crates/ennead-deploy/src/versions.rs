@@ -1,5 +1,6 @@
 //! The versions of an application: finds out which of them served requests, and rolls back to them.
 
+mod restart;
 mod rollback;
 
 use std::cmp::Reverse;
@@ -7,11 +8,13 @@ use std::cmp::Reverse;
 use ennead_components::kubernetes::apps::Origin;
 use ennead_host::clock;
 use ennead_model::{AppName, VolumeName};
+use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
 use ennead_terminal::error::CommandError;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Failure};
+use super::downtime::Downtime;
 use super::find;
 use super::objects::{Kind, Objects, Workload};
 
@@ -58,13 +61,33 @@ impl<'a> Versions<'a> {
         Ok(kept(&self.fetch().await?, self.app.as_str()))
     }
 
-    /// Waits until Kubernetes has applied a change.
+    /// Waits until Kubernetes has applied a change, and requests reach the application.
     pub(crate) async fn settle(&self) -> Result<(), CommandError> {
         let app = self.app;
-        self.wait_until_serving().await.map_err(|failure| {
+        self.wait_until_serving(None).await.map_err(|failure| {
             CommandError::failed(format!("{app} does not run: {}", failure.why))
                 .hint(format!("see `ennead logs {app}`"))
-        })
+        })?;
+        Box::pin(self.wait_until_reached()).await
+    }
+
+    /// Waits until load balancers have found the replica, if they had none in between.
+    async fn wait_until_reached(&self) -> Result<(), CommandError> {
+        let selector = format!("app={}", self.app);
+        let objects = self.cluster.get(&[Kind::Deployment, Kind::Service], &selector).await?;
+        let has_route = objects.services.iter().any(|it| it.spec.r#type == "LoadBalancer");
+        let has_replica = objects.deployments.iter().any(|it| it.spec.replicas > 0);
+        if has_route && has_replica && objects.stops_first() {
+            self.cluster.wait_for_requests(self.app).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until requests reach the new replica, and says how long the application was down.
+    pub(super) async fn report(&self, downtime: Downtime) -> Result<(), CommandError> {
+        self.wait_until_reached().await?;
+        say_with_time(&format!("{}: {}", self.app, downtime.text()));
+        Ok(())
     }
 
     /// Like [`Self::settle`], for an application that may not be deployed.
@@ -75,9 +98,17 @@ impl<'a> Versions<'a> {
         self.settle().await
     }
 
-    /// Waits until the newest version serves requests, and records that.
-    pub(super) async fn wait_until_serving(&self) -> Result<(), Failure> {
-        self.cluster.rolled_out(self.app).await?;
+    /// Waits until the newest version serves requests, and records that. During a downtime, it is
+    /// given up sooner.
+    pub(super) async fn wait_until_serving(
+        &self,
+        downtime: Option<Downtime>,
+    ) -> Result<(), Failure> {
+        if downtime.is_some() {
+            Box::pin(self.cluster.rolled_out_urgently(self.app)).await?;
+        } else {
+            Box::pin(self.cluster.rolled_out(self.app)).await?;
+        }
         let marked = self.mark_serving().await.map(drop);
         marked.map_err(|error| Failure { pod: String::new(), why: error.message })
     }

@@ -35,7 +35,7 @@ const HOURLY_RUN_MAX_S: u32 = 3_600;
 /// Timeout for pulling an image ahead of its use, in seconds.
 const PULL_MAX_S: u32 = 600;
 /// Label of the pods that pull an application's image. With `app`, they would count as replicas.
-const PULL: &str = "ennead/pull";
+pub const PULL: &str = "ennead/pull";
 /// Nothing is reserved for a pull, so that it fits on a full worker and takes no room from
 /// replicas.
 const PULL_RESOURCES: Resources = Resources {

@@ -42,8 +42,8 @@ impl Versions<'_> {
     }
 
     /// Replaces the newest version, which has failed, with the last other one that served requests.
-    /// That gets today's secrets if it runs with them. Returns the secrets that it has in the end;
-    /// `None` if no other version has served requests.
+    /// That gets today's secrets if it runs with them. Waits until it serves, and returns the
+    /// secrets that it has; `None` if no other version has served requests.
     pub(crate) async fn undo_deploy(&self) -> Result<Option<Values>, CommandError> {
         let Self { cluster, app, .. } = *self;
         let objects = self.fetch().await?;
@@ -54,6 +54,8 @@ impl Versions<'_> {
         let template = &good.spec.template;
         let renewal = Renewal::of(cluster, app, template).await.unwrap_or_default();
         let failed = objects.deployments.first().map(|it| settings(&it.spec.template, &[]));
+        self.end_failed_replica(&objects).await;
+
         // If nothing else differs, the new secrets have just failed.
         if renewal.new != renewal.old && failed != Some(settings(template, &[])) {
             say_with_time(&format!("{app}: starting the previous version with the new secrets"));
@@ -63,7 +65,9 @@ impl Versions<'_> {
             }
         }
 
+        say_with_time(&format!("{app}: returning to the previous version"));
         self.switch_to(template.clone()).await?;
+        self.settle().await?;
         Ok(Some(renewal.old))
     }
 
@@ -95,8 +99,7 @@ impl Versions<'_> {
     ) -> Result<(), CommandError> {
         let mut template = template.clone();
         renewal.apply(self.cluster, self.app, &mut template).await?;
-        self.switch_to(template).await?;
-        self.settle().await?;
+        Box::pin(self.restart_with(template)).await?;
 
         if renewal.new != renewal.old
             && let Ok(today) = Settings::load(self.cluster, self.app).await
@@ -137,7 +140,7 @@ impl Versions<'_> {
             .hint("deploy its commit again, or ask an operator to roll back"))
     }
 
-    async fn switch_to(&self, mut template: Template) -> Result<(), CommandError> {
+    pub(super) async fn switch_to(&self, mut template: Template) -> Result<(), CommandError> {
         template.metadata.labels.remove(TEMPLATE_HASH);
         let patch = json!([{ "op": "replace", "path": "/spec/template", "value": template }]);
         self.cluster.patch(&format!("deployment/{}", self.app), &patch).await

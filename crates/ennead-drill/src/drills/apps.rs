@@ -223,7 +223,7 @@ async fn change(
     };
 
     deploy::one(session, cluster, app, image, IfUnchanged::Replace).await?;
-    ennead_deploy::routes::wait_for_requests(session, app).await?;
+    ennead_deploy::routes::wait_for_requests(cluster, app).await?;
 
     say_with_time("rolling back");
     cluster.kubectl(&["rollout", "undo", &format!("deployment/{}", app.name)]).await?;

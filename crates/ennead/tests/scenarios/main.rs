@@ -66,6 +66,7 @@ mod update;
 mod upgrade;
 mod visitor;
 mod volume_backups;
+mod volume_deploys;
 mod volumes;
 mod vpn;
 

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
-use super::volume_backups;
+use super::{volume_backups, volume_deploys};
 use crate::support::{command_output, preset};
 
 const DOCKERFILE: &str = r#"FROM python:3.13-slim
@@ -66,6 +66,7 @@ pub(super) fn checks() -> Checks {
     checks.require("applications, `migrate` and `run` share an encrypted volume", deploy);
 
     checks.run("a new version and an evicted replica wait for the one before", replace_replicas);
+    checks.run("a failed deploy ends when the old version serves again", volume_deploys::fail);
     checks.run("`volume move` and `maintenance` move the volumes", move_on_purpose);
     checks.run("an interrupted move is undone by `up`", interrupt_a_move);
     checks.run("the guards move the volumes after a power loss", lose_power);

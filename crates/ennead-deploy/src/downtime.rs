@@ -1,0 +1,116 @@
+//! Keeps the replacement of an application with volumes short. Its replica stops before the next
+//! one starts, so its users wait until that one serves, or until it is given up.
+
+use std::time::Duration;
+
+use ennead_components::kubernetes::apps::{PULL, Release};
+use ennead_components::kubernetes::shell::IN_CONTAINER;
+use ennead_host::clock::Stopwatch;
+use ennead_terminal::error::CommandError;
+
+use super::cluster::{Awaited, Cluster};
+use super::objects::{Kind, Objects, Pod, Workload};
+use super::rollout::{Rollout, of_deployment, unready};
+
+/// Shorter than the life of a job that pulls, whose end counts as a success.
+const IMAGE: Awaited = Awaited { name: "the image", max: Duration::from_mins(9), is_urgent: false };
+/// The CPU time between two looks that counts as work, in hundredths of a second.
+const WORK_TICKS: u64 = 30;
+
+/// The time since a replica that served was told to stop.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Downtime(Stopwatch);
+
+impl Downtime {
+    /// Returns how long the application was down, if it serves now.
+    pub(crate) fn text(self) -> String {
+        format!("was down for at most {} s", self.0.elapsed().as_secs() + 1)
+    }
+
+    pub(crate) fn begin() -> Self {
+        Self(Stopwatch::start())
+    }
+}
+
+/// Returns whether a deployment has replicas, and all of them are ready.
+pub(crate) fn is_up(objects: &Objects) -> bool {
+    let has_replicas = objects.deployments.first().is_some_and(|it| it.spec.replicas > 0);
+    has_replicas && of_deployment(objects) == Rollout::Done
+}
+
+/// Waits until the worker of the running replica has pulled a release's image.
+pub(crate) async fn wait_for_image(
+    cluster: &Cluster,
+    release: &Release<'_>,
+) -> Result<(), CommandError> {
+    let app = &release.app.name;
+    let replicas = cluster.get(&[Kind::Pod], &format!("app={app}")).await?;
+    let Some(worker) = replicas.nodes_of_ready_pods().next() else { return Ok(()) };
+
+    let (kinds, selector) = ([Kind::Job, Kind::Pod], format!("{PULL}={app}"));
+    let judge = |objects: &Objects| of_pull(objects, worker, release.image);
+    cluster.follow(app, &kinds, &selector, IMAGE, judge).await.map_err(|failure| {
+        CommandError::failed(format!("{app}: {worker} did not get the image: {}", failure.why))
+            .hint("the running version was not stopped; see `ennead status`")
+    })
+}
+
+/// Returns the state of a pull. Its container fails to start once the image is there, and then its
+/// job removes itself.
+fn of_pull(objects: &Objects, worker: &str, image: &str) -> Rollout {
+    let pulls = |job: &&Workload| {
+        let pod = &job.spec.template.spec;
+        pod["nodeName"] == worker && pod["containers"][0]["image"] == image && !job.has_ended()
+    };
+    let Some(job) = objects.jobs.iter().find(pulls) else { return Rollout::Done };
+
+    let is_own = |pod: &&Pod| pod.metadata.labels.get("job-name") == Some(&job.metadata.name);
+    let pod = objects.pods.iter().find(is_own);
+    let container = pod.and_then(|pod| pod.status.container_statuses.first());
+    if container.is_some_and(|it| it.state.terminated.is_some()) {
+        return Rollout::Done;
+    }
+
+    let mut wait = pod.and_then(unready).unwrap_or_default();
+    if wait.why.is_empty() {
+        "the worker has not begun to pull it".clone_into(&mut wait.why);
+    }
+    Rollout::Waits(wait)
+}
+
+/// What a starting replica had done at the last look. It tells a slow start from a hang.
+#[derive(Default)]
+pub(crate) struct Activity {
+    log: String,
+    ticks: Option<u64>,
+}
+
+impl Activity {
+    /// Returns whether a replica has neither logged anything new nor used the CPU since the last
+    /// call. If that is not known, it is not idle.
+    pub(crate) async fn is_idle(&mut self, cluster: &Cluster, pod: &str) -> bool {
+        // A process may end before it is read.
+        let read = format!("{IN_CONTAINER} cat /proc/[0-9]*/stat; true");
+        let processes =
+            cluster.kubectl(&["exec", pod, "--", IN_CONTAINER, "sh", "-c", &read]).await;
+        let ticks = processes.ok().as_deref().and_then(cpu_ticks);
+        let log = cluster.kubectl(&["logs", pod, "--tail=3"]).await.unwrap_or_default();
+
+        let used = self.ticks.zip(ticks).map(|(before, now)| now.abs_diff(before));
+        let is_idle = log == self.log && used.is_some_and(|it| it < WORK_TICKS);
+        *self = Self { log, ticks };
+        is_idle
+    }
+}
+
+/// Returns the CPU time of some processes and of their ended children; `None` if there are none.
+/// Source: fields 14 to 17 in `proc_pid_stat(5)`.
+fn cpu_ticks(processes: &str) -> Option<u64> {
+    let after_names = processes.lines().filter_map(|line| Some(line.rsplit_once(") ")?.1));
+    let fields = after_names.flat_map(|rest| rest.split(' ').skip(11).take(4));
+    fields.filter_map(|field| field.parse::<u64>().ok()).reduce(u64::saturating_add)
+}
+
+#[cfg(test)]
+#[path = "downtime_tests.rs"]
+mod tests;
