@@ -318,12 +318,8 @@ fn only_for_apps(
 
     let mut components = plan.steps.iter().filter_map(Step::component);
     let changes_caches = components.any(|it| [valkey::NAME, cache_proxy::NAME].contains(&it));
-    let follows_caches = |order: &NodeOrder| {
-        let name = &order.component;
-        let is_beside = spec.fleet.running(valkey::NAME).any(|node| node.name == order.node);
-        // Pods get the memory that caches leave.
-        changes_caches && (FOLLOW_CACHES.contains(&name) || name == kubelet::NAME && is_beside)
-    };
+    let follows_caches =
+        |order: &NodeOrder| changes_caches && FOLLOW_CACHES.contains(&&order.component);
 
     let is_for_apps = |step: &Step| {
         let StepAction::Converge { order } = &step.action else { return false };
@@ -398,22 +394,5 @@ mod tests {
         assert_eq!(part.steps.iter().filter(|step| is_alias(step, &inventory)).count(), 1);
         let ids: BTreeSet<&StepId> = part.steps.iter().map(|step| &step.id).collect();
         assert!(part.steps.iter().flat_map(|step| &step.after).all(|id| ids.contains(id)));
-    }
-
-    #[test]
-    fn pruning_a_cache_does_not_restart_kubelet_after_the_rollout() {
-        let text = include_str!("../../ennead/tests/scenarios/intruder.toml");
-        let spec = parse_spec(text, Catalogue::embedded()).spec.unwrap();
-        let name = "old".parse().unwrap();
-        let old = RunningApp { name, route: None, database: None, cache: "old".parse().ok() };
-        let meanwhile = Fleet { leaving_apps: vec![old], ..spec.fleet.clone() };
-
-        let order = |component, fleet: &Fleet| {
-            let node = fleet.running(kubelet::NAME).next().unwrap();
-            order_for(find(component).unwrap(), &Context { fleet, ..spec.context() }, node)
-        };
-
-        assert!(order(valkey::NAME, &meanwhile) != order(valkey::NAME, &spec.fleet));
-        assert!(order(kubelet::NAME, &meanwhile) == order(kubelet::NAME, &spec.fleet));
     }
 }

@@ -52,7 +52,7 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     plan::declare(
         context,
         node,
-        plan::pods_memory_mib(context, node),
+        plan::pods_limit_mib(context, node),
         disk::reserve_mib(context, node),
     )
 }

@@ -1,5 +1,6 @@
 //! What a worker needs on a node.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use askama::Template;
@@ -177,17 +178,20 @@ pub(super) fn pods_memory_mib(context: &Context<'_>, node: &Node) -> u32 {
         return pods_mib;
     }
 
-    // Caches that a deploy is about to prune do not count, or it would restart kubelet once more
-    // at its end. After a restart, kubelet calls pods unready that are younger than 10 s.
-    if !context.fleet.leaving_apps.is_empty() {
-        let fleet = Fleet { leaving_apps: Vec::new(), ..context.fleet.clone() };
-        return pods_memory_mib(&Context { fleet: &fleet, ..*context }, node);
-    }
-
     let others = components_of(context, node).into_iter().filter(|it| it.name != NAME);
     let taken: u32 = others.map(|component| component.offers(context, node).memory_mib).sum();
     let total = u32::try_from(node.memory_bytes >> 20).unwrap_or(u32::MAX);
     total.saturating_sub(taken).saturating_sub(OWN_MEMORY_MIB)
+}
+
+/// Returns the limit that kubelet gets: the pods' memory as if the spec had no applications.
+/// kubelet reads it only when it starts, and then calls young pods unready and ends those that do
+/// not fit. So `check` alone counts what further caches and volumes take.
+pub(super) fn pods_limit_mib(context: &Context<'_>, node: &Node) -> u32 {
+    let fleet = Fleet { apps: BTreeMap::new(), leaving_apps: Vec::new(), ..context.fleet.clone() };
+    let mut node = node.clone();
+    node.components.retain(|it| it != components::VOLUMES && it != components::VOLUME_BACKUP);
+    pods_memory_mib(&Context { fleet: &fleet, ..*context }, &node)
 }
 
 /// `pods_mib` is the pods' memory, and `reserve_mib` the disk space that they must leave free.
