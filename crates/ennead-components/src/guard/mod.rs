@@ -6,7 +6,7 @@ mod observe;
 mod plan;
 mod spec;
 
-pub use plan::hold;
+pub use plan::{VOLUMES_PATH, hold};
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

@@ -4,7 +4,8 @@ use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, Timing, VolumeGroup, components};
+use ennead_model::{Fleet, Node, NodeAction, OnChange, Ref, RefKind, Timing, components};
+use serde_json::json;
 
 use super::NAME;
 use crate::action::{directory, file, peers, succeeds, udp, unit};
@@ -16,6 +17,9 @@ use crate::{Context, Declaration, Disruption, Priority, Usage, etcd, haproxy, po
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
 const DIR: &str = "/etc/ennead/guard";
 const TOKEN_PATH: &str = "/etc/ennead/guard/cloud-token";
+/// The volumes that a guard watches, as JSON; absent if there are none. The daemon notices changes
+/// itself, so that fast failover does not pause when applications come and go.
+pub const VOLUMES_PATH: &str = "/etc/ennead/guard/volumes.json";
 const UNIT_NAME: &str = "ennead-guard.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-guard.service";
 const HEALTH_DEADLINE_S: u32 = 30;
@@ -57,10 +61,6 @@ struct Config<'a> {
     vantages: Vec<(&'a str, &'a str)>,
     balancers: Vec<&'a str>,
     workers: Vec<Worker<'a>>,
-    /// Empty unless this guard watches the volumes of applications.
-    volume_groups: Vec<VolumeGroup>,
-    volumes_port: u16,
-    watchers: Vec<&'a str>,
     socket: Option<&'a str>,
     endpoints: Vec<String>,
     heirs: Vec<String>,
@@ -88,6 +88,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         certificates: vec![leaf(context, node, &CLIENT)],
         files: vec![
             file(CONFIG_PATH, render(&config(context, node))),
+            volumes_file(context.fleet, node),
             token_file(node, TOKEN_PATH),
             file(UNIT_PATH, render(&Unit { config: CONFIG_PATH })),
         ],
@@ -129,8 +130,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
     });
     let vantages = fleet.running(NAME).map(|guard| (guard.name.as_str(), guard.site.as_str()));
     let leaders = fleet.running(NAME).filter(|guard| holds_token(guard));
-    let watchers: Vec<&str> = volumes::watchers(fleet).map(|it| it.name.as_str()).collect();
-    let is_watcher = watchers.contains(&node.name.as_str());
 
     Config {
         node: node.name.as_str(),
@@ -146,9 +145,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
             .map(|balancer| balancer.name.as_str())
             .collect(),
         workers: workers(context, node),
-        volume_groups: if is_watcher { fleet.volume_groups() } else { Vec::new() },
-        volumes_port: volumes::PORT,
-        watchers,
         socket: node.components.contains(components::HAPROXY).then_some(haproxy::SOCKET),
         endpoints: etcd::client_urls(context, node),
         heirs: heirs(context, node),
@@ -159,6 +155,17 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         token: TOKEN_PATH,
         timing: &options.timing,
     }
+}
+
+fn volumes_file(fleet: &Fleet, node: &Node) -> NodeAction {
+    let watchers: Vec<&str> = volumes::watchers(fleet).map(|it| it.name.as_str()).collect();
+    let groups = fleet.volume_groups();
+    if groups.is_empty() || !watchers.contains(&node.name.as_str()) {
+        return NodeAction::Absent { path: VOLUMES_PATH.into() };
+    }
+
+    let watched = json!({ "port": volumes::PORT, "watchers": watchers, "groups": groups });
+    file(VOLUMES_PATH, format!("{watched:#}\n"))
 }
 
 /// Returns the workers of Kubernetes, if this node has an API server to notify about them.

@@ -9,6 +9,7 @@ mod pods;
 
 pub use crate::NoOptions as Options;
 pub use action::Action;
+pub use plan::NAMES_PATH;
 
 use ennead_model::{ComponentName, Notice, components};
 

@@ -22,6 +22,9 @@ const DROP_IN_PATH: &str = "/etc/systemd/system/keepalived.service.d/ennead.conf
 const CONFIG_PATH: &str = "/etc/ennead/entry.toml";
 const DIR: &str = "/etc/ennead/entry";
 const TOKEN_PATH: &str = "/etc/ennead/entry/cloud-token";
+/// The names that need a public certificate, as a JSON list. The daemon notices changes itself, so
+/// that it goes on watching the floating IPs when applications come and go.
+pub const NAMES_PATH: &str = "/etc/ennead/entry/names.json";
 const UNIT_NAME: &str = "ennead-entry.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-entry.service";
 const HEALTH_DEADLINE_S: u32 = 30;
@@ -103,7 +106,6 @@ struct Config<'a> {
     listen: Option<String>,
     clients: Vec<Client<'a>>,
     records: Vec<(&'a str, Vec<Ref>)>,
-    names: Vec<&'a str>,
     dir: &'a str,
     socket: &'a str,
     options: &'a haproxy::Options,
@@ -147,6 +149,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
 
     super::pods::add(&mut declaration, context);
+    if context.options.haproxy.acme_contact.is_some() {
+        let names = serde_json::json!(haproxy::public_names(context.fleet));
+        declaration.files.push(file(NAMES_PATH, format!("{names:#}\n")));
+    }
     if is_proxy(context, node) {
         let purpose = "requests of load balancers without the cloud's token";
         declaration.ports.push(tcp(PROXY_PORT, peers(&[NAME]), purpose).accepts(&[CLIENT.name]));
@@ -254,7 +260,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node, peers: &'a [Peer]) -> Co
         listen: is_proxy.then(|| format!("{}:{PROXY_PORT}", node.address)),
         clients: if is_proxy { clients(context) } else { Vec::new() },
         records: haproxy::entries(context.fleet, node).filter_map(record).collect(),
-        names: haproxy::public_names(context.fleet).into_iter().collect(),
         dir: haproxy::PUBLIC_PATH,
         socket: haproxy::SOCKET,
         options: &context.options.haproxy,

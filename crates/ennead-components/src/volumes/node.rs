@@ -27,7 +27,7 @@ pub fn backup_unit(volume: &VolumeName) -> String {
 }
 
 /// What a worker needs to know about the volumes.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     pub node: NodeName,
     pub address: Ipv4Addr,
@@ -42,7 +42,7 @@ pub struct Settings {
 }
 
 /// A volume as the spec wants it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeSettings {
     /// The cloud's ID, which is part of the device's name.
     pub id: String,

@@ -39,9 +39,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         // Guards switch the worker off if it does not answer.
         priorities: vec![(UNIT.to_owned(), Priority::Heartbeat)],
+        // The daemons notice new settings themselves.
         units: vec![
             unit(FLUSH_UNIT, OnChange::Restart, &[FLUSH_UNIT_PATH.into()]),
-            unit(UNIT, OnChange::Restart, &[SETTINGS_PATH.into(), UNIT_PATH.into()]),
+            unit(UNIT, OnChange::Restart, &[UNIT_PATH.into()]),
         ],
         ports: vec![tcp(PORT, peers(&[components::GUARD]), "which volumes a worker has")],
         health: Some(Condition::All {

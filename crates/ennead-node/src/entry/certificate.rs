@@ -104,6 +104,7 @@ impl Certificates {
         }
 
         stored.retain(|name, _| acme.names.contains(name));
+        self.failures.retain(|name, _| acme.names.contains(name));
         let lives = stored.iter().map(|(name, stored)| (name.clone(), life_left(&stored.pem)));
         self.life_left = lives.collect();
 

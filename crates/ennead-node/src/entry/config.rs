@@ -78,7 +78,9 @@ pub(super) struct Acme {
     pub(super) directory: String,
     /// Contact address for the CA.
     pub(super) contact: String,
-    /// The names that users connect to.
+    /// The names that users connect to. Only earlier versions wrote them here, and not into a file
+    /// of their own.
+    #[serde(default)]
     pub(super) names: Vec<String>,
     /// The directory from which HAProxy reads certificates.
     #[serde(rename = "folder")]

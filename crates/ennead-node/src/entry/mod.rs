@@ -33,10 +33,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_components::keepalived::NAMES_PATH;
 use ennead_host::clock::pause_for;
 use ennead_host::{HostError, files};
 use thiserror::Error;
 
+use crate::disks::read_json;
 use crate::guard::etcd::{Etcd, TlsFiles};
 use certificate::Certificates;
 use config::{Config, EtcdConfig};
@@ -150,10 +152,16 @@ async fn lead(config: &Config, etcd: Arc<Etcd>, leads: &AtomicBool, board: &Boar
 /// Installs certificates, and orders them while this node leads. Returns at once if the platform's
 /// own CA issues them; otherwise it never returns.
 async fn keep_certificate(config: &Config, etcd: Arc<Etcd>, leads: &AtomicBool, board: &Board) {
-    let Some(acme) = &config.acme else { return };
+    let Some(mut acme) = config.acme.clone() else { return };
     let mut certificates = Certificates::new(etcd);
     loop {
-        let round = certificates.round(config, acme, leads.load(Ordering::Relaxed));
+        match read_json::<Vec<String>>(NAMES_PATH) {
+            Ok(Some(names)) => acme.names = names,
+            Ok(None) => {}
+            Err(problem) => tracing::warn!("{}", problem.error),
+        }
+
+        let round = certificates.round(config, &acme, leads.load(Ordering::Relaxed));
         board.round("the public certificates", CERTIFICATE_MAX, round).await;
         board.change(|status| {
             status.life_left = certificates.life_left();

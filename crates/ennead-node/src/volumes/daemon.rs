@@ -34,38 +34,49 @@ const BACKUP_EVERY: SignedDuration = SignedDuration::from_hours(1);
 /// Long, because each attempt may make writes wait.
 const BACKUP_RETRY: Duration = Duration::from_mins(30);
 
-/// Runs until it is killed. Returns only if it cannot start.
+/// Runs until it is killed. Returns only if it cannot start, or cannot use new settings.
 pub async fn run() -> Result<()> {
     let settings = settings()?;
     files::make_private_directory(MOUNTS.into())?;
     files::make_private_directory(RUNTIME.into())?;
-    for volume in Volume::all(&settings) {
-        volume.link()?;
-    }
 
     let listener = TcpListener::bind((settings.address, PORT)).await.map_err(|error| {
         VolumeError(format!("cannot listen on {}:{PORT}: {error}", settings.address))
     })?;
-    tokio::spawn(answer_guards(listener, settings.clone()));
+    tokio::spawn(answer_guards(listener));
 
-    let mut daemon = Daemon { settings: &settings, synced: None, backups: BTreeMap::new() };
     loop {
+        serve_until_changed().await?;
+    }
+}
+
+/// Serves the volumes until the settings change.
+async fn serve_until_changed() -> Result<()> {
+    let current = settings()?;
+    for volume in Volume::all(&current) {
+        volume.link()?;
+    }
+
+    let mut daemon = Daemon { settings: &current, synced: None, backups: BTreeMap::new() };
+    while settings()? == current {
         if let Err(error) = daemon.converge().await {
             tracing::warn!("{error}");
             pause_for(INTERVAL * 4).await;
         }
         pause_for(INTERVAL).await;
     }
+    Ok(())
 }
 
 /// Tells each client which volumes are attached. An answer also shows that this worker's processes
 /// still run.
-async fn answer_guards(listener: TcpListener, settings: Settings) {
+async fn answer_guards(listener: TcpListener) {
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             pause_for(INTERVAL).await;
             continue;
         };
+        let Ok(settings) = settings() else { continue };
         let attached = Volume::all(&settings).filter(Volume::is_attached);
         let names: Vec<&VolumeName> = attached.map(|volume| volume.name).collect();
         if let Err(error) = stream.write_all(serde_json::json!(names).to_string().as_bytes()).await

@@ -24,9 +24,6 @@ fn the_daemon_understands_the_file() {
         address: [10, 0, 0, 1].into(),
     };
     let config = Config {
-        volume_groups: vec![["files".parse().unwrap(), "index".parse().unwrap()].into()],
-        volumes_port: 7434,
-        watchers: vec!["n1"],
         node: "n1",
         scope: "shop",
         echo_port: 7433,
@@ -51,7 +48,6 @@ fn the_daemon_understands_the_file() {
     let text = resolve_text(&render(&config), &FakeReferences).unwrap();
     let parsed: ennead_guard::config::Config = toml::from_str(&text).unwrap();
     assert_eq!(parsed.timing, timing);
-    assert_eq!(parsed.volumes.unwrap().groups[0].len(), 2);
     assert_eq!(parsed.databases.len(), 2);
     assert_eq!(parsed.databases.values().next().unwrap().server.0, 42);
     assert_eq!((parsed.vantages.len(), parsed.leaders.len()), (2, 1));

@@ -12,14 +12,16 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ennead_components::guard::VOLUMES_PATH;
 use ennead_guard::config::Volumes;
 use ennead_host::clock::{Stopwatch, pause_for, timeout};
 use ennead_model::{NodeName, VolumeName};
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
 use super::tasks::Tasks;
+use crate::disks::read_json;
 
 /// Interval between requests to a worker, and timeout for its answer.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -60,11 +62,31 @@ struct Watch<'a> {
     heard: Mutex<Heard>,
 }
 
-/// Watches the volumes. Returns at once if there are none, otherwise never.
+/// Watches the volumes, and starts over whenever their list changes. Never returns.
 pub(crate) async fn watch(tasks: Arc<Tasks>) {
-    let Some(volumes) = &tasks.config.volumes else { return };
-    let watch = Watch { tasks: &tasks, volumes, heard: Mutex::default() };
-    tokio::join!(watch.listen(), watch.rescue_missing());
+    let current = || {
+        let written = read_json::<Volumes>(VOLUMES_PATH).ok().flatten();
+        written.or_else(|| tasks.config.volumes.clone())
+    };
+
+    loop {
+        let watched = current();
+        let changed = async {
+            while current() == watched {
+                pause_for(INTERVAL).await;
+            }
+        };
+        let Some(volumes) = &watched else {
+            changed.await;
+            continue;
+        };
+
+        let watch = Watch { tasks: &tasks, volumes, heard: Mutex::default() };
+        tokio::select! {
+            () = changed => {}
+            ((), ()) = join(watch.listen(), watch.rescue_missing()) => {}
+        }
+    }
 }
 
 impl Watch<'_> {
