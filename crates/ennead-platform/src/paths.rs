@@ -27,9 +27,16 @@ pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
 /// Returns the directory with the image store for an application's builds. A Dockerfile can read
 /// and change its whole store, so only applications that get the same image share one.
 pub fn builder(spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
-    let owner = spec.fleet.apps.values().find(|other| app.shares_image_with(other)).unwrap_or(app);
-    let key = format!("{} {} {context}", spec.platform, owner.name);
-    cache().join(format!("builders/{:.16}", sha256_hex(key)))
+    let of = |owner: &App| {
+        let key = format!("{} {} {context}", spec.platform, owner.name);
+        cache().join(format!("builders/{:.16}", sha256_hex(key)))
+    };
+    let sharing = spec.fleet.apps.values().filter(|other| app.shares_image_with(other));
+    let stores: Vec<Utf8PathBuf> = sharing.map(of).collect();
+
+    // In an empty store, the build would make another image, and so replace the running replicas.
+    let used = stores.iter().find(|store| store.is_dir());
+    used.or(stores.first()).cloned().unwrap_or_else(|| of(app))
 }
 
 /// Returns the directory for images on their way to registries, and for notes of their digests.
