@@ -62,6 +62,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
             let public_routes = fleet.routes.values().filter(|_| !app.internal);
             let others = others.filter_map(|other| other.route.as_ref());
             check_free(&table, route, public_routes.chain(others));
+            check_port(&table, &app.name, &apps);
             if app.internal && gateways(fleet).is_empty() {
                 let message = "nobody can reach it: the platform has no VPN";
                 let hint = "choose its gateways; see docs/guide/security.md#vpn";
@@ -266,12 +267,31 @@ fn read_route(table: &Section<'_, '_>, name: &AppName, taken: &mut BTreeSet<u16>
     Some(Route { name, hosts, path, strip_path, cors, api_key, backends })
 }
 
+/// Returns the ports that an application may get, the one that it prefers first.
+fn ports_for(name: &str) -> impl Iterator<Item = u16> {
+    let sum = name.bytes().fold(0_usize, |sum, byte| (sum * 31 + usize::from(byte)) % 1_000_003);
+    let pairs = NODE_PORTS.len() / 2;
+    NODE_PORTS.step_by(2).cycle().skip(sum % pairs).take(pairs)
+}
+
+/// Warns if another application has the port that this one prefers.
+fn check_port(table: &Section<'_, '_>, name: &AppName, others: &BTreeMap<AppName, App>) {
+    let Some(preferred) = ports_for(name.as_str()).next().map(Backends::App) else { return };
+    let has_it = |app: &&App| app.route.as_ref().is_some_and(|route| route.backends == preferred);
+    let Some(App { name: other, .. }) = others.values().find(has_it) else { return };
+
+    let message = format!(
+        "its name leads to the workers' port that {other} has, so adding or removing {other} \
+         gives {name} another port, and cuts it off until it is deployed again"
+    );
+    let hint = "if one of the two does not run yet, give it another name";
+    table.note(Finding::warning("app-port-taken", table.path(), message).hint(hint));
+}
+
 /// Derives a port from the application's name, so that it rarely changes when other applications
 /// are added or removed. Also reserves the next port, which is for health checks.
 fn free_port(name: &str, taken: &mut BTreeSet<u16>) -> Option<u16> {
-    let sum = name.bytes().fold(0_usize, |sum, byte| (sum * 31 + usize::from(byte)) % 1_000_003);
-    let pairs = NODE_PORTS.len() / 2;
-    let mut ports = NODE_PORTS.step_by(2).cycle().skip(sum % pairs).take(pairs);
+    let mut ports = ports_for(name);
     let port = ports.find(|port| !taken.contains(port) && !taken.contains(&(port + 1)))?;
     taken.extend([port, port + 1]);
     Some(port)
