@@ -147,6 +147,7 @@ async fn checked_steps(
 ) -> Result<Vec<Step>, CommandError> {
     refuse_to_cut_off(&known_to_nodes(cluster, not_in_spec).await?)?;
 
+    session.say_falling_shares(inventory);
     let needed = only_for_apps(session.spec(), inventory, whole.clone(), |_| true);
     if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
         ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");

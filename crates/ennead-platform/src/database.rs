@@ -187,6 +187,7 @@ pub async fn ensure(
 ) -> Result<(), CommandError> {
     let application = application(session, name, password, old_password)?;
     ask(session, primary, &Request::ensure_application(application, shares(session))).await?;
+    session.remember_set_shares(name);
 
     for extension in extensions(session, name)? {
         create_extension(session, primary, name, extension).await?;

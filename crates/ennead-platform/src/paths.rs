@@ -61,6 +61,11 @@ pub(crate) fn remembered(global: &Global, spec: &Spec) -> Utf8PathBuf {
     state_directory().join("platforms").join(format!("{}.json", of_platform(global, spec)))
 }
 
+/// Returns the path of the file with the last known connection limits of a platform's databases.
+pub(crate) fn shares(global: &Global, spec: &Spec) -> Utf8PathBuf {
+    state_directory().join("platforms").join(format!("{}.shares", of_platform(global, spec)))
+}
+
 /// Returns the paths of the file that is locked while this machine changes a platform, and of the
 /// file with the name of the lock's holder.
 pub(crate) fn change_lock(global: &Global, spec: &Spec) -> (Utf8PathBuf, Utf8PathBuf) {

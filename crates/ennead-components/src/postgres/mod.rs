@@ -10,6 +10,7 @@ pub mod collation;
 mod copy;
 pub mod drill;
 pub mod extensions;
+mod falls;
 mod forecast;
 mod home;
 mod late;
@@ -33,6 +34,7 @@ mod vacuum;
 mod wal_limits;
 
 pub use action::{Action, HandOver};
+pub use falls::{RunningShare, falling_shares, running_shares};
 pub use late::Late;
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;

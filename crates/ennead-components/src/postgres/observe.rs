@@ -48,6 +48,8 @@ struct Row {
     following: Option<String>,
     /// The names of the settings from `ALTER SYSTEM`. Their values may be secret.
     overridden: Option<String>,
+    /// The limit and the open connections of each database, as JSON.
+    shares: Option<String>,
     connections: u32,
 }
 
@@ -102,6 +104,7 @@ fn observed(row: Row) -> Observed {
         ("connections".to_owned(), row.connections.to_string()),
     ]);
     facts.extend(row.overridden.map(|names| ("overridden".to_owned(), names)));
+    facts.extend(row.shares.map(|json| (super::falls::FACT.to_owned(), json)));
 
     if row.in_recovery {
         facts.insert("streaming".to_owned(), row.streaming.to_string());

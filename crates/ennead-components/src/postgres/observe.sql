@@ -30,4 +30,13 @@ SELECT row_to_json(seen) FROM (SELECT
     (SELECT string_agg(DISTINCT name[1], ', ')
         FROM regexp_matches(encode(pg_read_binary_file('postgresql.auto.conf', 0, 1000000, true), 'escape'), '^ *([A-Za-z0-9_.]+)', 'gn') name
         WHERE name[1] <> 'synchronized_standby_slots') AS overridden,
+    -- The logins are those of `shares.sql` in ennead-database, without the one for migrations.
+    (SELECT coalesce(jsonb_object_agg(datname, share), '{}')::text FROM (
+        SELECT datname, jsonb_build_object('limit', max(rolconnlimit), 'open', coalesce(max(sessions), 0)) AS share
+        FROM pg_database JOIN pg_roles r
+            ON starts_with(rolname, datname) AND substr(rolname, length(datname) + 1) ~ '^(|_[0-9a-f]{7})$'
+            OR datname = 'supabase' AND rolname IN ('authenticator', 'supabase_auth_admin', 'supabase_storage_admin')
+        LEFT JOIN (SELECT usesysid, count(*) AS sessions FROM pg_stat_activity WHERE backend_type = 'client backend' GROUP BY 1) used
+            ON usesysid = r.oid
+        WHERE rolconnlimit > 0 GROUP BY 1) databases) AS shares,
     (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections) seen

@@ -22,13 +22,13 @@ pub(crate) struct Shares<'a> {
 
 /// Returns how many connections the spec's databases may have together. The rest is for other
 /// databases, migrations, monitoring and operators.
-fn available(context: &Context<'_>) -> u32 {
+pub(super) fn available(context: &Context<'_>) -> u32 {
     connections_max(context) / 5 * 4
 }
 
 /// Returns the smallest share that works: one connection for each worker, and two that bypass the
 /// poolers.
-fn least(context: &Context<'_>) -> u32 {
+pub(super) fn least(context: &Context<'_>) -> u32 {
     u32::try_from(context.fleet.running(components::POOLER).count() + 2).unwrap_or(u32::MAX)
 }
 
@@ -128,13 +128,12 @@ fn sessions(context: &Context<'_>, database: &str, share: u32) -> Option<Finding
     let running = |app: &&App| if app.schedule.is_some() { 1 } else { app.replicas };
     let replicas: u32 = direct.iter().map(running).sum();
     // A database's applications are deployed one at a time. Old replicas keep their sessions while
-    // they stop.
-    let new = direct.iter().map(running).max()?;
+    // they stop, except that one with a volume has stopped before the next starts.
+    let new = direct.iter().filter(|app| app.volumes.is_empty()).map(running).max().unwrap_or(0);
     let (usual, in_deploy) = (limit.checked_div(replicas)?, limit / (replicas + new));
 
-    let message = format!(
-        "{database} has {limit} connections: {usual} for each replica, {in_deploy} during a deploy"
-    );
+    let deploy = if new > 0 { format!(", {in_deploy} during a deploy") } else { String::new() };
+    let message = format!("{database} has {limit} connections: {usual} for each replica{deploy}");
     if in_deploy >= SESSIONS_LEAST {
         return Some(Finding::note("database-sessions", place, message));
     }

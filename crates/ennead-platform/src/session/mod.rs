@@ -10,6 +10,7 @@ mod net;
 mod preflight;
 mod remembered;
 mod server_types;
+mod shares;
 mod spec;
 mod vault;
 mod versions;
@@ -51,6 +52,7 @@ pub use preflight::check_cloud;
 use remembered::{Remembered, exists_in_cloud, secrets_elsewhere};
 use secrecy::ExposeSecret as _;
 pub use server_types::check_spec_live;
+pub use shares::share_findings;
 pub use spec::{Checked, check_spec, cloud_access};
 use tokio_util::sync::CancellationToken;
 pub use vault::{OperatorVault, certificate_findings, vault_error};
@@ -387,6 +389,7 @@ impl Session {
         });
         let facts: Vec<_> = facts.buffer_unordered(self.nodes_at_once()).collect().await;
         inventory.nodes.extend(facts);
+        self.remember_shares(&inventory);
         inventory
     }
 

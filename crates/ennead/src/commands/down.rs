@@ -48,6 +48,7 @@ pub(crate) async fn run(global: &Global, args: &DownArgs) -> Result<Exit, Comman
 
     session.forget_connections().await;
     session.forget_nodes();
+    session.forget_shares();
 
     for (step, report) in plan.steps.iter().zip(&walked.report.steps) {
         if let StepAction::Cloud { action: CloudAction::DeleteZone { name } } = &step.action

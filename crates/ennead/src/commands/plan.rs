@@ -13,5 +13,6 @@ use crate::output::print_plan;
 pub(crate) async fn run(global: &Global, args: &PlanArgs) -> Result<Exit, CommandError> {
     let session = Session::open_to_plan(global, true).await?;
     let inventory = session.observe().await?;
+    session.say_falling_shares(&inventory);
     print_plan(&session.decide(&inventory, &args.allow_destroy, whole_plan), args.json)
 }

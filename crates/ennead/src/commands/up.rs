@@ -81,12 +81,14 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
 
     if args.dry_run {
         let inventory = session.observe().await?;
+        session.say_falling_shares(&inventory);
         return print_plan(&session.decide(&inventory, &args.allow_destroy, whole_plan), args.json);
     }
 
     refuse_open_backups(&session, &args).await?;
     let mut lock = Some(session.lock("up", args.wait).await?);
     let mut round = plan_round(&session, &args).await?;
+    session.say_falling_shares(&round.inventory);
     if let Some(permitted) = ask_to_destroy(&round.plan, args.json) {
         args.allow_destroy.extend(permitted);
         round = plan_round(&session, &args).await?;

@@ -27,6 +27,8 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, Comma
         checked.findings.extend(session::certificate_findings(global));
         let migrations = checked.spec().map(|spec| migration_findings(global, spec));
         checked.findings.extend(migrations.unwrap_or_default());
+        let shares = checked.spec().map(|spec| session::share_findings(global, spec));
+        checked.findings.extend(shares.unwrap_or_default());
         checked.findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
 
         if args.live
