@@ -39,6 +39,7 @@ mod logs;
 mod maintenance;
 mod migrations;
 mod move_in;
+mod neighbours;
 mod old_keys;
 mod operator;
 mod people;

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
+use super::neighbours::add_an_application;
 use super::{volume_backups, volume_deploys};
 use crate::support::{command_output, preset};
 
@@ -76,6 +77,7 @@ pub(super) fn checks() -> Checks {
     checks.run("`replace` moves the volumes first", replace_the_worker);
     checks.run("a volume is deleted only by name, and only `up` buys one", delete_and_add);
     checks.run("`up --restore` brings the volumes back from the bucket", volume_backups::lose_all);
+    checks.run("adding an application fails no request of another", add_an_application);
 
     checks
 }
