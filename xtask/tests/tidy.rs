@@ -307,9 +307,10 @@ const OFFERED: &[(&str, &str)] = &[
                key_generation volume_id"),
     ("etcd", "DATABASE KUBERNETES KUBERNETES_COMPONENT Options client client_urls"),
     ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits OWN_FUNCTIONS_ONLY Options PATRONI \
-                  POOLER PORT REST_PORT SOCKET_DIRECTORY Shares USER WalLimits add_software \
-                  confined confined_with data_directory query query_in request shares"),
-    ("pgbouncer", "Renewal memory_mib"),
+                  PLATFORM POOLER PORT REST_PORT SOCKET_DIRECTORY Shares USER WalLimits \
+                  add_software confined confined_with data_directory query query_in request \
+                  shares"),
+    ("pgbouncer", "Renewal await_lookup memory_mib"),
     ("haproxy", "CUT_SESSIONS DIRECT_PORT Options PODS_PATH PUBLIC_PATH READ_PORT SOCKET \
                  STATUS_PORT STEER_READS WRITE_PORT entries gate public_names route_ports"),
     ("pooler", "PORT READ_SESSIONS_PORT SESSIONS_PORT host"),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_components::leaf::CA_PATH;
+use ennead_database::superuser::PLATFORM;
 use ennead_database::{Connection, Error, Identifier, sql};
 use ennead_host::clock::{pause_for, timeout};
 use ennead_host::files;
@@ -131,12 +132,14 @@ impl Defaults {
     }
 }
 
-/// Returns the clients' pools, which excludes the console and the pool that looks up passwords.
+/// Returns the pools of applications' own databases. All applications share `postgres`, so none may
+/// have its pools renewed.
 async fn pools(console: &Connection) -> Result<Vec<Pool>, Error> {
     let read = |message: &SimpleQueryMessage| {
         let SimpleQueryMessage::Row(row) = message else { return None };
         let column = |name: &str| row.try_get(name).ok().flatten();
-        let database = column("database").filter(|it| !["pgbouncer", "postgres"].contains(it))?;
+        let others = ["pgbouncer", "postgres", PLATFORM];
+        let database = column("database").filter(|it| !others.contains(it))?;
         Some(Pool {
             database: Identifier::new(database).ok()?,
             role: column("user")?.to_owned(),

@@ -29,7 +29,7 @@ pub(super) const LATER: &str = "ennead-backup-prove-later.timer";
 const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 
 /// Lists the databases that may contain users' tables.
-pub const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1' ORDER BY datname";
+pub const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN ('template1', 'ennead-platform') ORDER BY datname";
 
 /// Arguments of `prove`.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -16,13 +16,13 @@ use super::failure;
 use super::repository::Found;
 use super::scratch::{LONG, Scratch};
 use crate::component::ComponentError;
-use crate::postgres::USER;
+use crate::postgres::{PLATFORM, USER};
 use crate::stall;
 
 /// Lower OIDs belong to PostgreSQL's own databases.
 const FIRST_USER_OID: u32 = 16_384;
-/// Needed to connect, even if somebody has recreated them.
-const SYSTEM_DATABASES: [&str; 3] = ["postgres", "template0", "template1"];
+/// Needed to connect, whatever their OIDs are.
+const SYSTEM_DATABASES: [&str; 4] = [PLATFORM, "postgres", "template0", "template1"];
 
 /// PostgreSQL's options for the replay. Some WAL, such as that for a vacuum, names a page without
 /// containing it, and replay would end at an empty one. Each such page is logged as a warning,

@@ -73,11 +73,17 @@ fn renewal() -> pgbouncer::Renewal<'static> {
         name: "ennead-pooler-renew.service",
         user: USER,
         database: format!(
-            "host=127.0.0.1 port={ROUTE_PORT} user={USER} dbname=postgres sslmode=require"
+            "host=127.0.0.1 port={ROUTE_PORT} user={USER} dbname={} sslmode=require",
+            postgres::PLATFORM
         ),
         console: format!("host=/run/{USER} port={PORT} user=pgbouncer dbname=pgbouncer"),
         options: format!(" --certificate {} --key {KEY_PATH}", OWN.cert_path()),
     }
+}
+
+fn await_lookup() -> NodeAction {
+    let tls = format!("sslmode=require sslcert={} sslkey={KEY_PATH}", OWN.cert_path());
+    pgbouncer::await_lookup(USER, &format!("host=127.0.0.1 port={ROUTE_PORT} user={USER} {tls}"))
 }
 
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
@@ -152,6 +158,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             "keeps clients of the workers' poolers from using their own role",
         )],
         files: files(context, node),
+        prepare: vec![await_lookup()],
         priorities: ["", "-route"]
             .map(|name| (format!("{USER}{name}.service"), Priority::Query))
             .into(),

@@ -94,9 +94,7 @@ pub struct Database {
     pub role: DatabaseName,
     /// File with the role's password, as libpq reads it.
     pub passfile: String,
-    /// Statements that create the role and the schema with which the pooler looks up passwords.
-    pub pooler_sql: String,
-    /// Statements for other roles, which print something only if they change something.
+    /// Statements for the platform's database and roles, which print only if they change something.
     pub roles_sql: String,
 }
 

@@ -25,6 +25,9 @@ const FOUNDED_DEADLINE: Duration = Duration::from_secs(85);
 const FOUNDER_DEADLINE: Duration = Duration::from_mins(1);
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(250);
+/// Whether `postgres` is closed although no pooler can need it. Otherwise, `up` opens it last.
+const IS_NEW: &str =
+    "SELECT to_regproc('pooler.lookup') IS NULL AND to_regrole('\"ennead-guests\"') IS NULL";
 
 pub(super) async fn apply(
     host: &dyn Host,
@@ -143,10 +146,11 @@ async fn catch_up(host: &dyn Host) -> Result<bool, ComponentError> {
 }
 
 async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, ComponentError> {
-    let lookup = host.run_ok(&query("SELECT to_regproc('pooler.lookup') IS NULL")).await?;
-    let lacks_lookup = lookup.stdout_text().trim() == "t";
-    if lacks_lookup {
-        host.run_ok(&script(&database.pooler_sql)).await?;
+    let roles = host.run_ok(&script(&database.roles_sql)).await?;
+
+    let is_new = host.run_ok(&query(IS_NEW)).await?.stdout_text().trim() == "t";
+    if is_new {
+        host.run_ok(&request(&Request::OpenPostgres)).await?;
     }
 
     let lacks_login = !can_log_in(host, database).await?;
@@ -161,9 +165,8 @@ async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, Co
         host.run_ok(&request(&Request::EnsureOwn { database, password })).await?;
     }
 
-    let roles = host.run_ok(&script(&database.roles_sql)).await?;
     host.run_ok(&request(&Request::Harden(None))).await?;
-    Ok(lacks_lookup || lacks_login || !roles.stdout.is_empty())
+    Ok(is_new || lacks_login || !roles.stdout.is_empty())
 }
 
 /// Returns the instance's role once it is settled: the primary, or a replica that receives WAL.
@@ -208,7 +211,7 @@ mod tests {
         let socket = "psql --no-psqlrc --quiet --host /var/run/postgresql";
         let arguments = json!({
             "role": "app", "passfile": "/pass",
-            "pooler_sql": "", "roles_sql": "",
+            "roles_sql": "",
         });
 
         for (status, changes) in [(2, true), (0, false)] {

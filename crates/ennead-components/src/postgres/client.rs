@@ -10,7 +10,7 @@ use ennead_database::superuser::Request;
 use ennead_host::Command;
 
 use super::plan::{CONFIG_PATH, USER};
-use super::{PORT, SOCKET_DIRECTORY};
+use super::{PLATFORM, PORT, SOCKET_DIRECTORY};
 
 /// Option that makes queries ignore functions in a database's own schemas. The owner of a schema
 /// could define one that runs instead of PostgreSQL's, with the privileges of the superuser.
@@ -21,9 +21,15 @@ pub fn request(request: &Request) -> Command {
     request.command(SOCKET_DIRECTORY).user(USER)
 }
 
-/// Returns the command that runs fixed SQL as the superuser, in the database `postgres`.
+/// Returns the command that runs fixed SQL as the superuser, in the database `postgres`. Only
+/// that exists on every instance. Applications can open it, so the SQL must take no advisory lock.
 pub fn query(sql: &'static str) -> Command {
     superuser().args(["--tuples-only", "--no-align", "--command", sql])
+}
+
+/// Like [`query`], in the platform's own database.
+pub fn query_platform(sql: &'static str) -> Command {
+    query(sql).env("PGDATABASE", PLATFORM)
 }
 
 /// Like [`query`], in another database.

@@ -38,8 +38,8 @@ pub use falls::{RunningShare, falling_shares, running_shares};
 pub use late::Late;
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;
-pub use observe::subscription_error;
-pub use plan::{bootstrap, data_directory};
+pub use observe::{CLOSED, subscription_error};
+pub use plan::{bootstrap, data_directory, open_postgres};
 pub(crate) use shares::Shares;
 pub use shares::shares;
 pub use spec::Options;
@@ -47,12 +47,15 @@ pub use storage::volumes;
 pub(crate) use wal_limits::WalLimits;
 
 use ennead_database::superuser::LOGIN_DIGITS;
+pub(crate) use ennead_database::superuser::PLATFORM;
 use ennead_model::{ComponentName, components};
 
 use crate::Component;
 
 pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, confined_with};
-pub use client::{idle_session, interactive_psql, log_in, query, query_in, relay, request};
+pub use client::{
+    idle_session, interactive_psql, log_in, query, query_in, query_platform, relay, request,
+};
 pub(crate) use plan::{PATRONI, USER, add_software};
 
 pub(crate) const NAME: &ComponentName = components::POSTGRES;

@@ -18,6 +18,8 @@ const SQL: &str = include_str!("observe.sql");
 
 /// The fact with a sentence about a replica that is far behind.
 const CATCHING_UP: &str = "catching_up";
+/// The fact that a primary has while applications cannot open the database `postgres`.
+pub const CLOSED: &str = "closed";
 
 pub(super) const SUBSCRIPTION_ERROR: &str = "/etc/patroni/subscription-error";
 
@@ -50,6 +52,9 @@ struct Row {
     overridden: Option<String>,
     /// The limit and the open connections of each database, as JSON.
     shares: Option<String>,
+    /// Whether applications cannot open the database `postgres` yet.
+    #[serde(default)]
+    is_closed: bool,
     connections: u32,
 }
 
@@ -118,6 +123,7 @@ fn observed(row: Row) -> Observed {
         facts.extend(row.unarchived.map(|segment| ("unarchived".to_owned(), segment)));
         facts.extend(row.kept.map(|text| ("kept".to_owned(), text)));
         facts.extend(row.following.map(|text| ("following".to_owned(), text)));
+        facts.extend(row.is_closed.then(|| (CLOSED.to_owned(), "postgres".to_owned())));
     }
 
     let role = if row.in_recovery { Role::Replica } else { Role::Primary };

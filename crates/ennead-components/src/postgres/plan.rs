@@ -1,7 +1,7 @@
 //! What PostgreSQL and Patroni need on a node.
 
 use askama::Template;
-use ennead_database::superuser::LOGIN_DIGITS;
+use ennead_database::superuser::{GUESTS, LOGIN_DIGITS, Request};
 use ennead_model::{
     ComponentName, Condition, Node, NodeAction, OnChange, Ref, RefKind, components,
 };
@@ -15,7 +15,7 @@ use super::settings::{cluster_settings, own_settings, slot_name, text};
 use super::vacuum::Vacuum;
 use super::wal_limits::WalLimits;
 use super::{
-    APP, APP_SECRET, BACKUP, NAME, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
+    APP, APP_SECRET, BACKUP, NAME, PLATFORM, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
     SOCKET_DIRECTORY, connections_max, extensions,
 };
 use crate::action::{
@@ -46,6 +46,10 @@ pub(crate) const USER: &str = "postgres";
 const KEPT_WAL_NEEDED_GIB: u32 = 10;
 /// How long the instance may take to become healthy after its order, in seconds.
 const HEALTH_DEADLINE_S: u32 = 90;
+/// Fails on a primary without the platform's database, so that it gets its order again: it may
+/// have been a replica the first time.
+const HAS_PLATFORM: &str = "SELECT 1 / has_database_privilege('ennead-pooler', 'ennead-platform', \
+    'CONNECT')::int WHERE NOT pg_is_in_recovery()";
 
 /// Patroni's certificate: for its REST API, its calls to other members, its connection to etcd, and
 /// replication.
@@ -113,17 +117,11 @@ struct RoleChanged<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "postgres/templates/pooler.sql", escape = "none")]
-struct PoolerSql {
-    pooler: &'static str,
-    reserved: [&'static str; 6],
-}
-
-#[derive(Template)]
 #[template(path = "postgres/templates/roles.sql", escape = "none")]
 struct RolesSql {
     backup: &'static str,
     worker: &'static str,
+    reserved: [&'static str; 6],
 }
 
 #[derive(Template)]
@@ -337,16 +335,28 @@ fn psql(context: &Context<'_>) -> NodeAction {
 
 /// Returns the action that creates what the application and the pooler need in the database.
 pub fn bootstrap() -> NodeAction {
-    let pooler_sql = render(&PoolerSql { pooler: POOLER, reserved: RESERVED_ROLES });
     // It prints something only if it changes something.
-    let roles_sql = render(&RolesSql { backup: BACKUP, worker: pooling::USER });
+    let roles_sql =
+        render(&RolesSql { backup: BACKUP, worker: pooling::USER, reserved: RESERVED_ROLES });
     let database = Database {
         role: APP.parse().expect("a valid name"),
         passfile: APP_PASSFILE.to_owned(),
-        pooler_sql,
         roles_sql,
     };
     Action::BootstrapDatabase(database).to_node_action()
+}
+
+/// Returns the action with which a primary lets applications open the database `postgres`. Poolers
+/// of earlier versions cannot look up passwords after it.
+pub fn open_postgres() -> NodeAction {
+    let open = super::request(&Request::OpenPostgres);
+    NodeAction::Command {
+        stdin: open.stdin_text().map(str::to_owned),
+        argv: open.into_argv(),
+        user: USER.to_owned(),
+        unless: None,
+        deadline_s: HEALTH_DEADLINE_S,
+    }
 }
 
 fn restart(context: &Context<'_>, node: &Node) -> Restart {
@@ -442,7 +452,7 @@ fn health(node: &Node) -> Condition {
         of: vec![
             https_ok(format!("https://{}:{REST_PORT}/readiness", node.address)),
             Condition::Command {
-                argv: super::query(SETTLED_ROLE).into_argv(),
+                argv: super::query(SETTLED_ROLE).args(["--command", HAS_PLATFORM]).into_argv(),
                 user: USER.to_owned(),
                 stdout_contains: Some("settled".to_owned()),
             },

@@ -24,7 +24,7 @@ pub(super) async fn harden(
     instance.take_turn().await?;
     let databases = "SELECT datname AS name, datallowconn AS is_open FROM pg_database
         WHERE oid >= 16384 AND datconnlimit <> -2 AND (datallowconn OR datacl IS NOT NULL)
-            AND $1 IN (datname, '') ORDER BY 1";
+            AND datname <> 'ennead-platform' AND $1 IN (datname, '') ORDER BY 1";
     let databases = postgres.rows(databases, &[only.map_or("", DatabaseName::as_str)]).await?;
 
     // One database must not keep the others as they are.

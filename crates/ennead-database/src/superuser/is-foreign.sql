@@ -5,7 +5,7 @@ SELECT coalesce(
      FROM pg_database JOIN pg_roles ON pg_roles.oid = datdba WHERE datname = $1),
     EXISTS (SELECT FROM pg_roles role WHERE rolname = $1 AND (
         rolsuper OR rolcreaterole OR rolcreatedb OR rolreplication OR rolbypassrls
-        OR EXISTS (SELECT FROM pg_auth_members WHERE member = role.oid)
+        OR EXISTS (SELECT FROM pg_auth_members WHERE member = role.oid AND pg_get_userbyid(roleid) <> 'ennead-guests')
         -- What a restore has kept of a database that was dropped later does not count.
         OR EXISTS (SELECT FROM pg_shdepend WHERE refobjid = role.oid AND NOT EXISTS (SELECT FROM pg_database d
             WHERE (d.oid = dbid OR (d.tableoid, d.oid) = (classid, objid)) AND datdba = role.oid

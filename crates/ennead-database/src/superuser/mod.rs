@@ -7,6 +7,7 @@
 mod brake;
 mod databases;
 mod extensions;
+mod guests;
 mod hardening;
 mod imports;
 mod jobs;
@@ -34,6 +35,7 @@ use tokio_postgres::{Config, NoTls};
 
 pub use self::databases::{Application, OldPassword};
 pub use self::extensions::Extension;
+pub use self::guests::GUESTS;
 pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
 pub use self::kept_wal::{DROP_QUEUE, RESCUED_WAL};
 pub use self::restores::{Blueprint, Swap};
@@ -45,6 +47,10 @@ pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
 pub use self::typed::TypedRequest;
 use self::typed::answer;
 use crate::{Connection, Error, Identifier, Password};
+
+/// The database with the platform's own objects and locks. No application can open it, and no spec
+/// can have this name.
+pub const PLATFORM: &str = "ennead-platform";
 
 /// Options that the owner of a database cannot override. With the owner's search path, a session
 /// would run the owner's functions and operators. An owner can also hold locks, so a timeout keeps
@@ -82,6 +88,9 @@ pub enum Request {
     Drop(DatabaseName, Shares),
     /// Sets each login's connection limit. Does nothing on a replica, or if the instance is down.
     LimitLogins(Shares),
+    /// Removes the platform's objects from the database `postgres`, and lets applications open it.
+    /// Every pooler must already look up its passwords in [`PLATFORM`].
+    OpenPostgres,
     /// Answers with the name of a role, and of an account, that acts as `preferred` or else as the
     /// database's owner. Creates the role if necessary. Answers `null` if both are superusers.
     StandIn { database: Identifier, preferred: Option<Identifier> },
@@ -177,6 +186,7 @@ impl Request {
                 reply::<answer::Drop>(databases::delete(instance, database, shares).await)
             }
             Self::LimitLogins(shares) => done(shares.apply(instance).await),
+            Self::OpenPostgres => done(guests::open(instance).await),
             Self::StandIn { database, preferred } => reply::<answer::StandIn>(
                 roles::stand_in(instance, database, preferred.as_ref()).await,
             ),
@@ -203,9 +213,7 @@ impl Request {
             }
             Self::ImportRoom => reply::<answer::ImportRoom>(imports::room(instance).await),
             Self::PrepareImport(it, shares) => done(it.execute(instance, shares).await),
-            Self::AdmitLoader(database, password) => {
-                done(imports::admit(instance, database, password).await)
-            }
+            Self::AdmitLoader(name, secret) => done(imports::admit(instance, name, secret).await),
             Self::Subscription(database) => {
                 reply::<answer::Subscription>(imports::subscription(instance, database).await)
             }
@@ -258,13 +266,19 @@ async fn keep_trying(
 /// An instance of PostgreSQL on this node.
 struct Instance<'a> {
     socket_directory: &'a str,
-    /// A session in the database `postgres`, where no application can create anything.
+    /// A session in a database that no application can open.
     postgres: Connection,
 }
 
 impl<'a> Instance<'a> {
     async fn open(socket_directory: &'a str) -> Result<Self, Error> {
-        Ok(Self { socket_directory, postgres: connect(socket_directory, "postgres").await? })
+        let mut postgres = connect(socket_directory, "postgres").await?;
+        // A new instance and an older backup lack it, and then `postgres` is still closed.
+        let exists = "SELECT FROM pg_database WHERE datname = $1 AND datallowconn";
+        if postgres.finds(exists, &[PLATFORM]).await? {
+            postgres = connect(socket_directory, PLATFORM).await?;
+        }
+        Ok(Self { socket_directory, postgres })
     }
 
     async fn connect(&self, database: &str) -> Result<Connection, Error> {

@@ -225,7 +225,7 @@ async fn while_disconnecting(
     databases: [&str; 2],
     work: impl Future<Output = Result<(), Error>>,
 ) -> Result<(), Error> {
-    let session = instance.connect("postgres").await?;
+    let session = Instance::open(instance.socket_directory).await?.postgres;
     let disconnect = async {
         let terminate =
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN ($1, $2)";

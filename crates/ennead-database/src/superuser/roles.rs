@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::Instance;
 use super::sessions::Sessions;
+use super::{Instance, guests};
 use crate::{Connection, Error, Identifier, sql};
 
 /// How many digits of a password's digest are in the name of its role.
@@ -41,7 +41,7 @@ impl Shares {
         instance.take_turn().await?;
 
         let (named, others) = (json!(self.named).to_string(), self.others.to_string());
-        let endings = format!("^(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$");
+        let endings = login_endings();
         let together = self.others_together.unwrap_or(u32::MAX).to_string();
         let may_be_old = self.may_be_old.to_string();
         let parameters = [named.as_str(), &others, &endings, &together, &may_be_old];
@@ -50,8 +50,13 @@ impl Shares {
         for Limit { role, connections } in changed {
             postgres.run(sql!("ALTER ROLE {} CONNECTION LIMIT {}", role, connections)).await?;
         }
-        Ok(())
+        guests::admit(instance).await
     }
+}
+
+/// Returns a pattern for what follows a database's name in the names of its logins.
+pub(super) fn login_endings() -> String {
+    format!("^(|_migrate|_[0-9a-f]{{{LOGIN_DIGITS}}})$")
 }
 
 /// Creates a role unless it exists. Returns whether it was created.

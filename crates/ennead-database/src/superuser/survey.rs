@@ -13,7 +13,7 @@ use super::Instance;
 use crate::{Connection, Error, Text, sql};
 
 const DATABASES: &str = "SELECT datname FROM pg_database
-    WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1' ORDER BY 1";
+    WHERE datallowconn AND datconnlimit <> -2 AND datname NOT IN ('template1', 'ennead-platform') ORDER BY 1";
 /// How many databases are open at the same time.
 const AT_ONCE: usize = 4;
 /// How many objects of one kind an answer names for each database.

@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use ennead_components::backup::prove::Outcome;
+use ennead_components::postgres::query_platform;
 use ennead_console::view::{Database, Query, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::{Role, components};
 use ennead_platform::backups::{Listed, look, repositories};
-use ennead_platform::database::{primary, query};
+use ennead_platform::database::primary;
 use ennead_platform::metrics::{self, named};
 use ennead_platform::session::Session;
 use ennead_platform::status::Status;
@@ -21,10 +22,10 @@ use super::{Shown, change, in_words, wait_for_visitors};
 /// busy for a second or two.
 const PAUSE: Duration = Duration::from_mins(1);
 /// Finds the slowest queries on average. It excludes the platform's own queries, which run as the
-/// superuser, in `postgres`, or as the probe of `app`.
+/// superuser, in its databases, or as the probe of `app`.
 const SLOW: &str = "SELECT json_build_array(mean_exec_time / 1000, left(query, 300), format('%s times in %s', calls, datname)) \
     FROM public.pg_stat_statements JOIN pg_database d ON d.oid = dbid JOIN pg_roles r ON r.oid = userid \
-    WHERE NOT rolsuper AND datname <> 'postgres' AND mean_exec_time >= 1 \
+    WHERE NOT rolsuper AND datname NOT IN ('postgres', 'ennead-platform') AND mean_exec_time >= 1 \
     AND NOT (datname = 'app' AND query ~ '^SELECT (pg_logical_emit_message|[$]1$)') ORDER BY mean_exec_time DESC LIMIT 8";
 
 /// Keeps the data up to date while a page is open. Never returns.
@@ -149,7 +150,7 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
 
 /// Returns the applications' slowest queries on the primary; `None` if it does not answer.
 async fn slow(session: &Session) -> Option<Vec<Query>> {
-    let rows = query(session, &primary(session).await.ok()?, SLOW).await.ok()?;
+    let rows = session.run_on(&primary(session).await.ok()?, query_platform(SLOW)).await.ok()?;
     let read = |row: &str| {
         let (seconds, text, at) = serde_json::from_str(row).ok()?;
         Some(Query { seconds, text, at })

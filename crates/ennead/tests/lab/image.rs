@@ -47,6 +47,15 @@ fn the_superuser_takes_no_value_for_a_statement() {
 }
 
 #[test]
+fn applications_open_the_database_postgres_and_write_nothing() {
+    let files = [
+        "../ennead-components/src/postgres/templates/config.yml",
+        "../ennead-components/src/postgres/templates/roles.sql",
+    ];
+    run_in_image("guests.py", &files);
+}
+
+#[test]
 fn no_function_of_an_owner_runs_with_more_rights() {
     let files = [
         "tests/lab/traps.sql",

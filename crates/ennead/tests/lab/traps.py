@@ -215,6 +215,10 @@ class Requests(Trapped):
         for reader in readers:
             reader.join()
 
+    def test_postgres_stays_closed_without_the_platforms_database(self):
+        self.assertNotEqual(send("open-postgres").returncode, 0)
+        self.assertEqual(as_superuser("SELECT rolname FROM pg_roles WHERE rolname = 'ennead-guests'"), "")
+
     def test_a_restore(self):
         ask({"create-extension": ["shop", dict(name="earthdistance", schema="public")]})
         self.as_owner("CREATE EXTENSION seg")

@@ -118,8 +118,8 @@ pub(super) fn read_the_database_node(lab: &TestLab) {
     ];
     assert_eq!(secrets.map(|(dir, file)| reads(dir, file)), [false; 6]);
 
-    let as_server =
-        "runuser -u $(systemctl show -P User pgbackrest) -- psql -d postgres -c 'TABLE pg_authid'";
+    let as_server = "runuser -u $(systemctl show -P User pgbackrest) -- \
+        psql -d ennead-platform -c 'TABLE pg_authid'";
     assert!(lab.on("data", as_server).err.contains("permission denied"));
 }
 

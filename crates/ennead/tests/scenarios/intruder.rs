@@ -72,7 +72,7 @@ pub(super) fn checks() -> Checks {
     checks.run("root follows no link in a repository", plant_links);
 
     checks.run("the superuser cannot log in over the network", expect_no_superuser);
-    checks.run("an application opens only its own database", expect_closed_databases);
+    checks.run("an application writes only in its own database", expect_closed_databases);
     checks.run("an application cannot take the others' connections", flood);
     checks
         .run("logins that never finish cannot take all connections", privileges::begin_many_logins);
@@ -218,9 +218,14 @@ fn expect_closed_databases(lab: &TestLab) {
     for variable in ["DATABASE_URL", "DIRECT_DATABASE_URL"] {
         let opens = |database| as_application(lab, variable, database, "SELECT").code == 0;
         assert_eq!(
-            ["evil", "moved", "app", "postgres", "template1"].map(opens),
-            [true, false, false, false, false]
+            ["evil", "postgres", "moved", "app", "ennead-platform", "template1"].map(opens),
+            [true, true, false, false, false, false]
         );
+        for write in ["CREATE TEMPORARY TABLE mine ()", "SELECT lo_create(0)"] {
+            let answer = as_application(lab, variable, "postgres", write);
+            let is_refused = ["nothing can be written", "permission denied"];
+            assert!(is_refused.iter().any(|it| answer.err.contains(it)), "{answer:?}");
+        }
     }
 
     let unlimited = as_application(lab, "DIRECT_DATABASE_URL", "evil", "SHOW temp_file_limit");

@@ -114,7 +114,7 @@ fn stop_all_databases(lab: &TestLab) {
 fn look_up_logins(lab: &TestLab) {
     let tls = "sslcert=pooler.pem sslkey=pooler.pem.key host=127.0.0.1 port=5004";
     let query = |sql: &str| {
-        let psql = format!("psql '{tls} user=ennead-pooler dbname=postgres' -Atc \"{sql}\"");
+        let psql = format!("psql '{tls} user=ennead-pooler dbname=ennead-platform' -Atc \"{sql}\"");
         lab.on(WORKER, &format!("cd /etc/ennead-pooler; {psql}"))
     };
 

@@ -206,6 +206,14 @@ fn expect_data(lab: &TestLab) {
     let unread = "SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL)";
     let unread = lab.sql_on(&lab.primary(), unread);
     assert!(unread.contains("after the backup"), "{unread}");
+    expect_open_postgres(lab);
+}
+
+/// The database `postgres` must have lost the poolers' functions, and admit the application.
+fn expect_open_postgres(lab: &TestLab) {
+    let sql = "SELECT to_regnamespace('pooler') IS NULL \
+        AND pg_has_role('visits_migrate', 'ennead-guests', 'MEMBER')";
+    assert_eq!(lab.place.ennead(&["psql", "--", "-qAtc", sql]).expect_code(0).out.trim(), "t");
 }
 
 fn use_the_old_key(lab: &TestLab) {
@@ -235,6 +243,7 @@ fn restore_the_database(lab: &TestLab) {
 
     assert_eq!(lab.sql_on(&lab.primary(), "SELECT note FROM kept"), "in the old backup\n");
     wait_until("the application writes", || visit_at(&lab.address(), 60).ends_with(" visits\n"));
+    expect_open_postgres(lab);
 }
 
 /// No order differs for such a build, so only its digest can cause the steps.

@@ -154,10 +154,13 @@ postgresql:
     - local all postgres peer
     # Before Patroni takes the lock, it queries the local instance's timeline over this connection.
     - local replication replicator peer map=members
-    - local postgres {{ backup }} peer
+    # Until their own orders arrive, pgBackRest and the poolers of an earlier version use `postgres`.
+    - local {{ PLATFORM }},postgres {{ backup }} peer
     # The pooler on this node needs no password, so a password rotation does not affect it.
-    - local postgres {{ pooler }} peer map={{ pooler_map }}
-    - local postgres,template1 all reject
+    - local {{ PLATFORM }},postgres {{ pooler }} peer map={{ pooler_map }}
+    # This role exists only once nothing can be written there.
+    - local postgres +{{ GUESTS }} scram-sha-256
+    - local {{ PLATFORM }},postgres,template1 all reject
     - local all {{ app }} peer map={{ pooler_map }}
     # The roles with which ennead acts as the owner of a database. Each has an account of the same name.
     - local all /^as- peer
@@ -169,7 +172,7 @@ postgresql:
     - hostssl all rewind {{ peer }}/32 cert map=members
 {%- endfor %}
 {%- for worker in workers %}
-    - hostssl postgres {{ crate::pooling::USER }} {{ worker }}/32 cert
+    - hostssl {{ PLATFORM }},postgres {{ crate::pooling::USER }} {{ worker }}/32 cert
 {%- endfor %}
     - host all rewind,replicator,{{ pooler }},{{ backup }},{{ crate::pooling::USER }} all reject
     - local all rewind,replicator,{{ backup }} reject
@@ -178,8 +181,10 @@ postgresql:
     - local all "{{ database }}" reject
     - host all "{{ database }}" all reject
 {%- endif %}
-    # These databases are the platform's own.
-    - host postgres,template1 all all reject
+{%- for node in nodes %}
+    - hostssl postgres +{{ GUESTS }} {{ node }}/32 scram-sha-256
+{%- endfor %}
+    - host {{ PLATFORM }},postgres,template1 all all reject
     - local all all scram-sha-256
     - hostssl all all 127.0.0.1/32 scram-sha-256
 {%- for node in nodes %}

@@ -1,21 +1,42 @@
 \set ON_ERROR_STOP on
+-- Closed at first, because every role may connect to a new database.
+SELECT 'CREATE DATABASE "{{ PLATFORM }}" TEMPLATE template0 ALLOW_CONNECTIONS false'
+WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = '{{ PLATFORM }}') \gexec
+SELECT 'REVOKE ALL ON DATABASE "{{ PLATFORM }}" FROM PUBLIC; ALTER DATABASE "{{ PLATFORM }}" ALLOW_CONNECTIONS true'
+FROM pg_database WHERE datname = '{{ PLATFORM }}' AND NOT datallowconn \gexec
+\connect {{ PLATFORM }}
 \set QUIET off
--- What pgBackRest needs, and no more: backup nodes can make it run any query.
-SELECT 'CREATE ROLE "{{ backup }}" LOGIN CONNECTION LIMIT 10 IN ROLE pg_read_all_settings, pg_checkpoint;
-    GRANT EXECUTE ON FUNCTION pg_backup_start, pg_backup_stop, pg_create_restore_point, pg_switch_wal TO "{{ backup }}"'
+SELECT 'CREATE ROLE "{{ backup }}" LOGIN CONNECTION LIMIT 10 IN ROLE pg_read_all_settings, pg_checkpoint'
 WHERE to_regrole('"{{ backup }}"') IS NULL \gexec
-SELECT 'CREATE EXTENSION pg_stat_statements SCHEMA public; REVOKE ALL ON public.pg_stat_statements FROM PUBLIC' WHERE to_regclass('public.pg_stat_statements') IS NULL \gexec
--- What the workers' poolers need, and no more.
-SELECT $sql$CREATE ROLE "{{ worker }}" LOGIN;
+SELECT format('CREATE ROLE %I LOGIN', name) FROM unnest(ARRAY['{{ POOLER }}', '{{ worker }}']) name
+WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name) \gexec
+-- One transaction, so a role that can connect finds everything.
+SELECT $sql$CREATE EXTENSION pg_stat_statements SCHEMA public;
+    REVOKE ALL ON public.pg_stat_statements FROM PUBLIC;
+
+    -- What pgBackRest needs, and no more: backup nodes can make it run any query.
+    GRANT EXECUTE ON FUNCTION pg_backup_start, pg_backup_stop, pg_create_restore_point, pg_switch_wal TO "{{ backup }}";
+
+    CREATE SCHEMA {{ POOLER }};
+    CREATE FUNCTION {{ POOLER }}.lookup(login text) RETURNS TABLE (name text, password text)
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog AS $$
+        SELECT rolname::text, rolpassword FROM pg_authid
+        WHERE rolname = login AND rolcanlogin AND NOT rolsuper AND NOT rolreplication
+            AND rolname NOT IN ('{{ reserved|join("', '") }}') AND (rolvaliduntil IS NULL OR rolvaliduntil > now())
+    $$;
+    -- What the workers' poolers need, and no more.
     CREATE FUNCTION {{ POOLER }}.application(login text) RETURNS TABLE (name text, password text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog AS $$
         SELECT rolname::text, rolpassword FROM pg_authid
         WHERE rolname = login AND rolname ~ '^{{ APP }}$|_[0-9a-f]{ {{- LOGIN_DIGITS -}} }$' AND rolcanlogin AND NOT rolsuper AND NOT rolreplication
     $$;
-    REVOKE ALL ON FUNCTION {{ POOLER }}.application FROM PUBLIC;
-    GRANT USAGE ON SCHEMA {{ POOLER }} TO "{{ worker }}";
-    GRANT EXECUTE ON FUNCTION {{ POOLER }}.application TO "{{ worker }}"$sql$
-WHERE to_regrole('"{{ worker }}"') IS NULL \gexec
+    REVOKE ALL ON FUNCTION {{ POOLER }}.lookup, {{ POOLER }}.application FROM PUBLIC;
+    GRANT USAGE ON SCHEMA {{ POOLER }} TO {{ POOLER }}, "{{ worker }}";
+    GRANT EXECUTE ON FUNCTION {{ POOLER }}.lookup TO {{ POOLER }};
+    GRANT EXECUTE ON FUNCTION {{ POOLER }}.application TO "{{ worker }}";
+
+    GRANT CONNECT ON DATABASE "{{ PLATFORM }}" TO "{{ backup }}", {{ POOLER }}, "{{ worker }}"$sql$
+WHERE to_regnamespace('{{ POOLER }}') IS NULL \gexec
 -- The owner of a database can change its settings, and a role's own override those. With the owner's search path, sessions of the
 -- superuser, such as the scheduler of pg_cron, would run the owner's operators. The others change what a statement means, or stop it.
 SELECT format('ALTER ROLE postgres SET %s = %L', name, value) FROM (VALUES

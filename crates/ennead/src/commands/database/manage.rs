@@ -17,7 +17,7 @@ use crate::ui;
 
 pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
     let sql = "SELECT datname, pg_get_userbyid(datdba), pg_size_pretty(pg_database_size(oid)), coalesce(datlocale, datcollate) \
-               FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') ORDER BY 1";
+               FROM pg_database WHERE datname NOT IN ('postgres', 'ennead-platform', 'template0', 'template1') ORDER BY 1";
     let rows = query(session, &primary(session).await?, sql).await?;
     ui::table(
         &["NAME", "OWNER", "SIZE", "ORDER"],
