@@ -17,7 +17,7 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
          or its memory.",
         "cache_proxy/proxy.service haproxy/drop-in.conf haproxy/gate.service logs/proxy.service
          logs/store.service pgbouncer/drop-in.conf pooler/pooler.service pooler/route.service
-         kubelet/kube-api.service kubelet/kube-dns.service",
+         kubelet/kube-api.service kubelet/kube-dns.service postgres/tunnel.service",
     ),
     (
         "It passes files or lines on, for all applications, in pieces of a fixed size.",

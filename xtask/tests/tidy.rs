@@ -307,13 +307,13 @@ const OFFERED: &[(&str, &str)] = &[
                key_generation volume_id"),
     ("etcd", "DATABASE KUBERNETES KUBERNETES_COMPONENT Options client client_urls"),
     ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits OWN_FUNCTIONS_ONLY Options PATRONI \
-                  PLATFORM POOLER PORT REST_PORT SOCKET_DIRECTORY Shares USER WalLimits \
-                  add_software confined confined_with data_directory query query_in request \
-                  shares"),
+                  PLATFORM POOLER PORT REST_PORT SOCKET_DIRECTORY Shares TUNNEL_PORT USER \
+                  WalLimits add_software confined confined_with data_directory query query_in \
+                  request shares"),
     ("pgbouncer", "Renewal await_lookup memory_mib"),
     ("haproxy", "CUT_SESSIONS DIRECT_PORT Options PODS_PATH PUBLIC_PATH READ_PORT SOCKET \
                  STATUS_PORT STEER_READS WRITE_PORT entries gate public_names route_ports"),
-    ("pooler", "PORT READ_SESSIONS_PORT SESSIONS_PORT host"),
+    ("pooler", "PLAIN_PORT PLAIN_READ_PORT PORT READ_SESSIONS_PORT SESSIONS_PORT host"),
     ("valkey", "Cache PROBE_SECRET cache_secret caches host replicas_least variables"),
     ("metrics", "drop_in restart_always"),
     ("registry", "HOST LOCK_PATH PORT PUSHER_NAME"),

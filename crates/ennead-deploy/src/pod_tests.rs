@@ -38,6 +38,20 @@ fn whatever_runs_an_applications_code_has_an_init() {
 }
 
 #[test]
+fn all_pods_of_an_application_without_tls_are_marked_and_no_others() {
+    for tls in [true, false] {
+        let keys = format!("database = \"shop\"\ndatabase_tls = {tls}\nmigrate = \"up\"\n");
+        for made in [
+            objects(&keys, apps::deployment),
+            objects(&keys, |it| apps::migration(it).unwrap()),
+            objects(&format!("{keys}schedule = \"0 3 * * *\""), apps::manifest),
+        ] {
+            assert_eq!(made.to_string().contains(r#""/ennead/no-database-tls""#), !tls);
+        }
+    }
+}
+
+#[test]
 fn a_run_starts_once_unless_the_spec_asks_for_retries() {
     let retries = |keys: &str| {
         let manifest = objects(&format!("schedule = \"0 3 * * *\"\n{keys}"), apps::manifest);

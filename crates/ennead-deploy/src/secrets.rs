@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::file_key;
+use ennead_components::kubernetes::database_tls::SWITCHES;
 use ennead_components::kubernetes::variables::COPY_PREFIX;
 use ennead_components::leaf::CA_PATH;
 use ennead_model::{App, AppName, sha256_hex};
@@ -107,6 +108,9 @@ impl Secrets {
 
         for (key, old) in self.values.iter().filter(|(key, _)| !self.files.contains_key(*key)) {
             let name = key.strip_prefix(COPY_PREFIX).unwrap_or(key);
+            if SWITCHES.contains(&name) {
+                continue;
+            }
             match today.values.get(key).or(today.values.get(name)) {
                 Some(value) if value == old => continue,
                 Some(value) => new.insert(key.clone(), value.clone()),

@@ -229,6 +229,18 @@ async fn after_a_failed_deploy_the_previous_version_gets_the_new_secrets() {
 }
 
 #[tokio::test]
+async fn an_earlier_version_keeps_the_tls_mode_that_its_pods_are_made_for() {
+    let platform = Platform::new();
+    let with_tls = [("PGSSLMODE", "verify-full"), ("PGSSL", "verify-full"), (FILE, "")];
+    platform.deploy("one", &with_tls).await.unwrap();
+    platform.deploy("two", &[("PGSSLMODE", "disable"), (FILE, "")]).await.unwrap();
+
+    platform.versions().return_to(None).await.unwrap();
+
+    platform.expect("one", &with_tls);
+}
+
+#[tokio::test]
 async fn a_secret_that_breaks_the_previous_version_too_is_named() {
     for image in ["one", "two"] {
         let platform = Platform::new();

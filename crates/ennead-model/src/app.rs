@@ -104,6 +104,9 @@ pub struct App {
     pub database: Option<DatabaseName>,
     #[serde(default)]
     pub pooling: Pooling,
+    /// Whether it must use TLS with that database. If not, its worker encrypts its sessions.
+    #[serde(default = "requires_tls")]
+    pub database_tls: bool,
     /// The C library locale by which that database sorts text. `None` accepts any.
     #[serde(default)]
     pub collation: Option<String>,
@@ -121,6 +124,10 @@ pub struct App {
     /// limit. `None` for the default.
     #[serde(default)]
     pub lock_timeout_s: Option<u32>,
+}
+
+const fn requires_tls() -> bool {
+    true
 }
 
 /// What nodes know about an application that is still running but is no longer in the spec.

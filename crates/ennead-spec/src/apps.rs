@@ -140,6 +140,7 @@ fn read_app(
         secrets: table.strings("secrets"),
         database,
         pooling: read_pooling(table),
+        database_tls: table.boolean("database_tls").unwrap_or(true),
         ephemeral: table.strings("ephemeral"),
         files: read_files(table),
         extensions: table.strings("extensions"),
@@ -159,6 +160,7 @@ fn read_app(
 
     check_variables(table, &app);
     check_references(table, &app);
+    check_database_tls(table, &app);
     Some(app)
 }
 
@@ -355,6 +357,22 @@ fn read_pooling(table: &Section<'_, '_>) -> Pooling {
             Pooling::None
         }
     }
+}
+
+fn check_database_tls(table: &Section<'_, '_>, app: &App) {
+    if app.database_tls {
+        return;
+    }
+
+    let (message, hint) = if table.value("database").is_none() {
+        ("applies only to the platform's database", "remove `database_tls`, or set `database`")
+    } else if app.pooling == Pooling::Transaction {
+        ("the pooler accepts only TLS", "remove `database_tls`, or remove `pooling`")
+    } else {
+        return;
+    };
+    let place = table.place("database_tls");
+    table.note(Finding::error("app-database-tls", place, message).hint(hint));
 }
 
 fn read_files(table: &Section<'_, '_>) -> BTreeMap<String, String> {

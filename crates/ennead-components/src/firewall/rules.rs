@@ -18,6 +18,9 @@ use crate::{
 const SESSION_PORTS: [u16; 3] =
     [haproxy::DIRECT_PORT, pooler::SESSIONS_PORT, pooler::READ_SESSIONS_PORT];
 
+/// The group of the interfaces whose pods may log in without TLS. `kubelet/templates/runc` sets it.
+const PLAIN_GROUP: u32 = 5432;
+
 /// Longest comment of a rule, in bytes. `nft` accepts 127. Source: nft(8), "COMMENTS".
 const COMMENT_BYTES_MAX: usize = 100;
 
@@ -71,6 +74,8 @@ struct Rules<'a> {
     session_ports: String,
     /// How many connections a container may have to all of them together.
     session_limit: u32,
+    /// Whether the node leads its containers' sessions to PostgreSQL.
+    has_pooler: bool,
     /// If the node runs PostgreSQL: how many connections may bypass the poolers.
     direct_limit: Option<u32>,
     /// Expressions that match new connections to containers through a port of this node, if the
@@ -100,6 +105,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         container_limits: BTreeMap::new(),
         session_ports: SESSION_PORTS.map(|port| port.to_string()).join(", "),
         session_limit: limits.for_one_pod,
+        has_pooler: node.components.contains(components::POOLER),
         direct_limit: node.components.contains(components::POSTGRES).then_some(limits.direct),
         refused: Vec::new(),
     };

@@ -12,7 +12,7 @@ use super::container::{self, Resources, pod};
 use super::service::PORT_NAME;
 pub use super::service::service;
 use super::variables::{self, Piece};
-use super::{init, placement, pod_volumes, shell};
+use super::{database_tls, init, placement, pod_volumes, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
 use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
@@ -195,15 +195,7 @@ pub fn platform_variables(
             variables.insert(variable.to_owned(), url);
         }
 
-        // Not in the URL: some libraries reject a URL with these options, and most read the
-        // variables.
-        for (variable, value) in [
-            ("PGSSLMODE", "verify-full"),
-            ("PGSSL", "verify-full"),
-            ("PGSSLROOTCERT", CA_PATH),
-            // Node.js ignores the system's CAs.
-            ("NODE_EXTRA_CA_CERTS", CA_PATH),
-        ] {
+        for (variable, value) in database_tls::variables(app) {
             variables.insert(variable.to_owned(), value.to_owned());
         }
     }
@@ -486,7 +478,8 @@ fn release_container(release: &Release<'_>) -> Value {
     let files = app.files.keys().enumerate().map(|(index, path)| {
         json!({ "name": FILES_VOLUME, "mountPath": path, "subPath": file_key(index), "readOnly": true })
     });
-    let mounts = files.chain(pod_volumes::mounts(app)).chain([init::mount()]).collect();
+    let mounts = files.chain(pod_volumes::mounts(app)).chain([init::mount()]);
+    let mounts = mounts.chain(database_tls::mount(app)).collect();
     let mut container = container::new(app.name.as_str(), release.image, &resources(app), mounts);
     container["env"] = variables.into();
     container["envFrom"] = json!([{ "secretRef": { "name": secret_object_name(release) } }]);

@@ -6,6 +6,7 @@ mod apply;
 pub mod apps;
 mod check;
 mod container;
+pub mod database_tls;
 pub mod deploy_keys;
 mod init;
 pub(crate) mod k3s;

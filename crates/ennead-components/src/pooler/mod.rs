@@ -16,6 +16,10 @@ pub const PORT: u16 = 5003;
 /// replica.
 pub(crate) const SESSIONS_PORT: u16 = 5432;
 pub(crate) const READ_SESSIONS_PORT: u16 = 5433;
+/// The ports to which the firewall diverts both kinds of sessions for applications with
+/// `database_tls = false`. They lead through a TLS tunnel.
+pub(crate) const PLAIN_PORT: u16 = 5434;
+pub(crate) const PLAIN_READ_PORT: u16 = 5435;
 
 /// Returns the name under which pods reach the pooler of their own node.
 pub fn host(context: &Context<'_>) -> String {

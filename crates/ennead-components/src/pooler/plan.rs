@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
-use super::{NAME, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, host};
+use super::{NAME, PLAIN_PORT, PLAIN_READ_PORT, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::haproxy::{CUT_SESSIONS, STEER_READS};
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -168,6 +168,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                 .for_containers_up_to(context.options.pgbouncer.clients_max),
             tcp(SESSIONS_PORT, Peers::Own, "pods' sessions").for_containers(),
             tcp(READ_SESSIONS_PORT, Peers::Own, "pods' sessions with replicas").for_containers(),
+            // The firewall admits only the pods whose sessions it diverts.
+            tcp(PLAIN_PORT, Peers::Own, "pods' sessions without TLS"),
+            tcp(PLAIN_READ_PORT, Peers::Own, "pods' sessions with replicas, without TLS"),
             tcp(HOLD_PORT, peers(&[components::POSTGRES]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],

@@ -29,6 +29,7 @@ mod slots;
 mod spec;
 mod storage;
 mod survey;
+mod tunnel;
 mod unstarted;
 mod vacuum;
 mod wal_limits;
@@ -44,6 +45,7 @@ pub(crate) use shares::Shares;
 pub use shares::shares;
 pub use spec::Options;
 pub use storage::volumes;
+pub(crate) use tunnel::TUNNEL_PORT;
 pub(crate) use wal_limits::WalLimits;
 
 use ennead_database::superuser::LOGIN_DIGITS;

@@ -217,6 +217,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     super::slots::add(&mut declaration);
     super::rejoin::add(&mut declaration, context, node);
     super::survey::add(&mut declaration);
+    super::tunnel::add(&mut declaration, context, node);
 
     if context.fleet.is_away(NAME, node) {
         declaration.prepare.push(Action::AwaitFounder(configure(context)).to_node_action());

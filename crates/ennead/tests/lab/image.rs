@@ -4,6 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use camino::Utf8PathBuf;
+use ennead_components::components_of;
+use ennead_model::{Catalogue, NodeAction};
 use ennead_spec::ExtensionStep;
 
 use crate::support::{command_output, require_a_machine_for_servers};
@@ -119,6 +121,29 @@ fn a_full_etcd_accepts_writes_again() {
 #[test]
 fn no_session_reaches_a_new_primary_that_is_still_in_recovery() {
     run_in_image("route.py", &["../ennead-components/src/pooler/templates/route.cfg"]);
+}
+
+#[test]
+fn only_a_pod_that_asks_logs_in_without_tls_and_its_worker_encrypts() {
+    let text = include_str!("../scenarios/intruder.toml");
+    let spec = ennead_spec::parse_spec(text, Catalogue::embedded()).spec.unwrap();
+    let context = spec.context();
+
+    let mut files = serde_json::json!({});
+    for node in spec.fleet.nodes.values() {
+        for component in components_of(&context, node) {
+            for action in component.declare(&context, node).files {
+                if let NodeAction::File { path, content, .. } = action {
+                    files[node.name.as_str()][path.as_str()] = content.into();
+                }
+            }
+        }
+    }
+
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("files.json");
+    std::fs::write(&path, files.to_string()).unwrap();
+    run_in_image("plain.py", &[path.to_str().unwrap()]);
 }
 
 #[test]

@@ -20,8 +20,17 @@ def lists_files(file):
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
+def reaches_postgres(port, context):
+    """PostgreSQL does not answer HTTP, but it says whether it has TLS."""
+    with context.wrap_socket(socket.create_connection((address, port), 10)) as connection:
+        connection.sendall(bytes.fromhex("0000000804d2162f"))
+        return connection.recv(1) == b"S"
+
+
 def gets_in(port, context, file):
     try:
+        if port == 5430:
+            return reaches_postgres(port, context)
         with context.wrap_socket(socket.create_connection((address, port), 10)) as connection:
             connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: door\r\nConnection: close\r\n\r\n")
             try:

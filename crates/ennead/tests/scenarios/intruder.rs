@@ -9,7 +9,7 @@ use ennead_components::PODS_ADDRESS;
 use super::checks::Checks;
 use super::deploy::REDIS;
 use super::lab::{Platform, TestLab, wait_until};
-use super::{doors, hostile_dumps, pods, privileges, traps};
+use super::{doors, hostile_dumps, pods, privileges, traps, without_tls};
 use crate::support::{Answer, command_output};
 
 const DOCKERFILE: &str = r#"FROM scratch
@@ -73,6 +73,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("the superuser cannot log in over the network", expect_no_superuser);
     checks.run("an application writes only in its own database", expect_closed_databases);
+    checks.run("only an application that asks logs in without TLS", without_tls::log_in);
     checks.run("an application cannot take the others' connections", flood);
     checks
         .run("logins that never finish cannot take all connections", privileges::begin_many_logins);

@@ -70,6 +70,7 @@ mod volume_backups;
 mod volume_deploys;
 mod volumes;
 mod vpn;
+mod without_tls;
 
 use std::process::ExitCode;
 

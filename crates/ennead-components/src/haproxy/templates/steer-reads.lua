@@ -1,6 +1,6 @@
 -- Written by ennead. Keeps reads away from replicas that fail the check of the backend `fresh`.
--- `lua-load` names two backends: the one for reads, and the one that finds the primary.
-local reads, writes = ...
+-- `lua-load` names the backend for reads, the one that finds the primary, and perhaps a second one for reads.
+local reads, writes, more_reads = ...
 -- Longer than a query can hold up the replay (`max_standby_streaming_delay`).
 local STALLED_S = 120
 
@@ -12,16 +12,20 @@ core.register_task(function()
     local has_choice = fresh:get_srv_act() + core.backends[writes]:get_srv_act() > 0
 
     for name, judge in pairs(fresh.servers) do
-      local server, check = core.backends[reads].servers[name], judge:get_stats()
+      local check = judge:get_stats()
       local is_behind = has_choice and check.status:sub(1, 2) ~= "UP"
-      server:set_weight(is_behind and "0" or "1")
 
       -- A failed check says how far the replica has replayed. The text is empty while the next check runs.
       local position = check.last_chk ~= "" and check.last_chk or positions[name]
       -- A replica that advances will catch up, so its sessions stay.
       local is_stalled = is_behind and position == positions[name]
       positions[name], stalled_s[name] = position, is_stalled and (stalled_s[name] or 0) + 1 or 0
-      if stalled_s[name] >= STALLED_S then server:shut_sess() end
+
+      for _, backend in ipairs({ reads, more_reads }) do
+        local server = core.backends[backend].servers[name]
+        server:set_weight(is_behind and "0" or "1")
+        if stalled_s[name] >= STALLED_S then server:shut_sess() end
+      end
     end
     core.msleep(1000)
   end

@@ -184,12 +184,15 @@ postgresql:
 {%- for node in nodes %}
     - hostssl postgres +{{ GUESTS }} {{ node }}/32 scram-sha-256
 {%- endfor %}
+    - host postgres +{{ GUESTS }} {{ super::tunnel::SOURCE }}/32 scram-sha-256
     - host {{ PLATFORM }},postgres,template1 all all reject
     - local all all scram-sha-256
     - hostssl all all 127.0.0.1/32 scram-sha-256
 {%- for node in nodes %}
     - hostssl all all {{ node }}/32 scram-sha-256
 {%- endfor %}
+    # The workers' tunnel, which has its own TLS.
+    - host all all {{ super::tunnel::SOURCE }}/32 scram-sha-256
   pg_ident:
     - members postgres replicator
     - members {{ patroni.common_name }} replicator
