@@ -46,6 +46,7 @@ mod settings;
 mod testing;
 #[cfg(test)]
 mod tests;
+mod tls_hint;
 pub mod traffic;
 mod upload;
 pub mod versions;

@@ -208,6 +208,10 @@ impl Migration<'_> {
     /// Ends the migration, and says what the user must check.
     async fn give_up(&self, subject: &str, stop: &Stop) -> CommandError {
         let (app, database) = (self.app, self.database);
+        let about_tls = match stop {
+            Stop::Failed(failure) => super::tls_hint::of(self.cluster, app, &failure.pod).await,
+            Stop::Cancelled => String::new(),
+        };
         let has_ended = self.end(stop).await;
 
         let mut error = CommandError::failed(match stop {
@@ -216,6 +220,7 @@ impl Migration<'_> {
                 "{app}: {subject} was cancelled: queries queued up while it waited for a lock"
             ),
         });
+        error = error.hint(about_tls);
         if !has_ended {
             error = error.hint(format!(
                 "it may still be running, so the next deploy stops here too: see `ennead status` \

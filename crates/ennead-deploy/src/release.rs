@@ -161,6 +161,7 @@ async fn replace(
     cluster.show_log(name, &failure.pod).await;
     let error =
         CommandError::failed(format!("{name}: the new version does not run: {}", failure.why));
+    let error = error.hint(super::tls_hint::of(cluster, name, &failure.pod).await);
 
     let restored = match Box::pin(versions.undo_deploy()).await {
         Ok(Some(secrets)) => secrets,
