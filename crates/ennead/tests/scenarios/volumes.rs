@@ -163,10 +163,11 @@ fn lose_power(lab: &TestLab) {
 
     let (before, plain) = (started(), r#"spare = "/spare""#);
     let synced = r#"spare = { path = "/spare", sync = true }"#;
+    let spec = lab.place.spec();
     lab.place.edit_spec(plain, synced);
     lab.expect_up();
     // The `up` after the power loss undoes it.
-    lab.place.edit_spec(synced, plain);
+    lab.put_spec_back(&spec);
     assert_eq!(started(), before, "`sync = true` has restarted the application");
 
     survive(lab, |worker| {
