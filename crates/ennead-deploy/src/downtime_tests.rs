@@ -27,6 +27,8 @@ struct Kubernetes {
     spoiled: &'static str,
     /// The image that the worker fails to pull.
     unpulled: &'static str,
+    /// A template that has no replica set yet, because the old replica does not end.
+    waiting: Option<Value>,
 }
 
 impl Kubernetes {
@@ -37,13 +39,20 @@ impl Kubernetes {
 
     fn is_ready(&self) -> bool {
         match self.image() {
-            "exits" | "hangs" | "spoils" => false,
+            "exits" | "hangs" | "spoils" | "held-up" => false,
             "computes" | "logs" => self.looks > 3,
             image => image != self.spoiled,
         }
     }
 
     fn start(&mut self, template: Value) {
+        let is_held_up = template["spec"]["containers"][0]["image"] == "held-up";
+        self.waiting = is_held_up.then(|| template.clone());
+        if is_held_up {
+            self.deployment["spec"]["template"] = template;
+            return;
+        }
+
         let known = self.templates.iter().position(|(it, _)| it["spec"] == template["spec"]);
         self.current = known.unwrap_or(self.templates.len());
         if known.is_none() {
@@ -97,7 +106,13 @@ impl Kubernetes {
             _ if self.templates.is_empty() => Vec::new(),
             "jobs" => vec![json!({ "spec": { "template": { "spec": pull } } })],
             "pods" if !query.contains(PULL) => vec![self.pod()],
-            "deployments" => vec![self.workload(self.current)],
+            "deployments" => {
+                let mut deployment = self.workload(self.current);
+                if let Some(template) = &self.waiting {
+                    deployment["spec"]["template"] = template.clone();
+                }
+                vec![deployment]
+            }
             "replicasets" => (0..self.templates.len()).map(|it| self.workload(it)).collect(),
             "services" => vec![json!({ "spec": { "type": "LoadBalancer" } })],
             _ => Vec::new(),
@@ -188,6 +203,17 @@ async fn a_version_that_exits_or_hangs_gives_way_and_the_downtime_is_told() {
         platform.expect("good");
         assert_eq!(count(&platform.host, "pod-template-hash=1 --grace-period=8"), 1);
     }
+}
+
+#[tokio::test]
+async fn a_deploy_that_is_given_up_while_the_old_replica_stops_returns_to_it() {
+    let platform = Platform::new().await;
+
+    let error = platform.deploy("held-up").await.unwrap_err();
+
+    assert!(error.hints[0].contains("runs again"), "{error:?}");
+    platform.expect("good");
+    assert_eq!(count(&platform.host, "--grace-period"), 0);
 }
 
 #[tokio::test]

@@ -164,9 +164,13 @@ impl Objects {
 
     /// Returns whether a replica set has its deployment's current version.
     pub(super) fn is_current(&self, set: &Workload) -> bool {
-        let deployment = self.deployment(set.metadata.app());
-        deployment
-            .is_some_and(|deployment| deployment.metadata.revision() == set.metadata.revision())
+        let Some(deployment) = self.deployment(set.metadata.app()) else { return false };
+        // With this strategy, a new template gets its replica set only once the old replica has
+        // ended. Until then, the deployment keeps the old revision.
+        let (wanted, own) = (&deployment.spec.template, &set.spec.template);
+        let is_replaced = deployment.spec.strategy.r#type == "Recreate"
+            && (wanted.spec != own.spec || wanted.metadata.annotations != own.metadata.annotations);
+        !is_replaced && deployment.metadata.revision() == set.metadata.revision()
     }
 
     /// Returns whether the deployment stops its replica before it starts the next.
