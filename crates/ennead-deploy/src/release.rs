@@ -139,7 +139,8 @@ async fn replace(
 
     let goes_down = was_up && !app.volumes.is_empty() && app.replicas > 0;
     if goes_down {
-        Box::pin(wait_for_image(cluster, release)).await?;
+        let pulled = Box::pin(wait_for_image(cluster, release));
+        cluster.cancel.run_until_cancelled(pulled).await.transpose()?;
         if cluster.cancel.is_cancelled() {
             return Err(CommandError::failed(format!("stopped before {name} was replaced"))
                 .hint("run the same command again to continue"));
