@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::downtime::Activity;
 use super::objects::{Kind, Objects};
-use super::rollout::{PodState, Rollout, Wait, of_deployment, of_urgent_deployment};
+use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_deployment};
 
 /// Timeout for each replica of a new version to become ready: some applications take minutes to
 /// load.
@@ -215,6 +215,16 @@ impl Cluster {
         let ended = self.cancel.run_until_cancelled(follow).await;
         ended.unwrap_or_else(|| {
             Err(Failure { pod: String::new(), why: "Ctrl-C ended the wait for it".to_owned() })
+        })
+    }
+
+    /// Waits until the processes of an application's replicas have ended.
+    pub(crate) async fn stopped(&self, app: &AppName) -> Result<(), CommandError> {
+        let selector = format!("app={app}");
+        let awaited = Awaited { name: "its replicas to end", max: ROLLOUT_MAX, is_urgent: false };
+        self.follow(app, &[Kind::Pod], &selector, awaited, of_stop).await.map_err(|failure| {
+            CommandError::failed(format!("{app} may still have a replica: {}", failure.why))
+                .hint("see `ennead status`")
         })
     }
 

@@ -118,6 +118,20 @@ fn judge(objects: &Objects, failure: fn(&Pod) -> Option<Rollout>) -> Rollout {
     Rollout::Waits(wait)
 }
 
+/// Returns the state of a deployment that should have no replicas. Its own count leaves out those
+/// that are stopping, although they may still write. `objects` contains its pods.
+pub(super) fn of_stop(objects: &Objects) -> Rollout {
+    let lives = |pod: &&Pod| {
+        pod.metadata.labels.contains_key(TEMPLATE_HASH)
+            && !matches!(pod.status.phase, Phase::Succeeded | Phase::Failed)
+    };
+    let Some(pod) = objects.pods.iter().find(lives) else { return Rollout::Done };
+
+    let worker = &pod.spec.node_name;
+    let why = format!("one is stopping on {worker}; if it ignores SIGTERM, that takes a minute");
+    Rollout::Waits(Wait { why, pod: pod.metadata.name.clone(), state: PodState::Stops })
+}
+
 /// The label with which Kubernetes ties pods to their replica set.
 pub(super) const TEMPLATE_HASH: &str = "pod-template-hash";
 

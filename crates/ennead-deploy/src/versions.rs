@@ -124,7 +124,7 @@ pub async fn roll_back(
     change(session, app, "rollback", work).await
 }
 
-/// Changes the number of replicas until the next deploy.
+/// Changes the number of replicas until the next deploy. With 0, waits until all have ended.
 pub async fn scale(session: &Session, app: &AppName, replicas: u32) -> Result<(), CommandError> {
     if replicas > 1 && !find(session.spec(), app)?.volumes.is_empty() {
         return Err(CommandError::usage(format!(
@@ -133,10 +133,14 @@ pub async fn scale(session: &Session, app: &AppName, replicas: u32) -> Result<()
         .hint("see docs/guide/volumes.md"));
     }
 
-    let (replicas, deployment) = (format!("--replicas={replicas}"), format!("deployment/{app}"));
+    let (option, deployment) = (format!("--replicas={replicas}"), format!("deployment/{app}"));
     change(session, app, "scale", async |versions| {
-        versions.cluster.kubectl(&["scale", &replicas, &deployment]).await?;
-        versions.settle().await
+        versions.cluster.kubectl(&["scale", &option, &deployment]).await?;
+        versions.settle().await?;
+        if replicas == 0 {
+            Box::pin(versions.cluster.stopped(app)).await?;
+        }
+        Ok(())
     })
     .await
 }
