@@ -16,13 +16,23 @@ const NOTICED_MAX: Duration = Duration::from_secs(20);
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// Whether a load balancer sends requests to an application.
+#[derive(PartialEq, Eq)]
+enum Verdict {
+    Sends,
+    Late,
+    /// It does not answer, or has no routes.
+    Unknown,
+}
+
 impl Cluster {
     /// Waits until the load balancers send requests to an application with a route. They notice its
-    /// first replica slightly later than Kubernetes. Fails if none does.
+    /// first replica slightly later than Kubernetes. Names those that do not, or cannot be asked.
+    /// Fails if some answer, and none of them does.
     pub(crate) async fn wait_for_requests(&self, app: &AppName) -> Result<(), CommandError> {
-        let waits = self.balancers.iter().map(|host| is_late(host.as_ref(), app));
-        let late = join_all(waits.collect::<Vec<_>>()).await;
-        if late.is_empty() || late.contains(&false) {
+        let waits = self.balancers.iter().map(|host| wait_for_one(host.as_ref(), app));
+        let verdicts = join_all(waits.collect::<Vec<_>>()).await;
+        if verdicts.contains(&Verdict::Sends) || !verdicts.contains(&Verdict::Late) {
             return Ok(());
         }
 
@@ -31,25 +41,30 @@ impl Cluster {
     }
 }
 
-/// Waits for one load balancer. Returns whether that was in vain.
-async fn is_late(host: &dyn Host, app: &AppName) -> bool {
-    let serves = || async {
+async fn wait_for_one(host: &dyn Host, app: &AppName) -> Verdict {
+    let ask = || async {
         match statistics(host).await {
             // A route has the name of its application.
-            Some(csv) if !haproxy::serves(&csv, app.as_str()) => Err(String::new()),
-            // A load balancer that does not answer receives no requests either.
-            _ => Ok(()),
+            Some(csv) if haproxy::serves(&csv, app.as_str()) => Ok(Verdict::Sends),
+            Some(_) => Err(String::new()),
+            // A node that is lost must not hold up every deploy.
+            None => Ok(Verdict::Unknown),
         }
     };
+    let waited = clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, ask)).await;
+    let (verdict, node) = (waited.unwrap_or(Verdict::Late), host.name());
 
-    let is_late = clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, serves)).await.is_err();
-    if is_late {
-        ui::say(format!(
-            "{app}: the load balancer {} does not send requests to it yet; see `ennead status`",
-            host.name()
-        ));
+    match verdict {
+        Verdict::Sends => {}
+        Verdict::Late => ui::say(format!(
+            "{app}: the load balancer {node} does not send requests to it yet; see `ennead status`"
+        )),
+        Verdict::Unknown => ui::say(format!(
+            "{app}: not checked whether {node} sends requests to it: no load balancer with routes \
+             answers there"
+        )),
     }
-    is_late
+    verdict
 }
 
 /// Returns the statistics of a load balancer's backends as CSV.

@@ -93,7 +93,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let connections_max = connections_max(context, node);
 
     let mut declaration = Declaration {
-        packages: vec!["haproxy".to_owned()],
+        // A deploy reads the statistics with curl.
+        packages: ["haproxy", "curl"].map(str::to_owned).to_vec(),
         directories: vec![
             directory("/etc/haproxy", "root", "root", 0o755),
             directory(TLS_DIRECTORY, "root", "root", 0o700),
