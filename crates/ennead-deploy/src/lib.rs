@@ -24,6 +24,7 @@ mod functions;
 pub mod image;
 pub mod listing;
 pub mod migration;
+mod node_ports;
 pub mod objects;
 mod oci;
 pub mod one_off;

@@ -26,6 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
 use super::listing::unknown;
+use super::node_ports::refuse_to_move;
 use super::objects::{Kind, Metadata};
 
 pub(super) const BALANCER: &ComponentName = components::HAPROXY;
@@ -146,6 +147,7 @@ async fn checked_steps(
     not_in_spec: &[String],
 ) -> Result<Vec<Step>, CommandError> {
     refuse_to_cut_off(&known_to_nodes(cluster, not_in_spec).await?)?;
+    refuse_to_move(&session.spec().fleet, &cluster.get(&[Kind::Service], "app").await?.services)?;
 
     session.say_falling_shares(inventory);
     let needed = only_for_apps(session.spec(), inventory, whole.clone(), |_| true);
@@ -206,7 +208,7 @@ pub fn lost_store(fleet: &Fleet, inventory: &Inventory) -> Option<String> {
 }
 
 /// Fails if a plan would remove the routes of running applications, because they are not in the
-/// spec.
+/// spec, or lead them to other ports.
 pub async fn require_all_apps(
     session: &Session,
     inventory: &Inventory,
@@ -218,11 +220,15 @@ pub async fn require_all_apps(
 
     let unknown = async {
         let cluster = Cluster::open(session).await?;
-        let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
-        known_to_nodes(&cluster, &unknown(session.spec(), &running)).await
+        let running = cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Service], "app").await?;
+        let names = known_to_nodes(&cluster, &unknown(session.spec(), &running)).await?;
+        Ok::<_, CommandError>((names, running.services))
     };
     match timeout(UNKNOWN_MAX, unknown).await {
-        Ok(Ok(unknown)) => refuse_to_cut_off(&unknown),
+        Ok(Ok((unknown, services))) => {
+            refuse_to_cut_off(&unknown)?;
+            refuse_to_move(&session.spec().fleet, &services)
+        }
         // If Kubernetes does not answer, continue, because the plan may repair it.
         _ => Ok(()),
     }

@@ -17,11 +17,10 @@ use rust_decimal::prelude::ToPrimitive as _;
 use crate::buckets::read_bucket_name;
 use crate::fleet::named;
 use crate::mounts::{fault_of_path, read_mounts};
+use crate::node_ports::NodePorts;
 use crate::routes::{check_free, read_hosts, read_path};
 use crate::text::Section;
 
-/// Ports on which every worker serves applications: the node ports of Kubernetes.
-const NODE_PORTS: std::ops::Range<u16> = 30_000..32_768;
 /// Default number of replicas: two, so that losing a worker causes no downtime.
 const REPLICAS: u32 = 2;
 const REPLICAS_MAX: u32 = 1000;
@@ -40,7 +39,6 @@ const NAME_BYTES_MAX: usize = 63;
 /// Reads the applications of a fleet whose routes are known. Reports mistakes as findings.
 pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<AppName, App> {
     let mut apps: BTreeMap<AppName, App> = BTreeMap::new();
-    let mut taken: BTreeSet<u16> = fleet.routes.values().filter_map(node_port).collect();
 
     for component in [components::REGISTRY, components::KUBERNETES, components::KUBELET] {
         if !section.is_empty() && fleet.running(component).next().is_none() {
@@ -50,10 +48,12 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
         }
     }
 
-    for (name, table) in section.sections() {
+    let tables = section.sections();
+    let mut ports = NodePorts::read(&tables, fleet);
+    for (name, table) in tables {
         refuse_undecided(&table);
         let name = named(&table, AppName::new(name));
-        let app = name.and_then(|name| read_app(&table, name, fleet, &mut taken));
+        let app = name.and_then(|name| read_app(&table, name, fleet, &mut ports));
         table.finish();
         let Some(app) = app else { continue };
 
@@ -62,7 +62,6 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
             let public_routes = fleet.routes.values().filter(|_| !app.internal);
             let others = others.filter_map(|other| other.route.as_ref());
             check_free(&table, route, public_routes.chain(others));
-            check_port(&table, &app.name, &apps);
             if app.internal && gateways(fleet).is_empty() {
                 let message = "nobody can reach it: the platform has no VPN";
                 let hint = "choose its gateways; see docs/guide/security.md#vpn";
@@ -85,24 +84,17 @@ fn refuse_undecided(table: &Section<'_, '_>) {
     }
 }
 
-fn node_port(route: &Route) -> Option<u16> {
-    match route.backends {
-        Backends::NodePort(port) => Some(port),
-        Backends::Addresses(_) | Backends::App(_) | Backends::Redirect(_) => None,
-    }
-}
-
 fn read_app(
     table: &Section<'_, '_>,
     name: AppName,
     fleet: &Fleet,
-    taken: &mut BTreeSet<u16>,
+    ports: &mut NodePorts,
 ) -> Option<App> {
     let source = read_source(table);
     let port = table.integer_in("port", 1..=u32::from(u16::MAX));
-    let route = port.and_then(|_| read_route(table, &name, taken));
+    let route = port.and_then(|_| read_route(table, &name, ports));
     if port.is_none() {
-        for key in ["host", "path", "health", "metrics"] {
+        for key in ["host", "path", "health", "metrics", "node_port"] {
             if table.value(key).is_some() {
                 let message = "needs `port`, on which the application answers HTTP";
                 table.note(Finding::error("app-without-port", table.place(key), message));
@@ -251,7 +243,7 @@ fn read_ports(table: &Section<'_, '_>, http: Option<u32>) -> Vec<u16> {
     ports
 }
 
-fn read_route(table: &Section<'_, '_>, name: &AppName, taken: &mut BTreeSet<u16>) -> Option<Route> {
+fn read_route(table: &Section<'_, '_>, name: &AppName, ports: &mut NodePorts) -> Option<Route> {
     // With neither `host` nor `path`, only other applications can reach it.
     if table.value("host").is_none() && table.text("path").is_none() {
         return None;
@@ -263,40 +255,10 @@ fn read_route(table: &Section<'_, '_>, name: &AppName, taken: &mut BTreeSet<u16>
     let path = path?;
 
     let name = RouteName::new(name.as_str()).ok()?;
-    let backends = Backends::App(free_port(name.as_str(), taken)?);
+    let backends = Backends::App(ports.assign(name.as_str())?);
     let is_set = |key| table.boolean(key).unwrap_or(false);
     let [strip_path, cors, api_key] = ["strip_path", "cors", "api_key"].map(is_set);
     Some(Route { name, hosts, path, strip_path, cors, api_key, backends })
-}
-
-/// Returns the ports that an application may get, the one that it prefers first.
-fn ports_for(name: &str) -> impl Iterator<Item = u16> {
-    let sum = name.bytes().fold(0_usize, |sum, byte| (sum * 31 + usize::from(byte)) % 1_000_003);
-    let pairs = NODE_PORTS.len() / 2;
-    NODE_PORTS.step_by(2).cycle().skip(sum % pairs).take(pairs)
-}
-
-/// Warns if another application has the port that this one prefers.
-fn check_port(table: &Section<'_, '_>, name: &AppName, others: &BTreeMap<AppName, App>) {
-    let Some(preferred) = ports_for(name.as_str()).next().map(Backends::App) else { return };
-    let has_it = |app: &&App| app.route.as_ref().is_some_and(|route| route.backends == preferred);
-    let Some(App { name: other, .. }) = others.values().find(has_it) else { return };
-
-    let message = format!(
-        "its name leads to the workers' port that {other} has, so adding or removing {other} \
-         gives {name} another port, and cuts it off until it is deployed again"
-    );
-    let hint = "if one of the two does not run yet, give it another name";
-    table.note(Finding::warning("app-port-taken", table.path(), message).hint(hint));
-}
-
-/// Derives a port from the application's name, so that it rarely changes when other applications
-/// are added or removed. Also reserves the next port, which is for health checks.
-fn free_port(name: &str, taken: &mut BTreeSet<u16>) -> Option<u16> {
-    let mut ports = ports_for(name);
-    let port = ports.find(|port| !taken.contains(port) && !taken.contains(&(port + 1)))?;
-    taken.extend([port, port + 1]);
-    Some(port)
 }
 
 /// Reports environment variables with invalid names, and those that are set twice.

@@ -11,6 +11,7 @@ mod disks;
 mod entries;
 mod fleet;
 mod mounts;
+mod node_ports;
 mod operator;
 mod options;
 mod parse;
