@@ -4,10 +4,14 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::artifact::PACKAGE_DIR;
 use ennead_hcloud::lab::ARTIFACT_CACHE;
 use ennead_host::environment::{self, home_directory, state_directory};
+use ennead_host::{files, store};
 use ennead_model::{App, sha256_hex};
 use ennead_spec::Spec;
 
 use crate::Global;
+
+/// The extension of the note beside an image store.
+const SOURCE: &str = "source";
 
 /// Returns the directory of artifacts: the one that the lab uses, or one in the home directory if
 /// this account is not root.
@@ -24,19 +28,40 @@ pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
     beside.into_iter().chain([PACKAGE_DIR.into(), ARTIFACT_CACHE.into()]).collect()
 }
 
-/// Returns the directory with the image store for an application's builds. A Dockerfile can read
-/// and change its whole store, so only applications that get the same image share one.
+/// Returns the directory with the image store for an application's builds, and notes beside it what
+/// is built there. A Dockerfile can read and change its whole store, so only applications that get
+/// the same image share one.
 pub fn builder(spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
+    let builders = cache().join("builders");
     let of = |owner: &App| {
         let key = format!("{} {} {context}", spec.platform, owner.name);
-        cache().join(format!("builders/{:.16}", sha256_hex(key)))
+        builders.join(format!("{:.16}", sha256_hex(key)))
     };
     let sharing = spec.fleet.apps.values().filter(|other| app.shares_image_with(other));
     let stores: Vec<Utf8PathBuf> = sharing.map(of).collect();
+    let Some(first) = stores.first() else { return noted(of(app), "") };
+
+    // The application that a shared store is named after may have left the spec.
+    let source = sha256_hex(serde_json::json!([spec.platform, context, app.source]).to_string());
+    let is_left = |dir: &Utf8PathBuf| {
+        let note = files::read_text(&dir.with_extension(SOURCE)).ok().flatten();
+        note.as_ref() == Some(&source) && spec.fleet.apps.values().all(|other| of(other) != *dir)
+    };
+    let all = files::list(&builders).unwrap_or_default();
+    let left = all.iter().map(|name| builders.join(name)).filter(is_left);
 
     // In an empty store, the build would make another image, and so replace the running replicas.
-    let used = stores.iter().find(|store| store.is_dir());
-    used.or(stores.first()).cloned().unwrap_or_else(|| of(app))
+    let used = stores.iter().cloned().chain(left).find(|dir| dir.is_dir());
+    noted(used.unwrap_or_else(|| first.clone()), &source)
+}
+
+/// Returns an image store, after noting the digest of what is built there: empty if no other
+/// application may use it. Only logs errors, because builds also work without the note.
+fn noted(dir: Utf8PathBuf, source: &str) -> Utf8PathBuf {
+    if let Err(error) = store::replace(&dir.with_extension(SOURCE), source.as_bytes()) {
+        tracing::warn!(%error, "cannot note what the build cache is for");
+    }
+    dir
 }
 
 /// Returns the directory for images on their way to registries, and for notes of their digests.
