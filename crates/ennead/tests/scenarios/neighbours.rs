@@ -43,7 +43,6 @@ pub(super) fn add_an_application(lab: &TestLab) {
     assert!(previewed.err.contains(fall), "{}", previewed.err);
     let plan = lab.place.ennead(&["plan"]).expect_code(0);
     assert!(plan.err.contains(fall), "{}", plan.err);
-    assert!(!plan.out.contains("its order has changed"), "{}", plan.out);
 
     let failures = failures_during(&address, || {
         lab.expect_up();
@@ -57,6 +56,10 @@ pub(super) fn add_an_application(lab: &TestLab) {
     lab.place.ennead(&["up", "--confirm", "starter-uploads"]).expect_code(0);
     assert!(failures.is_empty(), "{failures:#?}");
     assert_eq!(before, after);
+    for text in ["adds the database newcomer", "adds the cache newcomer", "users notice none"] {
+        assert!(plan.out.contains(text), "{text}: {}", plan.out);
+    }
+    assert!(!plan.out.contains("users can notice"), "{}", plan.out);
 }
 
 /// Makes a change while a client uses `neighbour`, and returns the requests that failed.
