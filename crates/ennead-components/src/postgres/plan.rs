@@ -153,8 +153,6 @@ pub fn data_directory(version: u32) -> String {
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let app_password = format!("*:*:*:{APP}:{}\n", secret(APP_SECRET));
-    let role_changed =
-        RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pooling::PGBOUNCER_PORT };
     let drop_in = DropIn { data_directory: data_directory(context.options.postgres.version) };
 
     let mut declaration = Declaration {
@@ -170,7 +168,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             secret_file(CONFIG_PATH, config_text(context, node), "root", USER),
             secret_file(APP_PASSFILE, app_password, USER, "root"),
             file(DROP_IN_PATH, render(&drop_in)),
-            script(ROLE_CHANGED_PATH, render(&role_changed)),
+            role_changed(),
             psql(context),
             script(SUBSCRIPTION_ERROR, include_str!("templates/subscription-error")),
             script(HOLD_PATH, render(&HoldClients { workers: workers(context) })),
@@ -204,7 +202,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
-        health: Some(health(node)),
+        health: Some(health(node, &["--command", HAS_PLATFORM])),
+        // In an upgrade, the replicas change before the primary has the platform's database.
+        gate: Some(health(node, &[])),
         health_deadline_s: HEALTH_DEADLINE_S,
         disruption: Disruption::OneAtATime,
         memory_mib: memory_mib(context, node),
@@ -226,6 +226,12 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let watchdog = include_str!("templates/watchdog");
     boot_script(&mut declaration, "watchdog", watchdog, Some("patroni.service"));
     declaration
+}
+
+fn role_changed() -> NodeAction {
+    let values =
+        RoleChanged { socket_directory: SOCKET_DIRECTORY, pooler_port: pooling::PGBOUNCER_PORT };
+    script(ROLE_CHANGED_PATH, render(&values))
 }
 
 /// Adds the directories with data. A primary hands over before they move.
@@ -447,13 +453,13 @@ fn secrets() -> Vec<SecretRequest> {
 }
 
 /// Healthy if Patroni answers, and the instance either is the primary or receives the primary's
-/// WAL.
-fn health(node: &Node) -> Condition {
+/// WAL. `more` has further arguments of `psql`.
+fn health(node: &Node, more: &[&str]) -> Condition {
     Condition::All {
         of: vec![
             https_ok(format!("https://{}:{REST_PORT}/readiness", node.address)),
             Condition::Command {
-                argv: super::query(SETTLED_ROLE).args(["--command", HAS_PLATFORM]).into_argv(),
+                argv: super::query(SETTLED_ROLE).args(more.iter().copied()).into_argv(),
                 user: USER.to_owned(),
                 stdout_contains: Some("settled".to_owned()),
             },
