@@ -36,11 +36,42 @@ pub struct Imported {
 }
 
 impl Imported {
-    fn add(&mut self, name: &str, table: Table) {
-        self.notes.extend(table.notes.iter().map(|note| format!("{name}: {note}")));
-        self.undecided += table.undecided.len();
-        self.tables += &table.render(name);
+    /// Adds tables by their names. What several of them have in common is said once.
+    fn add(&mut self, mut tables: Vec<(String, Table)>) {
+        while !tables.is_empty() {
+            let (name, mut table) = tables.remove(0);
+            for question in &mut table.undecided {
+                let others = take(&mut tables, question, |other| &mut other.undecided);
+                if !others.is_empty() {
+                    *question = format!("{question} (also for {})", others.join(", "));
+                }
+            }
+            for note in &table.notes {
+                let mut names = take(&mut tables, note, |other| &mut other.notes);
+                names.insert(0, name.clone());
+                self.notes.push(format!("{}: {note}", names.join(", ")));
+            }
+
+            self.undecided += table.undecided.len();
+            self.tables += &table.render(&name);
+        }
     }
+}
+
+/// Removes a sentence from a list of each table, and returns the names of those that had it.
+fn take(
+    tables: &mut [(String, Table)],
+    sentence: &str,
+    list: fn(&mut Table) -> &mut Vec<String>,
+) -> Vec<String> {
+    let mut names = Vec::new();
+    for (name, table) in tables {
+        if let Some(at) = list(table).iter().position(|other| other == sentence) {
+            list(table).remove(at);
+            names.push(name.clone());
+        }
+    }
+    names
 }
 
 impl Project<'_> {
@@ -154,7 +185,7 @@ pub fn procfile(
             table.set("replicas", 1);
         }
         release.take().into_iter().for_each(|it| table.set("migrate", it));
-        imported.add(&project.prefixed(&name), table);
+        imported.add(vec![(project.prefixed(&name), table)]);
     }
 
     if (project.read)("Dockerfile").is_none() {

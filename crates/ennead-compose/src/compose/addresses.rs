@@ -6,6 +6,7 @@ use super::Compose;
 use super::service::Service;
 use super::template::Text;
 
+pub(super) const LOCAL_HOSTS: [&str; 2] = ["localhost", "127.0.0.1"];
 /// Prefixes that mark the next word as a host name, even without a port.
 const LEADS: [&str; 9] =
     ["//", "@", "/dev/tcp/", "host=", "server=", "host ", "-h ", "-z ", "host:"];

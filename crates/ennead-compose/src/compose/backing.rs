@@ -1,33 +1,17 @@
 //! Connects an application to the platform's database and cache, instead of the project's.
 
 use ennead_components::postgres::is_reserved;
-use ennead_components::valkey::EVICTIONS;
 
 use super::Compose;
-use super::long_form::text;
+use super::addresses::{LOCAL_HOSTS, hosts};
 use super::parts::{Part, address_stems, readings};
-use super::secrets::is_boolean;
+use super::secrets::{is_boolean, is_secret};
+use super::servers::{eviction, sorts_by_bytes};
 use super::service::{Kind, Service};
-use super::template::Text;
+use super::template::{Piece, Text};
 use crate::Table;
 
-const LOGIN: &str = "${PGUSER}:${PGPASSWORD}@${PGHOST}:${PGPORT}/${PGDATABASE}";
-const JDBC: &str = "jdbc:postgresql://${PGHOST}:${PGPORT}/${PGDATABASE}?user=${PGUSER}&password=${PGPASSWORD}\
-    &sslmode=verify-full&sslrootcert=/etc/ennead/ca.pem";
-/// Images whose extensions the platform has.
-const PLAIN_IMAGES: &[&str] =
-    &["postgres", "pgvector/pgvector", "postgis/postgis", "redis", "valkey/valkey"];
-/// Prefixes of the variables that a server reads.
-const SETTING_PREFIXES: &[&str] = &["POSTGRES", "PG", "LANG", "LC_", "TZ", "REDIS", "VALKEY"];
-/// Variables for which the platform has its own values.
-#[rustfmt::skip]
-const REPLACED: &[&str] = &[
-    "POSTGRES_USER", "POSTGRES_PASSWORD", "POSTGRES_DB", "POSTGRES_HOST", "POSTGRES_PORT", "PGDATA",
-];
-/// Options of `initdb` that every database has here.
-const USUAL_OPTIONS: &[&str] = &["--encoding=UTF-8", "--encoding=UTF8", "--data-checksums"];
-/// Options of `initdb` that `collation = "C"` stands for.
-const C_OPTIONS: &[&str] = &["--locale=C", "--no-locale", "--lc-collate=C", "--lc-ctype=C"];
+const SERVER: &str = "${PGHOST}:${PGPORT}";
 
 /// An application's use of a database or cache of the project.
 pub(super) struct Backing<'a> {
@@ -39,10 +23,18 @@ pub(super) struct Backing<'a> {
 impl<'a> Compose<'a> {
     /// Returns the server of a kind that an application uses, or the first of several.
     pub(super) fn backing(&'a self, app: &'a Service, kind: Kind) -> Option<Backing<'a>> {
-        let named = app.environment.iter().flat_map(|(name, value)| self.targets(name, value));
-        let awaited = self.services.iter().filter(|other| app.depends_on(other));
-        let server = named.chain(awaited).find(|other| other.kind() == kind)?;
-        Some(Backing { compose: self, app, server })
+        let used_by = |user: &'a Service| {
+            let named = user.environment.iter().flat_map(|(name, value)| self.targets(name, value));
+            let awaited = self.services.iter().filter(|other| user.depends_on(other));
+            named.chain(awaited).find(|other| other.kind() == kind)
+        };
+        let backing = |server| Backing { compose: self, app, server };
+
+        // A worker often depends only on the web service, and finds the servers by default names.
+        let mut alike = self.services.iter().filter(|it| it.is_active && it.has_image_of(app));
+        let server = used_by(app).or_else(|| alike.find_map(used_by));
+        let servers = self.services.iter().filter(|other| other.kind() == kind);
+        server.map(backing).or_else(|| servers.map(backing).find(Backing::knows_password))
     }
 }
 
@@ -51,29 +43,49 @@ impl Backing<'_> {
         self.server.kind() == Kind::Database
     }
 
-    fn is_target(&self, name: &str, value: &Text) -> bool {
-        self.compose.targets(name, value).iter().any(|target| target.name == self.server.name)
+    fn knows_password(&self) -> bool {
+        let password = self.server.environment.get("POSTGRES_PASSWORD");
+        let mut variables = self.app.environment.iter();
+        variables.any(|(name, it)| Some(it) == password && self.part(name) == Some(Part::Password))
     }
 
-    /// Returns which part of the server's address a variable is.
-    fn part(&self, name: &str) -> Option<Part> {
+    /// Returns whether variables with this stem are usually about this kind of server.
+    fn is_usual(&self, stem: &str) -> bool {
         let usual: &[&str] = if self.is_database() {
             &["db", "database", "postgres", "postgresql", "pg", "sql"]
         } else {
             &["redis", "valkey"]
         };
+        let others = ["mysql", "maria", "mongo", "redis", "influx", "clickhouse"];
+        let is_other = self.is_database() && others.iter().any(|word| stem.contains(word));
+        usual.iter().any(|end| stem.ends_with(end)) && !is_other
+    }
 
+    fn is_target(&self, name: &str, value: &Text) -> bool {
+        // Samples of `.env` are often written for a machine without containers.
+        let text = value.plain();
+        let is_local = LOCAL_HOSTS.contains(&text.as_str())
+            || text.starts_with("/var/run/")
+            || hosts(&text).iter().any(|host| LOCAL_HOSTS.contains(&host.name));
+        let scheme = if self.is_database() { "postgres" } else { "redis" };
+        let is_for_it = match text.split_once("://") {
+            Some((other, _)) => other.contains(scheme),
+            None => address_stems(name).iter().any(|stem| self.is_usual(stem)),
+        };
+
+        is_local && is_for_it
+            || self.compose.targets(name, value).iter().any(|it| it.name == self.server.name)
+    }
+
+    /// Returns which part of the server's address a variable is.
+    fn part(&self, name: &str) -> Option<Part> {
         let is_ours = |stem: &String| {
             let addresses = self.app.environment.iter().filter(|(name, value)| {
                 address_stems(name).contains(stem) && !value.plain().is_empty()
             });
             let leads: Vec<bool> =
                 addresses.map(|(name, value)| self.is_target(name, value)).collect();
-
-            let others = ["mysql", "maria", "mongo", "redis", "influx", "clickhouse"];
-            let is_other = self.is_database() && others.iter().any(|word| stem.contains(word));
-            let is_usual = usual.iter().any(|end| stem.ends_with(end)) && !is_other;
-            leads.contains(&true) || leads.is_empty() && is_usual
+            leads.contains(&true) || leads.is_empty() && self.is_usual(stem)
         };
 
         readings(name).into_iter().find(|(stem, _)| is_ours(stem)).map(|(_, part)| part)
@@ -122,12 +134,13 @@ impl Backing<'_> {
         let (host, port) = (pick("${PGHOST}", "${REDIS_HOST}"), pick("${PGPORT}", "${REDIS_PORT}"));
 
         if self.is_target(name, value) {
-            let addresses = self.compose.addresses(&text);
-            return match addresses.as_slice() {
-                [] => Some(host.to_owned()),
-                [only] if only.place.len() == text.len() => Some(format!("{host}:{port}")),
-                [_] => self.url(name, value),
-                _ => None,
+            return match hosts(&text).as_slice() {
+                [] if !text.contains("://") => Some(host.to_owned()),
+                [only] if text.starts_with(only.name) && !text.contains(['/', ',', ' ']) => {
+                    Some(format!("{host}:{port}"))
+                }
+                _ if self.compose.addresses(&text).len() > 1 => None,
+                _ => self.url(name, value),
             };
         }
 
@@ -138,17 +151,64 @@ impl Backing<'_> {
             Some(Part::Port) => port,
             Some(Part::User) => pick("${PGUSER}", "${REDIS_USERNAME}"),
             Some(Part::Password) => pick("${PGPASSWORD}", "${REDIS_PASSWORD}"),
+            Some(Part::Url)
+                if text.is_empty()
+                    && (value.hidden().count() > 0 || name == self.url_variable()) =>
+            {
+                pick("${DATABASE_URL}", "${REDIS_URL}")
+            }
             _ if !self.is_database() => return None,
-            Some(Part::Url) if text.is_empty() && value.hidden().count() > 0 => "${DATABASE_URL}",
             Some(Part::Name) => "${PGDATABASE}",
-            Some(Part::Tls) if text == "0" => "1",
-            Some(Part::Tls) if text == "False" => "True",
-            Some(Part::Tls) if is_boolean(&text) || text.is_empty() => "true",
-            Some(Part::Tls | Part::TlsMode) => "verify-full",
+            Some(Part::Tls) if text == "0" || text == "1" => "0",
+            Some(Part::Tls) if text == "False" || text == "True" => "False",
+            Some(Part::Tls) if is_boolean(&text) => "false",
+            Some(Part::Tls | Part::TlsMode) if !text.is_empty() => "disable",
             _ if is_servers_password => "${PGPASSWORD}",
             _ => return None,
         };
         Some(converted.to_owned())
+    }
+
+    fn url_variable(&self) -> &'static str {
+        if self.is_database() { "DATABASE_URL" } else { "REDIS_URL" }
+    }
+
+    /// Returns the part of the login that an option of a URL has, such as `u=shop`.
+    fn login_in(&self, key: &str, value: &str) -> Option<&'static str> {
+        let user = self.server.variable("POSTGRES_USER").unwrap_or("postgres".to_owned());
+        let (known, part) = match key.chars().next()? {
+            'u' => (user, "${PGUSER}"),
+            'p' => (self.server.variable("POSTGRES_PASSWORD")?, "${PGPASSWORD}"),
+            'd' => (self.server.variable("POSTGRES_DB").unwrap_or(user), "${PGDATABASE}"),
+            _ => return None,
+        };
+        (known == value || ["user", "password"].contains(&key)).then_some(part)
+    }
+
+    /// Returns the options of a database's URL as they must be here; `None` if one is unknown.
+    fn options(&self, query: &str, has_login: bool) -> Option<Vec<String>> {
+        let mut options = Vec::new();
+        for option in query.split('&').filter(|it| !["", "schema=public"].contains(it)) {
+            let (key, value) = option.split_once('=')?;
+            let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_-.=".contains(letter);
+            if !key.chars().all(is_plain) {
+                return None;
+            } else if key.starts_with("ssl") {
+                options.extend(["disable", "false"].contains(&value).then(|| option.to_owned()));
+            } else if let Some(part) = self.login_in(key, value) {
+                options.push(format!("{key}={part}"));
+            } else if has_login
+                && value.chars().all(is_plain)
+                && !is_secret(key, value)
+                && key != "host"
+            {
+                options.push(option.to_owned());
+            } else {
+                // It could be a part of the login.
+                return None;
+            }
+        }
+        Some(options)
     }
 
     fn url(&self, name: &str, value: &Text) -> Option<String> {
@@ -156,44 +216,54 @@ impl Backing<'_> {
         let (scheme, rest) = text.split_once("://")?;
         let address = rest.rsplit('@').next()?;
         let (address, query) = address.split_once('?').unwrap_or((address, ""));
-
-        // Any other option could be a part of the login.
-        let is_replaced = |option: &str| {
-            let key = option.split('=').next().unwrap_or_default();
-            key.is_empty()
-                || key.starts_with("ssl")
-                || ["user", "password"].contains(&key)
-                || option == "schema=public"
+        let mut options = self.options(query, rest.contains('@'))?;
+        let is_hidden = |option: &String| {
+            !option.contains("${")
+                && (!value.shown().contains(option)
+                    || self.compose.has_servers_password(&Piece::Literal(option.clone()).into()))
         };
-        if !query.split('&').all(is_replaced) || scheme.contains(['{', ' ']) {
+        if scheme.contains(['{', ' ']) || options.iter().any(is_hidden) {
             return None;
         }
 
         if !self.is_database() {
             let path = address.find('/').map_or("", |at| &address[at..]);
             let is_plain = scheme == "redis" && path.chars().skip(1).all(|it| it.is_ascii_digit());
-            return is_plain.then(|| format!("${{REDIS_URL}}{path}"));
+            return (is_plain && options.is_empty()).then(|| format!("${{REDIS_URL}}{path}"));
         }
 
-        let is_same =
-            self.database_in(name, value).is_none_or(|db| Some(db) == self.named_database());
-        is_same.then(|| match scheme {
-            "jdbc:postgresql" => JDBC.to_owned(),
-            "postgresql" => "${DATABASE_URL}".to_owned(),
-            // Some applications choose their driver by the scheme, and even distinguish `postgres`
-            // from `postgresql`.
-            other => format!("{other}://{LOGIN}"),
-        })
+        if self.database_in(name, value).is_some_and(|db| Some(db) != self.named_database()) {
+            return None;
+        }
+
+        let has = |options: &[String], part| options.iter().any(|it| it.ends_with(part));
+        if scheme.starts_with("jdbc:") && !has(&options, "${PGUSER}") {
+            options.extend(["user=${PGUSER}", "password=${PGPASSWORD}"].map(str::to_owned));
+        }
+        if scheme == "postgresql" && options.is_empty() {
+            return Some("${DATABASE_URL}".to_owned());
+        }
+
+        // Some applications choose their driver by the scheme, and even distinguish `postgres` from
+        // `postgresql`.
+        let login = if has(&options, "${PGPASSWORD}") && has(&options, "${PGUSER}") {
+            ""
+        } else {
+            "${PGUSER}:${PGPASSWORD}@"
+        };
+        let path = if has(&options, "${PGDATABASE}") { "" } else { "/${PGDATABASE}" };
+        let mark = if options.is_empty() { "" } else { "?" };
+        Some(format!("{scheme}://{login}{SERVER}{path}{mark}{}", options.join("&")))
     }
 
     /// Gives the application its database or cache, and adds questions about what its variables
     /// leave open.
     pub(super) fn add(&self, table: &mut Table) {
         let (server, project) = (&self.server.name, self.compose.project);
-        let (key, name, url) = if self.is_database() {
-            ("database", self.database(), "DATABASE_URL")
+        let (key, name) = if self.is_database() {
+            ("database", self.database())
         } else {
-            ("cache", project.prefixed(server), "REDIS_URL")
+            ("cache", project.prefixed(server))
         };
         project.refuse_taken(key, &name, table);
         if let Some(policy) = eviction(self.server) {
@@ -201,18 +271,11 @@ impl Backing<'_> {
         }
         table.set(key, name);
 
-        let is_named = self.app.environment.iter().any(|(name, value)| self.is_target(name, value));
-        let has_login = [Part::User, Part::Password, Part::Name].map(|part| self.has_part(part));
-        let has_cache_parts = self.has_part(Part::Password) && self.has_part(Part::Port);
-        if !is_named && !self.has_part(Part::Host) && !self.has_part(Part::Url) {
-            table.ask(format!("no variable leads to {server}, and that host does not exist here: make sure that the program reads {url}, or give it the address in its own variables, or as @{{env:NAME}} in `files`"));
-        } else if self.has_part(Part::Host) && self.is_database() && has_login.contains(&false) {
-            table.ask(format!("no variables name all of the login at {server}, and the program's defaults do not exist here: give it ${{PGUSER}}, ${{PGPASSWORD}} and ${{PGDATABASE}}; it cannot connect to the database `postgres`"));
-        } else if self.has_part(Part::Host) && !self.is_database() && !has_cache_parts {
-            table.ask("the cache has a password, and its port is not 6379: give the program ${REDIS_PASSWORD} and ${REDIS_PORT}, or ${REDIS_URL}");
-        }
+        self.ask_about_missing_parts(table);
 
         if self.is_database() {
+            // The project's server had no TLS, and many programs use it only if they are told to.
+            table.set("database_tls", false);
             match self.server.program() {
                 "pgvector" => table.set("extensions", vec!["vector"]),
                 "postgis" => table.set("extensions", vec!["postgis"]),
@@ -221,48 +284,65 @@ impl Backing<'_> {
             if sorts_by_bytes(self.server) {
                 table.set("collation", "C");
             }
-
-            let has_tls = self.has_part(Part::TlsMode) || self.has_part(Part::Tls);
-            if self.has_part(Part::Host) && !has_tls {
-                table.note("the database needs TLS: if the program ignores PGSSLMODE, turn it on in its own settings");
-            }
         }
     }
-}
 
-/// Returns the policy by which a cache's command makes it evict keys.
-fn eviction(server: &Service) -> Option<&'static str> {
-    // The command may be the script of a shell.
-    let command = server.words().join(" ");
-    let policy = command.split_once("--maxmemory-policy")?.1.split_whitespace().next()?;
-    EVICTIONS.into_iter().find(|known| *known == policy.trim_matches(['"', '\'']))
-}
+    /// Asks for the parts of the address and the login for which the program has used its defaults.
+    fn ask_about_missing_parts(&self, table: &mut Table) {
+        let (server, variables) = (&self.server.name, &self.app.environment);
+        let is_url = |(name, value): (&String, &Text)| {
+            self.is_target(name, value) && value.plain().contains("://")
+                || self.part(name) == Some(Part::Url) && value.hidden().count() > 0
+        };
+        if variables.iter().any(is_url) {
+            return;
+        }
 
-/// Returns whether a server's options for `initdb` choose the collation `C`, and nothing else.
-fn sorts_by_bytes(server: &Service) -> bool {
-    let options =
-        server.variable("POSTGRES_INITDB_ARGS").unwrap_or_default().replace(['"', '\''], "");
-    let mut rest =
-        options.split_whitespace().filter(|option| !USUAL_OPTIONS.contains(option)).peekable();
-    rest.peek().is_some() && rest.all(|option| C_OPTIONS.contains(&option))
-}
+        let is_host = |(name, value): &(&String, &Text)| {
+            self.is_target(name, value) || self.part(name) == Some(Part::Host)
+        };
+        let Some((host, value)) = variables.iter().find(is_host) else {
+            if !self.has_part(Part::Url) {
+                table.ask(format!(
+                    "no variable leads to {server}, and that host does not exist here: make sure \
+                     that the program reads {}, or give it the address in its own variables, or \
+                     as @{{env:NAME}} in `files`",
+                    self.url_variable()
+                ));
+            }
+            return;
+        };
 
-/// Returns the settings of a database or cache server that the platform's server does not get.
-/// Includes no values, because they may be secret.
-pub(super) fn lost_settings(server: &Service) -> Vec<String> {
-    let image = text(&server.keys["image"]).trim_start_matches("docker.io/");
-    let image = image.trim_start_matches("library/").split([':', '@']).next().unwrap_or_default();
-    let custom_image = (!PLAIN_IMAGES.contains(&image)).then(|| "what its image adds".to_owned());
-    let command = server.words().first().map(|_| "its command".to_owned());
+        let has_port = value.plain().contains(':') || self.has_part(Part::Port);
+        if host == "HOST" && !has_port {
+            // Otherwise, the program would take its own port for the server's.
+            table.variable(
+                "PORT",
+                if self.is_database() { "${PGPORT}" } else { "${REDIS_PORT}" }.to_owned(),
+            );
+        }
 
-    let variables = server.environment.keys().filter(|name| {
-        SETTING_PREFIXES.iter().any(|start| name.starts_with(start))
-            && !REPLACED.contains(&name.as_str())
-            && (*name != "POSTGRES_INITDB_ARGS" || !sorts_by_bytes(server))
-    });
-    let mounts = server.list("volumes").iter().chain(server.list("configs"));
-    let mounts = mounts.map(|mount| text(&mount["target"]).to_owned()).filter(|target| {
-        !["/var/lib/", "/data", "/etc/localtime"].iter().any(|it| target.starts_with(it))
-    });
-    custom_image.into_iter().chain(command).chain(variables.cloned()).chain(mounts).collect()
+        let parts: &[(Part, &str)] = if self.is_database() {
+            &[
+                (Part::User, "${PGUSER}"),
+                (Part::Password, "${PGPASSWORD}"),
+                (Part::Name, "${PGDATABASE}"),
+            ]
+        } else {
+            &[(Part::Port, "${REDIS_PORT}"), (Part::Password, "${REDIS_PASSWORD}")]
+        };
+        let is_given = |part| if part == Part::Port { has_port } else { self.has_part(part) };
+        let missing: Vec<&str> = parts.iter().filter(|it| !is_given(it.0)).map(|it| it.1).collect();
+        let why = if self.is_database() {
+            "its defaults do not exist here, and it cannot create databases"
+        } else {
+            "the cache has a password, and its port is not 6379"
+        };
+        table.ask_about(&missing, |list| {
+            format!(
+                "{host} leads to {server}, but no variable gives the program {list}; {why}: \
+                 unless it reads these names, set its own variables or options to them"
+            )
+        });
+    }
 }

@@ -1,12 +1,13 @@
 //! Converts what a service runs: its image or build, and its command.
 
+use camino::Utf8PathBuf;
 use serde::Deserialize as _;
 
 use super::Compose;
 use super::long_form::{is_remote, text};
 use super::secrets::{has_password, is_secret};
 use super::service::Service;
-use super::template::{Text, Variables};
+use super::template::{Piece, Text, Variables};
 use crate::{Table, joined};
 
 /// Returns words as a line for a shell.
@@ -17,6 +18,13 @@ fn quoted(words: &[String]) -> String {
         if is_safe { word.clone() } else { format!("'{}'", word.replace('\'', r"'\''")) }
     };
     words.iter().map(quote).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the path of a service's Dockerfile; `None` if it is not built.
+pub(super) fn dockerfile_of(service: &Service) -> Option<Utf8PathBuf> {
+    let build = service.keys["build"].as_object()?;
+    let field = |key: &str, default| build.get(key).map_or(default, text);
+    Some(joined(field("context", ".").into(), field("dockerfile", "Dockerfile")))
 }
 
 impl Compose<'_> {
@@ -58,29 +66,47 @@ impl Compose<'_> {
             );
         }
 
-        let mut args = toml::Table::new();
-        for (name, value) in Variables::deserialize(&build["args"]).unwrap_or_default() {
+        self.add_build_args(service, table);
+        Ok(())
+    }
+
+    fn add_build_args(&self, service: &Service, table: &mut Table) {
+        let (mut args, mut hidden, mut moved) = (toml::Table::new(), Vec::new(), Vec::new());
+        for (name, value) in
+            Variables::deserialize(&service.keys["build"]["args"]).unwrap_or_default()
+        {
+            let value = self.with_public_host(service, &name, &value).unwrap_or(value);
             let text = value.shown();
-            if is_secret(&name, &text) || self.reveals(&[value], &text) {
-                table.ask(format!("the build argument {name} is secret or has no value: add it to `build_args`, or to `build_secrets`"));
-            } else if text.contains("//localhost") || !self.addresses(&text).is_empty() {
-                table.ask(format!("the build argument {name} has an address that does not exist here: add it to `build_args` with the right one"));
+            if self.has_old_address(service, &name, &value) || !self.addresses(&text).is_empty() {
+                moved.push(name);
+            } else if is_secret(&name, &text) || self.reveals(&[value], &text) {
+                hidden.push(name);
             } else if !text.is_empty() {
                 args.insert(name, text.into());
             }
         }
+
+        table.ask_about(&hidden, |list| {
+            format!(
+                "these build arguments are secret or have no value: {list}; add those that the \
+                 build needs to `build_args` or `build_secrets`"
+            )
+        });
+        table.ask_about(&moved, |list| {
+            format!(
+                "these build arguments have addresses that do not exist here: {list}; add them to \
+                 `build_args` with the right ones. A build cannot reach the database or other \
+                 applications"
+            )
+        });
         if !args.is_empty() {
             table.set("build_args", args);
         }
-        Ok(())
     }
 
     /// Returns the text of a service's Dockerfile.
     pub(super) fn dockerfile(&self, service: &Service) -> Option<String> {
-        let build = service.keys["build"].as_object()?;
-        let field = |key: &str, default| build.get(key).map_or(default, text);
-        let path = joined(field("context", ".").into(), field("dockerfile", "Dockerfile"));
-        (self.project.read)(path.as_str())
+        (self.project.read)(dockerfile_of(service)?.as_str())
     }
 
     /// Returns whether a line that was made from these texts contains a secret, or a variable
@@ -88,7 +114,7 @@ impl Compose<'_> {
     pub(super) fn reveals(&self, texts: &[Text], line: &str) -> bool {
         texts.iter().any(|text| text.hidden().count() > 0)
             || has_password(line)
-            || self.has_servers_password(line)
+            || self.has_servers_password(&Piece::Literal(line.to_owned()).into())
     }
 
     /// Returns the words of what a service runs, unless they must stay out of the spec.

@@ -79,7 +79,10 @@ fn port(port: &Value) -> Value {
         Some(end) => end.split_once('/').unwrap_or((end, "tcp")),
         None => (text(&port["target"]), port["protocol"].as_str().unwrap_or("tcp")),
     };
-    json!({ "target": target, "protocol": protocol })
+    let published = port
+        .as_str()
+        .map_or(text(&port["published"]), |line| line.rsplit(':').nth(1).unwrap_or_default());
+    json!({ "target": target, "published": published, "protocol": protocol })
 }
 
 fn volume(volume: &Value, dir: &Utf8Path) -> Value {

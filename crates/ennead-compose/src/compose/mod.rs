@@ -5,14 +5,21 @@
 mod addresses;
 mod backing;
 mod command;
+mod links;
 mod load;
 mod long_form;
 mod mounts;
+mod one_off;
+mod pairs;
 mod parts;
+mod public;
 mod routes;
 mod secrets;
+mod servers;
 mod service;
 mod template;
+#[cfg(test)]
+mod tests;
 mod variables;
 mod yaml;
 
@@ -24,6 +31,7 @@ use serde_json::Value;
 
 use self::load::Loader;
 use self::long_form::{entries, items, text};
+use self::one_off::only_sets_owners;
 use self::service::{Kind, Service};
 use self::template::{Text, Variables};
 use crate::{Imported, Project, Table};
@@ -34,7 +42,22 @@ const HANDLED: &[&str] = &[
     "image", "build", "command", "entrypoint", "environment", "env_file", "ports", "expose",
     "volumes", "configs", "secrets", "depends_on", "links", "profiles", "mem_limit", "scale",
     "healthcheck", "deploy", "labels", "restart", "container_name", "networks", "hostname",
-    "logging", "develop", "pull_policy", "tty", "stdin_open",
+    "logging", "develop", "pull_policy", "tty", "stdin_open", "volumes_from", "init", "tmpfs",
+    "mem_reservation",
+];
+/// Keys without which a program still runs: they restrict it, tune it, or say how it is stopped.
+#[rustfmt::skip]
+const DISPENSABLE: &[&str] = &[
+    "cap_drop", "read_only", "security_opt", "ulimits", "cpus", "cpu_shares", "memswap_limit",
+    "pids_limit", "stop_signal", "stop_grace_period", "platform",
+];
+/// Keys that applications cannot have, and what that means.
+#[rustfmt::skip]
+const IMPOSSIBLE: &[(&[&str], &str)] = &[
+    (&["user", "group_add"], "it runs as the image's own user, who can write to its volumes"),
+    (&["working_dir"], "it starts in the image's own directory, unless `command` begins with `cd`"),
+    (&["privileged", "cap_add", "devices", "sysctls", "pid"], "it gets no access to the server"),
+    (&["network_mode"], "it has a network of its own, and reaches other applications by name"),
 ];
 const HANDLED_IN_BUILD: &[&str] = &["context", "dockerfile", "target", "args"];
 /// Compose sets no memory limit, and few applications that were written without one fit into our
@@ -43,6 +66,7 @@ const MEMORY_MIB: i64 = 1024;
 
 struct Compose<'a> {
     project: &'a Project<'a>,
+    files: &'a [Utf8PathBuf],
     public: &'a BTreeMap<String, String>,
     services: Vec<Service>,
     whole: Value,
@@ -74,10 +98,18 @@ pub fn compose(
         let is_chosen = |chosen: &str| chosen == "*" || listed.iter().any(|it| it == chosen.trim());
         let is_active = listed.is_empty() || profiles.split(',').any(is_chosen);
         let environment = Variables::deserialize(&keys["environment"]).unwrap_or_default();
-        Service { name: name.clone(), keys: keys.clone(), environment, is_active }
+        Service {
+            name: name.clone(),
+            keys: keys.clone(),
+            environment,
+            is_active,
+            ends: false,
+            is_proxy: false,
+        }
     };
     let services = entries(&whole["services"]).map(service).collect();
-    let compose = Compose { project, public, services, whole };
+    let mut compose = Compose { project, files, public, services, whole };
+    compose.link();
 
     if let Some(name) = public.keys().find(|name| !compose.apps().any(|app| app.name == **name)) {
         let apps: Vec<&str> = compose.apps().map(|app| app.name.as_str()).collect();
@@ -88,38 +120,32 @@ pub fn compose(
         return Err("no service becomes an application: the files have only databases, caches, proxies or inactive services".to_owned());
     }
 
-    let mut imported = Imported::default();
+    let (mut imported, mut tables) = (Imported::default(), Vec::new());
     for service in &compose.services {
         match compose.fate(service) {
             Fate::Application => {
-                imported.add(&project.prefixed(&service.name), compose.table(service)?);
+                tables.push((project.prefixed(&service.name), compose.table(service)?));
             }
             Fate::Converted(how) => imported.notes.push(format!("{}: {how}", service.name)),
             Fate::LeftOut(_) => {}
         }
     }
-    imported.notes.push(format!("unless the files say otherwise, each application gets one replica and {MEMORY_MIB} MiB: set `replicas = 2` where two can run at once, and lower `memory_mib` where less will do"));
+    imported.add(tables);
+    imported.notes.push(format!(
+        "unless the files say otherwise, each application gets one replica and {MEMORY_MIB} MiB: \
+         set `replicas = 2` where two can run at once. Lower `memory_mib` where less will do, \
+         because all applications share the database's connections in proportion to it"
+    ));
     Ok(imported)
 }
 
 impl Compose<'_> {
-    fn is_once(&self, service: &Service) -> bool {
-        self.services.iter().any(|other| other.is_active && other.waits_for(service))
-    }
-
     fn is_app(&self, service: &Service) -> bool {
-        service.is_active && service.kind() == Kind::Application && !self.is_once(service)
+        service.is_active && service.kind() == Kind::Application && !service.ends
     }
 
     fn apps(&self) -> impl Iterator<Item = &Service> {
         self.services.iter().filter(|service| self.is_app(service))
-    }
-
-    /// Returns the application that a service migrates: one that waits for the service to finish,
-    /// and has the same image.
-    fn migrated_by(&self, service: &Service) -> Option<&Service> {
-        let app = self.apps().find(|app| app.waits_for(service) && app.has_image_of(service));
-        app.filter(|_| !service.words().is_empty())
     }
 
     fn fate(&self, service: &Service) -> Fate {
@@ -131,7 +157,7 @@ impl Compose<'_> {
                     Fate::Converted("becomes the cache".to_owned())
                 }
                 Some(backing) => Fate::Converted(format!(
-                    "becomes the database {0}; `ennead database import {0}` brings its data in. Programs that first connect to the database `postgres` cannot use it",
+                    "becomes the database {0}; `ennead database import {0}` brings its data in",
                     backing.database()
                 )),
                 None => Fate::LeftOut(
@@ -146,7 +172,15 @@ impl Compose<'_> {
             Kind::Proxy => Fate::LeftOut(
                 "the platform has its own proxy: compare `path` and `host` with its rules, and put files that it served into an image",
             ),
-            Kind::Application if self.is_once(service) => match self.migrated_by(service) {
+            Kind::Application if service.ends && only_sets_owners(service) => Fate::Converted(
+                "left out, because it only sets the owner of files: here, an image's own user can \
+                 write to its volumes"
+                    .to_owned(),
+            ),
+            Kind::Application if service.ends && self.is_template(service) => Fate::Converted(
+                "left out, because it only holds the keys that other services share".to_owned(),
+            ),
+            Kind::Application if service.ends => match self.migrated_by(service) {
                 Some(app) => Fate::Converted(format!(
                     "becomes `migrate` of {}",
                     self.project.prefixed(&app.name)
@@ -163,6 +197,9 @@ impl Compose<'_> {
     fn whereabouts(&self, service: &Service) -> String {
         let name = &service.name;
         match service.kind() {
+            _ if self.is_app(service) && service.server_port().is_some() => {
+                format!("{name} is {} here", self.project.prefixed(name))
+            }
             _ if self.is_app(service) => format!(
                 "{name} is {} here, and must list the port in its `ports`",
                 self.project.prefixed(name)
@@ -181,24 +218,39 @@ impl Compose<'_> {
         self.add_mounts(service, &mut table);
         add_size(service, &mut table);
         self.add_variables(service, &mut table);
+        self.ask_about_forms(service, &mut table);
+        self.ask_about_schemes(service, &mut table);
         self.add_migration(service, &mut table);
         self.ask_about_others(service, &mut table);
-
-        let keys = entries(&service.keys).map(|(key, _)| key.as_str());
-        let keys = keys.filter(|key| !HANDLED.contains(key) && !key.starts_with("x-"));
-        let build_keys = entries(&service.keys["build"]).map(|(key, _)| key.as_str());
-        let build_keys = build_keys.filter(|key| !HANDLED_IN_BUILD.contains(key));
-        let mut lost: Vec<String> = keys.map(str::to_owned).collect();
-        lost.extend(build_keys.map(|key| format!("build.{key}")));
-
-        if !service.keys["healthcheck"].is_null() && table.has("port") && !table.has("health") {
-            lost.push("healthcheck".to_owned());
-        }
-
-        if !lost.is_empty() {
-            table.ask(format!("make sure that it can do without Compose's {}", lost.join(", ")));
-        }
+        self.ask_who_calls(service, &mut table);
+        self.ask_whether_it_ends(service, &mut table);
+        report_other_keys(service, &mut table);
         Ok(table)
+    }
+
+    /// Adds a question if the files connect an application with no other: it is probably a server
+    /// that they know by its name.
+    fn ask_who_calls(&self, app: &Service, table: &mut Table) {
+        let is_related = |other: &Service| {
+            other.has_image_of(app)
+                || other.depends_on(app)
+                || app.depends_on(other)
+                || self.names(other, app)
+                || self.names(app, other)
+        };
+        let mut others = self.services.iter().filter(|other| other.name != app.name);
+        if self.apps().count() > 1
+            && !table.has("port")
+            && !table.has("ports")
+            && !table.volumes.is_empty()
+            && !others.any(is_related)
+        {
+            table.ask(format!(
+                "nothing in the files leads to it: if other programs know its name, change that: \
+                 {}",
+                self.whereabouts(app)
+            ));
+        }
     }
 
     /// Adds questions about other services: those that the application depends on, and those that
@@ -208,11 +260,14 @@ impl Compose<'_> {
         for other in &self.services {
             let closest = self.apps().find(|it| it.has_image_of(other) || it.depends_on(other));
             let closest = closest.or_else(|| self.apps().next());
-            let (name, lost) = (&other.name, backing::lost_settings(other));
+            let (name, lost) = (&other.name, servers::lost_settings(other));
 
             let is_unnamed = app.depends_on(other) && !self.names(app, other);
+            // A worker only waits for the web service, but a web service may pass requests on.
+            let may_call = !app.has_image_of(other)
+                || self.public.contains_key(&app.name) && self.port(other).is_some();
             match self.fate(other) {
-                Fate::Application if is_unnamed && !app.has_image_of(other) => {
+                Fate::Application if is_unnamed && may_call => {
                     table.ask(format!("it depends on {name}, but no variable leads there: if the program knows that name, change it: {}", self.whereabouts(other)));
                 }
                 _ if closest.is_none_or(|closest| closest.name != app.name) => {}
@@ -222,42 +277,46 @@ impl Compose<'_> {
                 Fate::Converted(_)
                     if matches!(other.kind(), Kind::Database | Kind::Cache) && !lost.is_empty() =>
                 {
-                    table.ask(format!("these settings of {name} are left out: {}; if they are needed, see `extensions`, `collation`, `migrate` and [components]", lost.join(", ")));
+                    table.ask_about(&lost, |list| {
+                        format!(
+                            "these settings of {name} are left out: {list}; the platform creates \
+                             the login, and one database or cache. If the program needs more, see \
+                             `extensions`, `collation`, `migrate` and [components]"
+                        )
+                    });
                 }
                 _ => {}
             }
         }
     }
+}
 
-    fn add_migration(&self, app: &Service, table: &mut Table) {
-        let mut commands = Vec::new();
-        let is_for_app =
-            |once: &&Service| self.migrated_by(once).is_some_and(|it| it.name == app.name);
-        for once in self.services.iter().filter(is_for_app) {
-            commands.extend(self.migration(once, table));
-
-            if once.environment.iter().any(|(name, value)| app.environment.get(name) != Some(value))
-                || once.list("volumes").iter().any(|volume| !app.list("volumes").contains(volume))
-            {
-                table.ask(format!(
-                    "`migrate` gets this application's variables and volumes, but {} had others: \
-                     check that the migration works without them",
-                    once.name
-                ));
-            }
+/// Says which keys of a service are not converted.
+fn report_other_keys(service: &Service, table: &mut Table) {
+    let (mut dropped, mut lost) = (Vec::new(), Vec::new());
+    for key in entries(&service.keys).map(|(key, _)| key.as_str()) {
+        if DISPENSABLE.contains(&key) {
+            dropped.push(key);
+        } else if let Some((_, instead)) = IMPOSSIBLE.iter().find(|(keys, _)| keys.contains(&key)) {
+            table.ask(format!(
+                "Compose's {key} is left out, so {instead}: make sure that it works like that"
+            ));
+        } else if !HANDLED.contains(&key) && !key.starts_with("x-") {
+            lost.push(key.to_owned());
         }
+    }
+    let build_keys = entries(&service.keys["build"]).map(|(key, _)| key.as_str());
+    let build_keys = build_keys.filter(|key| !HANDLED_IN_BUILD.contains(key));
+    lost.extend(build_keys.map(|key| format!("build.{key}")));
 
-        if !commands.is_empty() {
-            return table.set("migrate", commands.join(" && "));
-        }
-
-        // We cannot see what a published image does when it starts, but such images usually
-        // migrate.
-        let is_migrated = self.services.iter().any(|other| self.migrated_by(other).is_some())
-            || app.words().join(" ").contains("migrat");
-        if table.has("database") && table.has("source") && table.has("port") && !is_migrated {
-            table.ask("nothing in the files creates its tables: set `migrate`, unless the program does that when it starts");
-        }
+    table.ask_about(&lost, |list| format!("make sure that it can do without Compose's {list}"));
+    if !dropped.is_empty() {
+        table.note(format!("left out: Compose's {}", dropped.join(", ")));
+    }
+    if !service.keys["healthcheck"].is_null() && table.has("port") && !table.has("health") {
+        table.note(
+            "its healthcheck is left out: set `health`, unless / answers with a status below 500",
+        );
     }
 }
 
@@ -273,10 +332,18 @@ fn add_size(service: &Service, table: &mut Table) {
     }
 
     let memory = mebibytes(either("/deploy/resources/limits/memory", "mem_limit"));
-    table.set("memory_mib", memory.filter(|memory| *memory > 0).unwrap_or(MEMORY_MIB));
+    let reserved = mebibytes(either("/deploy/resources/reservations/memory", "mem_reservation"));
+    let unlimited = reserved.unwrap_or(0).max(MEMORY_MIB).max(heap_mib(service).saturating_mul(2));
+    table.set("memory_mib", memory.filter(|memory| *memory > 0).unwrap_or(unlimited));
     // Our `cpu` is a reservation, not a limit.
     let cores = either("/deploy/resources/reservations/cpus", "").parse::<f64>();
     cores.ok().filter(|cores| *cores > 0.0).inspect(|cores| table.set("cpu", *cores));
+}
+
+/// Returns the heap that a service's variables give to Java, or 0. The process needs more.
+fn heap_mib(service: &Service) -> i64 {
+    let heap = |value: &Text| mebibytes(value.plain().split_once("-Xmx")?.1.split(' ').next()?);
+    service.environment.values().filter_map(heap).max().unwrap_or(0)
 }
 
 fn mebibytes(size: &str) -> Option<i64> {

@@ -20,7 +20,15 @@ fn unnamed(path: &str) -> String {
 impl Compose<'_> {
     pub(super) fn add_mounts(&self, service: &Service, table: &mut Table) {
         for volume in service.list("volumes") {
-            self.add_volume(volume, table);
+            self.add_volume(service, volume, table);
+        }
+        for item in service.list("volumes_from").iter().map(text) {
+            if self.lender(item).is_none_or(|lender| lender.list("volumes").is_empty()) {
+                table.ask(format!(
+                    "it had the volumes of {item}, which the files do not list: give both the \
+                     same `volumes`"
+                ));
+            }
         }
 
         let lines = self.dockerfile(service).unwrap_or_default();
@@ -46,41 +54,97 @@ impl Compose<'_> {
         }
     }
 
-    fn add_volume(&self, volume: &Value, table: &mut Table) {
+    /// Returns the applications that mount a volume or directory.
+    fn users(&self, source: &Value) -> Vec<&str> {
+        let mounts_it =
+            |app: &&Service| app.list("volumes").iter().any(|it| it["source"] == *source);
+        self.apps().filter(mounts_it).map(|app| app.name.as_str()).collect()
+    }
+
+    /// Returns whether a mount can be a volume of the platform.
+    fn is_data(&self, volume: &Value) -> bool {
+        let [kind, source, target] = ["type", "source", "target"].map(|key| text(&volume[key]));
+        let mut all = self.apps().flat_map(|app| app.list("volumes"));
+        let is_written = all.any(|it| it["source"] == source && it["read_only"] != "true");
+
+        // Docker creates a directory that is missing, so the project has no code or settings there.
+        let is_new = !(self.project.contains)(source) && !target.starts_with("/etc/");
+        let is_directory = (is_new || target.starts_with("/var/lib/") || target == "/data")
+            && !source.starts_with(['/', '~', '$'])
+            && Utf8Path::new(source).extension().is_none()
+            && source != "."
+            && is_written;
+        !source.is_empty() && (kind != "bind" || is_directory)
+    }
+
+    /// Returns whether the files of a mount are kept by a volume above it, wherever it is mounted.
+    fn is_covered(&self, service: &Service, volume: &Value) -> bool {
+        let (target, users) = (text(&volume["target"]), self.users(&volume["source"]));
+        let is_above = |other: &Value| {
+            other["target"] != target
+                && Utf8Path::new(target).starts_with(text(&other["target"]))
+                && self.is_data(other)
+                && self.users(&other["source"]) == users
+        };
+        let is_alike = |app: &Service| {
+            !users.contains(&app.name.as_str()) || app.list("volumes") == service.list("volumes")
+        };
+        service.list("volumes").iter().any(is_above) && self.apps().all(is_alike)
+    }
+
+    fn add_volume(&self, service: &Service, volume: &Value, table: &mut Table) {
         let [kind, source, target] = ["type", "source", "target"].map(|key| text(&volume[key]));
         let is_needless = kind == "tmpfs"
-            || ["/etc/localtime", "/etc/timezone"].contains(&target)
+            || ["/etc/localtime", "/etc/timezone", "/dev/random"].contains(&target)
             || target.ends_with("/node_modules");
         if is_needless || kind == "bind" && self.add_file(source, target, table) {
             return;
+        }
+        if source.ends_with("docker.sock") {
+            return table.ask(
+                "it controls Docker through its socket, and there is no Docker here: remove this \
+                 table, unless the program works without that",
+            );
+        }
+
+        // A platform has few volumes.
+        let is_scratch = target == "/tmp" || Utf8Path::new(target).starts_with("/var/log");
+        if is_scratch
+            && (source.is_empty()
+                || self.is_data(volume) && self.users(&volume["source"]).len() == 1)
+        {
+            table.note(format!("{target} gets no volume, so its files are lost when it stops"));
+            return table.ephemeral.push(target.to_owned());
         }
         if source.is_empty() {
             return table.ask(unnamed(target));
         }
 
-        let is_read_only = volume["read_only"] == "true";
-        // Docker creates a directory that is missing, so the project has no code or settings there.
-        let is_new = !(self.project.contains)(source) && !target.starts_with("/etc/");
-        let is_data = (is_new || target.starts_with("/var/lib/") || target == "/data")
-            && !source.starts_with(['/', '~', '$'])
-            && Utf8Path::new(source).extension().is_none()
-            && !is_read_only;
         let name = self.project.prefixed(source);
-        if kind == "bind" && (!is_data || source == ".") || table.volumes.contains_key(&name) {
+        if !self.is_data(volume) || table.volumes.contains_key(&name) {
             return table.ask(format!("{source} is not mounted at {target}: code or configuration must be in the image or in `files`; if the program keeps data there or below, add that directory to `volumes`"));
         }
 
         let mut options = entries(&self.whole["volumes"][source]).chain(entries(&volume["volume"]));
         let unsupported = ["driver_opts", "external", "subpath"];
-        if options.any(|(key, _)| unsupported.contains(&key.as_str())) || is_read_only {
+        if options.any(|(key, _)| unsupported.contains(&key.as_str())) {
             table.ask(format!(
                 "the options of the volume {source} are left out: check that the application \
-                 works with a whole, new, writable volume"
+                 works with a whole, new volume"
             ));
+        }
+        if volume["read_only"] == "true" {
+            table.note(format!("{target} was read-only, and is writable here"));
+        }
+        if self.is_covered(service, volume) {
+            return table.note(format!("{target} is a part of the volume above it"));
         }
 
         self.project.refuse_taken("volumes", &name, table);
-        table.note("its volumes start empty, with 10 GB each, and get no replication: see docs/guide/volumes.md");
+        table.note(
+            "volumes start empty, with 10 GB each, and get no replication: see \
+             docs/guide/volumes.md",
+        );
         table.volumes.insert(name, target.to_owned());
     }
 

@@ -27,6 +27,12 @@ const ENDINGS: [(Part, &[&str]); 8] = [
     (Part::Tls, &["sslenabled", "tlsenabled", "enablessl", "usessl", "usetls", "ssl", "tls"]),
 ];
 
+/// Returns the words of a name, in lowercase.
+pub(super) fn words(name: &str) -> Vec<String> {
+    let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
+    words.filter(|word| !word.is_empty()).map(str::to_ascii_lowercase).collect()
+}
+
 /// Returns each way to read a variable's name as a stem and a part. Stems have only lowercase
 /// letters and digits.
 pub(super) fn readings(name: &str) -> Vec<(String, Part)> {

@@ -4,6 +4,7 @@ use super::Compose;
 use super::long_form::text;
 use super::parts::is_port_of;
 use super::service::{Kind, Service};
+use super::template::Text;
 use crate::Table;
 
 /// Well-known ports that do not speak plain HTTP: SSH, mail, DNS and HTTPS.
@@ -32,7 +33,25 @@ impl Compose<'_> {
             .chain(published.iter().copied())
             .chain(service.list("expose").iter().map(text).filter_map(number))
             .chain(of_health)
+            .chain(self.proxied(service).into_iter().filter_map(|(_, port)| port))
+            .chain(service.variable("PORT").as_deref().and_then(number))
             .find(|port| !NOT_HTTP.contains(port) && Some(*port) != service.server_port())
+    }
+
+    /// Returns the proxies whose variables or files name a service, each with the port.
+    fn proxied(&self, service: &Service) -> Vec<(&Service, Option<u16>)> {
+        let mut found = Vec::new();
+        for proxy in self.services.iter().filter(|it| it.is_active && it.kind() == Kind::Proxy) {
+            let mounts = proxy.list("volumes").iter().filter(|mount| mount["type"] == "bind");
+            let files = mounts.filter_map(|mount| (self.project.read)(text(&mount["source"])));
+            for content in proxy.environment.values().map(Text::plain).chain(files) {
+                let lines = content.lines().filter(|line| line.len() < 2000);
+                let addresses = lines.flat_map(|line| self.addresses(line));
+                let own = addresses.filter(|address| address.service.name == service.name);
+                found.extend(own.map(|address| (proxy, address.port)));
+            }
+        }
+        found
     }
 
     /// Returns the ports of a service that others use.
@@ -69,6 +88,7 @@ impl Compose<'_> {
     fn exposure(&self, service: &Service) -> Option<String> {
         let mut proxies = self.services.iter().filter(|other| other.kind() == Kind::Proxy);
         let proxy = proxies.find(|proxy| proxy.depends_on(service));
+        let proxy = proxy.or_else(|| self.proxied(service).first().map(|(proxy, _)| *proxy));
         let of_rule = service.label(".rule").map(|rule| format!("had the rule {rule}"));
         let of_port = service.list("ports").first().map(|_| "had a published port".to_owned());
         of_rule.or(of_port).or(proxy.map(|proxy| format!("was behind {}", proxy.name)))
@@ -105,14 +125,20 @@ impl Compose<'_> {
             table.ask("Traefik's middlewares are left out: make sure that it needs no login or other rule from them");
         }
 
+        let mut closed = Vec::new();
         for other in service.list("ports") {
             let [target, protocol] = ["target", "protocol"].map(|key| text(&other[key]));
-            if protocol != "tcp" || port.is_none() || number(target) != port {
-                table.ask(format!(
-                    "its port {target}/{protocol} was published, but ennead publishes only HTTP \
-                     to `port`: make sure that nobody outside the platform needs it"
-                ));
+            // The platform's proxy takes HTTPS.
+            let is_served = port.is_some() && (number(target) == port || target == "443");
+            if protocol != "tcp" || !is_served {
+                closed.push(format!("{target}/{protocol}"));
             }
         }
+        table.ask_about(&closed, |list| {
+            format!(
+                "it published {list}, but ennead publishes only HTTP to `port`: make sure that \
+                 nobody outside the platform needs that"
+            )
+        });
     }
 }

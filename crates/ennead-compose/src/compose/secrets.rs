@@ -1,6 +1,11 @@
 //! Distinguishes passwords from settings, by their names and by what their values look like.
 
 use super::Compose;
+use super::long_form::text;
+use super::parts::words;
+use super::service::{Kind, Service};
+use super::template::Text;
+use crate::Table;
 
 /// A word with one of these endings, anywhere in a name, makes its value secret.
 #[rustfmt::skip]
@@ -15,7 +20,12 @@ const SECRET_LAST_WORDS: &[&str] = &["auth", "dsn", "jwt", "webhook", "license"]
 const SETTING_LAST_WORDS: &[&str] = &[
     "file", "path", "dir", "length", "size", "min", "max", "ttl", "age", "seconds", "minutes",
     "hours", "days", "expiry", "expiration", "expire", "in", "lifetime", "timeout", "enabled",
-    "url", "uri", "endpoint", "name", "type", "algorithm", "header", "prefix",
+    "url", "uri", "endpoint", "name", "type", "algorithm", "header", "prefix", "limit", "policy",
+    "mode", "method", "provider", "rounds", "host", "port", "user", "username",
+];
+#[rustfmt::skip]
+const OWN_KEY_WORDS: &[&str] = &[
+    "secret", "key", "base", "salt", "app", "session", "cookie", "jwt", "signing", "otp",
 ];
 
 pub(super) fn is_boolean(value: &str) -> bool {
@@ -35,7 +45,20 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
         || name.ends_with("webhook_url") && value.starts_with("https://")
         || words.iter().any(is_secret_word) && !SETTING_LAST_WORDS.contains(&last);
     let is_version = ["tag", "version", "sha", "commit", "digest", "revision"].contains(&last);
-    !value.is_empty() && !is_boolean(value) && (by_name || is_random(value) && !is_version)
+
+    let is_address = last == "dsn" && value.contains("://") && !value.contains(['@', '?', ';']);
+    let is_file = value.starts_with('/') && camino::Utf8Path::new(value).extension().is_some();
+    let is_count = value.parse::<u16>().is_ok() && ["tokens", "keys", "webhook"].contains(&last);
+    let is_setting = ["", "{}", "[]"].contains(&value) || is_boolean(value) || is_count;
+    !is_setting && (by_name && !is_address && !is_file || is_random(value) && !is_version)
+}
+
+/// Returns whether a variable is a key that only the program knows, so that it can be random.
+pub(super) fn is_own_key(service: &Service, name: &str) -> bool {
+    let words = words(name);
+    let is_own =
+        |word: &String| OWN_KEY_WORDS.contains(&word.as_str()) || service.is_named_by(word);
+    is_secret(name, "unknown") && words.iter().all(is_own)
 }
 
 fn is_random(value: &str) -> bool {
@@ -73,11 +96,62 @@ pub(super) fn has_password(text: &str) -> bool {
         || text.lines().filter(|line| !line.trim_start().starts_with('#')).any(in_line)
 }
 
+/// Returns whether a file's comment at a variable asks for a form that random secrets do not have.
+fn prescribes_form(file: &str, name: &str) -> bool {
+    let mut comment = String::new();
+    for line in file.lines().map(|line| line.trim_start_matches([' ', '-'])) {
+        let (code, remark) = line.split_once('#').unwrap_or((line, ""));
+        comment = format!("{comment} {remark}");
+        if code.strip_prefix(name).is_some_and(|rest| rest.starts_with(['=', ':'])) {
+            return words(&comment).iter().any(|word| ["hex", "64"].contains(&word.as_str()));
+        } else if !line.starts_with('#') {
+            comment.clear();
+        }
+    }
+    false
+}
+
 impl Compose<'_> {
+    /// Asks for the secrets for which the project shows that a random value may not do.
+    pub(super) fn ask_about_forms(&self, service: &Service, table: &mut Table) {
+        let paths = service.list("env_file").iter().map(|file| text(&file["path"]));
+        let paths = paths.chain(self.files.iter().map(|file| file.as_str())).chain([".env"]);
+        let files: Vec<String> = paths.filter_map(self.project.read).collect();
+
+        let mut names = Vec::new();
+        for (name, value) in &service.environment {
+            let is_random = table.secrets.contains(name)
+                || table.environment.get(name).is_some_and(|it| it.starts_with("@{secret:"));
+            let (source, plain) = (value.secret().unwrap_or(name), value.plain());
+            let has_form = plain.starts_with("base64:")
+                || plain.len() >= 64 && plain.chars().all(|letter| letter.is_ascii_hexdigit())
+                || files.iter().any(|file| prescribes_form(file, source));
+            names.extend((is_random && has_form).then_some(name));
+        }
+        table.ask_about(&names, |list| {
+            format!(
+                "the project shows a certain length or form for {list}, but secrets are 32 random \
+                 characters until you set them: give them values with `ennead secret import`"
+            )
+        });
+    }
+
     /// Returns whether a text contains the password of a server. Ignores a password that is also a
     /// name in the project, such as `postgres`, because the two cannot be told apart.
-    pub(super) fn has_servers_password(&self, text: &str) -> bool {
+    pub(super) fn has_servers_password(&self, text: &Text) -> bool {
         self.services.iter().any(|server| {
+            // Other servers get the secrets that the text refers to.
+            let text = if server.kind() == Kind::Database { text.plain() } else { text.shown() };
+            let has_word = |word: &str| {
+                text.match_indices(word).any(|(at, _)| {
+                    // An option may stand right before it, as in `-pSECRET`.
+                    let before = text[..at].trim_end_matches("-p");
+                    let is_joined = before.len() == at && before.ends_with(char::is_alphanumeric)
+                        || text[at + word.len()..].starts_with(char::is_alphanumeric);
+                    !is_joined || word.len() > 8
+                })
+            };
+
             let names = server.environment.keys().map(String::as_str);
             let (secret, plain): (Vec<&str>, _) =
                 names.partition(|name| name.ends_with("PASSWORD"));
@@ -89,7 +163,7 @@ impl Compose<'_> {
             };
 
             let mut passwords = secret.iter().filter_map(|name| server.variable(name));
-            passwords.any(|password| !is_name(&password) && text.contains(&password))
+            passwords.any(|password| !is_name(&password) && has_word(&password))
         })
     }
 }

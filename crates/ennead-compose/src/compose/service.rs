@@ -4,6 +4,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::long_form::{entries, items, text};
+use super::parts::words;
 use super::template::{Text, Variables};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +21,10 @@ pub(super) struct Service {
     pub(super) environment: Variables,
     /// Whether it runs with the project's profiles.
     pub(super) is_active: bool,
+    /// Whether it ends by itself.
+    pub(super) ends: bool,
+    /// Whether it acts as a proxy, whatever its image is.
+    pub(super) is_proxy: bool,
 }
 
 impl Service {
@@ -38,6 +43,7 @@ impl Service {
             }
             "nginx" | "traefik" | "caddy" | "haproxy" | "nginx-proxy" | "acme-companion"
             | "certbot" | "cloudflared" => Kind::Proxy,
+            _ if self.is_proxy => Kind::Proxy,
             _ => Kind::Application,
         }
     }
@@ -57,6 +63,13 @@ impl Service {
     pub(super) fn has_image_of(&self, other: &Service) -> bool {
         let key = if self.keys["build"].is_null() { "image" } else { "build" };
         self.keys[key] == other.keys[key]
+    }
+
+    /// Returns whether a lowercase word is in its image's name, or in its own if it has none.
+    pub(super) fn is_named_by(&self, word: &str) -> bool {
+        let image = self.keys["image"].as_str().unwrap_or(&self.name);
+        let mut path = image.rsplit('/').take(2).filter_map(|part| part.split([':', '@']).next());
+        path.any(|part| words(part).iter().any(|it| it == word))
     }
 
     /// Returns the words of `entrypoint` and `command`, with `${NAME}` for what is secret or
@@ -102,7 +115,7 @@ impl Service {
     /// Returns the port and path that its health check requests.
     pub(super) fn health(&self) -> Option<(u16, String)> {
         let line: Vec<&str> = items(&self.keys["healthcheck"]["test"]).iter().map(text).collect();
-        let line = line.join(" ");
+        let line = line.join(" ").replace("--noproxy localhost", "");
         let is_http = line.contains("http://") || line.contains("curl") || line.contains("wget");
 
         let mut words = line.split([' ', '\'', '"', ';', '`']).filter(|_| is_http);

@@ -1,10 +1,9 @@
 //! Converts the variables of a service.
 
 use super::Compose;
-use super::addresses::hosts;
 use super::backing::Backing;
-use super::parts::is_address;
-use super::secrets::{has_password, is_secret};
+use super::parts::{is_address, words};
+use super::secrets::{has_password, is_own_key, is_secret};
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
 use crate::{Table, slug};
@@ -26,32 +25,53 @@ impl Compose<'_> {
             backing.add(table);
         }
 
-        let mut unset = Vec::new();
+        let (mut unset, mut filled, mut old) = (Vec::new(), Vec::new(), Vec::new());
         for (name, value) in &service.environment {
-            let is_empty = value.plain().is_empty() && value.secret().is_none();
-            match backings.iter().find_map(|backing| backing.convert(name, value)) {
+            if let Some(value) = backings.iter().find_map(|backing| backing.convert(name, value)) {
                 // The platform sets these itself.
-                Some(value)
-                    if value == format!("${{{name}}}")
-                        || ["DIRECT_DATABASE_URL", "PGSSLMODE"].contains(&name.as_str()) => {}
-                Some(value) => table.variable(name, value),
-                None if is_empty && (!value.pieces.is_empty() || is_secret(name, "unknown")) => {
-                    unset.push(name.as_str());
+                let is_set = ["DIRECT_DATABASE_URL", "PGSSLMODE"].contains(&name.as_str());
+                if !is_set && value != format!("${{{name}}}") {
+                    table.variable(name, value);
                 }
-                None => self.add_variable(service, name, value, table),
+                continue;
+            }
+
+            let public = self.with_public_host(service, name, value);
+            filled.extend(public.is_some().then_some(name.as_str()));
+            let value = public.as_ref().unwrap_or(value);
+            let is_empty = value.plain().is_empty() && value.secret().is_none();
+            if is_empty && is_own_key(service, name) {
+                self.add_secret(service, name, value, table);
+            } else if is_empty && (!value.pieces.is_empty() || is_secret(name, "unknown")) {
+                unset.push(name.as_str());
+            } else {
+                self.add_variable(service, name, value, table);
+                let is_kept = table.environment.contains_key(name);
+                old.extend((is_kept && self.has_old_address(service, name, value)).then_some(name));
             }
         }
 
-        if !unset.is_empty() {
-            table.ask(format!("left unset, because they have no value: {}; add those that the program needs to `secrets` or `environment`", unset.join(", ")));
+        if !filled.is_empty() {
+            table.note(format!("the public host is now in {}", filled.join(", ")));
         }
+        table.ask_about(&old, |list| {
+            format!(
+                "the address in {list} was for the machine on which Compose ran: unless it means \
+                 this replica, write the one that it has here, such as https://HOST"
+            )
+        });
+        report_unset(service, &unset, table);
         for file in service.list("env_file").iter().filter(|file| file["is_missing"] == true) {
             table.ask(format!("{} is not a file in the project's directory: write it and import again, or add its variables here", file["path"]));
         }
 
         if !table.secrets.is_empty() || table.environment.values().any(|it| it.contains("@{")) {
-            let name = self.project.prefixed(&service.name);
-            table.note(format!("its secrets are not copied, and are random or missing until you set them: `ennead secret import {name} < FILE` reads lines of NAME=VALUE"));
+            table.note(
+                "secrets are not copied, and are 32 random characters until you set them. Set \
+                 those that you must know, that come from elsewhere, that protect existing data, \
+                 or that need another length or form: `ennead secret import APP < FILE` reads \
+                 lines of NAME=VALUE",
+            );
         }
     }
 
@@ -94,7 +114,7 @@ impl Compose<'_> {
             }
             return self.add_secret(service, name, value, table);
         }
-        if self.has_servers_password(&text) {
+        if self.has_servers_password(value) {
             return table.ask(format!("{name} is left out, because it contains the database's password: write it with ${{PGPASSWORD}}"));
         }
 
@@ -106,17 +126,10 @@ impl Compose<'_> {
                 .ask(format!("{name} is {text}: if that is a host name, change it: {whereabouts}"));
         }
 
-        let local_hosts = ["localhost", "127.0.0.1", "host.docker.internal"];
-        if hosts(&text).iter().any(|host| local_hosts.contains(&host.name)) {
-            table.ask(format!("{name} leads to the developer's machine: unless it means this replica, write the address that it has here"));
-        } else if name.ends_with("ALLOWED_HOSTS") && text != "*" && table.has("port") {
-            table.ask(format!("add its host name to {name}"));
-        }
-
         table.variable(name, self.with_new_names(name, written));
     }
 
-    /// Applications that had the same value from the same variable get the same secret.
+    /// Applications that had the same value from the same variable, or none, get the same secret.
     fn add_secret(&self, service: &Service, name: &str, value: &Text, table: &mut Table) {
         let (source, text) = (value.secret().unwrap_or(name), value.plain());
         let all = || {
@@ -125,16 +138,19 @@ impl Compose<'_> {
         };
 
         let of_source = all().filter(|(_, name, value)| value.secret().unwrap_or(name) == source);
+        let agrees = |other: String| other == text || other.is_empty() || text.is_empty();
         let (same, different): (Vec<_>, Vec<_>) =
-            of_source.partition(|(.., other)| other.plain() == text);
-        if (same.len() > 1 || source != name) && different.is_empty() {
+            of_source.partition(|(.., other)| agrees(other.plain()));
+        let is_embedded =
+            all().any(|(.., it)| it.secret().is_none() && it.hidden().any(|it| it == source));
+        if (same.len() > 1 || source != name) && different.is_empty() || is_embedded {
             let reference = self.share(source, table);
             return table.variable(name, reference);
         }
 
         table.secrets.insert(name.to_owned());
         let mut twins = all().filter(|(app, twin, value)| {
-            app.name != service.name && value.plain() == text && is_secret(twin, &text)
+            app.name < service.name && value.plain() == text && is_secret(twin, &text)
         });
         if let Some((app, twin, _)) = twins.next() {
             table.ask(format!("{name} had the same value as {twin} of {}: if they have to agree, move both to `environment` as the same @{{secret:NAME}}", app.name));
@@ -166,4 +182,43 @@ impl Compose<'_> {
         }
         value
     }
+}
+
+/// Asks about the variables without a value that the program may need, and counts the others.
+fn report_unset(service: &Service, unset: &[&str], table: &mut Table) {
+    let is_needed = |name: &&str| {
+        service.environment.get(*name).is_some_and(|value| value.hidden().count() > 0)
+            || is_secret(name, "unknown") && !is_for_feature(service, name)
+    };
+
+    let (needed, optional): (Vec<&str>, Vec<&str>) = unset.iter().copied().partition(is_needed);
+    table.ask_about(&needed, |list| {
+        format!(
+            "left unset, because they have no value: {list}; add those that the program needs to \
+             `secrets` or `environment`"
+        )
+    });
+    if let Some(first) = optional.first() {
+        table.note(format!(
+            "optional variables without a value stay unset, such as {first} ({} in all)",
+            optional.len()
+        ));
+    }
+}
+
+/// Returns whether an empty secret belongs to a feature that is off: it is for another company's
+/// service, or the settings beside it are empty too, as SMTP_USER is beside SMTP_PASSWORD.
+fn is_for_feature(service: &Service, name: &str) -> bool {
+    let group = |name: &str| {
+        let mut words = words(name).into_iter().filter(|word| !service.is_named_by(word));
+        words.next().unwrap_or_default()
+    };
+    let is_off = |(other, value): (&String, &Text)| {
+        value.plain().is_empty()
+            && group(other) == group(name)
+            && (!is_secret(other, "unknown") || other.ends_with("_ID"))
+    };
+
+    ["_API_KEY", "_DSN", "_ID", "_WEBHOOK"].iter().any(|end| name.ends_with(end))
+        || group(name) != "admin" && service.environment.iter().any(is_off)
 }

@@ -5,7 +5,7 @@ services:
       target: production
       args: { NODE_VERSION: 22, RELEASE: "${RELEASE:-dev}" }
       ssh: [default]
-    image: example/site:latest
+    image: site:latest
     ports: [3000]
     deploy:
       replicas: 3

@@ -1,0 +1,189 @@
+//! Writes the host that the operator chose into the variables that hold a public address.
+
+use super::Compose;
+use super::addresses::{LOCAL_HOSTS, hosts};
+use super::parts::{is_address, words};
+use super::service::{Kind, Service};
+use super::template::{Piece, Text};
+use crate::Table;
+
+/// Last words of variables that hold a URL.
+const URL_WORDS: &[&str] =
+    &["url", "uri", "origin", "origins", "baseurl", "publicurl", "rooturl", "siteurl"];
+/// Last words of variables that hold a host name. `host` is often the address to listen on.
+const HOST_WORDS: &[&str] = &["hostname", "domain", "domains", "fqdn"];
+const OUTSIDE_WORDS: &[&str] = &["public", "external", "site", "virtual", "canonical"];
+/// Words that name no other program.
+#[rustfmt::skip]
+const OWN_WORDS: &[&str] = &[
+    "app", "application", "base", "root", "web", "webapp", "frontend", "server", "service", "local",
+    "next", "trusted", "csrf", "config", "default",
+];
+/// Prefixes of variables about other programs.
+const OTHER_WORDS: &[&str] = &[
+    "smtp", "mail", "email", "db", "database", "postgres", "mysql", "redis", "ldap", "oidc", "s3",
+];
+/// Words in the names of addresses that browsers never see.
+const INSIDE_WORDS: &[&str] = &["internal", "private", "listen", "bind", "health", "healthcheck"];
+/// Parts of values that the reader of a sample is meant to replace.
+const PLACEHOLDERS: &[&str] = &["example.", "replace", "change", "your", "<", "${"];
+
+fn is_inside(name: &str) -> bool {
+    words(name).iter().any(|word| INSIDE_WORDS.contains(&word.as_str()))
+}
+
+fn is_placeholder(host: &str) -> bool {
+    let host = host.to_ascii_lowercase();
+    let starts_word = |mark: &&str| {
+        host.match_indices(*mark).any(|(at, _)| !host[..at].ends_with(char::is_alphanumeric))
+    };
+    host.is_empty() || PLACEHOLDERS.iter().any(starts_word)
+}
+
+fn holds_host(name: &str) -> bool {
+    words(name).last().is_some_and(|last| HOST_WORDS.contains(&last.as_str()))
+}
+
+fn holds_url(name: &str) -> bool {
+    words(name).last().is_some_and(|last| URL_WORDS.contains(&last.as_str()))
+}
+
+/// Returns whether a word stands for the program in its variables. It may be an abbreviation, which
+/// shows as the prefix of most of them.
+fn is_program(service: &Service, word: &str) -> bool {
+    let names = service.environment.keys();
+    let count = names.filter(|name| words(name).first().is_some_and(|it| it == word)).count();
+    service.is_named_by(word)
+        || count >= 3 && count * 2 > service.environment.len() && !OTHER_WORDS.contains(&word)
+}
+
+/// Returns whether a variable's name says that it is the public address of the service itself.
+fn is_own_address(service: &Service, name: &str) -> bool {
+    let mut words = words(name);
+    let last = words.pop().unwrap_or_default();
+    let is_outside = |word: &String| OUTSIDE_WORDS.contains(&word.as_str());
+    let is_own = |word: &String| {
+        is_outside(word) || OWN_WORDS.contains(&word.as_str()) || is_program(service, word)
+    };
+
+    // Servers listen on HOSTNAME.
+    let is_host =
+        holds_host(name) && name != "HOSTNAME" || last == "host" && words.iter().any(is_outside);
+    name.ends_with("ALLOWED_HOSTS")
+        || last == "siteurl"
+        || (is_host || holds_url(name)) && words.iter().all(is_own)
+}
+
+impl Compose<'_> {
+    fn host_of(&self, service: &Service) -> Option<&str> {
+        self.public.get(&service.name).map(String::as_str).filter(|it| !it.starts_with('/'))
+    }
+
+    /// Returns the host of an application, or of one with the same image or settings.
+    fn own_host(&self, app: &Service) -> Option<&str> {
+        let files = app.list("env_file");
+        let mut alike = self.apps().filter(|other| {
+            other.has_image_of(app) || !files.is_empty() && other.list("env_file") == files
+        });
+        self.host_of(app).or_else(|| alike.find_map(|other| self.host_of(other)))
+    }
+
+    /// Returns the host that replaces a port of the developer's machine.
+    fn host_at(&self, app: &Service, port: &str, is_own: bool) -> Option<&str> {
+        let publishes = |it: &&Service| it.list("ports").iter().any(|it| it["published"] == port);
+        match self.services.iter().filter(|it| it.is_active).find(publishes) {
+            Some(service) if service.kind() != Kind::Proxy => self.host_of(service),
+            None if !is_own => None,
+            _ => {
+                let mut hosts = self.apps().filter_map(|app| self.host_of(app));
+                let only = hosts.next().filter(|first| hosts.all(|other| other == *first));
+                only.or_else(|| self.own_host(app))
+            }
+        }
+    }
+
+    /// Returns a value with the public host in place of the developer's machine or of a
+    /// placeholder; `None` if it stays as it is.
+    pub(super) fn with_public_host(&self, app: &Service, name: &str, value: &Text) -> Option<Text> {
+        if is_inside(name) || value.pieces == [Piece::Optional] {
+            return None;
+        }
+
+        let (before, mut items) = (value.shown(), Vec::new());
+        for item in before.split(',') {
+            let item = self.public_address(app, name, item.trim()).unwrap_or(item.to_owned());
+            if !items.contains(&item) {
+                items.push(item);
+            }
+        }
+        let is_changed = items.iter().any(|item| !before.split(',').any(|old| old == item));
+        let after = items.join(",");
+        (is_changed && !after.contains("${")).then(|| Piece::Literal(after).into())
+    }
+
+    fn public_address(&self, app: &Service, name: &str, address: &str) -> Option<String> {
+        let is_own = is_own_address(app, name);
+        let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
+        let (server, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let usual_port = if scheme.ends_with("ps") || scheme == "wss" { "443" } else { "80" };
+        let (old, port) = server.split_once(':').unwrap_or((server, usual_port));
+        let scheme = match scheme {
+            "http" | "https" => "https://",
+            "ws" | "wss" => "wss://",
+            "" if (is_own || holds_host(name) && server.contains(':'))
+                && !address.starts_with('/')
+                && old != "0.0.0.0" =>
+            {
+                if holds_url(name) {
+                    "https://"
+                } else {
+                    ""
+                }
+            }
+            _ => return None,
+        };
+
+        let host = if LOCAL_HOSTS.contains(&old) || old == "0.0.0.0" && holds_url(name) {
+            self.host_at(app, port, is_own)
+        } else {
+            self.own_host(app).filter(|_| is_own && is_placeholder(old))
+        };
+        Some(format!("{scheme}{}{path}", host.filter(|_| !server.contains('@'))?))
+    }
+
+    /// Asks about the variables that make a public application write links with plain HTTP.
+    pub(super) fn ask_about_schemes(&self, app: &Service, table: &mut Table) {
+        let mut names = Vec::new();
+        for (name, value) in app.environment.iter().filter(|_| self.own_host(app).is_some()) {
+            let words = words(name);
+            let is_scheme = |word: &String| word == "scheme" || word == "protocol";
+            let is_own = words.first().is_some_and(|it| is_scheme(it) || is_program(app, it));
+            let is_plain = ["http", "ws", "false"].contains(&value.plain().as_str());
+            names.extend((is_own && is_plain && words.iter().any(is_scheme)).then_some(name));
+        }
+        table.ask_about(&names, |list| {
+            format!(
+                "users reach it by HTTPS on port 443, while it serves plain HTTP: if it makes its \
+                 links from {list}, change that, and any setting that adds its own port to them"
+            )
+        });
+    }
+
+    /// Returns whether a value still has an address that was right only where Compose ran.
+    pub(super) fn has_old_address(&self, app: &Service, name: &str, value: &Text) -> bool {
+        let text = value.plain();
+        let is_local = |host: &str| LOCAL_HOSTS.contains(&host) || host == "host.docker.internal";
+        if is_inside(name) || self.public.values().any(|host| host.len() > 1 && text.contains(host))
+        {
+            return false;
+        }
+
+        let is_public = is_own_address(app, name)
+            && !["", "*", "0.0.0.0"].contains(&text.as_str())
+            && !text.starts_with('/')
+            && self.targets(name, value).is_empty();
+        is_public
+            || is_local(&text) && (is_address(name) || holds_host(name))
+            || hosts(&text).iter().any(|host| is_local(host.name))
+    }
+}

@@ -1,0 +1,252 @@
+//! Small projects, each with a pattern that well-known Compose files have.
+
+use toml::Value;
+
+use crate::Project;
+
+const HOST: &str = "shop.example.org";
+const DB: &str = "db: { image: postgres, environment: { POSTGRES_PASSWORD: hunter2 } }";
+
+struct Outcome {
+    apps: Value,
+    text: String,
+    questions: Vec<String>,
+}
+
+/// Imports services, of which `web` is public.
+fn import(services: &[&str]) -> Outcome {
+    let file = format!("services:\n  {}", services.join("\n  "));
+    let read = |path: &str| (path == "compose.yaml").then(|| file.clone());
+    let project =
+        Project { name: "s", dir: ".".into(), read: &read, contains: &|_| false, spec: "" };
+    let public = [("web".to_owned(), HOST.to_owned())].into();
+    let text = super::compose(&["compose.yaml".into()], &public, &project).unwrap().tables;
+
+    assert!(!text.contains("hunter2"), "{text}");
+    let apps = text.parse::<toml::Table>().unwrap()["apps"].clone();
+    let lists = apps.as_table().unwrap().values().filter_map(|app| app.get("undecided"));
+    let questions = lists.flat_map(|list| list.as_array().unwrap());
+    let questions = questions.map(|question| question.as_str().unwrap().to_owned()).collect();
+    Outcome { apps, text, questions }
+}
+
+/// Returns the service `web`, with more keys.
+fn web(keys: &str) -> String {
+    format!("web: {{ image: shop, restart: always, ports: ['8080:80'], {keys} }}")
+}
+
+impl Outcome {
+    fn names(&self) -> Vec<&str> {
+        self.apps.as_table().unwrap().keys().map(String::as_str).collect()
+    }
+
+    fn variable(&self, app: &str, name: &str) -> &str {
+        self.apps[app]["environment"][name].as_str().unwrap()
+    }
+
+    /// Asserts that there is one question for each of these parts, and no other.
+    #[track_caller]
+    fn asks(&self, parts: &[&str]) {
+        let is_asked = |part: &&str| self.questions.iter().any(|it| it.contains(part));
+        assert!(self.questions.len() == parts.len() && parts.iter().all(is_asked), "{}", self.text);
+    }
+}
+
+#[test]
+fn a_worker_gets_the_servers_of_the_service_with_its_image() {
+    let login = "environment: { DB_USER: a, DB_PASSWORD: hunter2, DB_NAME: a, REDIS_URL: }";
+    let result = import(&[
+        DB,
+        "redis: { image: redis }",
+        &web(&format!("depends_on: [db, redis], {login}")),
+        &format!("jobs: {{ image: shop, restart: always, depends_on: [web], {login} }}"),
+    ]);
+
+    for key in ["database", "cache", "database_tls"] {
+        assert_eq!(result.apps["s-jobs"][key], result.apps["s-web"][key]);
+    }
+    assert_eq!(result.apps["s-jobs"]["database_tls"], false.into());
+    assert_eq!(result.variable("s-jobs", "DB_PASSWORD"), "${PGPASSWORD}");
+    result.asks(&["no variable leads to db"]);
+    assert!(result.questions[0].contains("(also for s-"), "{}", result.text);
+}
+
+#[test]
+fn a_service_that_ends_is_no_application() {
+    let result = import(&[
+        "base: { image: shop }",
+        "owner: { image: bash, command: \"sh -c 'chown 1 /a && chmod 700 /a'\" }",
+        "init-bucket: { image: client, command: make-bucket }",
+        "a-migrate: { image: shop, entrypoint: later, depends_on: [tables] }",
+        "tables: { image: shop, entrypoint: 'shop migrate' }",
+        "jobs: { image: shop, restart: always, command: 'sh -c \"shop migrate && shop jobs\"' }",
+        "unclear: { image: shop, command: report }",
+        &web("command: serve"),
+    ]);
+
+    assert_eq!(result.names(), ["s-jobs", "s-unclear", "s-web"]);
+    assert_eq!(result.apps["s-web"]["migrate"], "shop migrate && later".into());
+    result.asks(&["init-bucket is left out", "it has no `restart`"]);
+}
+
+#[test]
+fn a_published_image_with_another_command_is_asked_about_its_tables() {
+    let url = "environment: { DATABASE_URL: 'postgresql://a:hunter2@db/a' }";
+    import(&[DB, &web(url)]).asks(&[]);
+    import(&[DB, &web(&format!("command: serve, {url}"))]).asks(&["set `migrate`"]);
+}
+
+#[test]
+fn the_public_host_replaces_local_addresses_and_placeholders() {
+    let cases = [
+        ("SHOP_HOSTNAME", "localhost", "HOST"),
+        ("FRONTEND_URL", "http://0.0.0.0:8080", "https://HOST"),
+        ("CALLBACK", "ws://localhost:8080/a", "wss://HOST/a"),
+        ("BASE_URL", "replace-me", "https://HOST"),
+        ("URL", "", "https://HOST"),
+        ("ALLOWED_HOSTS", "localhost,127.0.0.1", "HOST"),
+        ("HOSTNAME", "0.0.0.0", "0.0.0.0"),
+        ("ASPNETCORE_URLS", "http://0.0.0.0:8080", "http://0.0.0.0:8080"),
+        ("INTERNAL_URL", "http://localhost:8080", "http://localhost:8080"),
+        ("SEARCH_URL", "http://localhost:9200", "http://localhost:9200"),
+        ("SMTP_HOST", "localhost", "localhost"),
+    ];
+    let variables = cases.map(|(name, before, _)| format!("{name}: '{before}'")).join(", ");
+    let result = import(&[&web(&format!("environment: {{ {variables} }}"))]);
+
+    for (name, _, after) in cases {
+        assert_eq!(result.variable("s-web", name), after.replace("HOST", HOST), "{name}");
+    }
+    result.asks(&["the address in SEARCH_URL, SMTP_HOST was"]);
+}
+
+#[test]
+fn a_prefix_of_most_variables_stands_for_the_program() {
+    let result = import(&[&web("environment: { XY_DOMAIN: localhost, XY_SCHEME: http, XY_A: b }")]);
+    assert_eq!(result.variable("s-web", "XY_DOMAIN"), HOST);
+    result.asks(&["links from XY_SCHEME"]);
+}
+
+#[test]
+fn a_server_that_nothing_names_is_asked_about_and_gets_room_for_its_heap() {
+    let keys = "restart: always, volumes: ['index:/data'], environment: [JAVA_OPTS=-Xmx1g]";
+    let result = import(&[&web(""), &format!("search: {{ image: search, {keys} }}")]);
+    assert_eq!(result.apps["s-search"]["memory_mib"], 2048.into());
+    result.asks(&["search is s-search here"]);
+}
+
+#[test]
+fn a_server_and_its_clients_share_one_password() {
+    let result = import(&[
+        "sql: { image: mariadb, environment: { MARIADB_PASSWORD: hunter2 } }",
+        "report: { image: report, environment: { SOURCE: 'mysql://a:hunter2@sql/a' } }",
+        &web("environment: { DB_HOST: sql, DB_PASS: hunter2 }"),
+    ]);
+
+    let secret = "@{secret:s-mariadb-password}";
+    assert_eq!(result.variable("s-sql", "MARIADB_PASSWORD"), secret);
+    assert_eq!(result.variable("s-web", "DB_PASS"), secret);
+    assert_eq!(result.variable("s-report", "SOURCE"), format!("mysql://a:{secret}@s-sql/a"));
+    result.asks(&["it has no `restart`"]);
+}
+
+#[test]
+fn only_secrets_become_random() {
+    let result = import(&[&web(
+        "environment: { QUEUE_DSN: 'tcp://*:7777', API_CREDENTIALS: '{}', SESSION_SECRET: , \
+         SMTP_USER: , SMTP_PASSWORD: , ADMIN_PASSWORD: , SENTRY_DSN: 'https://hunter2@a.org/1' }",
+    )]);
+
+    assert_eq!(result.variable("s-web", "QUEUE_DSN"), "tcp://*:7777");
+    assert_eq!(result.variable("s-web", "API_CREDENTIALS"), "{}");
+    assert_eq!(result.apps["s-web"]["secrets"], vec!["SENTRY_DSN", "SESSION_SECRET"].into());
+    result.asks(&["no value: ADMIN_PASSWORD;"]);
+}
+
+#[test]
+fn a_key_for_which_the_file_prescribes_a_form_is_asked_for() {
+    let keys = "environment:\n      # openssl rand -hex 32\n      APP_KEY:\n      SECRET:";
+    import(&[&format!("web:\n    image: shop\n    expose: [80]\n    {keys}")])
+        .asks(&["form for APP_KEY,"]);
+}
+
+#[test]
+fn servers_that_get_the_applications_variables_lose_no_settings() {
+    let shared = "environment: { DATABASE_URL: 'postgres://db/a', REDIS_URL: 'redis://redis' }";
+    let db = format!("db: {{ image: postgres, {shared} }}");
+    let redis = format!("redis: {{ image: redis, command: --requirepass hunter2, {shared} }}");
+    import(&[&db, &redis, &web(shared)]).asks(&[]);
+}
+
+#[test]
+fn addresses_of_the_database_keep_their_form() {
+    let login = "${PGUSER}:${PGPASSWORD}@";
+    for (before, after) in [
+        (
+            "pg://db?u=postgres&p=hunter2&d=postgres",
+            "pg://AT?u=${PGUSER}&p=${PGPASSWORD}&d=${PGDATABASE}",
+        ),
+        (
+            "postgres://a:b@db/a?sslmode=disable&pool=5",
+            "postgres://LOGINAT/${PGDATABASE}?sslmode=disable&pool=5",
+        ),
+        ("postgres://a:b@localhost:5432/a", "postgres://LOGINAT/${PGDATABASE}"),
+    ] {
+        let result =
+            import(&[DB, &web(&format!("depends_on: [db], environment: {{ STORE: '{before}' }}"))]);
+        let after = after.replace("LOGIN", login).replacen("AT", "${PGHOST}:${PGPORT}", 1);
+        assert_eq!(result.variable("s-web", "STORE"), after);
+        result.asks(&[]);
+    }
+
+    // The platform sets PORT too, to the application's own.
+    let result = import(&[DB, &web("environment: { HOST: db, USER: a, PASSWORD: hunter2 }")]);
+    assert_eq!(result.variable("s-web", "PORT"), "${PGPORT}");
+    result.asks(&["no variable gives the program ${PGDATABASE}"]);
+}
+
+#[test]
+fn volumes_are_shared_and_few() {
+    let result = import(&[
+        &web("volumes: ['data:/srv', 'uploads:/srv/uploads']"),
+        "daemon: { image: shop, restart: always, volumes_from: ['web:rw'] }",
+        "other: { image: other, restart: always, volumes: ['logs:/var/log/other'] }",
+    ]);
+
+    assert_eq!(
+        result.text.matches("volumes = { s-data = \"/srv\" }").count(),
+        2,
+        "{}",
+        result.text
+    );
+    assert_eq!(result.apps["s-other"]["ephemeral"], vec!["/var/log/other"].into());
+    result.asks(&[]);
+}
+
+#[test]
+fn a_proxy_shows_the_port_and_a_missing_dockerfile_means_the_published_image() {
+    let result = import(&[
+        "front: { image: tls, ports: ['443:443'], environment: { TO: 'http://web:3000' } }",
+        "web: { image: example/shop, build: . }",
+    ]);
+
+    assert_eq!(result.names(), ["s-web"]);
+    assert_eq!(result.apps["s-web"]["image"], "example/shop".into());
+    assert_eq!(result.apps["s-web"]["port"], 3000.into());
+    result.asks(&["front is left out"]);
+}
+
+#[test]
+fn no_question_is_longer_than_five_lines() {
+    let names: Vec<String> = (0..60).map(|at| format!("A_RATHER_LONG_NAME_{at}_X")).collect();
+    let variables: Vec<String> = names.iter().map(|name| format!("{name}: ${name}")).collect();
+    let path = "/directory".repeat(80);
+    let keys = format!("volumes: ['{path}:/a'], environment: {{ {} }}", variables.join(", "));
+    let result = import(&[&web(&keys)]);
+
+    for question in &result.questions {
+        assert!(question.len() <= 500, "{question}");
+    }
+    assert!(names.iter().all(|name| result.text.contains(name)), "{}", result.text);
+    assert!(result.text.contains("add that directory to `volumes`"), "{}", result.text);
+}
