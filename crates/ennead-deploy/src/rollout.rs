@@ -9,7 +9,7 @@ const PERMANENT: [&str; 2] = ["CrashLoopBackOff", "RunContainerError"];
 
 /// The state of a rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Rollout {
+pub(super) enum Rollout {
     /// Only the new version is running, and it is ready.
     Done,
     /// It may still become ready.
@@ -25,7 +25,7 @@ pub enum Rollout {
 
 /// What a rollout is waiting for.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Wait {
+pub(super) struct Wait {
     /// A description.
     pub why: String,
     /// A pod that is not ready yet.
@@ -35,7 +35,7 @@ pub struct Wait {
 
 /// How far a pod that is not ready has come.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum PodState {
+pub(super) enum PodState {
     /// There is no pod, or Kubernetes has said what it lacks, such as a worker with enough room.
     #[default]
     Blocked,

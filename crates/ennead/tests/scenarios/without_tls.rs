@@ -18,12 +18,12 @@ fn begin_login(lab: &TestLab, app: &str, [host, port, database]: [&str; 3]) -> S
 }
 
 /// The pods have no client, so this runs the node's in their network.
-const PSQL: &str = r#"for process in /proc/[0-9]*; do
+const PSQL: &str = r"for process in /proc/[0-9]*; do
   grep -qz '^PGSSLMODE=disable$' $process/environ 2> /dev/null || continue
   login=$(tr '\0' '\n' < $process/environ | grep -E '^PG(PORT|USER|PASSWORD|DATABASE|SSLMODE)=')
   export $login PGHOST=$0
   exec nsenter --net=$process/ns/net psql -XAtc 'SELECT host(inet_client_addr())'
-done"#;
+done";
 
 pub(super) fn log_in(lab: &TestLab) {
     let pooled = "database = \"moved\"\npooling = \"transaction\"";
