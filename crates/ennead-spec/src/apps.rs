@@ -263,16 +263,19 @@ fn read_route(table: &Section<'_, '_>, name: &AppName, ports: &mut NodePorts) ->
 
 /// Reports environment variables with invalid names, and those that are set twice.
 fn check_variables(table: &Section<'_, '_>, app: &App) {
-    let is_name = |name: &str| {
-        name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+    let is_name = |name: &str, marks: &str| {
+        name.chars().all(|c| c.is_ascii_alphanumeric() || marks.contains(c))
             && name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
     };
 
     let mut names: BTreeSet<&str> = BTreeSet::new();
     let secrets = app.secrets.iter().map(|name| (name, "secrets"));
     for (name, key) in secrets.chain(app.environment.keys().map(|name| (name, "environment"))) {
-        let message = if !is_name(name) {
+        let message = if !is_name(name, if key == "environment" { "_.-" } else { "_" }) {
             "is not the name of an environment variable"
+        } else if !is_name(name, "_") && (app.command.is_some() || app.migrate.is_some()) {
+            "would be dropped by the shell of `command` or `migrate`, because of its . or -: \
+             use `args`, or set it in the command with `env NAME=VALUE`"
         } else if name == DIRECT_URL && app.database.is_some() {
             "cannot be replaced, because deploys use it: replace DATABASE_URL, or choose another name"
         } else if !names.insert(name) {
