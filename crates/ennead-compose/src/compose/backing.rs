@@ -34,13 +34,27 @@ impl<'a> Compose<'a> {
         let mut alike = self.services.iter().filter(|it| it.is_active && it.has_image_of(app));
         let server = used_by(app).or_else(|| alike.find_map(used_by));
         let servers = self.services.iter().filter(|other| other.kind() == kind);
-        server.map(backing).or_else(|| servers.map(backing).find(Backing::knows_password))
+        let has_login = |it: &Backing<'_>| it.knows_password() && !it.is_bystander();
+        server.map(backing).or_else(|| servers.map(backing).find(has_login))
     }
 }
 
 impl Backing<'_> {
     fn is_database(&self) -> bool {
         self.server.kind() == Kind::Database
+    }
+
+    /// Returns whether the application looks like another server, such as one for searches, that
+    /// has the password only because the whole project shares one `env_file`.
+    fn is_bystander(&self) -> bool {
+        let (app, files) = (self.app, self.app.list("env_file"));
+        !files.is_empty()
+            && files == self.server.list("env_file")
+            && app.keys["build"].is_null()
+            && app.list("ports").is_empty()
+            && !app.list("volumes").is_empty()
+            && !self.compose.public.contains_key(&app.name)
+            && self.compose.apps().any(|it| it.depends_on(app) && it.depends_on(self.server))
     }
 
     fn knows_password(&self) -> bool {

@@ -220,6 +220,7 @@ impl Compose<'_> {
         self.add_variables(service, &mut table);
         self.ask_about_forms(service, &mut table);
         self.ask_about_schemes(service, &mut table);
+        self.ask_about_trust(service, &mut table);
         self.add_migration(service, &mut table);
         self.ask_about_others(service, &mut table);
         self.ask_who_calls(service, &mut table);
@@ -262,7 +263,11 @@ impl Compose<'_> {
             let closest = closest.or_else(|| self.apps().next());
             let (name, lost) = (&other.name, servers::lost_settings(other));
 
-            let is_unnamed = app.depends_on(other) && !self.names(app, other);
+            // A name in its command has a question of its own.
+            let in_command = self.addresses(&app.words().join(" "));
+            let is_unnamed = app.depends_on(other)
+                && !self.names(app, other)
+                && !in_command.iter().any(|address| address.service.name == other.name);
             // A worker only waits for the web service, but a web service may pass requests on.
             let may_call = !app.has_image_of(other)
                 || self.public.contains_key(&app.name) && self.port(other).is_some();

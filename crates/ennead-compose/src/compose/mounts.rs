@@ -120,6 +120,14 @@ impl Compose<'_> {
             return table.ask(unnamed(target));
         }
 
+        if kind == "bind" && source.starts_with(['/', '~']) {
+            return table.ask(format!(
+                "{target} came from the machine on which Compose ran, and what is written there \
+                 is lost here: if it holds data, such as uploads, add that directory to `volumes`, \
+                 under one name for all that shared it. Configuration belongs in `files`"
+            ));
+        }
+
         let name = self.project.prefixed(source);
         if !self.is_data(volume) || table.volumes.contains_key(&name) {
             return table.ask(format!("{source} is not mounted at {target}: code or configuration must be in the image or in `files`; if the program keeps data there or below, add that directory to `volumes`"));

@@ -43,6 +43,18 @@ fn is_migration(service: &Service) -> bool {
         && !mentions(last, LASTING_WORDS)
 }
 
+/// Returns whether a service's command updates its tables, as in `shop upgrade && shop serve`.
+fn migrates_itself(service: &Service) -> bool {
+    let steps = steps(service);
+    let Some((last, earlier)) = steps.split_last() else { return false };
+    let program = last.trim_start_matches("exec ").split(' ').next();
+
+    // Package managers upgrade too.
+    let upgrades =
+        |step: &String| step.split(' ').next() == program && mentions(step, &["upgrade"]);
+    steps.iter().any(|step| step.contains("migrat")) || earlier.iter().any(upgrades)
+}
+
 /// Returns whether Compose starts a service again after it has succeeded.
 fn restarts(service: &Service) -> bool {
     ["always", "unless-stopped"].contains(&text(&service.keys["restart"]))
@@ -99,6 +111,7 @@ impl Compose<'_> {
             && !restarts(app)
             && app.keys["healthcheck"].is_null()
             && !self.serves(app)
+            && !app.list("volumes").iter().any(|it| text(&it["source"]).ends_with("docker.sock"))
             && !mentions(&app.words().join(" "), LASTING_WORDS)
             && self.apps().any(restarts)
         {
@@ -122,7 +135,8 @@ impl Compose<'_> {
         let alike = || self.apps().filter(|app| app.has_image_of(service));
         let first = alike().find(|app| self.port(app).is_some()).or_else(|| alike().next());
         let waiting = alike().find(|app| app.waits_for(service));
-        waiting.or(first.filter(|_| self.is_awaited(service) || is_migration(service)))
+        let comes_first = self.is_awaited(service) || alike().any(|app| app.depends_on(service));
+        waiting.or(first.filter(|_| comes_first || is_migration(service)))
     }
 
     pub(super) fn add_migration(&self, app: &Service, table: &mut Table) {
@@ -169,7 +183,7 @@ impl Compose<'_> {
             self.apps().filter(|it| database(it).as_ref() == Some(&name)).collect();
 
         let migrates = |user: &&Service| {
-            user.words().join(" ").contains("migrat")
+            migrates_itself(user)
                 || self
                     .services
                     .iter()

@@ -40,8 +40,21 @@ fn is_placeholder(host: &str) -> bool {
     host.is_empty() || PLACEHOLDERS.iter().any(starts_word)
 }
 
+/// Returns the words of a name, in which a final `HOST_NAME` is one word.
+fn address_words(name: &str) -> Vec<String> {
+    let mut words = words(name);
+    if let [.., host, last] = words.as_mut_slice()
+        && host == "host"
+        && last == "name"
+    {
+        host.push_str(last);
+        words.pop();
+    }
+    words
+}
+
 fn holds_host(name: &str) -> bool {
-    words(name).last().is_some_and(|last| HOST_WORDS.contains(&last.as_str()))
+    address_words(name).last().is_some_and(|last| HOST_WORDS.contains(&last.as_str()))
 }
 
 fn holds_url(name: &str) -> bool {
@@ -59,7 +72,7 @@ fn is_program(service: &Service, word: &str) -> bool {
 
 /// Returns whether a variable's name says that it is the public address of the service itself.
 fn is_own_address(service: &Service, name: &str) -> bool {
-    let mut words = words(name);
+    let mut words = address_words(name);
     let last = words.pop().unwrap_or_default();
     let is_outside = |word: &String| OUTSIDE_WORDS.contains(&word.as_str());
     let is_own = |word: &String| {
@@ -67,8 +80,8 @@ fn is_own_address(service: &Service, name: &str) -> bool {
     };
 
     // Servers listen on HOSTNAME.
-    let is_host =
-        holds_host(name) && name != "HOSTNAME" || last == "host" && words.iter().any(is_outside);
+    let is_host = holds_host(name) && !["HOSTNAME", "HOST_NAME"].contains(&name)
+        || last == "host" && words.iter().any(is_outside);
     name.ends_with("ALLOWED_HOSTS")
         || last == "siteurl"
         || (is_host || holds_url(name)) && words.iter().all(is_own)
@@ -156,8 +169,10 @@ impl Compose<'_> {
         let mut names = Vec::new();
         for (name, value) in app.environment.iter().filter(|_| self.own_host(app).is_some()) {
             let words = words(name);
-            let is_scheme = |word: &String| word == "scheme" || word == "protocol";
-            let is_own = words.first().is_some_and(|it| is_scheme(it) || is_program(app, it));
+            let is_scheme = |word: &String| ["scheme", "protocol", "https"].contains(&&**word);
+            let is_own = words.first().is_some_and(|it| {
+                is_scheme(it) || is_program(app, it) || words == ["use", "https"]
+            });
             let is_plain = ["http", "ws", "false"].contains(&value.plain().as_str());
             names.extend((is_own && is_plain && words.iter().any(is_scheme)).then_some(name));
         }
@@ -165,6 +180,30 @@ impl Compose<'_> {
             format!(
                 "users reach it by HTTPS on port 443, while it serves plain HTTP: if it makes its \
                  links from {list}, change that, and any setting that adds its own port to them"
+            )
+        });
+    }
+
+    /// Asks about the variables that make a public application ignore `X-Forwarded-Proto`.
+    pub(super) fn ask_about_trust(&self, app: &Service, table: &mut Table) {
+        let mut names = Vec::new();
+        for (name, value) in app.environment.iter().filter(|_| self.public.contains_key(&app.name))
+        {
+            let words = words(name);
+            let has = |any: &[&str]| words.iter().any(|word| any.contains(&word.as_str()));
+            // Other settings make a program believe a header that says who is signed in.
+            let is_trust = has(&["proxy", "proxies"])
+                && has(&["trust", "trusted", "behind"])
+                && !has(&["auth", "user"]);
+            let value = value.plain().to_ascii_lowercase();
+            let is_off = ["", "false", "no", "0", "null"].contains(&value.as_str())
+                || LOCAL_HOSTS.contains(&value.as_str());
+            names.extend((is_trust && is_off).then_some(name));
+        }
+        table.ask_about(&names, |list| {
+            format!(
+                "it is behind the platform's proxy, which takes HTTPS for it, but trusts none: set \
+                 {list} as its documentation says, or its links and forms may lead to http://"
             )
         });
     }

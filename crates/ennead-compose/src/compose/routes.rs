@@ -58,6 +58,11 @@ impl Compose<'_> {
     fn ports(&self, service: &Service) -> Vec<u16> {
         let mut ports = Vec::from_iter(service.server_port());
         for app in self.apps() {
+            if app.name != service.name {
+                let mut addresses = self.addresses(&app.words().join(" "));
+                addresses.retain(|address| address.service.name == service.name);
+                ports.extend(addresses.iter().filter_map(|address| address.port));
+            }
             for (name, value) in &app.environment {
                 let mut addresses = self.addresses(&value.plain());
                 addresses.retain(|address| address.service.name == service.name);

@@ -49,7 +49,7 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
     let is_address = last == "dsn" && value.contains("://") && !value.contains(['@', '?', ';']);
     let is_file = value.starts_with('/') && camino::Utf8Path::new(value).extension().is_some();
     let is_count = value.parse::<u16>().is_ok() && ["tokens", "keys", "webhook"].contains(&last);
-    let is_setting = ["", "{}", "[]"].contains(&value) || is_boolean(value) || is_count;
+    let is_setting = ["", "null", "{}", "[]"].contains(&value) || is_boolean(value) || is_count;
     !is_setting && (by_name && !is_address && !is_file || is_random(value) && !is_version)
 }
 
@@ -156,7 +156,7 @@ impl Compose<'_> {
             let (secret, plain): (Vec<&str>, _) =
                 names.partition(|name| name.ends_with("PASSWORD"));
             let is_name = |value: &str| {
-                ["", "postgres", "root", "admin"].contains(&value)
+                ["", "null", "postgres", "root", "admin"].contains(&value)
                     || is_boolean(value)
                     || self.called(value).is_some()
                     || plain.iter().any(|name| server.variable(name).as_deref() == Some(value))

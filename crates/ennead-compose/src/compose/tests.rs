@@ -16,7 +16,11 @@ struct Outcome {
 /// Imports services, of which `web` is public.
 fn import(services: &[&str]) -> Outcome {
     let file = format!("services:\n  {}", services.join("\n  "));
-    let read = |path: &str| (path == "compose.yaml").then(|| file.clone());
+    let read = |path: &str| match path {
+        "compose.yaml" => Some(file.clone()),
+        "all.env" => Some("POSTGRES_PASSWORD=hunter2".to_owned()),
+        _ => None,
+    };
     let project =
         Project { name: "s", dir: ".".into(), read: &read, contains: &|_| false, spec: "" };
     let public = [("web".to_owned(), HOST.to_owned())].into();
@@ -100,6 +104,7 @@ fn a_published_image_with_another_command_is_asked_about_its_tables() {
 fn the_public_host_replaces_local_addresses_and_placeholders() {
     let cases = [
         ("SHOP_HOSTNAME", "localhost", "HOST"),
+        ("SHOP_HOST__NAME", "localhost", "HOST"),
         ("FRONTEND_URL", "http://0.0.0.0:8080", "https://HOST"),
         ("CALLBACK", "ws://localhost:8080/a", "wss://HOST/a"),
         ("BASE_URL", "replace-me", "https://HOST"),
@@ -249,4 +254,50 @@ fn no_question_is_longer_than_five_lines() {
     }
     assert!(names.iter().all(|name| result.text.contains(name)), "{}", result.text);
     assert!(result.text.contains("add that directory to `volumes`"), "{}", result.text);
+}
+
+#[test]
+fn settings_for_life_without_a_proxy_are_asked_about() {
+    import(&[&web("environment: { TRUSTED_PROXIES: '', SHOP_HTTPS: 'false' }")])
+        .asks(&["set TRUSTED_PROXIES as", "links from SHOP_HTTPS,"]);
+    import(&[&web("environment: { TRUST_PROXY: '1', HTTPS_PROXY: '', S3_HTTPS: 'false' }")])
+        .asks(&[]);
+}
+
+#[test]
+fn null_is_no_password() {
+    let result = import(&[&web("environment: [MAIL_PASSWORD=null]")]);
+    assert_eq!(result.variable("s-web", "MAIL_PASSWORD"), "null");
+}
+
+#[test]
+fn work_that_comes_before_the_program_counts_as_its_migration() {
+    let url = "environment: { DATABASE_URL: 'postgresql://a:hunter2@db/a' }";
+    let with = |script: &str| web(&format!("command: [sh, -c, '{script}'], {url}"));
+    import(&[DB, &with("shop --upgrade && exec shop")]).asks(&[]);
+    import(&[DB, &with("apk upgrade && shop")]).asks(&["set `migrate`"]);
+
+    let seeder = format!("seeder: {{ image: shop, entrypoint: fill, {url} }}");
+    let result = import(&[DB, &seeder, &web(&format!("depends_on: [seeder], {url}"))]);
+    assert_eq!(result.apps["s-web"]["migrate"], "fill".into());
+    result.asks(&[]);
+}
+
+#[test]
+fn a_port_in_a_command_is_opened_and_asked_about_once() {
+    let keys = "restart: always, depends_on: [web], command: 'poll http://web:9000/'";
+    let result = import(&[&web(""), &format!("clock: {{ image: clock, {keys} }}")]);
+    assert_eq!(result.apps["s-web"]["ports"], vec![9000].into());
+    result.asks(&["the command of clock names"]);
+}
+
+#[test]
+fn a_shared_file_of_variables_gives_another_server_no_database() {
+    let result = import(&[
+        "db: { image: postgres, env_file: all.env }",
+        "search: { image: search, env_file: all.env, volumes: ['index:/data'] }",
+        &web("env_file: all.env, depends_on: [db, search]"),
+    ]);
+    assert!(result.apps["s-web"].get("database").is_some(), "{}", result.text);
+    assert!(result.apps["s-search"].get("database").is_none(), "{}", result.text);
 }

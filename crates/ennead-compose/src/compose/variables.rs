@@ -57,7 +57,7 @@ impl Compose<'_> {
         table.ask_about(&old, |list| {
             format!(
                 "the address in {list} was for the machine on which Compose ran: unless it means \
-                 this replica, write the one that it has here, such as https://HOST"
+                 this replica, write the one that it has here, in the same form"
             )
         });
         report_unset(service, &unset, table);
