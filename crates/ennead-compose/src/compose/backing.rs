@@ -6,7 +6,7 @@ use super::Compose;
 use super::addresses::{LOCAL_HOSTS, hosts};
 use super::parts::{Part, address_stems, readings};
 use super::secrets::{is_boolean, is_secret};
-use super::servers::{eviction, sorts_by_bytes};
+use super::servers::{eviction, sorts_by_bytes, streams_changes};
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
 use crate::Table;
@@ -290,6 +290,7 @@ impl Backing<'_> {
         if self.is_database() {
             // The project's server had no TLS, and many programs use it only if they are told to.
             table.set("database_tls", false);
+            self.ask_about_rights(table);
             match self.server.program() {
                 "pgvector" => table.set("extensions", vec!["vector"]),
                 "postgis" => table.set("extensions", vec!["postgis"]),
@@ -299,6 +300,51 @@ impl Backing<'_> {
                 table.set("collation", "C");
             }
         }
+    }
+
+    /// Says what the project's logins could do, and the platform's login cannot.
+    fn ask_about_rights(&self, table: &mut Table) {
+        let server = &self.server.name;
+        table.note(
+            "its login is no superuser here: list the extensions that it creates in `extensions`. \
+             A migration that alters or drops such an extension fails",
+        );
+        if streams_changes(self.server) {
+            table.ask(format!(
+                "{server} had wal_level=logical, but an application's login cannot read changes \
+                 here: the program that does needs a slot, a role and a publication, as \
+                 docs/guide/database.md shows for Debezium"
+            ));
+        }
+
+        let user_in = |(name, value): (&String, &Text)| {
+            let text = value.plain();
+            let (login, _) = text.split_once("://")?.1.rsplit_once('@')?;
+            let user = login.split(':').next()?.to_owned();
+            self.is_target(name, value).then(|| (name.clone(), user))
+        };
+        let (names, users): (Vec<_>, Vec<_>) =
+            self.app.environment.iter().filter_map(user_in).unzip();
+        if users.iter().any(|user| *user != users[0]) {
+            table.ask_about(&names, |list| {
+                format!(
+                    "{list} had different logins to {server}, and have the same one here: if the \
+                     program keeps them apart, create the other role and write its URL"
+                )
+            });
+        }
+    }
+
+    /// Returns whether the application can know the server only from settings on a volume: it has
+    /// no variables, while a service with its image and volumes needs one to find the server.
+    fn shares_settings(&self) -> bool {
+        let (app, volumes) = (self.app, self.app.list("volumes"));
+        let is_twin = |other: &Service| {
+            other.has_image_of(app)
+                && other.list("volumes") == volumes
+                && other.environment.iter().any(|(name, value)| self.is_target(name, value))
+        };
+        app.environment.is_empty() && !volumes.is_empty() && self.compose.apps().any(is_twin)
     }
 
     /// Asks for the parts of the address and the login for which the program has used its defaults.
@@ -316,7 +362,7 @@ impl Backing<'_> {
             self.is_target(name, value) || self.part(name) == Some(Part::Host)
         };
         let Some((host, value)) = variables.iter().find(is_host) else {
-            if !self.has_part(Part::Url) {
+            if !self.has_part(Part::Url) && !self.shares_settings() {
                 table.ask(format!(
                     "no variable leads to {server}, and that host does not exist here: make sure \
                      that the program reads {}, or give it the address in its own variables, or \

@@ -140,12 +140,8 @@ pub fn compose(
 }
 
 impl Compose<'_> {
-    fn is_app(&self, service: &Service) -> bool {
-        service.is_active && service.kind() == Kind::Application && !service.ends
-    }
-
     fn apps(&self) -> impl Iterator<Item = &Service> {
-        self.services.iter().filter(|service| self.is_app(service))
+        self.services.iter().filter(|service| service.is_app())
     }
 
     fn fate(&self, service: &Service) -> Fate {
@@ -197,10 +193,10 @@ impl Compose<'_> {
     fn whereabouts(&self, service: &Service) -> String {
         let name = &service.name;
         match service.kind() {
-            _ if self.is_app(service) && service.server_port().is_some() => {
+            _ if service.is_app() && service.server_port().is_some() => {
                 format!("{name} is {} here", self.project.prefixed(name))
             }
-            _ if self.is_app(service) => format!(
+            _ if service.is_app() => format!(
                 "{name} is {} here, and must list the port in its `ports`",
                 self.project.prefixed(name)
             ),
@@ -218,6 +214,7 @@ impl Compose<'_> {
         self.add_mounts(service, &mut table);
         add_size(service, &mut table);
         self.add_variables(service, &mut table);
+        self.ask_about_copied_settings(service, &mut table);
         self.ask_about_forms(service, &mut table);
         self.ask_about_schemes(service, &mut table);
         self.ask_about_trust(service, &mut table);
@@ -260,6 +257,9 @@ impl Compose<'_> {
     fn ask_about_others(&self, app: &Service, table: &mut Table) {
         for other in &self.services {
             let closest = self.apps().find(|it| it.has_image_of(other) || it.depends_on(other));
+            let is_behind =
+                |it: &&Service| other.kind() == Kind::Proxy && self.public.contains_key(&it.name);
+            let closest = closest.or_else(|| self.apps().find(is_behind));
             let closest = closest.or_else(|| self.apps().next());
             let (name, lost) = (&other.name, servers::lost_settings(other));
 

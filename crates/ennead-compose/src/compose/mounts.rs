@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::Compose;
 use super::long_form::{entries, text};
-use super::service::Service;
+use super::service::{Kind, Service};
 use crate::Table;
 
 /// The maximum size of a file, so that it fits into a Kubernetes object.
@@ -22,6 +22,7 @@ impl Compose<'_> {
         for volume in service.list("volumes") {
             self.add_volume(service, volume, table);
         }
+        self.ask_about_served_files(service, table);
         for item in service.list("volumes_from").iter().map(text) {
             if self.lender(item).is_none_or(|lender| lender.list("volumes").is_empty()) {
                 table.ask(format!(
@@ -51,6 +52,34 @@ impl Compose<'_> {
 
         for secret in service.list("secrets") {
             table.ask(format!("/run/secrets/{} is left out: give the program a variable instead, or add a file with @{{env:NAME}} in it to `files`", text(&secret["source"])));
+        }
+    }
+
+    /// Asks who serves the files that a proxy took from an application's volumes.
+    fn ask_about_served_files(&self, app: &Service, table: &mut Table) {
+        for proxy in self.services.iter().filter(|it| it.is_active && it.kind() == Kind::Proxy) {
+            let is_shared = |mount: &&Value| {
+                self.is_data(mount)
+                    && proxy.list("volumes").iter().any(|it| it["source"] == mount["source"])
+            };
+            // One question is enough, at the application that users are most likely to reach.
+            let users = self.apps().filter(|it| it.list("volumes").iter().any(|it| is_shared(&it)));
+            let main = users
+                .min_by_key(|it| (!self.public.contains_key(&it.name), self.port(it).is_none()));
+            if main.is_none_or(|main| main.name != app.name) {
+                continue;
+            }
+
+            let shared = app.list("volumes").iter().filter(is_shared);
+            let paths: Vec<&str> = shared.map(|mount| text(&mount["target"])).collect();
+            table.ask_about(&paths, |list| {
+                format!(
+                    "{} could serve the files in {list}, but the platform's proxy serves no files: \
+                     unless the program serves them itself, add a web server as an application \
+                     with the same `volumes`, and give it their `host` and `path`",
+                    proxy.name
+                )
+            });
         }
     }
 

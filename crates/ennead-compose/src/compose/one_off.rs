@@ -175,6 +175,15 @@ impl Compose<'_> {
         }
     }
 
+    /// Returns whether a service runs its Dockerfile's command, and that command migrates.
+    fn image_migrates(&self, service: &Service) -> bool {
+        let dockerfile = self.dockerfile(service).unwrap_or_default();
+        let command = dockerfile.lines().rfind(|line| line.starts_with("CMD "));
+        service.words().is_empty()
+            && service.keys["build"]["target"].is_null()
+            && command.is_some_and(|line| line.contains("migrat"))
+    }
+
     /// Says, once for each database, that nothing in the files creates its tables.
     fn ask_about_tables(&self, app: &Service, table: &mut Table) {
         let database = |it| self.backing(it, Kind::Database).map(|backing| backing.database());
@@ -184,6 +193,7 @@ impl Compose<'_> {
 
         let migrates = |user: &&Service| {
             migrates_itself(user)
+                || self.image_migrates(user)
                 || self
                     .services
                     .iter()

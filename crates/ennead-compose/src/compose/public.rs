@@ -26,7 +26,7 @@ const OTHER_WORDS: &[&str] = &[
 /// Words in the names of addresses that browsers never see.
 const INSIDE_WORDS: &[&str] = &["internal", "private", "listen", "bind", "health", "healthcheck"];
 /// Parts of values that the reader of a sample is meant to replace.
-const PLACEHOLDERS: &[&str] = &["example.", "replace", "change", "your", "<", "${"];
+const PLACEHOLDERS: &[&str] = &["example.", "mydomain.", "replace", "change", "your", "<", "${"];
 
 fn is_inside(name: &str) -> bool {
     words(name).iter().any(|word| INSIDE_WORDS.contains(&word.as_str()))

@@ -125,6 +125,8 @@ impl Compose<'_> {
             let (source, plain) = (value.secret().unwrap_or(name), value.plain());
             let has_form = plain.starts_with("base64:")
                 || plain.len() >= 64 && plain.chars().all(|letter| letter.is_ascii_hexdigit())
+                // Nobody makes up so long a password: it is an encoded key.
+                || plain.len() > 256
                 || files.iter().any(|file| prescribes_form(file, source));
             names.extend((is_random && has_form).then_some(name));
         }

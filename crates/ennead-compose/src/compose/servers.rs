@@ -31,6 +31,11 @@ pub(super) fn eviction(server: &Service) -> Option<&'static str> {
     EVICTIONS.into_iter().find(|known| *known == policy.trim_matches(['"', '\'']))
 }
 
+/// Returns whether a database's command lets clients read a stream of its changes.
+pub(super) fn streams_changes(server: &Service) -> bool {
+    server.words().iter().any(|word| word.replace('-', "_").contains("wal_level=logical"))
+}
+
 /// Returns a server's options for `initdb`, without those that every database has here.
 fn unusual_options(server: &Service) -> Vec<String> {
     let options =

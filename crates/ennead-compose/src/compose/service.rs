@@ -48,6 +48,11 @@ impl Service {
         }
     }
 
+    /// Returns whether it becomes an application.
+    pub(super) fn is_app(&self) -> bool {
+        self.is_active && self.kind() == Kind::Application && !self.ends
+    }
+
     /// Returns its usual port, if it is a well-known server that does not speak HTTP. Compose files
     /// leave these ports out, because the image and its clients agree on them.
     pub(super) fn server_port(&self) -> Option<u16> {

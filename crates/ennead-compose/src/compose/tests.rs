@@ -19,6 +19,8 @@ fn import(services: &[&str]) -> Outcome {
     let read = |path: &str| match path {
         "compose.yaml" => Some(file.clone()),
         "all.env" => Some("POSTGRES_PASSWORD=hunter2".to_owned()),
+        "built/Dockerfile" => Some("FROM node\nCOPY . .\nCMD ./migrate && ./serve".to_owned()),
+        "built/.env" => Some("DOMAIN=localhost".to_owned()),
         _ => None,
     };
     let project =
@@ -300,4 +302,46 @@ fn a_shared_file_of_variables_gives_another_server_no_database() {
     ]);
     assert!(result.apps["s-web"].get("database").is_some(), "{}", result.text);
     assert!(result.apps["s-search"].get("database").is_none(), "{}", result.text);
+}
+
+#[test]
+fn settings_that_a_build_copies_are_asked_about_and_its_own_migration_is_not() {
+    let url = "environment: { DATABASE_URL: 'postgres://a:hunter2@db/a' }";
+    import(&[DB, &format!("web: {{ build: built, ports: ['80:80'], {url} }}")])
+        .asks(&["`source` is not in", "copies .env into the image"]);
+}
+
+#[test]
+fn files_that_a_proxy_served_from_a_volume_are_named() {
+    let proxy = "front: { image: nginx, volumes: ['photos:/srv:ro'] }";
+    import(&[proxy, &web("volumes: ['photos:/photos', 'keys:/keys']")])
+        .asks(&["front is left out", "the files in /photos, but"]);
+}
+
+#[test]
+fn a_second_login_and_a_reader_of_changes_are_asked_about() {
+    let db = "db: { image: postgres, command: postgres -c wal_level=logical }";
+    let urls = "A_URL: 'postgres://a:hunter2@db/a', B_URL: 'postgres://b:hunter2@db/a'";
+    import(&[db, &web(&format!("environment: {{ {urls} }}"))]).asks(&[
+        "its command",
+        "a slot",
+        "A_URL, B_URL had different logins",
+    ]);
+}
+
+#[test]
+fn a_worker_without_variables_finds_the_database_in_the_shared_volume() {
+    let url = "environment: { DATABASE_URL: 'postgres://a:hunter2@db/a' }";
+    let jobs = "jobs: { image: shop, restart: always, depends_on: [db], volumes: ['home:/a'] }";
+    import(&[DB, jobs, &web(&format!("volumes: ['home:/a'], {url}"))]).asks(&[]);
+    import(&[DB, jobs, &web(url)]).asks(&["no variable leads to db"]);
+}
+
+#[test]
+fn an_encoded_key_is_asked_for_and_a_sample_domain_is_replaced() {
+    let key = "k3Y".repeat(100);
+    let variables = format!("environment: {{ SIGNING_KEY: {key}, ALLOWED_HOSTS: a.mydomain.com }}");
+    let result = import(&[&web(&variables)]);
+    result.asks(&["form for SIGNING_KEY"]);
+    assert_eq!(result.variable("s-web", "ALLOWED_HOSTS"), HOST);
 }

@@ -6,7 +6,7 @@ use super::parts::{is_address, words};
 use super::secrets::{has_password, is_own_key, is_secret};
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
-use crate::{Table, slug};
+use crate::{Table, joined, slug};
 
 /// Suffixes of variables whose values match a service's name only by chance, as in
 /// `DB_TYPE=postgres`.
@@ -75,9 +75,36 @@ impl Compose<'_> {
         }
     }
 
+    /// Asks about a `.env` that reaches the program in its image, and not through Compose.
+    pub(super) fn ask_about_copied_settings(&self, service: &Service, table: &mut Table) {
+        let Some(dockerfile) = self.dockerfile(service) else { return };
+        let context = service.keys["build"]["context"].as_str().unwrap_or(".");
+        let read = |name| (self.project.read)(joined(context.into(), name).as_str());
+
+        let copies_all = |line: &str| {
+            let mut words = line.split_whitespace().filter(|word| !word.starts_with("--"));
+            matches!((words.next(), words.next()), (Some("COPY" | "ADD"), Some("." | "./")))
+        };
+        let ignores = |line: &str| {
+            let pattern = line.trim().trim_start_matches(['*', '/']);
+            [".env", ".env*", ".*"].contains(&pattern) || line.trim() == "*"
+        };
+        if dockerfile.lines().any(copies_all)
+            && read(".env").is_some()
+            && service.list("env_file").is_empty()
+            && !read(".dockerignore").unwrap_or_default().lines().any(ignores)
+        {
+            table.ask(
+                "its Dockerfile copies .env into the image, and import has not converted that \
+                 file: if the program reads it, name it in the service's `env_file` and import \
+                 again. Add it to .dockerignore, so that its passwords stay out of the image",
+            );
+        }
+    }
+
     fn add_variable(&self, service: &Service, name: &str, value: &Text, table: &mut Table) {
         let (text, targets) = (value.plain(), self.targets(name, value));
-        if let Some(removed) = targets.iter().find(|target| !self.is_app(target)) {
+        if let Some(removed) = targets.iter().find(|target| !target.is_app()) {
             let instead = match removed.kind() {
                 Kind::Database => {
                     "write it with ${PGHOST}, ${PGPORT}, ${PGUSER}, ${PGPASSWORD} and ${PGDATABASE}; an application has one database"
