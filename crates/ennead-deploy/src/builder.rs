@@ -15,6 +15,8 @@ pub(super) const PLATFORM: &str = "linux/amd64";
 pub(super) const PULL_MAX: Duration = Duration::from_mins(30);
 /// Number of lines shown of a failed build.
 const BUILD_LINES: usize = 30;
+/// How many characters are shown of each end of a long error.
+const ERROR_END_CHARS: usize = 100;
 const VARIABLE: &str = "ENNEAD_BUILDER";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,6 +90,19 @@ impl BuildJob<'_> {
         let why = error.copied().unwrap_or_default();
         let why =
             ["ERROR: ", "Error: ", "\": "].iter().fold(why, |why, it| why.trim_start_matches(it));
+        let why = shortened(why);
         CommandError::failed(format!("{}: the image was not built: {why}", self.app.name))
     }
+}
+
+/// Cuts out the middle of a long error, where a builder quotes the step's whole script.
+fn shortened(error: &str) -> String {
+    let chars: Vec<char> = error.chars().collect();
+    if chars.len() <= 3 * ERROR_END_CHARS {
+        return error.to_owned();
+    }
+
+    let start = String::from_iter(&chars[..ERROR_END_CHARS]);
+    let end = String::from_iter(&chars[chars.len() - ERROR_END_CHARS..]);
+    format!("{start} ... {end}")
 }
