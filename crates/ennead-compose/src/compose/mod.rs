@@ -218,6 +218,7 @@ impl Compose<'_> {
         self.ask_about_forms(service, &mut table);
         self.ask_about_schemes(service, &mut table);
         self.ask_about_trust(service, &mut table);
+        public::ask_about_gaps(&mut table);
         self.add_migration(service, &mut table);
         self.ask_about_others(service, &mut table);
         self.ask_who_calls(service, &mut table);

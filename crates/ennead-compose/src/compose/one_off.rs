@@ -208,7 +208,15 @@ impl Compose<'_> {
         }
 
         // Published images usually migrate, but often only in the command that they come with.
-        if table.has("source") || !app.words().is_empty() {
+        // Where variables choose what that command does, migrating tends to be a choice too.
+        let has_other_role = |it: &&Service| {
+            let mut shared =
+                it.environment.keys().filter(|name| app.environment.contains_key(*name));
+            it.has_image_of(app)
+                && it.words().is_empty()
+                && shared.any(|name| it.variable(name) != app.variable(name))
+        };
+        if table.has("source") || !app.words().is_empty() || users.iter().any(has_other_role) {
             table.ask(
                 "nothing in the files creates or updates its tables: set `migrate` to the command \
                  that its documentation names, unless the program does that when it starts",

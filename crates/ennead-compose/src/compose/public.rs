@@ -2,6 +2,7 @@
 
 use super::Compose;
 use super::addresses::{LOCAL_HOSTS, hosts};
+use super::long_form::{entries, items, text};
 use super::parts::{is_address, words};
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
@@ -17,7 +18,7 @@ const OUTSIDE_WORDS: &[&str] = &["public", "external", "site", "virtual", "canon
 #[rustfmt::skip]
 const OWN_WORDS: &[&str] = &[
     "app", "application", "base", "root", "web", "webapp", "frontend", "server", "service", "local",
-    "next", "trusted", "csrf", "config", "default",
+    "next", "trusted", "csrf", "config", "default", "webserver",
 ];
 /// Prefixes of variables about other programs.
 const OTHER_WORDS: &[&str] = &[
@@ -38,6 +39,20 @@ fn is_placeholder(host: &str) -> bool {
         host.match_indices(*mark).any(|(at, _)| !host[..at].ends_with(char::is_alphanumeric))
     };
     host.is_empty() || PLACEHOLDERS.iter().any(starts_word)
+}
+
+/// Returns whether a value has a gap for the reader to fill in, as in `admin@<YOUR DOMAIN>`.
+fn has_gap(value: &str) -> bool {
+    let is_letter = |it: char| it.is_ascii_uppercase() || [' ', '_', '-'].contains(&it);
+    let mut insides = value.split('<').skip(1).filter_map(|rest| rest.split_once('>'));
+    insides.any(|(inside, _)| inside.len() > 3 && inside.chars().all(is_letter))
+}
+
+/// Asks about the variables that still have a sample's gaps after their conversion.
+pub(super) fn ask_about_gaps(table: &mut Table) {
+    let unfilled = table.environment.iter().filter(|(_, value)| has_gap(value));
+    let names: Vec<String> = unfilled.map(|(name, _)| name.clone()).collect();
+    table.ask_about(&names, |list| format!("fill in the <PLACEHOLDERS> in {list}, or remove them"));
 }
 
 /// Returns the words of a name, in which a final `HOST_NAME` is one word.
@@ -186,6 +201,10 @@ impl Compose<'_> {
 
     /// Asks about the variables that make a public application ignore `X-Forwarded-Proto`.
     pub(super) fn ask_about_trust(&self, app: &Service, table: &mut Table) {
+        let ranges =
+            entries(&self.whole["networks"]).flat_map(|(_, it)| items(&it["ipam"]["config"]));
+        let subnets: Vec<&str> = ranges.map(|range| text(&range["subnet"])).collect();
+
         let mut names = Vec::new();
         for (name, value) in app.environment.iter().filter(|_| self.public.contains_key(&app.name))
         {
@@ -197,13 +216,15 @@ impl Compose<'_> {
                 && !has(&["auth", "user"]);
             let value = value.plain().to_ascii_lowercase();
             let is_off = ["", "false", "no", "0", "null"].contains(&value.as_str())
-                || LOCAL_HOSTS.contains(&value.as_str());
+                || LOCAL_HOSTS.contains(&value.as_str())
+                || subnets.iter().any(|subnet| !subnet.is_empty() && value.contains(subnet));
             names.extend((is_trust && is_off).then_some(name));
         }
         table.ask_about(&names, |list| {
             format!(
-                "it is behind the platform's proxy, which takes HTTPS for it, but trusts none: set \
-                 {list} as its documentation says, or its links and forms may lead to http://"
+                "it is behind the platform's proxy, which takes HTTPS for it, but does not trust \
+                 it: set {list} as its documentation says, or its links and forms may lead to \
+                 http://"
             )
         });
     }

@@ -7,8 +7,8 @@ use super::service::{Kind, Service};
 use super::template::Text;
 use crate::Table;
 
-/// Well-known ports that do not speak plain HTTP: SSH, mail, DNS and HTTPS.
-const NOT_HTTP: [u16; 8] = [22, 25, 53, 443, 465, 587, 2222, 8443];
+/// Well-known ports that do not speak plain HTTP: SSH, mail, DNS, HTTPS and RTMP.
+const NOT_HTTP: [u16; 9] = [22, 25, 53, 443, 465, 587, 1935, 2222, 8443];
 
 fn number(text: &str) -> Option<u16> {
     text.trim_end_matches("/tcp").parse().ok()

@@ -15,9 +15,12 @@ struct Outcome {
 
 /// Imports services, of which `web` is public.
 fn import(services: &[&str]) -> Outcome {
-    let file = format!("services:\n  {}", services.join("\n  "));
+    import_file(&format!("services:\n  {}", services.join("\n  ")))
+}
+
+fn import_file(file: &str) -> Outcome {
     let read = |path: &str| match path {
-        "compose.yaml" => Some(file.clone()),
+        "compose.yaml" => Some(file.to_owned()),
         "all.env" => Some("POSTGRES_PASSWORD=hunter2".to_owned()),
         "built/Dockerfile" => Some("FROM node\nCOPY . .\nCMD ./migrate && ./serve".to_owned()),
         "built/.env" => Some("DOMAIN=localhost".to_owned()),
@@ -344,4 +347,35 @@ fn an_encoded_key_is_asked_for_and_a_sample_domain_is_replaced() {
     let result = import(&[&web(&variables)]);
     result.asks(&["form for SIGNING_KEY"]);
     assert_eq!(result.variable("s-web", "ALLOWED_HOSTS"), HOST);
+}
+
+#[test]
+fn an_image_whose_variables_choose_its_role_is_not_trusted_to_migrate() {
+    let role =
+        |role| format!("environment: {{ DB_URL: 'postgres://a:hunter2@db/a', ROLE: {role} }}");
+    let jobs = format!("jobs: {{ image: shop, restart: always, {} }}", role("jobs"));
+    import(&[DB, &jobs, &web(&role("http"))]).asks(&["set `migrate`"]);
+    import(&[DB, &web(&role("http"))]).asks(&[]);
+}
+
+#[test]
+fn a_port_for_streams_gets_no_route() {
+    let result = import(&["web: { image: shop, ports: ['1935:1935'] }"]);
+    result.asks(&["set `port`", "it published 1935/tcp"]);
+}
+
+#[test]
+fn gaps_of_a_sample_are_filled_in_or_asked_about() {
+    let result = import(&[&web(
+        "environment: { SHOP_WEBSERVER_HOSTNAME: <HOST>, OWNER: <YOUR NAME>, FROM: 'A <a@b.org>' }",
+    )]);
+    assert_eq!(result.variable("s-web", "SHOP_WEBSERVER_HOSTNAME"), HOST);
+    result.asks(&["<PLACEHOLDERS> in OWNER, or"]);
+}
+
+#[test]
+fn trust_in_the_network_of_compose_is_asked_about() {
+    let networks = "networks: { default: { ipam: { config: [{ subnet: 172.30.0.0/24 }] } } }";
+    let web = web("environment: { TRUSTED_PROXIES: '::1,172.30.0.0/24' }");
+    import_file(&format!("{networks}\nservices:\n  {web}")).asks(&["set TRUSTED_PROXIES"]);
 }
