@@ -9,8 +9,9 @@ from pathlib import Path
 os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp", PGPASSWORD="p")
 SHARES = {"named": {"shop": 3}, "others": 20}
 SHOP = "shop_0000001"
+# By the first word of an expression: `super` begins the tunnel's address.
 VALUES = {"PLATFORM": "ennead-platform", "GUESTS": "ennead-guests", "POOLER": "pooler", "APP": "app", "LOGIN_DIGITS": "7",
-    "backup": "ennead-backup", "worker": "ennead-pooler", "reserved": "postgres", "node": "127.0.0.1"}
+    "backup": "ennead-backup", "worker": "ennead-pooler", "reserved": "postgres", "node": "127.0.0.1", "super": "127.0.0.2"}
 # What earlier versions had in `postgres`, and what an operator may have left there.
 OLDER = """CREATE ROLE pooler LOGIN; CREATE ROLE "ennead-pooler" LOGIN; CREATE ROLE "ennead-backup" LOGIN;
     CREATE SCHEMA pooler; CREATE FUNCTION pooler.lookup(text) RETURNS text RETURN 'secret';
