@@ -122,8 +122,16 @@ impl Backing<'_> {
         (!named.is_empty() && !named.contains('$')).then(|| named.to_owned())
     }
 
+    /// Returns the application's main database: of those that it names, the server's or the first.
     fn named_database(&self) -> Option<String> {
-        self.app.environment.iter().find_map(|(name, value)| self.database_in(name, value))
+        let named = self.app.environment.iter().filter_map(|(name, it)| self.database_in(name, it));
+        let created = self.server.variable("POSTGRES_DB");
+        named.min_by_key(|name| Some(name) != created.as_ref())
+    }
+
+    /// Returns whether a variable names another database than the application's main one.
+    fn is_second_database(&self, name: &str, value: &Text) -> bool {
+        self.database_in(name, value).is_some_and(|db| Some(db) != self.named_database())
     }
 
     /// Returns the name of the application's database on the platform.
@@ -172,6 +180,7 @@ impl Backing<'_> {
                 pick("${DATABASE_URL}", "${REDIS_URL}")
             }
             _ if !self.is_database() => return None,
+            Some(Part::Name) if self.is_second_database(name, value) => return None,
             Some(Part::Name) => "${PGDATABASE}",
             Some(Part::Tls) if text == "0" || text == "1" => "0",
             Some(Part::Tls) if text == "False" || text == "True" => "False",
@@ -246,7 +255,7 @@ impl Backing<'_> {
             return (is_plain && options.is_empty()).then(|| format!("${{REDIS_URL}}{path}"));
         }
 
-        if self.database_in(name, value).is_some_and(|db| Some(db) != self.named_database()) {
+        if self.is_second_database(name, value) {
             return None;
         }
 
@@ -291,6 +300,7 @@ impl Backing<'_> {
             // The project's server had no TLS, and many programs use it only if they are told to.
             table.set("database_tls", false);
             self.ask_about_rights(table);
+            self.ask_about_second_databases(table);
             match self.server.program() {
                 "pgvector" => table.set("extensions", vec!["vector"]),
                 "postgis" => table.set("extensions", vec!["postgis"]),
@@ -300,6 +310,22 @@ impl Backing<'_> {
                 table.set("collation", "C");
             }
         }
+    }
+
+    /// Asks about the names of other databases. Their URLs are left out, with their own question.
+    fn ask_about_second_databases(&self, table: &mut Table) {
+        let mut names = Vec::new();
+        for (name, value) in &self.app.environment {
+            let is_second = !self.is_target(name, value) && self.is_second_database(name, value);
+            names.extend(is_second.then_some(name));
+        }
+        table.ask_about(&names, |list| {
+            format!(
+                "the database in {list} is a second one, and an application has only one: write \
+                 ${{PGDATABASE}} if the program can keep all its tables there, or turn off what \
+                 needs it"
+            )
+        });
     }
 
     /// Says what the project's logins could do, and the platform's login cannot.

@@ -4,6 +4,7 @@ use super::Compose;
 use super::addresses::{LOCAL_HOSTS, hosts};
 use super::long_form::{entries, items, text};
 use super::parts::{is_address, words};
+use super::secrets::is_boolean;
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
 use crate::Table;
@@ -18,7 +19,7 @@ const OUTSIDE_WORDS: &[&str] = &["public", "external", "site", "virtual", "canon
 #[rustfmt::skip]
 const OWN_WORDS: &[&str] = &[
     "app", "application", "base", "root", "web", "webapp", "frontend", "server", "service", "local",
-    "next", "trusted", "csrf", "config", "default", "webserver",
+    "next", "trusted", "csrf", "config", "default", "webserver", "nextauth",
 ];
 /// Prefixes of variables about other programs.
 const OTHER_WORDS: &[&str] = &[
@@ -227,6 +228,46 @@ impl Compose<'_> {
                  http://"
             )
         });
+    }
+
+    /// Asks for a public application's own address, and removes its variables from `unset`. If
+    /// another variable has the host, the empty ones only override that.
+    pub(super) fn ask_for_own_address(
+        &self,
+        app: &Service,
+        unset: &mut Vec<&str>,
+        table: &mut Table,
+    ) {
+        let Some(host) = self.host_of(app) else { return };
+        let has_host =
+            |(name, value): (&String, &String)| is_own_address(app, name) && value.contains(host);
+        if table.environment.iter().any(has_host) {
+            return;
+        }
+
+        let names: Vec<&str> = unset.iter().copied().filter(|it| is_own_address(app, it)).collect();
+        unset.retain(|name| !names.contains(name));
+        table.ask_about(&names, |list| {
+            format!(
+                "its own address has no value in {list}: set https://{host} in `environment`, or \
+                 only the host if the program expects that"
+            )
+        });
+    }
+
+    /// Returns whether a variable names a host that has no domain and is no service.
+    pub(super) fn is_unknown_host(&self, name: &str, value: &Text) -> bool {
+        let text = value.plain().to_ascii_lowercase();
+        let is_host = matches!(
+            address_words(name).as_slice(),
+            [_, .., last] if last == "host" || last == "hostname"
+        );
+        is_host
+            && text.starts_with(char::is_alphabetic)
+            && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter))
+            && !["localhost", "null", "none", "auto"].contains(&text.as_str())
+            && !is_boolean(&text)
+            && self.called(&value.plain()).is_none()
     }
 
     /// Returns whether a value still has an address that was right only where Compose ran.

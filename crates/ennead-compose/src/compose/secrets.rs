@@ -26,6 +26,7 @@ const SETTING_LAST_WORDS: &[&str] = &[
 #[rustfmt::skip]
 const OWN_KEY_WORDS: &[&str] = &[
     "secret", "key", "base", "salt", "app", "session", "cookie", "jwt", "signing", "otp",
+    "nextauth",
 ];
 
 pub(super) fn is_boolean(value: &str) -> bool {
@@ -48,7 +49,11 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
 
     let is_address = last == "dsn" && value.contains("://") && !value.contains(['@', '?', ';']);
     let is_file = value.starts_with('/') && camino::Utf8Path::new(value).extension().is_some();
-    let is_count = value.parse::<u16>().is_ok() && ["tokens", "keys", "webhook"].contains(&last);
+    // Longer numbers are keys rather than amounts.
+    let is_number = value.len() <= 12 && value.parse::<rust_decimal::Decimal>().is_ok();
+    let ends_in_secret = is_secret_word(&last) || SECRET_LAST_WORDS.contains(&last);
+    let is_count = is_number && !ends_in_secret
+        || value.parse::<u16>().is_ok() && ["tokens", "keys", "webhook"].contains(&last);
     let is_setting = ["", "null", "{}", "[]"].contains(&value) || is_boolean(value) || is_count;
     !is_setting && (by_name && !is_address && !is_file || is_random(value) && !is_version)
 }

@@ -379,3 +379,36 @@ fn trust_in_the_network_of_compose_is_asked_about() {
     let web = web("environment: { TRUSTED_PROXIES: '::1,172.30.0.0/24' }");
     import_file(&format!("{networks}\nservices:\n  {web}")).asks(&["set TRUSTED_PROXIES"]);
 }
+
+#[test]
+fn a_number_is_secret_only_if_its_name_ends_in_the_secret_word() {
+    let result = import(&[&web("environment: [TOKEN_VALID_WEEKS=6, ADMIN_PASSWORD=1234]")]);
+    assert_eq!(result.variable("s-web", "TOKEN_VALID_WEEKS"), "6");
+    assert_eq!(result.apps["s-web"]["secrets"], vec!["ADMIN_PASSWORD"].into());
+}
+
+#[test]
+fn a_bare_host_that_is_no_service_is_asked_about() {
+    import(&[&web("environment: [MAIL_HOST=catcher, LDAP_HOST=a.org, CHAT_HOST=null]")])
+        .asks(&["the host in MAIL_HOST is"]);
+}
+
+#[test]
+fn an_empty_secret_or_address_of_the_program_itself_is_not_optional() {
+    let own = "WEBAPP_URL, NEXTAUTH_URL, NEXTAUTH_SECRET, JOBS_SECRET, JOBS_QUEUE";
+    let result = import(&[&web(&format!("environment: [{own}, CHAT_ID, CHAT_SECRET]"))]);
+    assert_eq!(result.apps["s-web"]["secrets"], vec!["NEXTAUTH_SECRET"].into());
+    result.asks(&["no value in NEXTAUTH_URL, WEBAPP_URL:", "no value: JOBS_SECRET;"]);
+    import(&[&web("environment: [APP_URL=http://localhost:8080, PUBLIC_URL]")]).asks(&[]);
+}
+
+#[test]
+fn another_name_than_the_servers_database_is_asked_about() {
+    let db = "db: { image: postgres, environment: [POSTGRES_DB=main] }";
+    let main = "DB_HOST=db, DB_USER=a, DB_PASSWORD=b, DB_NAME=main";
+    let result = import(&[db, &web(&format!("environment: [{main}, CACHE_DB_NAME=other]"))]);
+    assert_eq!(result.apps["s-web"]["database"], "s_main".into());
+    assert_eq!(result.variable("s-web", "DB_NAME"), "${PGDATABASE}");
+    assert_eq!(result.variable("s-web", "CACHE_DB_NAME"), "other");
+    result.asks(&["the database in CACHE_DB_NAME is a second"]);
+}

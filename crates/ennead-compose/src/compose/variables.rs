@@ -26,6 +26,7 @@ impl Compose<'_> {
         }
 
         let (mut unset, mut filled, mut old) = (Vec::new(), Vec::new(), Vec::new());
+        let mut unknown = Vec::new();
         for (name, value) in &service.environment {
             if let Some(value) = backings.iter().find_map(|backing| backing.convert(name, value)) {
                 // The platform sets these itself.
@@ -47,7 +48,11 @@ impl Compose<'_> {
             } else {
                 self.add_variable(service, name, value, table);
                 let is_kept = table.environment.contains_key(name);
-                old.extend((is_kept && self.has_old_address(service, name, value)).then_some(name));
+                if is_kept && self.has_old_address(service, name, value) {
+                    old.push(name);
+                } else if is_kept && self.is_unknown_host(name, value) {
+                    unknown.push(name);
+                }
             }
         }
 
@@ -60,6 +65,10 @@ impl Compose<'_> {
                  this replica, write the one that it has here, in the same form"
             )
         });
+        table.ask_about(&unknown, |list| {
+            format!("the host in {list} is no service of the project: write one that exists here")
+        });
+        self.ask_for_own_address(service, &mut unset, table);
         report_unset(service, &unset, table);
         for file in service.list("env_file").iter().filter(|file| file["is_missing"] == true) {
             table.ask(format!("{} is not a file in the project's directory: write it and import again, or add its variables here", file["path"]));
@@ -240,10 +249,16 @@ fn is_for_feature(service: &Service, name: &str) -> bool {
         let mut words = words(name).into_iter().filter(|word| !service.is_named_by(word));
         words.next().unwrap_or_default()
     };
+    // A `*_SECRET` is the program's own, unless it is a client's or comes with an account.
+    let needs_account = name.ends_with("_SECRET") && !name.contains("CLIENT");
+    let is_account = |other: &str| {
+        ["_ID", "_USER", "_USERNAME", "_DOMAIN", "_ENDPOINT"].iter().any(|end| other.ends_with(end))
+    };
     let is_off = |(other, value): (&String, &Text)| {
         value.plain().is_empty()
             && group(other) == group(name)
             && (!is_secret(other, "unknown") || other.ends_with("_ID"))
+            && (!needs_account || is_account(other))
     };
 
     ["_API_KEY", "_DSN", "_ID", "_WEBHOOK"].iter().any(|end| name.ends_with(end))
