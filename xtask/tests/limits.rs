@@ -78,7 +78,7 @@ fn a_unit_has_limits_or_a_reason_to_have_none() {
     for path in paths.lines() {
         let text = String::from_utf8_lossy(&std::fs::read(crates.join(path)).unwrap()).into_owned();
         let is_unit = path.ends_with(".service")
-            || text.contains("[Service]")
+            || text.replace("&[Service]", "").contains("[Service]")
             || text.contains("systemd-run");
 
         if is_unit && !(text.contains("MemoryMax=") && text.contains("TasksMax=")) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ennead_components::haproxy;
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
-use ennead_components::kubernetes::shell::{self, ProbeResult};
+use ennead_components::kubernetes::shell::{self, IN_CONTAINER, ProbeResult};
 use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
 use ennead_host::clock::{Stopwatch, wait_sparingly, wait_until};
 use ennead_host::{Command, Host, LocalHost, files, one_line};
@@ -21,7 +21,7 @@ use futures::stream::FuturesUnordered;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use super::downtime::Activity;
+use super::activity::Activity;
 use super::objects::{Kind, Objects};
 use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_deployment};
 
@@ -274,7 +274,7 @@ impl Cluster {
 
             let runs = matches!(wait.state, PodState::Runs { .. });
             let may_hang = awaited.is_urgent && runs && outlook == Outlook::Progressing;
-            if may_hang && Box::pin(activity.is_idle(self, &pod)).await {
+            if may_hang && Box::pin(self.is_idle(&pod, &mut activity)).await {
                 outlook = Outlook::Stuck;
                 why.push_str("; it logs nothing new, and uses no CPU");
             }
@@ -297,6 +297,15 @@ impl Cluster {
                 self.show_new_lines(app, &pod, &mut shown).await;
             }
         }
+    }
+
+    /// Returns whether a replica has done nothing since the last look.
+    async fn is_idle(&self, pod: &str, activity: &mut Activity) -> bool {
+        // A process may end before it is read.
+        let read = format!("{IN_CONTAINER} cat /proc/[0-9]*/stat; true");
+        let processes = self.kubectl(&["exec", pod, "--", IN_CONTAINER, "sh", "-c", &read]).await;
+        let log = self.kubectl(&["logs", pod, "--tail=3"]).await;
+        activity.is_idle(&processes.unwrap_or_default(), log.unwrap_or_default())
     }
 
     /// Returns how long a pod may make no progress. A busy worker gets its time even while the

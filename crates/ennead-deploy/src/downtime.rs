@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{PULL, Release};
-use ennead_components::kubernetes::shell::IN_CONTAINER;
 use ennead_host::clock::Stopwatch;
 use ennead_terminal::error::CommandError;
 
@@ -14,8 +13,6 @@ use super::rollout::{Rollout, of_deployment, unready};
 
 /// Shorter than the life of a job that pulls, whose end counts as a success.
 const IMAGE: Awaited = Awaited { name: "the image", max: Duration::from_mins(9), is_urgent: false };
-/// The CPU time between two looks that counts as work, in hundredths of a second.
-const WORK_TICKS: u64 = 30;
 
 /// The time since a replica that served was told to stop.
 #[derive(Debug, Clone, Copy)]
@@ -76,39 +73,6 @@ fn of_pull(objects: &Objects, worker: &str, image: &str) -> Rollout {
         "the worker has not begun to pull it".clone_into(&mut wait.why);
     }
     Rollout::Waits(wait)
-}
-
-/// What a starting replica had done at the last look. It tells a slow start from a hang.
-#[derive(Default)]
-pub(crate) struct Activity {
-    log: String,
-    ticks: Option<u64>,
-}
-
-impl Activity {
-    /// Returns whether a replica has neither logged anything new nor used the CPU since the last
-    /// call. If that is not known, it is not idle.
-    pub(crate) async fn is_idle(&mut self, cluster: &Cluster, pod: &str) -> bool {
-        // A process may end before it is read.
-        let read = format!("{IN_CONTAINER} cat /proc/[0-9]*/stat; true");
-        let processes =
-            cluster.kubectl(&["exec", pod, "--", IN_CONTAINER, "sh", "-c", &read]).await;
-        let ticks = processes.ok().as_deref().and_then(cpu_ticks);
-        let log = cluster.kubectl(&["logs", pod, "--tail=3"]).await.unwrap_or_default();
-
-        let used = self.ticks.zip(ticks).map(|(before, now)| now.abs_diff(before));
-        let is_idle = log == self.log && used.is_some_and(|it| it < WORK_TICKS);
-        *self = Self { log, ticks };
-        is_idle
-    }
-}
-
-/// Returns the CPU time of some processes and of their ended children; `None` if there are none.
-/// Source: fields 14 to 17 in `proc_pid_stat(5)`.
-fn cpu_ticks(processes: &str) -> Option<u64> {
-    let after_names = processes.lines().filter_map(|line| Some(line.rsplit_once(") ")?.1));
-    let fields = after_names.flat_map(|rest| rest.split(' ').skip(11).take(4));
-    fields.filter_map(|field| field.parse::<u64>().ok()).reduce(u64::saturating_add)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! `plan.rs` says what a deploy does, `phases.rs` carries it out, and `deploy.rs` has the steps for
 //! each application. `deploy_keys/` does the same for those who have no vault.
 
+mod activity;
 mod balancers;
 mod bucket;
 mod build_paths;
