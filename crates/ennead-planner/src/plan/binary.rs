@@ -5,7 +5,7 @@
 //! be healthy.
 
 use ennead_components::{ALL, components_of, guard};
-use ennead_model::{Condition, Known, Node, NodeAction, Plan, Step, components};
+use ennead_model::{Condition, Known, Node, NodeAction, Notice, Plan, Step, components};
 
 use super::PlanInput;
 use super::operate::current_fleet;
@@ -20,7 +20,10 @@ const HOLD_S: u32 = 60;
 pub(super) fn install_steps(input: &PlanInput<'_>) -> Vec<Step> {
     let why =
         "it has another build of ennead: it gets this one first, and its daemons restart last";
-    input.inventory.with_other_binary().map(|node| reach_step(node, Vec::new(), why)).collect()
+    // A userspace tunnel is one of those daemons.
+    let notices = vec![Notice::Interruption];
+    let step = |node| Step { notices: notices.clone(), ..reach_step(node, Vec::new(), why) };
+    input.inventory.with_other_binary().map(step).collect()
 }
 
 /// Restarts the daemons that run a replaced binary, one node after another.

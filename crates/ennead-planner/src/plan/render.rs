@@ -204,7 +204,9 @@ fn render_total(plan: &Plan, text: &mut String) {
 
     let mut sources: BTreeMap<&Notice, BTreeSet<&str>> = BTreeMap::new();
     for step in &plan.steps {
-        let source = step.component().map_or("cloud", ComponentName::as_str);
+        let other =
+            if matches!(step.action, StepAction::Cloud { .. }) { "cloud" } else { "ennead" };
+        let source = step.component().map_or(other, ComponentName::as_str);
         for notice in &step.notices {
             sources.entry(notice).or_default().insert(source);
         }
