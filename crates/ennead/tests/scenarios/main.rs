@@ -83,9 +83,6 @@ type Scenario = (&'static str, fn() -> Checks);
 const SCENARIOS: &[Scenario] = &[
     ("core", core::checks),
     ("story", story::checks),
-    ("home", home::checks),
-    ("operator", operator::checks),
-    ("drills", drills::checks),
     ("quiet", quiet::checks),
     ("routine", routine::checks),
     ("intruder", intruder::checks),
@@ -111,6 +108,9 @@ const SCENARIOS: &[Scenario] = &[
     ("upgrade", upgrade::checks),
     ("volumes", volumes::checks),
     ("realtime", realtime::checks),
+    ("home", home::checks),
+    ("operator", operator::checks),
+    ("drills", drills::checks),
     ("stock-debian", stock_debian::checks),
 ];
 
