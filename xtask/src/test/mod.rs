@@ -55,9 +55,9 @@ const SUITES: [(&str, Format, &str); 11] = [
 const IMAGE: &str = r#"missing=$(target/debug/ennead lab doctor | grep -m 1 MISSING | tr -s ' ')
 if [ "$missing" ]; then echo "NOT RUN: $missing"; exit 1; fi; target/debug/ennead lab image"#;
 
-/// Time limit in minutes for a suite that needs no platform. With empty caches, the longest takes a
-/// quarter of it.
-const SUITE_MINUTES: u64 = 40;
+/// Time limit in minutes for a suite that needs no platform. On two slow and busy CPUs, the longest
+/// takes over a third of it.
+const SUITE_MINUTES: u64 = 60;
 
 /// Options of `./test`, which describes them.
 #[derive(clap::Args)]
