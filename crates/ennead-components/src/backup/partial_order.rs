@@ -1,5 +1,6 @@
 //! What the units of a partial restore are told, and what they tell each other.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
 use ennead_database::superuser::{Blueprint, Request};
@@ -61,6 +62,8 @@ pub struct LoadOrder {
     pub replicas: Vec<(NodeName, Disk)>,
     /// The requests that let applications use a restored database.
     pub admission: Vec<Request>,
+    /// The extensions that the spec allows in a restored database.
+    pub extensions: BTreeSet<String>,
     /// After this many seconds without progress, it is stopped.
     pub stall_s: u64,
 }

@@ -15,7 +15,7 @@ use super::{Instance, databases};
 use crate::{Connection, Error, Identifier, Password, SettingName, SortOrder, sql};
 
 /// Libraries with settings that open files or connections, or switch off logs.
-const LIBRARIES: [&str; 7] =
+pub(super) const LIBRARIES: [&str; 7] =
     ["auto_explain", "cron", "http", "pg_partman_bgw", "pg_stat_statements", "pgaudit", "postgis"];
 
 /// With the loader's prefix, such a name is shorter than any that PostgreSQL has cut off.

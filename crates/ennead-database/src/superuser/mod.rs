@@ -23,6 +23,7 @@ mod supabase;
 mod survey;
 mod tunnels;
 mod typed;
+mod vetting;
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -48,6 +49,7 @@ pub use self::survey::{Risks, Surveyed, Unlogged};
 pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
 pub use self::typed::TypedRequest;
 use self::typed::answer;
+pub use self::vetting::Unvetted;
 use crate::{Connection, Error, Identifier, Password};
 
 /// The database with the platform's own objects and locks. No application can open it, and no spec
@@ -132,6 +134,9 @@ pub enum Request {
     ConcludeImport(DatabaseName),
     /// Answers with a database's [`Blueprint`].
     Describe(DatabaseName),
+    /// Answers with the part of a blueprint that needs no trust in its backup, and with a line for
+    /// each setting that it leaves out.
+    Vet(Unvetted),
     /// Creates an empty database for a restore. Answers with the roles that it had to create.
     CreateRestored(DatabaseName, Blueprint),
     /// Deletes that database, unless its restore has finished.
@@ -227,6 +232,7 @@ impl Request {
             Self::Describe(database) => {
                 reply::<answer::Describe>(restores::describe(instance, database).await)
             }
+            Self::Vet(it) => reply::<answer::Vet>(it.vet(instance).await),
             Self::CreateRestored(database, it) => {
                 reply::<answer::CreateRestored>(it.create(instance, database).await)
             }

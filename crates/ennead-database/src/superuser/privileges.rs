@@ -10,16 +10,34 @@ use super::hardening;
 use crate::{Connection, Error, Identifier, Sql, sql};
 
 /// The privileges on one object, as in `extension-objects.sql`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Privileges {
     pub(super) extension: Identifier,
     keyword: String,
-    name: String,
+    pub(super) name: String,
     /// A column; empty for the whole object.
     field: String,
     /// A role, or none for all; a privilege; and whether the role may pass it on.
     grants: Vec<(Option<Identifier>, String, bool)>,
+    /// Whether to skip the grants that the new object lacks, except for the use of a schema.
+    #[serde(default)]
+    pub(super) only_revokes: bool,
+}
+
+impl Privileges {
+    /// Returns whether `only_revokes` has kept a grant out of `now`.
+    pub(super) fn has_lost_grant(&self, now: &[Self]) -> bool {
+        let is_same = |it: &&Self| {
+            (&it.keyword, &it.name, &it.field) == (&self.keyword, &self.name, &self.field)
+        };
+        self.only_revokes
+            && match now.iter().find(is_same) {
+                Some(now) => self.grants.iter().any(|grant| !now.grants.contains(grant)),
+                // Only columns with grants are listed. Other objects are gone, or the owner's.
+                None => !self.field.is_empty(),
+            }
+    }
 }
 
 /// Returns a query that can read the table `objects`, which is `extension-objects.sql`.

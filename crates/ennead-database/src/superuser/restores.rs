@@ -51,7 +51,7 @@ pub struct Blueprint {
     /// The roles that own something in it, or have privileges or settings there.
     pub roles: Vec<Identifier>,
     /// As in `pg_db_role_setting`: a role, or none for all; and a list of `NAME=VALUE`.
-    settings: Vec<(Option<Identifier>, Vec<String>)>,
+    pub(super) settings: Vec<(Option<Identifier>, Vec<String>)>,
     /// The privileges on the database itself: a role, and for example `CONNECT`.
     grants: Vec<(Identifier, String)>,
 }

@@ -31,6 +31,7 @@ pub(super) mod answer {
     pub(crate) type ImportRoom = Room;
     pub(crate) type Subscription = superuser::Subscription;
     pub(crate) type Describe = Blueprint;
+    pub(crate) type Vet = (Blueprint, Vec<Text>);
     pub(crate) type CreateRestored = Vec<Identifier>;
     pub(crate) type SwapRestored = Vec<Text>;
     pub(crate) type RestoreJobs = Vec<Text>;
@@ -210,6 +211,11 @@ impl Request {
     /// See [`Self::Describe`].
     pub fn describe(database: DatabaseName) -> TypedRequest<answer::Describe> {
         TypedRequest::new(Self::Describe(database))
+    }
+
+    /// See [`Self::Vet`].
+    pub fn vet(unvetted: super::Unvetted) -> TypedRequest<answer::Vet> {
+        TypedRequest::new(Self::Vet(unvetted))
     }
 
     /// See [`Self::CreateRestored`].

@@ -6,7 +6,7 @@
 use ennead_components::backup::partial::{ALL_OR_NOTHING, Cause, Done, End, Failure};
 use ennead_components::backup::partial_order::Names;
 use ennead_components::postgres;
-use ennead_database::superuser::{Blueprint, Request, Swap};
+use ennead_database::superuser::{Blueprint, Request, Swap, Unvetted};
 use ennead_database::{Identifier, Text};
 use ennead_transfer::restore::load::{Loaded, Problem, Task};
 
@@ -31,6 +31,14 @@ pub(super) async fn restore(
         return Err(room.refuse(original, bytes));
     }
 
+    let is_superuser = client.order.wanted.is_superuser;
+    let (blueprint, left_out) = if is_superuser {
+        (blueprint, Vec::new())
+    } else {
+        let (original, allowed) = (original.clone(), client.order.extensions.clone());
+        ask(&Request::vet(Unvetted { original, allowed, blueprint })).await?
+    };
+
     let (new_roles, Loaded { count, gaps, .. }) = match fill(client, names, &blueprint).await {
         Ok(filled) => filled,
         Err(failure) => {
@@ -48,7 +56,8 @@ pub(super) async fn restore(
     let slots = ask(&Request::swap_restored(swap)).await.map_err(|it| it.hint(ALL_OR_NOTHING))?;
 
     let mut done = Done { gaps, database: Some(name.clone()), replaced, ..Done::default() };
-    let jobs = Request::restore_jobs(name.clone(), blueprint, client.order.wanted.is_superuser);
+    done.gaps.extend(left_out);
+    let jobs = Request::restore_jobs(name.clone(), blueprint.clone(), is_superuser);
     done.gaps.extend(ask(&jobs).await.unwrap_or_else(|failure| {
         vec![Text::lossy(format!("not restored: the jobs of pg_cron: {}", failure.message))]
     }));
@@ -62,6 +71,10 @@ pub(super) async fn restore(
             "its applications may not work until `ennead deploy`: {message}"
         )));
     }
+    done.gaps.extend(match ask(&Request::describe(name.clone())).await {
+        Ok(now) => blueprint.lost_grants(&now),
+        Err(it) => vec![Text::lossy(format!("not checked: grants on extensions: {}", it.message))],
+    });
 
     let is_in_use = !client.order.admission.is_empty();
     done.notes = notes(names, count, &done, &new_roles, is_in_use);

@@ -1,5 +1,6 @@
 //! Starts the units of a partial restore.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use ennead_components::backup::partial_order::{
     Channel, CopyOrder, LoadOrder, Make, Object, Order, Wanted,
 };
 use ennead_components::kubernetes::apps::database_secret;
+use ennead_components::postgres::extensions;
 use ennead_database::Password;
 use ennead_database::superuser::{OldPassword, Request, Shares};
 use ennead_host::clock;
@@ -117,11 +119,12 @@ impl Job<'_> {
         primary: &NodeName,
     ) -> Result<LoadOrder, CommandError> {
         let (session, node) = (self.session, &self.ticket.copy);
-        let mut admission = Vec::new();
+        let (mut admission, mut extensions) = (Vec::new(), BTreeSet::new());
         if let Object::Database(names) = &wanted.object {
             // What an interrupted restore has left would count as used space.
             ask(session, primary, &Request::abandon_restored(names.unfinished.clone())).await?;
             admission = admit(session, &names.name)?;
+            extensions = allowed_extensions(session, &names.original);
         }
         let mut replicas = Disks::of_database(session).measure().await;
         replicas.retain(|(node, _)| node != primary);
@@ -138,6 +141,7 @@ impl Job<'_> {
             version: session.spec().options.postgres.version,
             replicas,
             admission,
+            extensions,
             stall_s: STALL_S,
         })
     }
@@ -154,6 +158,16 @@ impl Job<'_> {
         });
         join_all(starts).await;
     }
+}
+
+fn allowed_extensions(session: &Session, name: &DatabaseName) -> BTreeSet<String> {
+    let context = session.spec().context();
+    let allowed = if *name == supabase::database() {
+        extensions::for_supabase(&context)
+    } else {
+        extensions::allowed(&context, name.as_str())
+    };
+    allowed.into_iter().map(str::to_owned).collect()
 }
 
 /// Returns the requests that let applications use a restored database; none if no application does.

@@ -119,7 +119,7 @@ class Tests(unittest.TestCase):
         pem = {name: pathlib.Path(f"/tmp/right.{end}").read_text() for name, end in [("certificate", "pem"), ("key", "key")]}
         wanted, channel = dict(object=what, is_superuser=False), dict(address="127.0.0.1:8434", **pem)
         self.server = self.start("copy", dict(copy=dict(stanza="test", version=17, dir=COPY), make=None, serve=[wanted, channel]))
-        return dict(wanted=wanted, channel=channel, version=17, replicas=[], admission=[], stall_s=300)
+        return dict(wanted=wanted, channel=channel, version=17, replicas=[], admission=[], extensions=[], stall_s=300)
 
     def begin(self, what, **changes):
         return self.start("load", self.serve(what) | changes)
@@ -148,6 +148,34 @@ class Tests(unittest.TestCase):
         self.assertEqual(end.get("Ok", {}).get("gaps"), [], end)
         self.assertEqual(sql(privileges, "beside"), sql(privileges))
         self.assertEqual(sql("SELECT count(*), max(twice), nextval('orders_id_seq') FROM orders", "beside"), "20000|40000|20001")
+
+    def forge(self, change, undo, name="forged"):
+        def in_copy(text):
+            run("psql", "-Xq", "-h", COPY, "-U", "postgres", "-d", "shop", "-c", "SET search_path = pg_catalog", "-c", text, user=READER)
+
+        in_copy(change)
+        try:
+            return self.end(self.begin(database(name), extensions=["pg_stat_statements"]))
+        finally:
+            in_copy(undo)
+
+    def test_a_forged_copy_gets_no_more_than_the_owner_has(self):
+        for owner in ["pg_execute_server_program", "other"]:
+            end = self.forge(f"ALTER DATABASE shop OWNER TO {owner}", "ALTER DATABASE shop OWNER TO shop")
+            self.assertIn("does not own it now", end["Err"]["message"])
+
+        end = self.forge("CREATE SCHEMA links; CREATE EXTENSION dblink SCHEMA links", "DROP SCHEMA links CASCADE")
+        self.assertIn("the extension dblink", end["Err"]["message"])
+
+        grant = "CREATE SCHEMA stats AUTHORIZATION shop; CREATE EXTENSION pg_stat_statements SCHEMA stats; GRANT TRIGGER ON stats.pg_stat_statements TO shop"
+        end = self.forge(grant, "DROP SCHEMA stats CASCADE", "granted")
+        self.assertIn("not restored: a superuser's grant on stats.pg_stat_statements", str(end))
+        self.assertEqual(sql("SELECT has_table_privilege('shop', 'stats.pg_stat_statements', 'TRIGGER')", "granted"), "f")
+
+        role = "ALTER ROLE postgres IN DATABASE shop"
+        end = self.forge(f"{role} SET work_mem = 777; ALTER DATABASE shop SET temp_file_limit = 777777", f"{role} RESET ALL; ALTER DATABASE shop RESET temp_file_limit")
+        self.assertEqual(len(end.get("Ok", {}).get("gaps", [])), 2, end)
+        self.assertNotIn("777", sql("SELECT setconfig FROM pg_db_role_setting", "postgres"))
 
     def test_a_table_is_replaced_only_if_that_is_confirmed_and_fits(self):
         sql("UPDATE orders SET note = NULL WHERE id < 100")

@@ -245,11 +245,28 @@ class Requests(Trapped):
 
     def restore(self, name, keep_as, trusts_all=False):
         """Restores what the superuser restores of `shop`. Returns the jobs that are left out."""
-        blueprint = ask({"describe": "shop"})
+        blueprint, gaps = ask({"vet": dict(original="shop", allowed=[], blueprint=ask({"describe": "shop"}))})
+        self.assertEqual(gaps, [])
         ask({"create-restored": ["shop_new", blueprint]})
         sql(TRAPS, role=self.login, database="shop_new")
         ask({"swap-restored": dict(restored="shop_new", name=name, keep_as=keep_as, owner="shop")})
         return ask({"restore-jobs": dict(database=name, blueprint=blueprint, trusts_all=trusts_all)})
+
+    def test_a_backup_can_revoke_a_dangerous_privilege_but_not_grant_one(self):
+        ask({"create-extension": ["shop", dict(name="dblink", schema="public")]})
+        forged = ask({"describe": "shop"})
+        for privileges in forged["privileges"]:
+            privileges["grants"] = [["shop", "EXECUTE", False]] if "connect_u" in privileges["name"] else []
+
+        ask({"create-restored": ["shop_new", ask({"vet": dict(original="shop", allowed=[], blueprint=forged)})[0]]})
+
+        callable = as_superuser("SELECT proname FROM pg_proc WHERE proname ~ '^dblink' AND has_function_privilege('shop', oid, 'EXECUTE')", "shop_new")
+        ask({"abandon-restored": "shop_new"})
+        self.assertEqual(callable, "")
+
+    def test_a_backup_cannot_choose_a_mighty_owner_for_a_table(self):
+        for role in ["pg_execute_server_program", "supabase"]:
+            self.assertEqual(ask({"stand-in": dict(database="shop", preferred=role)}), "as-shop")
 
     def test_a_restore_keeps_the_privileges_on_extensions(self):
         as_superuser('CREATE SCHEMA "to""ols"; GRANT USAGE ON SCHEMA "to""ols" TO anon', "shop")
