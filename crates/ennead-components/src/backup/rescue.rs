@@ -224,7 +224,9 @@ impl Rescue {
                 // pgBackRest's background process outlives PostgreSQL, and may be sending the same
                 // files. This fails if there is none.
                 let pattern = format!("{config} .*archive-push:async");
-                let wait = Command::new("pidwait").args(["--euid", USER, "--full", "--", &pattern]);
+                // A pod can have the same user ID and arguments, but not this PID namespace.
+                let wait = Command::new("pidwait").args(["--ns", "1", "--nslist", "pid"]);
+                let wait = wait.args(["--euid", USER, "--full", "--", &pattern]);
                 host.run(&wait.deadline(LONG)).await?;
             }
 

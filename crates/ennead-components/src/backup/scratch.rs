@@ -462,9 +462,10 @@ impl Scratch {
         host.run(&server.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"])).await?;
 
         // pgBackRest keeps running if the operator's connection breaks. The brackets keep the
-        // pattern from matching the command that contains it.
+        // pattern from matching the command that contains it. A pod can match it too, and never
+        // end, so only this PID namespace counts.
         let writes = format!("[-]-pg1-path={}", self.dir);
-        let end = "while pkill --full -- \"$1\"; do sleep 0.1; done";
+        let end = "while pkill --ns $$ --nslist pid --full -- \"$1\"; do sleep 0.1; done";
         host.run_ok(&Command::new("sh").args(["-c", end, "sh", &writes])).await?;
         Ok(())
     }
