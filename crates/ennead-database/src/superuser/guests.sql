@@ -22,6 +22,8 @@ BEGIN
 
   -- Privileges, because a session can override `default_transaction_read_only`.
   REVOKE CREATE, TEMPORARY ON DATABASE postgres FROM PUBLIC;
+  -- It would allow LOCK, and Patroni reads this view.
+  REVOKE UPDATE ON pg_catalog.pg_settings FROM PUBLIC;
   -- An operator may have left functions here, which everybody can call by default.
   FOR object IN SELECT oid::regnamespace FROM pg_namespace WHERE nspname !~ '^(pg_|information_schema$)' LOOP
     EXECUTE format('REVOKE ALL ON SCHEMA %s FROM PUBLIC', object);

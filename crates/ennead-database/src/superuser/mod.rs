@@ -298,9 +298,9 @@ impl<'a> Instance<'a> {
     }
 
     /// Waits until no other request is making changes: PostgreSQL fails if two sessions alter one
-    /// role at once.
+    /// role at once. The key has two parts, because backup nodes can take locks with one.
     async fn take_turn(&self) -> Result<(), Error> {
-        self.postgres.run("SET LOCAL lock_timeout = 0; SELECT pg_advisory_lock(1)").await
+        self.postgres.run("SET LOCAL lock_timeout = 0; SELECT pg_advisory_lock(1, 1)").await
     }
 
     async fn has(&self, database: &DatabaseName) -> Result<bool, Error> {

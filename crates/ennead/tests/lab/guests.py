@@ -127,14 +127,20 @@ class Tests(unittest.TestCase):
         self.assertEqual(sql(found, "postgres", "ennead-platform"), "pooler|public.pg_stat_statements|t")
 
     def test_no_lock_delays_the_platform(self):
-        self.hold("BEGIN; SELECT pg_advisory_lock(1), count(*) FROM pg_class; PREPARE p AS DELETE FROM pg_class")
+        self.hold("BEGIN; SELECT pg_advisory_lock(1, 1), count(*) FROM pg_class; PREPARE p AS DELETE FROM pg_class")
         ask({"limit-logins": SHARES})
 
         # None may even wait for its lock: Patroni's queries would wait behind it.
         for statement in ["CREATE RULE r AS ON INSERT TO pg_class DO NOTHING", "BEGIN; LOCK pg_class", "TRUNCATE pg_class", "CLUSTER pg_class",
+                "BEGIN; LOCK pg_settings",
                 "CREATE TRIGGER t AFTER INSERT ON pg_class EXECUTE FUNCTION f()", "REINDEX TABLE pg_class", "CREATE STATISTICS ON oid, relam FROM pg_class"]:
             self.assertIn("42501", refusal(f"SET lock_timeout = 1000; {statement}", SHOP), statement)
         self.assertIn("skipping", refusal("SET lock_timeout = 1000; VACUUM FULL pg_class", SHOP))
+
+    def test_the_logins_of_workers_and_backup_nodes_take_no_lock(self):
+        self.assertIn("42501", refusal('SET ROLE "ennead-backup"; SELECT pg_try_advisory_lock(1, 1)', "postgres", "ennead-platform"))
+        for statement in ["SELECT pg_advisory_lock(1, 1)", "BEGIN; LOCK pg_settings", "SELECT lo_create(0)"]:
+            self.assertIn("42501", refusal(f'SET ROLE "ennead-pooler"; {statement}', "postgres", "ennead-platform"), statement)
 
     def test_sessions_count_towards_the_share_and_hide_their_queries(self):
         deploy("blog")

@@ -205,7 +205,7 @@ class Requests(Trapped):
     def test_an_import_cannot_end_between_a_check_and_a_read(self):
         # The end of an import waits for this lock too.
         with subprocess.Popen(["psql", "-Xq", "-U", "postgres"], stdin=subprocess.PIPE, text=True) as turn:
-            print("DO 'BEGIN PERFORM pg_advisory_lock(1); END';", file=turn.stdin, flush=True)
+            print("DO 'BEGIN PERFORM pg_advisory_lock(1, 1); END';", file=turn.stdin, flush=True)
             wait_for(lambda: as_superuser("SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"))
             readers = [threading.Thread(target=send, args=[{request: "shop"}]) for request in ["import-state", "subscription"]]
             for reader in readers:

@@ -35,6 +35,15 @@ SELECT $sql$CREATE EXTENSION pg_stat_statements SCHEMA public;
     GRANT EXECUTE ON FUNCTION {{ POOLER }}.lookup TO {{ POOLER }};
     GRANT EXECUTE ON FUNCTION {{ POOLER }}.application TO "{{ worker }}";
 
+    -- Root on a worker can log in here, and must neither hold up the superuser nor fill the disk.
+    REVOKE UPDATE ON pg_catalog.pg_settings FROM PUBLIC;
+    DO $$ DECLARE name regprocedure; BEGIN
+        FOR name IN SELECT oid FROM pg_proc WHERE proname ~ '^(pg_(try_)?advisory_(xact_)?lock|lo_|lowrite$|pg_logical_emit_message$)' LOOP
+            EXECUTE format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', name);
+        END LOOP;
+    END $$;
+    GRANT EXECUTE ON FUNCTION pg_try_advisory_lock(bigint) TO "{{ backup }}";
+
     GRANT CONNECT ON DATABASE "{{ PLATFORM }}" TO "{{ backup }}", {{ POOLER }}, "{{ worker }}"$sql$
 WHERE to_regnamespace('{{ POOLER }}') IS NULL \gexec
 -- The owner of a database can change its settings, and a role's own override those. With the owner's search path, sessions of the
