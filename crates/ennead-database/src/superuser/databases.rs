@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Instance;
 use super::imports::loader;
-use super::roles::{LOGIN_DIGITS, Shares, ensure_role, lock_out};
+use super::roles::{LOGIN_DIGITS, Shares, ensure_role, lock_out, login_endings};
 use super::sessions::Sessions;
 use super::subscriptions::unsubscribe;
 use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
@@ -150,7 +150,8 @@ pub(super) async fn open_to_owner(
     postgres.run(sql!("{}; ALTER DATABASE {} ALLOW_CONNECTIONS true", revoke, database)).await
 }
 
-/// Fails if the role or the database with this name was made for another purpose.
+/// Fails if the role or the database with this name was made for another purpose. Locks out the
+/// logins of an earlier database of this name, which are left if its owner has dropped it.
 pub(super) async fn refuse_adoption(
     instance: &Instance<'_>,
     database: &DatabaseName,
@@ -159,6 +160,16 @@ pub(super) async fn refuse_adoption(
         return Err(Error::new(format!(
             "the role or database {database} exists for another purpose: choose another name"
         )));
+    }
+
+    if !instance.has(database).await? {
+        let left = "SELECT login.rolname FROM pg_roles login JOIN pg_roles owner ON owner.rolname = $1
+            WHERE starts_with(login.rolname, $1) AND substr(login.rolname, length($1) + 1) ~ $2
+                AND login.rolcanlogin AND NOT login.rolsuper AND pg_has_role(login.oid, owner.oid, 'MEMBER')";
+        let (postgres, endings) = (&instance.postgres, login_endings());
+        for login in postgres.column::<Identifier>(left, &[database.as_str(), &endings]).await? {
+            lock_out(postgres, &login).await?;
+        }
     }
     Ok(())
 }

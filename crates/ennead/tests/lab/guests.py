@@ -112,6 +112,13 @@ class Tests(unittest.TestCase):
         ask({"drop": ["blog", SHARES]})
         self.assertEqual(sql("SELECT rolname FROM pg_roles WHERE rolname ~ 'blog'"), "")
 
+    def test_the_logins_of_a_database_that_its_owner_has_dropped_do_not_open_the_next(self):
+        deploy("gone")
+        sql("DROP DATABASE gone", "gone_0000001")
+        ask({"create": dict(database="gone", password="q", shares=SHARES)})
+        for role in ["gone_0000001", "gone_migrate"]:
+            self.assertIn("authentication failed", refusal("", role, "gone"))
+
     def test_nothing_can_be_written(self):
         sql("GRANT SET ON PARAMETER session_replication_role TO shop")
         for write in WRITES.split(";"):
