@@ -33,7 +33,7 @@ pub struct Facts {
     pub locales: BTreeSet<Locale>,
     /// The roles that its policies name.
     pub roles: BTreeSet<Identifier>,
-    /// The settings of the database and its roles.
+    /// The settings of the database, its roles and its functions.
     pub settings: BTreeSet<SettingName>,
     /// Something that would differ here, depending on the role of the application.
     pub depends_on_role: Option<Text>,

@@ -10,6 +10,7 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 
 use super::roles::{CONNECTIONS_MAX, Shares, ensure_role, lock_out};
+use super::settings::allow_app_settings;
 use super::subscriptions::{Followed, unpin, unsubscribe};
 use super::{Instance, databases};
 use crate::{Connection, Error, Identifier, Password, SettingName, SortOrder, sql};
@@ -239,7 +240,7 @@ impl Preparation {
                 postgres.run(sql!("GRANT SET ON PARAMETER {} TO {}", name, loader)).await?;
             }
         }
-        Ok(())
+        allow_app_settings(postgres, &self.settings, &Identifier::from(&self.database)).await
     }
 }
 

@@ -42,7 +42,7 @@ pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription
 pub use self::kept_wal::{DROP_QUEUE, RESCUED_WAL};
 pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
-pub use self::settings::{ApiRole, ApiSetting, AppSetting, RoleSetting};
+pub use self::settings::{ApiRole, ApiSetting, AppSetting, RoleSetting, allow_app_settings};
 pub use self::subscriptions::Followed;
 pub use self::supabase::Open;
 pub use self::survey::{Risks, Surveyed, Unlogged};

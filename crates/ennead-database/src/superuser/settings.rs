@@ -2,13 +2,14 @@
 //!
 //! The types admit only names that any session may set for itself, so they give nobody a privilege.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Instance, extensions, supabase};
 use crate::names::checked;
-use crate::{Error, Identifier, SettingName, Sql, Text, sql};
+use crate::{Connection, Error, Identifier, SettingName, Sql, Text, sql};
 
 /// Roles belong to the whole cluster, but these serve only Supabase's database.
 const API_ROLES: [&str; 4] = ["anon", "authenticated", "authenticator", "service_role"];
@@ -92,6 +93,20 @@ impl AppSetting {
         let grant = sql!("GRANT SET ON PARAMETER {} TO supabase", quoted(self.as_str())?);
         instance.postgres.run(grant).await
     }
+}
+
+/// Lets the owner of an imported database create functions that set these, now and in a restore.
+/// The right lasts, so only an [`AppSetting`] counts.
+pub async fn allow_app_settings(
+    superuser: &Connection,
+    settings: &BTreeSet<SettingName>,
+    owner: &Identifier,
+) -> Result<(), Error> {
+    for name in settings.iter().filter(|name| AppSetting::new(name.as_str()).is_ok()) {
+        let name = quoted(name.as_str())?;
+        superuser.run(sql!("GRANT SET ON PARAMETER {} TO {}", name, owner)).await?;
+    }
+    Ok(())
 }
 
 /// Quotes each part of a setting's name, because PostgreSQL would shorten a long one as a whole.

@@ -1,5 +1,6 @@
 //! Finds what a source needs, and what would make its import fail. Changes nothing.
 
+use ennead_database::superuser::allow_app_settings;
 use ennead_database::{Connection, Error, Generated, Identifier, Locale, Text, sql};
 use ennead_host::files;
 use serde::Deserialize;
@@ -131,6 +132,7 @@ impl Job<'_> {
         scratch::create_roles(&superuser, roles).await?;
 
         superuser.run(sql!("CREATE DATABASE {0} OWNER {0} TEMPLATE template0", owner)).await?;
+        allow_app_settings(&superuser, &facts.settings, &owner).await?;
 
         let superuser = scratch::login(REHEARSAL, "postgres")?.connect().await?;
         for extension in facts.extensions.iter().filter(|it| it.name.as_str() != "pg_cron") {

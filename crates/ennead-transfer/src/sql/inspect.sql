@@ -15,7 +15,8 @@ SELECT json_build_object(
     'locales', ARRAY(SELECT DISTINCT collcollate FROM pg_attribute JOIN pg_collation c ON c.oid = attcollation WHERE collprovider = 'c' AND collcollate <> ''),
     'roles', ARRAY(SELECT DISTINCT rolname FROM pg_policy JOIN pg_roles r ON r.oid = ANY (polroles) WHERE polrelid IN (SELECT oid FROM tables)),
     'settings', ARRAY(SELECT DISTINCT split_part(unnest(setconfig), '=', 1) FROM pg_db_role_setting
-        WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))),
+        WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+        UNION SELECT split_part(unnest(proconfig), '=', 1) FROM pg_proc),
     'has_policies', EXISTS (TABLE secured),
     'depends_on_role', (TABLE secured UNION ALL TABLE with_settings LIMIT 1),
     'notes', ARRAY(

@@ -416,6 +416,16 @@ class Tests(unittest.TestCase):
             self.assertIn(refusal, job.from_file("--inserts", edit=edit).facts(check=False), edit)
         self.assertIn("has no tables", Import("CREATE SEQUENCE alone").from_file("--create").facts()["no_import"][0])
 
+    def test_a_function_keeps_its_custom_setting(self):
+        def job():
+            job = Import("CREATE TABLE t (); CREATE FUNCTION f() RETURNS text RETURN current_setting('app.x')")
+            sql("source", "ALTER FUNCTION public.f SET app.x = 'y'")
+            return job
+
+        self.assertEqual(job().facts(dry_run=True)["no_import"], [])
+        self.assertIn("the same as", job().start("load"))
+        self.assertEqual(as_application("SELECT f()"), "y")
+
     def test_settings_of_the_server_give_the_same_results(self):
         set_on_server("source", lc_numeric="de_DE.UTF-8", lc_monetary="de_DE.UTF-8", timezone="Europe/Berlin", statement_timeout="10min")
         self.addCleanup(set_on_server, "source", lc_numeric=None, lc_monetary=None, timezone=None, statement_timeout=None)
