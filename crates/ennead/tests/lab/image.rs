@@ -203,6 +203,7 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     std::fs::write(adapted.join("roles.json"), serde_json::to_string(&requests).unwrap()).unwrap();
 
     let files = [
+        "../ennead-platform/src/supabase/project/has-tables.sql",
         "../ennead-platform/src/supabase/project/history.sql",
         "../ennead-platform/src/supabase/project/migrate.sh",
         "tests/lab/migrations",

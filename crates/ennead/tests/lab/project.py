@@ -38,6 +38,7 @@ def send_requests(name):
 def setUpModule():
     start()
     sql("\\i /srv/history.sql")
+    assert sql("\\i /srv/has-tables.sql") == "f"
     # image.rs has adapted them and listed the superuser's requests, as a deploy does.
     for name in sorted(path.name for path in Path("/srv/adapted").glob("*.sql")):
         original, adapted = (Path("/srv", directory, name).read_text() for directory in ["migrations", "adapted"])
@@ -45,6 +46,7 @@ def setUpModule():
         version = name.split("_")[0]
         error = migrate(version, adapted, original=original).stderr
         assert (error, recorded(version)) == ("", f"a_b|{original.strip()}"), f"{name}: {error}"
+    assert sql("\\i /srv/has-tables.sql") == "t"
     send_requests("roles")
     deploy()
 

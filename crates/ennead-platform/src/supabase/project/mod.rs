@@ -59,6 +59,7 @@ impl Project {
     ) -> Result<(), CommandError> {
         let owner = Owner { session, primary, role: owner(session, primary, &database()).await? };
         let history = self.history(&owner).await?;
+        self.refuse_used_database(session, &history).await?;
         let pending = self.missing_from(&history)?;
         self.refuse_obstacles(session, &pending)?;
         owner.begin_extensions(&pending).await?;
@@ -96,7 +97,9 @@ impl Project {
             return Ok(Vec::new());
         }
 
-        let pending = self.missing_from(&peek_at_history(session).await?)?;
+        let history = peek_at_history(session).await?;
+        self.refuse_used_database(session, &history).await?;
+        let pending = self.missing_from(&history)?;
         self.refuse_obstacles(session, &pending)?;
         Ok(pending)
     }
@@ -126,6 +129,33 @@ impl Project {
             ));
         }
         self.0.pending(&applied).map_err(|it| CommandError::failed(it.message).hint(it.hint))
+    }
+
+    /// Fails if the baseline would run on tables that no migration has made: a dump replaces
+    /// functions and grants without an error.
+    async fn refuse_used_database(
+        &self,
+        session: &Session,
+        history: &str,
+    ) -> Result<(), CommandError> {
+        let Some(dump) = self.0.baseline().filter(|_| history.trim().is_empty()) else {
+            return Ok(());
+        };
+        let primary = primary(session).await?;
+        if !exists(session, &primary, &database()).await? {
+            return Ok(());
+        }
+
+        let role = owner(session, &primary, &database()).await?;
+        let has_tables = include_str!("has-tables.sql");
+        if run_as_owner(session, &primary, &role, has_tables).await?.trim() == "f" {
+            return Ok(());
+        }
+        let message =
+            format!("the baseline {} needs an empty database, but this one has tables", dump.file);
+        Err(CommandError::failed(message)
+            .hint("to keep them, add its version and all older ones to supabase_migrations.schema_migrations")
+            .hint("to start again, see docs/guide/supabase.md#a-dump-as-the-baseline"))
     }
 
     /// Fails before the first migration if a later one is certain to fail.

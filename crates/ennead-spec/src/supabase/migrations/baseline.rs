@@ -29,6 +29,11 @@ pub(super) fn error(message: String) -> Finding {
 }
 
 impl Migrations {
+    /// Returns the dump that replaces the older files.
+    pub fn baseline(&self) -> Option<&Migration> {
+        self.baseline.as_ref()
+    }
+
     /// Returns what a database with these versions lacks, in the order in which it must run.
     ///
     /// # Errors
