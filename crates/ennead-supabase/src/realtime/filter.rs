@@ -111,7 +111,32 @@ impl Written {
     }
 
     /// Compiles the condition. `json` has the [`Written::typed_values`], converted to JSON.
-    pub(super) fn compile(self, column: &Column, json: Vec<String>) -> Result<Condition, String> {
+    pub(super) async fn prepare(
+        self,
+        column: &Column,
+        json: Vec<String>,
+    ) -> Result<Condition, String> {
+        // Ignoring case takes milliseconds for each large class, before any limit of the library
+        // applies. So regular expressions are short, and take turns on another thread.
+        const REGEX_BYTES_MAX: usize = 200;
+        static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+        if !matches!(self.operator.as_str(), "match" | "imatch") {
+            return self.compile(column, json);
+        }
+        if self.values.iter().any(|regex| regex.len() > REGEX_BYTES_MAX) {
+            return Err(format!("a regular expression may have {REGEX_BYTES_MAX} bytes"));
+        }
+
+        let (turn, column) = (TURN.lock().await, column.clone());
+        let compiled = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            self.compile(&column, json)
+        });
+        compiled.await.map_err(|error| error.to_string())?
+    }
+
+    fn compile(self, column: &Column, json: Vec<String>) -> Result<Condition, String> {
         let kind = Kind::of(column);
         if self.values.len() > VALUES_MAX {
             return Err(format!("`in` may have {VALUES_MAX} values"));

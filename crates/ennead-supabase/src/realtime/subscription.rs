@@ -155,7 +155,8 @@ impl Subscription {
             let values =
                 server.checkers.to_json(identity, column, condition.typed_values()).await?;
             let wrong = || format!("the filter's value does not fit the column {}", column.name);
-            subscription.conditions.push(condition.compile(column, values.ok_or_else(wrong)?)?);
+            let values = values.ok_or_else(wrong)?;
+            subscription.conditions.push(condition.prepare(column, values).await?);
         }
         subscription.conditions.shrink_to_fit();
         Ok((subscription, warning))

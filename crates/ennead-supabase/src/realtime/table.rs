@@ -25,7 +25,7 @@ pub(super) struct Table {
     pub(super) columns: Vec<Column>,
 }
 
-#[derive(Debug, PartialEq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize)]
 pub(super) struct Column {
     pub(super) name: String,
     /// For a domain, these five describe the base type.

@@ -121,6 +121,9 @@ describe('a hostile project and hostile clients', () => {
     const numbers = await join(t, pinned(), 'numbers', [['postgres_changes', wishes(1, 'total=eq.1e131071').config.postgres_changes[0]]])
     await until('it has an answer', () => numbers.problems.length)
     assert.match(numbers.problems[0], /written out/)
+    const classes = await join(t, pinned(), 'classes', changesOf('invoices', { filter: `title=imatch.${'\\p{Any}'.repeat(30)}` }))
+    await until('it has an answer', () => classes.problems.length)
+    assert.match(classes.problems[0], /200 bytes/)
 
     await assert.rejects(enter(wishes(70, Array(10).fill('title=like.a').join())), /a socket may use 4 MiB/)
     // These are wrong, so nothing of them is kept.

@@ -46,6 +46,7 @@ impl<'a, 'b> Audience<'a, 'b> {
         table: &'a Table,
         versions: &'a [Version<'a>],
         subscribers: &[&'b Subscriber],
+        effort: &mut Effort,
     ) -> Self {
         let mut by_claims = HashMap::<&str, Vec<&Subscriber>>::with_capacity(subscribers.len());
         for subscriber in subscribers {
@@ -55,12 +56,13 @@ impl<'a, 'b> Audience<'a, 'b> {
 
         let mut groups = Vec::new();
         for subscribers in by_claims.into_values() {
-            let is_wanted = |row: &usize| {
-                let version = &versions[*row];
-                version.needs_current_row()
-                    && subscribers.iter().any(|it| candidates(it, table, version).next().is_some())
-            };
-            let rows = (0..versions.len()).filter(is_wanted).collect();
+            let mut is_wanted = vec![false; versions.len()];
+            for subscriber in &subscribers {
+                if mark_wanted(subscriber, table, versions, &mut is_wanted, effort).is_err() {
+                    subscriber.outbox.cut_off();
+                }
+            }
+            let rows = (0..versions.len()).filter(|row| is_wanted[*row]).collect();
             groups.push(Group { subscribers, rows });
         }
         Self { table, versions, groups, current: HashMap::new(), payloads: HashMap::new() }
@@ -180,6 +182,30 @@ impl<'a, 'b> Audience<'a, 'b> {
         }
         effort.spend(subscriber, &mut busy)
     }
+}
+
+/// Marks the rows that must be read for a subscriber. Comparing a filter's long value takes time,
+/// so that counts towards its quota.
+fn mark_wanted(
+    subscriber: &Subscriber,
+    table: &Table,
+    versions: &[Version<'_>],
+    is_wanted: &mut [bool],
+    effort: &mut Effort,
+) -> Result<(), TooSlow> {
+    /// Keeping the account costs more than an ordinary filter does.
+    const ROWS_AT_ONCE: usize = 16;
+
+    let mut busy = Stopwatch::start();
+    for (row, version) in versions.iter().enumerate() {
+        if !is_wanted[row] && version.needs_current_row() {
+            is_wanted[row] = candidates(subscriber, table, version).next().is_some();
+        }
+        if (row + 1) % ROWS_AT_ONCE == 0 {
+            effort.spend(subscriber, &mut busy)?;
+        }
+    }
+    effort.spend(subscriber, &mut busy)
 }
 
 impl<'b> Group<'b> {

@@ -219,7 +219,8 @@ impl<'s> Dispatcher<'s> {
         let versions = Version::convert_all(&self.checker, table, changes).await?;
 
         let parts = subscribers.chunks(subscribers.len().div_ceil(2).max(ONE_SESSION_MAX));
-        let mut audiences: Vec<_> = parts.map(|it| Audience::new(table, &versions, it)).collect();
+        let audience = |part| Audience::new(table, &versions, part, &mut self.effort.borrow_mut());
+        let mut audiences: Vec<_> = parts.map(audience).collect();
         let unread = audiences.iter_mut().filter(|audience| audience.needs_current_rows());
         let reads = unread.zip([&self.checker, &self.second]);
         let reads = reads.map(|(audience, checker)| audience.read_again(checker, &self.effort));
