@@ -13,6 +13,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use hyper_util::rt::TokioIo;
+use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
@@ -127,6 +128,7 @@ async fn connect(
     let key = query.apikey.as_deref().filter(|key| !is_opaque_key(key));
     let key = key.or_else(|| header_text(request.headers(), "apikey"));
     let identity = verify(&server, key)?;
+    refuse_replaced_key(&server, request.headers())?;
 
     if server.sockets.len() >= SOCKETS_MAX {
         let message = format!("this replica has {SOCKETS_MAX} sockets, and takes no more");
@@ -139,6 +141,18 @@ async fn connect(
         socket::serve(server, socket, query.vsn, identity).await;
         drop(counted);
     })
+}
+
+/// Fails if a load balancer has accepted the previous secret key, as it does until a deploy ends.
+fn refuse_replaced_key(server: &Server, headers: &HeaderMap) -> Result<(), Refusal> {
+    let Some((sent, own)) = headers.get("x-forwarded-key").zip(server.secret_key.as_ref()) else {
+        return Ok(());
+    };
+    // The time to compare digests tells nothing about the key.
+    if digest(&SHA256, sent.as_bytes()).as_ref() == digest(&SHA256, own.as_bytes()).as_ref() {
+        return Ok(());
+    }
+    Err(Refusal(StatusCode::UNAUTHORIZED, "this key has been replaced".to_owned()))
 }
 
 async fn connect_peer(

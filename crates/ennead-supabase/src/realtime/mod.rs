@@ -63,6 +63,8 @@ const GOODBYE_MAX: Duration = Duration::from_secs(3);
 /// What all tasks of a replica share.
 struct Server {
     keys: Keys,
+    /// The key that begins with `sb_secret_`.
+    secret_key: Option<String>,
     /// The schemas that the API exposes. Changes in others are not delivered.
     schemas: Vec<String>,
     budget: Budget,
@@ -81,7 +83,8 @@ struct Server {
 
 /// Serves clients until `stop`.
 ///
-/// Reads `PORT`, `READER_URL`, `CHECKER_URL`, `SCHEMAS`, and `JWKS` with the keys of tokens.
+/// Reads `PORT`, `READER_URL`, `CHECKER_URL`, `SCHEMAS`, `JWKS` with the keys of tokens, and
+/// `SECRET_KEY` if it is set.
 pub async fn run(stop: &CancellationToken) -> anyhow::Result<()> {
     let port = crate::required_variable("PORT")?.parse().context("PORT is not a port")?;
     let reader = Login::from_variable("READER_URL")?;
@@ -95,6 +98,7 @@ pub async fn run(stop: &CancellationToken) -> anyhow::Result<()> {
     let server = Arc::new(Server {
         peers: Peers::new(address, keys.secret()),
         keys,
+        secret_key: ennead_host::environment::read("SECRET_KEY"),
         schemas: crate::list_variable("SCHEMAS"),
         budget: Budget::default(),
         hub: Hub::default(),

@@ -33,6 +33,8 @@ def expect(wanted, path, keys=(), bearer=None, host="api.example.com"):
     got, _, body = read(connection)
     if got == 200:
         seen = json.loads(body)
+        if path.startswith(SOCKET) and wanted == (SERVICE, SERVICE):
+            assert seen["x-forwarded-key"] == SECRET, seen
         got = seen.get("apikey"), seen.get("authorization", "").removeprefix("Bearer ") or None
     assert got == wanted, (path, headers, got)
 

@@ -20,7 +20,7 @@ PORTS = [4001, 4002]
 def serve(port):
     url = "postgresql://supabase_realtime_{}@127.0.0.1/supabase?sslmode=disable".format
     key = {"kty": "oct", "alg": "HS256", "k": base64.urlsafe_b64encode(SECRET.encode()).decode().rstrip("=")}
-    variables = dict(PORT=str(port), READER_URL=url("reader"), CHECKER_URL=url("checker"), SCHEMAS="public", JWKS=json.dumps({"keys": [key]}))
+    variables = dict(PORT=str(port), READER_URL=url("reader"), CHECKER_URL=url("checker"), SCHEMAS="public", SECRET_KEY="sb_secret_new", JWKS=json.dumps({"keys": [key]}))
     return subprocess.Popen(["/usr/local/bin/ennead", "node", "realtime"], user="nobody", env=variables)
 
 

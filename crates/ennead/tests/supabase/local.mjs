@@ -29,8 +29,8 @@ export const client = (claims, options, port = ports[clients++ % ports.length]) 
 }
 
 /** Joins a channel with a bare socket, which never reconnects. */
-export const bareSocket = async (port, topic, payload) => {
-  const socket = new WebSocket(`ws://127.0.0.1:${port}/websocket?vsn=2.0.0&apikey=${key}`, { perMessageDeflate: false })
+export const bareSocket = async (port, topic, payload, headers) => {
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/websocket?vsn=2.0.0&apikey=${key}`, { perMessageDeflate: false, headers })
   await once(socket, 'open')
   socket.send(JSON.stringify(['1', '1', `realtime:${topic}`, 'phx_join', payload]))
   const [reply] = await once(socket, 'message')

@@ -110,6 +110,12 @@ describe('a hostile project and hostile clients', () => {
     assert.deepEqual(ann.events.map((event) => [event.old, event.new.body && event.new.body === large]), [[{}, undefined], [{ id: 1 }, true]])
   })
 
+  test('a replaced secret key opens no socket, although a load balancer still knows it', async () => {
+    const open = async (key) => (await bareSocket(ports[0], 'keys', {}, { 'x-forwarded-key': key })).terminate()
+    await open('sb_secret_new')
+    await assert.rejects(open('sb_secret_old'), /401/)
+  })
+
   test('a socket has a quota, which is charged with real sizes', async (t) => {
     sql('CREATE TABLE invoices (id int PRIMARY KEY, total numeric, title text)')
     const wishes = (count, filter) => ({ config: { postgres_changes: Array(count).fill({ event: '*', schema: 'public', table: 'invoices', filter }) } })
