@@ -189,6 +189,8 @@ fn obstacle(table: Option<&Table>, name: &str) -> Option<String> {
         Some(format!(
             "{name} is not published: ALTER PUBLICATION supabase_realtime ADD TABLE {name}"
         ))
+    } else if table.is_protected && table.key().any(|column| !column.has_equality) {
+        Some(format!("the type of {name}'s primary key must be in the schema public or extensions"))
     } else if table.is_protected && !table.has_readable_key() {
         Some(format!("{name} has row-level security, so it needs a primary key that you may read"))
     } else {

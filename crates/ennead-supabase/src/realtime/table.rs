@@ -36,6 +36,8 @@ pub(super) struct Column {
     pub(super) category: char,
     /// The values of an enum, in their order.
     pub(super) labels: Vec<String>,
+    /// False if the `=` of its type is outside the search path.
+    pub(super) has_equality: bool,
     pub(super) is_foreign_key: bool,
     pub(super) is_key: bool,
     pub(super) is_readable: bool,
@@ -76,7 +78,8 @@ impl Table {
 
     /// Returns whether the role can look up a row.
     pub(super) fn has_readable_key(&self) -> bool {
-        self.key().next().is_some() && self.key().all(|it| it.is_readable && it.array_oid != 0)
+        let is_usable = |it: &Column| it.is_readable && it.array_oid != 0 && it.has_equality;
+        self.key().next().is_some() && self.key().all(is_usable)
     }
 }
 

@@ -56,6 +56,9 @@ SELECT json_build_object(
             'type_oid', t.oid::int8,
             'array_oid', typarray::int8,
             'category', typcategory,
+            -- Strings fall back on the operator of text.
+            'has_equality', typcategory = 'S' OR NOT EXISTS (SELECT FROM pg_operator o
+                WHERE oprname = '=' AND oprleft = t.oid AND oprright = t.oid AND NOT pg_operator_is_visible(o.oid)),
             'labels', ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder),
             'is_foreign_key', EXISTS (
                 SELECT FROM pg_constraint

@@ -119,3 +119,19 @@ for (const [name, migration] of Object.entries(MIGRATIONS)) {
     assert.deepEqual(both.map(ids), [[1], []])
   })
 }
+
+test('a key of a composite type works, and one that cannot be compared is refused', async (t) => {
+  sql('CREATE SCHEMA far; GRANT USAGE ON SCHEMA far TO PUBLIC; CREATE EXTENSION ltree SCHEMA far', 'postgres')
+  sql('CREATE TYPE couple AS (a int, b text)')
+  for (const [name, type] of [['couples', 'couple'], ['paths', 'far.ltree']]) {
+    publish(name, 'org int', OWN)
+    sql(`ALTER TABLE ${name} DROP id, ADD id ${type} PRIMARY KEY`)
+  }
+  const all = [await listen(t, 'couples'), await listen(t, 'couples', {}, 2), await listen(t, 'paths')]
+
+  sql(`INSERT INTO couples (org, id) VALUES (1, '(1,x)'), (2, '(2,y)')`)
+  await flush(...all)
+
+  assert.deepEqual(all.map(ids), [[{ a: 1, b: 'x' }], [{ a: 2, b: 'y' }], []])
+  assert.match(all[2].problems[0], /public or extensions/)
+})

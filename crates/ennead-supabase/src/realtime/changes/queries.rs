@@ -47,16 +47,14 @@ pub(super) fn policy_inputs(table: &Table) -> String {
 /// Returns a query with an array parameter for each column of the key. For each key with a visible
 /// row, the query returns the key's position, from 1, and the array `texts`.
 fn lookup(table: &Table, texts: &str) -> String {
-    let list = |prefix: &str| {
-        let items: Vec<_> = (1..=table.key().count()).map(|it| format!("{prefix}{it}")).collect();
-        items.join(", ")
-    };
+    // `unnest` would take a composite value apart. For OFFSET, see `visible`.
+    let part = |number| format!("(${number})[index] AS part{number}");
+    let parts: Vec<String> = (1..=table.key().count()).map(part).collect();
     format!(
-        "SELECT keys.position, found.texts
-        FROM unnest({}) WITH ORDINALITY keys ({}, position),
+        "SELECT keys.index::int8, found.texts
+        FROM (SELECT index, {} FROM pg_catalog.generate_subscripts($1, 1) index OFFSET 0) keys,
             LATERAL (SELECT {texts} AS texts {}) found",
-        list("$"),
-        list("part"),
+        parts.join(", "),
         from_one_row(table),
     )
 }
