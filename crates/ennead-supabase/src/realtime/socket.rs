@@ -1,6 +1,7 @@
 //! One client's socket: its requests, its limits, and why it ends.
 
 use std::collections::HashMap;
+use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -51,8 +52,9 @@ struct Client {
     channels: HashMap<String, Channel>,
     /// This socket's branch of the stream of changes. It is cancelled when the client misses one.
     stream: Option<CancellationToken>,
-    /// The last topic that has failed, until the client joins or leaves it.
-    failed: Option<(String, Stopwatch)>,
+    /// The topics that have failed, until the client joins or leaves them. They are hashes,
+    /// because no quota counts this memory.
+    failed: HashMap<u64, Stopwatch>,
     /// When the first of the client's tokens expires, in seconds since 1970.
     expiry: watch::Sender<i64>,
 }
@@ -82,7 +84,7 @@ pub(super) async fn serve(
         identity,
         channels: HashMap::new(),
         stream: None,
-        failed: None,
+        failed: HashMap::new(),
         expiry,
     };
 
@@ -167,12 +169,20 @@ impl Client {
         }
     }
 
+    fn note_failure(&mut self, topic: &str) {
+        if self.failed.len() < CHANNELS_MAX {
+            self.failed.insert(self.channels.hasher().hash_one(topic), Stopwatch::start());
+        }
+    }
+
     /// Returns whether a failed channel will return only on another socket: because only another
     /// replica has changes, or because the client does not join again, like Python's 2.4.
     fn needs_new_socket(&self) -> bool {
-        let Some((_, since)) = &self.failed else { return false };
+        let Some(longest) = self.failed.values().map(Stopwatch::elapsed).max() else {
+            return false;
+        };
         if self.server.has_stream() {
-            since.elapsed() > REJOIN_MAX
+            longest > REJOIN_MAX
         } else {
             self.server.peers.is_any_ahead()
         }
@@ -191,10 +201,10 @@ impl Client {
             }
 
             self.stream = None;
-            for (topic, channel) in self.channels.extract_if(|_, channel| channel.stream.is_some())
-            {
+            let ended: Vec<_> = self.channels.extract_if(|_, it| it.stream.is_some()).collect();
+            for (topic, channel) in ended {
                 channel.report_end(&Failure::NoDatabase);
-                self.failed = Some((topic, Stopwatch::start()));
+                self.note_failure(&topic);
             }
             self.update_expiry();
         }
@@ -208,7 +218,7 @@ impl Client {
 
     async fn handle(&mut self, request: &Request, broadcast: Option<Broadcast>) {
         if ["phx_join", "phx_leave"].contains(&request.event.as_str()) {
-            self.failed.take_if(|(topic, _)| *topic == request.topic);
+            self.failed.remove(&self.channels.hasher().hash_one(request.topic.as_str()));
         }
 
         match request.event.as_str() {
@@ -238,7 +248,7 @@ impl Client {
         // Older clients try again only after this event.
         if matches!(failure, Failure::NoDatabase) {
             self.outbox.push(version.error(&request.join_ref, &request.topic, reason));
-            self.failed = Some((request.topic.clone(), Stopwatch::start()));
+            self.note_failure(&request.topic);
         }
     }
 
@@ -274,7 +284,7 @@ impl Client {
         };
         if channel.handle(request, broadcast, &self.identity).await.is_break() {
             self.channels.remove(&topic);
-            self.failed = Some((topic, Stopwatch::start()));
+            self.note_failure(&topic);
         }
     }
 }

@@ -66,3 +66,15 @@ test('a socket is closed if only the other replica has changes, or if its client
   await until('it is ready', async () => (await health()) === 200)
   await untilClosed(deaf)
 })
+
+test('a socket is closed if only the last of its failed channels joins again', async (t) => {
+  const socket = await bareSocket(ports[0], 'a', {})
+  t.after(() => socket.terminate())
+  const send = (topic, event, payload = {}) => socket.send(JSON.stringify(['1', '2', topic, event, payload]))
+
+  send('realtime:b', 'phx_join')
+  for (const name of 'ab') send(`realtime:${name}`, 'access_token', { access_token: 'wrong' })
+  send('realtime:b', 'phx_join')
+
+  await until('it is closed', () => (send('phoenix', 'heartbeat'), socket.readyState === socket.CLOSED))
+})
