@@ -61,7 +61,11 @@ impl Requirements {
     /// Adds what one declaration needs.
     pub fn take(&mut self, node: &NodeName, declaration: Declaration) {
         for secret in declaration.secrets {
-            self.secrets.insert(secret.name, secret.kind);
+            // A password stays ennead's own if an application refers to it. Otherwise, it would
+            // survive `secret rotate --all`.
+            if !matches!(self.secrets.get(&secret.name), Some(SecretKind::Generated(_))) {
+                self.secrets.insert(secret.name, secret.kind);
+            }
         }
 
         for certificate in declaration.certificates {

@@ -78,6 +78,18 @@ fn after_a_leak_the_plan_names_what_stays_and_nothing_changes_unasked() {
 }
 
 #[test]
+fn a_database_password_changes_although_an_application_refers_to_it() {
+    let app = "[apps.shop]\nimage = \"docker.io/library/nginx:1\"\ndatabase = \"shop\"\n\
+        environment = { PASSWORD = \"@{secret:database-shop}\" }\n";
+    let place = Place::new("trust", &format!("{}\n{app}", preset("compact")));
+    place.ennead(&["secret", "list"]).expect_code(0);
+
+    let plan = place.ennead(&["secret", "rotate", "--all", "--dry-run"]).expect_code(0).out;
+
+    assert!(!plan.contains("database-shop"), "it is among the secrets that stay:\n{plan}");
+}
+
+#[test]
 fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
     let place = Place::new("trust", preset("compact"));
     let app = format!("sed -i 's/^postgres-app = .*/postgres-app = {VALUE}/' \"$1\"");
