@@ -13,7 +13,7 @@ use ennead_terminal::error::CommandError;
 use ennead_terminal::ui::{self, Tone};
 
 pub use self::project::Project;
-use super::database::{ask, identifier, owner, primary};
+use super::database::{ask, exists, identifier, owner, primary};
 use crate::session::Session;
 
 /// The roles with which services log in.
@@ -51,6 +51,21 @@ pub(crate) fn is_in_spec(session: &Session) -> bool {
 /// Returns the name of Supabase's database.
 pub fn database() -> DatabaseName {
     DatabaseName::new(DATABASE).expect("the constant is a valid name")
+}
+
+/// Ends the sessions of all users. A refresh token is a row, so it outlives every key, and an old
+/// export has all of them.
+pub async fn sign_out_all(session: &Session) -> Result<(), CommandError> {
+    if !is_in_spec(session) {
+        return Ok(());
+    }
+    let primary = primary(session).await?;
+    if !exists(session, &primary, &database()).await? {
+        return Ok(());
+    }
+
+    let role = owner(session, &primary, &database()).await?;
+    run_as_owner(session, &primary, &role, include_str!("sign-out.sql")).await.map(drop)
 }
 
 /// Creates Supabase's database, and sets the passwords of those services that are among `apps`.

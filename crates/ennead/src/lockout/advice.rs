@@ -94,6 +94,11 @@ pub(crate) async fn last(global: &Global) -> Result<Vec<String>, CommandError> {
     }
     if has_supabase(vault) {
         todo.push("Give your frontends the new key from `ennead supabase keys`.".to_owned());
+        todo.push(
+            "Delete the accounts in Supabase that must not stay. A restore of an earlier state \
+             brings back its accounts and sessions."
+                .to_owned(),
+        );
     }
     todo.extend(for_components(&session).into_iter().map(str::to_owned));
 

@@ -17,7 +17,7 @@ use ennead_deploy::renew;
 use ennead_host::clock;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c};
-use ennead_platform::{Global, ssh};
+use ennead_platform::{Global, ssh, supabase};
 use ennead_vault::{Lockout, Reach, Requirements, Stage, TrustPhase, Vault, VaultError};
 use futures::future::try_join_all;
 
@@ -168,6 +168,8 @@ impl Step<'_> {
             return session.advance_trust(&inventory).map(drop);
         }
         if !is_closing {
+            let signing_out = Box::pin(supabase::sign_out_all(&session));
+            tell_while("signing out Supabase's users", signing_out).await?;
             return self.end(&session).await;
         }
 

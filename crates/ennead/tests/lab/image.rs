@@ -206,6 +206,7 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
         "../ennead-platform/src/supabase/project/has-tables.sql",
         "../ennead-platform/src/supabase/project/history.sql",
         "../ennead-platform/src/supabase/project/migrate.sh",
+        "../ennead-platform/src/supabase/sign-out.sql",
         "tests/lab/migrations",
         adapted.to_str().unwrap(),
     ];

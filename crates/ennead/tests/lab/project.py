@@ -51,6 +51,17 @@ def setUpModule():
     deploy()
 
 
+class Sessions(unittest.TestCase):
+    def test_the_owner_ends_all(self):
+        sql("\\i /srv/sign-out.sql")
+        for table in ["auth.sessions", "auth.refresh_tokens"]:
+            sql(f"SET ROLE supabase_auth_admin; CREATE TABLE {table} AS SELECT 1; ALTER TABLE {table} ENABLE ROW LEVEL SECURITY")
+
+        sql("\\i /srv/sign-out.sql")
+
+        self.assertEqual(sql("TABLE auth.sessions UNION TABLE auth.refresh_tokens", role="postgres"), "")
+
+
 class Migrations(unittest.TestCase):
     def test_those_before_the_baseline_count_as_applied(self):
         self.assertEqual(recorded("099"), "lost_history|")
