@@ -135,7 +135,8 @@ async fn plan(
         Reach::Applications => lines.push(SECRETS_STAY.to_owned()),
     }
 
-    let stay: BTreeSet<&str> = others.iter().map(|way| way.name.as_str()).collect();
+    let stays = |way: &&Way| reach < Reach::Secrets || !matches!(way.door, Door::DeployKey { .. });
+    let stay: BTreeSet<&str> = others.iter().filter(stays).map(|way| way.name.as_str()).collect();
     let stay = Vec::from_iter(stay).join(", ");
     lines.push(format!("These stay: {stay}. If one is the same person, name it too."));
     Ok((reach, lines))

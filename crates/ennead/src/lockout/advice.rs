@@ -56,12 +56,12 @@ pub(crate) fn steps(vault: &Vault) -> Vec<String> {
     let mut lines = Vec::from(
         [
             "- replaces ennead's SSH key with one `up`, and ends all other SSH connections;",
+            "- revokes all deploy keys: add those that you need again afterwards;",
             "- replaces the platform's passwords, keys and CA in three rounds. Each runs `up`, and \
              restarts the running versions of applications whose secrets have changed. \
              One with a volume is down while it restarts;",
             "- revokes the old passwords of databases, and ends their sessions.",
             "`up` also applies other changes of the spec: `ennead plan` shows them.",
-            "Deploy keys know the nodes' old host keys, so all must be added again afterwards.",
         ]
         .map(str::to_owned),
     );
@@ -87,10 +87,13 @@ pub(crate) async fn last(global: &Global) -> Result<Vec<String>, CommandError> {
     todo.extend(gaps);
     for way in ways.iter().filter(|way| matches!(way.door, Door::DeployKey { .. })) {
         todo.push(format!(
-            "The deploy key {0} no longer works: `ennead app deploy-key remove {0}`, then add it \
-             again.",
+            "The deploy key {0} was added while old secrets still worked: `ennead app deploy-key \
+             remove {0}`.",
             way.name
         ));
+    }
+    if !session.spec().fleet.apps.is_empty() {
+        todo.push("Give CI and developers new keys with `ennead app deploy-key add`.".to_owned());
     }
     if has_supabase(vault) {
         todo.push("Give your frontends the new key from `ennead supabase keys`.".to_owned());

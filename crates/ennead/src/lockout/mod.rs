@@ -153,6 +153,7 @@ impl Step<'_> {
             require_no_other_keys(&session).await?;
             let nodes = session.spec().fleet.nodes.keys();
             try_join_all(nodes.map(|node| ssh::end_other_connections(&session, node))).await?;
+            Box::pin(people::revoke_deploy_keys(&session)).await?;
         }
         let renewing = session.audited("renew secrets of applications", 1, renew::all(&session));
         tell_while("giving applications their secrets", Box::pin(renewing)).await?;

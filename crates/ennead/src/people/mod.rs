@@ -11,6 +11,7 @@ use ennead_deploy::deploy_keys::{Grant, uses};
 use ennead_host::{clock, files, store};
 use ennead_model::{AppName, NodeName, PersonName};
 use ennead_platform::Global;
+use ennead_platform::progress::say_with_time;
 use ennead_platform::session::{OperatorVault, Session, vault_error};
 use ennead_platform::ssh::{other_keys, split_key};
 use ennead_spec::people::People;
@@ -209,6 +210,16 @@ pub(crate) async fn unlist(
     }
     let mut vault = OperatorVault::of(global, session.spec());
     vault.files().remove_recipients(names).map_err(|error| vault_error(&error))
+}
+
+/// Revokes all deploy keys, because one that has leaked could read the applications' new secrets.
+pub(crate) async fn revoke_deploy_keys(session: &Session) -> Result<(), CommandError> {
+    for key in deploy_keys(session, &[]).await? {
+        let name = key.name.parse::<PersonName>().or_exit(Exit::Internal)?;
+        say_with_time(&format!("revoking {name} ({})", key.door.describe()));
+        Grant::revoke(&Cluster::open(session).await?, &name).await?;
+    }
+    Ok(())
 }
 
 /// Returns the spec without the SSH keys among `ways`; `None` if there are none.

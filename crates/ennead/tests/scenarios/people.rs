@@ -148,7 +148,7 @@ fn show(lab: &TestLab) {
     let files = || SHARED.map(|name| std::fs::read(place.path().join(name)).unwrap());
     let before = files();
     let plan = place.ennead(&["people", "remove", "anna", "--dry-run"]).expect_code(0).out;
-    for part in ["Hetzner Console", "removes ci (", "volumes-key", "stay: bert, operator, spare"] {
+    for part in ["Hetzner Console", "removes ci (", "volumes-key", "stay: operator, spare"] {
         assert!(plan.contains(part), "no {part:?} in:\n{plan}");
     }
     for (name, error) in [("anna", "not confirmed"), ("operator", "is you"), ("ann", "nobody is")] {
@@ -183,12 +183,12 @@ fn remove(lab: &TestLab) {
 
         let last = place.ennead(&REMOVE[..3]).expect_code(0);
         print!("{}{}", last.err, last.out);
-        assert!(last.out.contains("The deploy key bert"), "{last:?}");
+        assert!(last.out.contains("deploy-key add"), "{last:?}");
         assert!(last.out.lines().last().unwrap().contains("Hetzner Console"), "{last:?}");
     });
 
     let (list, ways) = listed(lab);
-    assert_eq!(ways, ["bert deploy_key", "operator vault"]);
+    assert_eq!(ways, ["operator vault"]);
     assert!(list["unfinished"].is_null(), "{list}");
 }
 
@@ -200,6 +200,7 @@ fn expect_the_same_version(lab: &TestLab) {
 
 fn remove_bert(lab: &TestLab) {
     let place = &lab.place;
+    place.ennead(&["app", "deploy-key", "add", "bert", "--app", "visits"]).expect_code(0);
     place.ennead(&["vpn", "add", "bert"]).expect_code(0);
     lab.expect_up();
     let peers = || lab.on_ok("data", "wg show wg-admin peers").lines().count();
