@@ -1,6 +1,6 @@
 //! The contents of a vault, in memory and as JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::SecretKind;
 use ennead_model::NodeName;
@@ -147,6 +147,9 @@ pub struct Vault {
     pub(super) recipients: Recipients,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) lockout: Option<Lockout>,
+    /// The public keys for SSH and the VPN of people who were removed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) revoked_keys: BTreeSet<String>,
 }
 
 impl Vault {
@@ -167,6 +170,7 @@ impl Vault {
             wireguard_seeds: Seeds::default(),
             recipients: Recipients::default(),
             lockout: None,
+            revoked_keys: BTreeSet::new(),
         }
     }
 

@@ -75,6 +75,18 @@ impl Vault {
         self.lockout = lockout;
     }
 
+    /// Records that a public key for SSH or the VPN, in Base64, must not be admitted again.
+    pub fn revoke_key(&mut self, key: &str) {
+        if self.revoked_keys.insert(key.to_owned()) {
+            self.revise();
+        }
+    }
+
+    /// Returns whether [`Self::revoke_key`] has recorded a key.
+    pub fn has_revoked(&self, key: &str) -> bool {
+        self.revoked_keys.contains(key)
+    }
+
     /// Replaces ennead's own SSH key. Every node must have the current one: an earlier one is
     /// forgotten.
     ///

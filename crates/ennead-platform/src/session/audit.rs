@@ -152,6 +152,7 @@ impl Session {
     /// # Errors
     /// The operator does not agree, or the errors of [`Session::begin_audit`].
     pub async fn require_newest(&self) -> Result<(), CommandError> {
+        self.refuse_revoked_keys()?;
         self.refuse_older(true).await?;
         self.allow_older();
         Ok(())

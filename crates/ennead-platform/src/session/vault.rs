@@ -113,6 +113,30 @@ impl Session {
         Ok(())
     }
 
+    /// Fails if the operator's files still have the key of somebody who was removed.
+    pub fn refuse_revoked_keys(&self) -> Result<(), CommandError> {
+        let refuse = |way: String, removal: String| {
+            let message = format!("{way} was revoked, but your files still have it");
+            Err(CommandError::blocked(message)
+                .hint(format!("copy the spec and the files beside it from a colleague, or {removal}"))
+                .hint("somebody who comes back needs a new key"))
+        };
+
+        for line in &self.spec.operator.ssh_public_keys {
+            if line.split_whitespace().any(|word| self.vault.has_revoked(word)) {
+                let way = format!("the SSH key {}", line.rsplit(' ').next().unwrap_or(line));
+                return refuse(way, "remove it from `ssh_public_keys`".to_owned());
+            }
+        }
+        for person in &self.spec.options.vpn.people {
+            if self.vault.has_revoked(&person.public_key) {
+                let way = format!("the VPN profile of {}", person.name);
+                return refuse(way, format!("run `ennead vpn remove {}`", person.name));
+            }
+        }
+        Ok(())
+    }
+
     /// Records in the vault that the nodes have the certificates and SSH keys of this run.
     pub fn confirm_rolled_out(&self, inventory: &Inventory) -> Result<(), CommandError> {
         let has_former_keys = self.vault.former_operator_key().is_some();

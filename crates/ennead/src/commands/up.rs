@@ -156,6 +156,8 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
 
 /// Fails if the run would undo newer changes, or if the platform is in no state for it.
 async fn require_safe(session: &Session, round: &Round, args: &UpArgs) -> Result<(), CommandError> {
+    session.refuse_revoked_keys()?;
+
     // The audit log outlives a platform that was deleted without `ennead down`, for example with
     // its lab.
     let cloud = &round.inventory.cloud;

@@ -152,10 +152,15 @@ pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, C
     let mut people = store.load()?;
     people.remove(name).map_err(people_error)?;
 
-    let session = Session::open(global).await?;
+    let session = Session::open_to_change(global).await?;
     session.observe_cloud().await?;
-    session.audited(&format!("vpn remove {name}"), 1, async { store.save(&people) }).await?;
+    let removing = async {
+        crate::people::revoke_keys(global, &session, &[], &[name.as_str()])?;
+        store.save(&people)
+    };
+    session.audited(&format!("vpn remove {name}"), 1, removing).await?;
     ui::say(format!("{name} is removed; `ennead up` cuts them off."));
+    ui::say(crate::lockout::advice::share(global, &session));
     Ok(Exit::Done)
 }
 

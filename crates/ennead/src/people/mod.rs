@@ -56,6 +56,9 @@ pub(crate) enum Door {
     /// A key that these nodes admit, although the spec lacks it.
     UnlistedSsh {
         nodes: Vec<NodeName>,
+        /// From their `authorized_keys`.
+        #[serde(skip)]
+        lines: Vec<String>,
     },
     Vpn,
     DeployKey {
@@ -103,7 +106,7 @@ impl Door {
         match self {
             Self::Vault { .. } => "everything: the secrets".to_owned(),
             Self::Ssh { .. } => "root on every server, by SSH".to_owned(),
-            Self::UnlistedSsh { nodes } => {
+            Self::UnlistedSsh { nodes, .. } => {
                 let nodes: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
                 format!("root on {}, by an SSH key that is not in the spec", nodes.join(", "))
             }
@@ -155,12 +158,12 @@ impl Ways {
 
         let nodes = || session.spec().fleet.nodes.keys();
         let answers = join_all(nodes().map(|node| other_keys(session, node))).await;
-        let mut unlisted: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
+        let mut unlisted: BTreeMap<String, Vec<(NodeName, String)>> = BTreeMap::new();
         for (node, answer) in nodes().zip(answers) {
             match answer {
                 Ok(lines) => {
                     for line in lines {
-                        unlisted.entry(key_name(&line)).or_default().push(node.clone());
+                        unlisted.entry(key_name(&line)).or_default().push((node.clone(), line));
                     }
                 }
                 Err(error) => {
@@ -168,8 +171,9 @@ impl Ways {
                 }
             }
         }
-        for (name, nodes) in unlisted {
-            self.ways.push(Way::new(&name, Door::UnlistedSsh { nodes }));
+        for (name, found) in unlisted {
+            let (nodes, lines) = found.into_iter().unzip();
+            self.ways.push(Way::new(&name, Door::UnlistedSsh { nodes, lines }));
         }
     }
 }
@@ -185,6 +189,7 @@ pub(crate) async fn unlist(
 
     let profiles = ways.iter().filter(|way| matches!(way.door, Door::Vpn));
     let profiles: Vec<&str> = profiles.map(|way| way.name.as_str()).collect();
+    revoke_keys(global, session, &ways, &profiles)?;
     if !profiles.is_empty() {
         let file = VpnFile::lock(&global.spec)?;
         let mut people = file.load()?;
@@ -210,6 +215,34 @@ pub(crate) async fn unlist(
     }
     let mut vault = OperatorVault::of(global, session.spec());
     vault.files().remove_recipients(names).map_err(|error| vault_error(&error))
+}
+
+/// Records the SSH keys among `ways` and the keys of `profiles` in the vault, so that a colleague's
+/// old files cannot admit them again.
+pub(crate) fn revoke_keys(
+    global: &Global,
+    session: &Session,
+    ways: &[Way],
+    profiles: &[&str],
+) -> Result<(), CommandError> {
+    OperatorVault::of(global, session.spec()).change(|vault, _| {
+        for way in ways {
+            let lines = match &way.door {
+                Door::Ssh { public_key } => std::slice::from_ref(public_key),
+                Door::UnlistedSsh { lines, .. } => lines,
+                _ => continue,
+            };
+            for (key, _) in lines.iter().filter_map(|line| split_key(line)) {
+                vault.revoke_key(key);
+            }
+        }
+        for person in &session.spec().options.vpn.people {
+            if profiles.contains(&person.name.as_str()) {
+                vault.revoke_key(&person.public_key);
+            }
+        }
+        Ok(())
+    })
 }
 
 /// Revokes all deploy keys, because one that has leaked could read the applications' new secrets.

@@ -15,7 +15,8 @@ use super::visitor::while_writing;
 use crate::support::{Answer, Place};
 
 const REMOVE: [&str; 4] = ["people", "remove", "anna", "--yes"];
-const SHARED: [&str; 3] = ["ennead.toml", "ennead.secrets.age", "ennead.recipients.txt"];
+const SHARED: [&str; 4] =
+    ["ennead.toml", "ennead.secrets.age", "ennead.recipients.txt", "ennead.vpn.json"];
 
 pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("people", include_str!("people.toml")));
@@ -47,6 +48,16 @@ pub(super) fn checks() -> Checks {
         let is_removal = |run: &&str| run.contains("people remove anna");
         let removals: Vec<&str> = runs.lines().filter(is_removal).collect();
         assert!(removals.len() == 1 && removals[0].contains("done"), "{runs}");
+    });
+    checks.run("a colleague's old files do not admit her again", |lab| {
+        for file in ["ennead.toml", "ennead.vpn.json"] {
+            let current = lab.place.get(file);
+            // With an edit, the spec is not one that was rolled out before.
+            lab.place.put(file, &(lab.place.get(&format!("{HERS}/{file}")) + "\n"));
+            let answer = lab.place.ennead(&["up"]);
+            lab.place.put(file, &current);
+            answer.expect_error("was revoked");
+        }
     });
     checks
         .run("somebody with only a profile and a deploy key goes without a rotation", remove_bert);
