@@ -142,7 +142,7 @@ async fn plan(
     Ok((reach, lines))
 }
 
-/// Fails for an unknown name, and for the operator who runs the command.
+/// Fails for an unknown or incomplete name, and for the operator who runs the command.
 fn refuse(ways: &[Way], names: &BTreeSet<String>) -> Result<(), CommandError> {
     for name in names {
         let only = BTreeSet::from([name.clone()]);
@@ -150,6 +150,16 @@ fn refuse(ways: &[Way], names: &BTreeSet<String>) -> Result<(), CommandError> {
             return Err(CommandError::usage(format!("nobody is called {name}"))
                 .hint("`ennead people list` shows all names")
                 .hint("if they could read the secrets earlier, run `ennead secret rotate --all`"));
+        }
+
+        // `anna` finds the SSH key anna@laptop, but not the recipient anna@example.com.
+        let recipients = ways.iter().filter(|way| matches!(way.door, Door::Vault { .. }));
+        let alike: Vec<&Way> =
+            recipients.filter(|way| way.name.split('@').next() == Some(name)).collect();
+        if let Some(way) = alike.first().filter(|_| !alike.iter().any(|it| it.is_of(names))) {
+            return Err(CommandError::usage(format!("{} would keep the secrets", way.name))
+                .hint("if that is the same person, name it too")
+                .hint("otherwise, use full names, `ennead vpn remove` or `ennead app deploy-key remove`"));
         }
     }
 
@@ -169,4 +179,18 @@ async fn collect(global: &Global, session: &Session) -> Result<Ways, CommandErro
 
 fn warn(text: &str) {
     ui::say(format!("{}: {text}", ui::paint("warning", Tone::Warn)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_name_does_not_leave_its_recipient_behind() {
+        let way = |name: &str, door| Way { name: name.into(), door, expires: None, added_by: None };
+        let ways = [way("anna", Door::Vpn), way("anna@example.com", Door::Vault { is_you: false })];
+
+        assert!(refuse(&ways, &["anna".into()].into()).is_err());
+        assert!(refuse(&ways, &["anna".into(), "anna@example.com".into()].into()).is_ok());
+    }
 }
