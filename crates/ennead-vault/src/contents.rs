@@ -150,6 +150,9 @@ pub struct Vault {
     /// The public keys for SSH and the VPN of people who were removed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) revoked_keys: BTreeSet<String>,
+    /// Whether `up` has run with it outside the lab.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_cloud: bool,
 }
 
 impl Vault {
@@ -171,6 +174,7 @@ impl Vault {
             recipients: Recipients::default(),
             lockout: None,
             revoked_keys: BTreeSet::new(),
+            is_in_cloud: false,
         }
     }
 

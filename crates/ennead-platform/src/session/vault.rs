@@ -95,17 +95,31 @@ impl OperatorVault {
 }
 
 impl Session {
+    /// Returns whether this is the lab, with the vault of a platform in the real cloud.
+    fn is_trial(&self) -> bool {
+        self.is_lab() && self.vault.is_in_cloud
+    }
+
+    /// Fails in such a trial. For commands that discard keys, which the real nodes still need.
+    pub fn refuse_trial(&self) -> Result<(), CommandError> {
+        if !self.is_trial() {
+            return Ok(());
+        }
+        let message = "this is the lab, but a platform in the real cloud needs the same secrets";
+        Err(CommandError::blocked(message).hint("rehearse in a directory without the vault"))
+    }
+
     /// Makes an ennead that knows no version labels refuse the platform: it cannot read the vault
     /// anymore, and the audit log calls its copies older. For `up`, before its first record; until
-    /// then, the platform's own version must keep working.
+    /// then, the platform's own version must keep working. Also marks a vault of the real cloud.
     pub fn raise_vault_format(&self) -> Result<(), CommandError> {
-        // A trial in the lab shares its vault with the platform in the real cloud.
-        let is_trial = self.is_lab() && !self.spec.cloud.is_lab();
-        if is_trial || !self.vault.has_older_format() {
+        let needs_mark = !self.is_lab() && !self.vault.is_in_cloud;
+        if self.is_trial() || !(needs_mark || self.vault.has_older_format()) {
             return Ok(());
         }
 
         let revision = self.operator_vault.clone().change(|vault, _| {
+            vault.is_in_cloud |= needs_mark;
             vault.raise_format();
             Ok(vault.revision())
         })?;
@@ -118,7 +132,9 @@ impl Session {
         let refuse = |way: String, removal: String| {
             let message = format!("{way} was revoked, but your files still have it");
             Err(CommandError::blocked(message)
-                .hint(format!("copy the spec and the files beside it from a colleague, or {removal}"))
+                .hint(format!(
+                    "copy the spec and the files beside it from a colleague, or {removal}"
+                ))
                 .hint("somebody who comes back needs a new key"))
         };
 
@@ -167,6 +183,7 @@ impl Session {
 
     /// Starts the next phase of replacing the CA, if the last one is complete.
     pub fn advance_trust(&self, inventory: &Inventory) -> Result<TrustPhase, CommandError> {
+        self.refuse_trial()?;
         let plan = self.plan(inventory, &[]);
         let blocked = plan.blocked.first().map(|one| format!("{}: {}", one.what, one.why));
         let step = plan.steps.first().map(|step| format!("{}: {}", step.id, step.why));

@@ -50,6 +50,7 @@ pub(crate) async fn begin(
     mut reach: Reach,
 ) -> Result<(), CommandError> {
     let session = Session::open_to_change(global).await?;
+    session.refuse_trial()?;
     if session.observe_cloud().await?.cloud.servers.is_empty() {
         let message = format!("{} has no servers", session.spec().platform);
         return Err(CommandError::blocked(message).hint("run `ennead up` first"));
@@ -73,6 +74,7 @@ pub(crate) async fn begin(
 
 /// Carries out what is left of the lockout in the vault.
 pub(crate) async fn finish(global: &Global, up: &impl Up) -> Result<(), CommandError> {
+    Session::open(global).await?.refuse_trial()?;
     let cancel = cancelled_by_ctrl_c()?;
     let mut tries = 0;
 
