@@ -13,6 +13,9 @@ clusterDomain: cluster.local
 resolvConf: ""
 nodeStatusUpdateFrequency: 4s
 nodeLeaseDurationSeconds: 20
+# Otherwise, a small image waits until another application's large one has arrived.
+serializeImagePulls: false
+maxParallelImagePulls: 5
 # Processes and threads of one pod.
 podPidsLimit: 4096
 seccompDefault: true
