@@ -172,6 +172,8 @@ fn reads_avoid_replicas_that_are_behind() {
         "../ennead-components/src/haproxy/templates/haproxy.cfg",
         "../ennead-components/src/haproxy/templates/fresh.cfg",
         "../ennead-components/src/haproxy/templates/steer-reads.lua",
+        "../ennead-components/src/haproxy/templates/cut-sessions.lua",
+        "../ennead-components/src/pooler/templates/route.cfg",
     ];
     run_in_image("reads.py", &files);
 }

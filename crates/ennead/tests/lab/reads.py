@@ -1,4 +1,5 @@
-"""Reads through a real HAProxy from a replica under Patroni, while it falls behind. Each test builds on the one before."""
+"""Reads through a real HAProxy from a replica under Patroni, while it falls behind. Each test builds on the one before.
+Also connects through it, and through a worker's route, just as the primary dies."""
 import json
 import os
 import pathlib
@@ -80,8 +81,7 @@ def delay_replay(delay):
 
 
 def has_passed():
-    with socket.socket(socket.AF_UNIX) as admin:
-        return admin.connect_ex("/tmp/admin.sock") == 0 and admin.send(b"show stat\n") and re.search("^fresh,.*L7OK", admin.makefile().read(), re.M)
+    return re.search("^fresh,.*L7OK", tell("/tmp/admin.sock", "show stat"), re.M)
 
 
 def balancer():
@@ -93,6 +93,23 @@ def balancer():
     text = re.sub(r"\{% if .*?endif %\}|^ +(user|group|log) .*", "", text, flags=re.M)
     text = re.sub(r"inter \d+s", "inter 500ms", text)
     return re.sub(r"\{\{ (\S+) \}\}", lambda found: str(VALUES.get(found[1], 1)), text)
+
+
+def route():
+    """Returns the part of a worker's route that its pooler uses."""
+    values = {"CUT_PATH": "/srv/cut-sessions.lua", "ROUTE_SOCKET": "/tmp/route.sock", "ROUTE_PORT": 5004, "CA_PATH": "/tmp/own.pem",
+        "postgres::REST_PORT": 8008, "postgres::PORT": 5432, "server.name": "one", "server.address": PRIMARY}
+    text = re.sub(r"\{%.*%\}|.*STEER_PATH.*", "", open("/srv/route.cfg").read().split("listen sessions")[0])
+    return re.sub(r"\{\{ (\S+) \}\}", lambda found: str(values[found[1]]), text)
+
+
+def tell(path, command):
+    """Returns HAProxy's answer; nothing while it starts."""
+    with socket.socket(socket.AF_UNIX) as admin:
+        if admin.connect_ex(path) != 0:
+            return ""
+        admin.send(f"{command}\n".encode())
+        return admin.makefile().read()
 
 
 def setUpModule():
@@ -118,6 +135,29 @@ def setUpModule():
     pathlib.Path("/tmp/haproxy.cfg").write_text(balancer())
     start("haproxy", "-db", "-f", "/tmp/haproxy.cfg")
     wait_until("the replica has passed a check", has_passed)
+
+
+class Connecting(unittest.TestCase):
+    def first_byte(self, port, admin, server):
+        """Asks for TLS while the primary is silent, and has it marked down. Raises if the client is left hanging."""
+        wait_until("it is up", lambda: re.search(f"^{server.replace('/', ',')},.*,UP,.*L7OK", tell(admin, "show stat"), re.M))
+        drop = f"add table t; add chain t c {{ type filter hook input priority 0; }}; add rule t c ip daddr {PRIMARY} tcp dport 5432 tcp flags == syn drop"
+        subprocess.run(["nft", drop], check=True)
+        with socket.create_connection(("127.0.0.1", port), timeout=30) as client:
+            client.send(bytes.fromhex("0000000804d2162f"))
+            wait_until("it connects", lambda: re.search(r"srv=\S*one ", tell(admin, "show sess")))
+            tell(admin, f"set server {server} health down")
+            subprocess.run(["nft", "delete table t"], check=True)
+            return client.recv(1)
+
+    def test_a_load_balancer_ends_the_connection(self):
+        for port in [5000, 5002]:
+            self.assertEqual(self.first_byte(port, "/tmp/admin.sock", "write/one"), b"")
+
+    def test_a_poolers_login_waits_for_the_next_primary(self):
+        pathlib.Path("/tmp/route.cfg").write_text(route())
+        start("haproxy", "-db", "-f", "/tmp/route.cfg")
+        self.assertEqual(self.first_byte(5004, "/tmp/route.sock", "primary/node-one"), b"N")
 
 
 class Tests(unittest.TestCase):
