@@ -18,6 +18,7 @@ const CONFIG_PATH: &str = "/etc/ennead-pooler/pgbouncer.ini";
 const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
 const ROUTE_PATH: &str = "/etc/ennead-pooler/route.cfg";
 const CUT_PATH: &str = "/etc/ennead-pooler/cut-sessions.lua";
+const HAND_OVER_PATH: &str = "/etc/ennead-pooler/hand-over.lua";
 const STEER_PATH: &str = "/etc/ennead-pooler/steer-reads.lua";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
 const KEY_PATH: &str = "/etc/ennead-pooler/pooler.pem.key";
@@ -104,6 +105,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         file(CONFIG_PATH, config(context)),
         secret_file(USERS_PATH, users, "root", USER),
         file(CUT_PATH, CUT_SESSIONS),
+        file(HAND_OVER_PATH, include_str!("templates/hand-over.lua")),
         file(STEER_PATH, STEER_READS),
         file(ROUTE_PATH, render(&route)),
         script("/etc/ennead-pooler/console", console),
@@ -134,7 +136,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let mut units: Vec<_> = unused.map(|it| unit_off(&format!("{it}.service"))).collect();
     units.extend([
         unit("ennead-pooler-hold.socket", OnChange::Nothing, &[]),
-        service("-route", &[ROUTE_PATH, CUT_PATH, STEER_PATH]),
+        service("-route", &[ROUTE_PATH, CUT_PATH, STEER_PATH, HAND_OVER_PATH]),
         service("", &[CONFIG_PATH, USERS_PATH]),
         renewal().unit(),
     ]);

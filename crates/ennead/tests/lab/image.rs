@@ -174,6 +174,7 @@ fn reads_avoid_replicas_that_are_behind() {
         "../ennead-components/src/haproxy/templates/steer-reads.lua",
         "../ennead-components/src/haproxy/templates/cut-sessions.lua",
         "../ennead-components/src/pooler/templates/route.cfg",
+        "../ennead-components/src/pooler/templates/hand-over.lua",
     ];
     run_in_image("reads.py", &files);
 }

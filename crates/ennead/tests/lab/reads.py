@@ -98,7 +98,8 @@ def balancer():
 def route():
     """Returns the part of a worker's route that its pooler uses."""
     values = {"CUT_PATH": "/srv/cut-sessions.lua", "ROUTE_SOCKET": "/tmp/route.sock", "ROUTE_PORT": 5004, "CA_PATH": "/tmp/own.pem",
-        "postgres::REST_PORT": 8008, "postgres::PORT": 5432, "server.name": "one", "server.address": PRIMARY}
+        "postgres::REST_PORT": 8008, "postgres::PORT": 5432, "server.name": "one", "server.address": PRIMARY,
+        "HAND_OVER_PATH": "/srv/hand-over.lua"}
     text = re.sub(r"\{%.*%\}|.*STEER_PATH.*", "", open("/srv/route.cfg").read().split("listen sessions")[0])
     return re.sub(r"\{\{ (\S+) \}\}", lambda found: str(values[found[1]]), text)
 
@@ -138,7 +139,7 @@ def setUpModule():
 
 
 class Connecting(unittest.TestCase):
-    def first_byte(self, port, admin, server):
+    def first_byte(self, port, admin, server, meanwhile=lambda: None):
         """Asks for TLS while the primary is silent, and has it marked down. Raises if the client is left hanging."""
         wait_until("it is up", lambda: re.search(f"^{server.replace('/', ',')},.*,UP,.*L7OK", tell(admin, "show stat"), re.M))
         drop = f"add table t; add chain t c {{ type filter hook input priority 0; }}; add rule t c ip daddr {PRIMARY} tcp dport 5432 tcp flags == syn drop"
@@ -147,6 +148,7 @@ class Connecting(unittest.TestCase):
             client.send(bytes.fromhex("0000000804d2162f"))
             wait_until("it connects", lambda: re.search(r"srv=\S*one ", tell(admin, "show sess")))
             tell(admin, f"set server {server} health down")
+            meanwhile()
             subprocess.run(["nft", "delete table t"], check=True)
             return client.recv(1)
 
@@ -154,10 +156,36 @@ class Connecting(unittest.TestCase):
         for port in [5000, 5002]:
             self.assertEqual(self.first_byte(port, "/tmp/admin.sock", "write/one"), b"")
 
-    def test_a_poolers_login_waits_for_the_next_primary(self):
+    def start_route(self, *options):
         pathlib.Path("/tmp/route.cfg").write_text(route())
-        start("haproxy", "-db", "-f", "/tmp/route.cfg")
+        process = start("haproxy", "-db", "-f", "/tmp/route.cfg", *options)
+        self.addCleanup(lambda: process.kill() or process.wait())
+        return process
+
+    def keep_down(self):
+        """Makes the checks of the route's present process fail."""
+        tell("/tmp/route.sock", "set server primary/node-one check-port 1")
+        wait_until("it is down", lambda: re.search("^primary,node-one,.*,DOWN,.*L4CON", tell("/tmp/route.sock", "show stat"), re.M))
+
+    def test_a_poolers_login_waits_for_the_next_primary(self):
+        self.start_route()
         self.assertEqual(self.first_byte(5004, "/tmp/route.sock", "primary/node-one"), b"N")
+
+    def test_a_poolers_login_finds_the_next_primary_across_a_reload(self):
+        old = self.start_route()
+
+        def reload():
+            self.keep_down()
+            self.start_route("-sf", str(old.pid))
+
+        self.assertEqual(self.first_byte(5004, "/tmp/route.sock", "primary/node-one", reload), b"N")
+
+    def test_a_poolers_connection_to_a_former_primary_is_cut(self):
+        self.start_route()
+        wait_until("the route runs", lambda: tell("/tmp/route.sock", "show info"))
+        session = connect("127.0.0.1", 5004)
+        self.keep_down()
+        wait_until("the session is cut", lambda: not ask(session))
 
 
 class Tests(unittest.TestCase):
