@@ -230,6 +230,23 @@ async fn another_host_key_is_distinguished_from_no_answer() {
 }
 
 #[tokio::test]
+async fn a_full_connection_neither_refuses_a_command_nor_loses_its_sessions() {
+    let sshd = Sshd::start();
+    let host = sshd.connect().await.unwrap();
+    let mut running = Vec::new();
+    // Exactly what two connections hold, so that the next program finds a full one.
+    for _ in 0..20 {
+        running.push(host.spawn(&Command::new("cat")).await.unwrap());
+    }
+
+    let next = sshd.connect().await.unwrap();
+    assert!(next.run(&Command::new("true")).await.unwrap().success());
+    for program in running {
+        assert_eq!(program.wait().await, 0);
+    }
+}
+
+#[tokio::test]
 async fn a_broken_connection_is_reported_and_then_replaced() {
     let mut sshd = Sshd::start();
     let host = sshd.connect().await.unwrap();

@@ -105,8 +105,10 @@ pub(super) async fn session(
     Ok(Session::resume_mux(control.as_std_path().into(), None))
 }
 
-/// Returns a session if the connection still works; otherwise closes the connection. Runs a command
-/// on the machine to find out, because the master process needs seconds to notice a power loss.
+/// Returns a session if the connection still works. Runs a command on the machine to find out,
+/// because the master process needs seconds to notice a power loss.
+///
+/// It never closes the connection, which may only be slow or full, and in use by other programs.
 async fn resume(control: &Utf8Path) -> Option<Session> {
     disk::facts(control).ok()??;
 
@@ -115,13 +117,7 @@ async fn resume(control: &Utf8Path) -> Option<Session> {
         // Do not inherit standard input: it may be the input of the next command.
         session.raw_command("true").stdin(openssh::Stdio::null()).status().await
     });
-    match probe.await {
-        Ok(Ok(status)) if status.success() => Some(session),
-        _ => {
-            end_master(control).await;
-            None
-        }
-    }
+    probe.await.ok()?.ok()?.success().then_some(session)
 }
 
 /// Closes the connection to a machine, if there is one with a control socket in this directory.
@@ -148,7 +144,7 @@ async fn end_master(control: &Utf8Path) {
 /// is then renamed. So if two programs connect at the same time, the last one's socket stays, and
 /// the other master ends once it is unused. If both used the same name, `ssh` would keep running
 /// forever without a socket.
-async fn start_master(
+pub(super) async fn start_master(
     control: &Utf8Path,
     target: &SshTarget,
     key: &Identity,

@@ -10,6 +10,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use openssh::{
     Child, ChildStderr, ChildStdin, ChildStdout, Error, ForwardType, Session, Socket, Stdio,
 };
+use tokio::sync::Mutex;
 
 use super::connect::{self, Identity, SshTarget};
 use super::quote;
@@ -25,12 +26,25 @@ const ABSENT: i32 = 44;
 const FILES: &str = include_str!("files.sh");
 const FACTS: &str = r#"[ -e "$1" ] || exit 44; exec stat -L -c '%F|%U|%G|%a|%s' -- "$1""#;
 
+/// How many new connections one command may need, if other programs fill them first.
+const CONNECTIONS_MAX: u32 = 3;
+
 /// A connected machine. Clones share the connection, which stays open for a while after the last
 /// clone is dropped (see [`super::close`]).
 #[derive(Debug, Clone)]
 pub struct SshHost {
     name: String,
     session: Arc<Session>,
+    /// Locked while a full connection is replaced, so that one new connection serves all that wait.
+    login: Arc<Mutex<Login>>,
+}
+
+/// What another connection to the same machine needs.
+#[derive(Debug)]
+struct Login {
+    control: Utf8PathBuf,
+    target: SshTarget,
+    identity: Identity,
 }
 
 /// A running remote program with open streams. It is never killed, so it must exit at the end of
@@ -114,7 +128,10 @@ impl SshHost {
         identity: &Identity,
     ) -> Result<Self, HostError> {
         let session = connect::session(control_directory, target, identity).await?;
-        Ok(Self { name: target.name.clone(), session: Arc::new(session) })
+        let control = connect::control_path(control_directory, target, identity);
+        let login = Login { control, target: target.clone(), identity: identity.clone() };
+        let (session, login) = (Arc::new(session), Arc::new(Mutex::new(login)));
+        Ok(Self { name: target.name.clone(), session, login })
     }
 
     /// Returns whether the connection's local process is still running. The remote machine may
@@ -129,10 +146,34 @@ impl SshHost {
         self.start(&line).await
     }
 
+    /// sshd allows ten sessions on a connection (`MaxSessions`), which all programs of this user
+    /// share. If it is full, a new one takes over its socket, and the old sessions go on.
     async fn start(&self, line: &str) -> Result<Conversation, HostError> {
+        let mut opened = self.open_session(line).await;
+        if self.is_refused(&opened).await {
+            let login = self.login.lock().await;
+            opened = self.open_session(line).await;
+            for _ in 0..CONNECTIONS_MAX {
+                if !self.is_refused(&opened).await {
+                    break;
+                }
+                Box::pin(connect::start_master(&login.control, &login.target, &login.identity))
+                    .await?;
+                opened = self.open_session(line).await;
+            }
+        }
+        opened.map_err(|error| self.broken(&error))
+    }
+
+    /// Returns whether a master that still runs has refused a session, so that nothing was started.
+    async fn is_refused(&self, opened: &Result<Conversation, Error>) -> bool {
+        matches!(opened, Err(Error::SshMux(_))) && self.is_open().await
+    }
+
+    async fn open_session(&self, line: &str) -> Result<Conversation, Error> {
         let mut remote = Arc::clone(&self.session).arc_raw_command(line);
         remote.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = remote.spawn().await.map_err(|error| self.broken(&error))?;
+        let mut child = remote.spawn().await?;
 
         let (stdin, stdout) = (child.stdin().take(), child.stdout().take());
         let stderr = child.stderr().take();
