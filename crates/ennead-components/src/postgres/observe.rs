@@ -23,10 +23,10 @@ pub const CLOSED: &str = "closed";
 
 pub(super) const SUBSCRIPTION_ERROR: &str = "/etc/patroni/subscription-error";
 
-/// Returns the command that prints why a subscription on its node has just failed; nothing if none
-/// has.
-pub fn subscription_error() -> Command {
-    Command::new(SUBSCRIPTION_ERROR)
+/// Returns the command that prints why a subscription on its node has just failed; nothing if it
+/// has not.
+pub fn subscription_error(subscription: &str) -> Command {
+    Command::new(SUBSCRIPTION_ERROR).arg(subscription)
 }
 
 #[derive(Debug, Deserialize)]
@@ -46,8 +46,9 @@ struct Row {
     synchronous: Option<String>,
     /// The WAL segment that could not be archived, if the last attempt failed.
     unarchived: Option<String>,
-    /// A sentence about the databases that follow a source.
-    following: Option<String>,
+    /// The name of each subscription, and a sentence about its database.
+    #[serde(default)]
+    following: Vec<(String, String)>,
     /// The names of the settings from `ALTER SYSTEM`. Their values may be secret.
     overridden: Option<String>,
     /// The limit and the open connections of each database, as JSON.
@@ -81,11 +82,12 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError>
         ComponentError::Answer { component: NAME, what: format!("PostgreSQL answered {error}") }
     })?;
 
-    if let Some(following) = &mut row.following
-        && let Ok(error) = host.run_ok(&subscription_error()).await
-        && !error.stdout.is_empty()
-    {
-        *following = format!("{following}; it fails: {}", error.stdout_text().trim());
+    for (subscription, sentence) in &mut row.following {
+        if let Ok(error) = host.run_ok(&subscription_error(subscription)).await
+            && !error.stdout.is_empty()
+        {
+            *sentence = format!("{sentence}; it fails: {}", error.stdout_text().trim());
+        }
     }
 
     if row.replays_own_wal {
@@ -122,7 +124,10 @@ fn observed(row: Row) -> Observed {
         facts.insert("synchronous".to_owned(), row.synchronous.unwrap_or_default());
         facts.extend(row.unarchived.map(|segment| ("unarchived".to_owned(), segment)));
         facts.extend(row.kept.map(|text| ("kept".to_owned(), text)));
-        facts.extend(row.following.map(|text| ("following".to_owned(), text)));
+        if !row.following.is_empty() {
+            let sentences: Vec<String> = row.following.into_iter().map(|(_, text)| text).collect();
+            facts.insert("following".to_owned(), sentences.join("; "));
+        }
         facts.extend(row.is_closed.then(|| (CLOSED.to_owned(), "postgres".to_owned())));
     }
 
@@ -152,7 +157,25 @@ pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use ennead_host::LocalHost;
+
     use super::*;
+
+    #[tokio::test]
+    async fn only_the_subscription_that_fails_has_an_error() {
+        let log = r#"1.0 postgres[5]: ERROR:  duplicate key
+1.1 postgres[1]: LOG:  background worker "logical replication apply worker" (PID 5) exited with 1
+1.2 postgres[6]: LOG:  logical replication apply worker for subscription "shop" has started
+1.3 postgres[6]: ERROR:  duplicate key
+1.4 postgres[1]: LOG:  background worker "logical replication apply worker" (PID 6) exited with 1
+"#;
+        let script = ["journalctl() { cat; }\n", include_str!("templates/subscription-error")];
+        for (name, expected) in [("shop", "duplicate key"), ("blog", "")] {
+            let print = Command::new("sh").args(["-c", &script.concat(), "sh", name]).stdin(log);
+            let output = LocalHost::new("node").run_ok(&print).await.unwrap();
+            assert_eq!(output.stdout_text().trim(), expected);
+        }
+    }
 
     #[test]
     fn the_row_has_role_and_facts() {

@@ -17,15 +17,15 @@ SELECT row_to_json(seen) FROM (SELECT
         FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')) AS synchronous,
     (SELECT last_failed_wal FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
         AND last_failed_time > coalesce(last_archived_time, '-infinity')) AS unarchived,
-    (SELECT string_agg(format('%s follows its source: %s', datname, CASE
+    (SELECT coalesce(jsonb_agg(ARRAY[subname::text, format('%s follows its source: %s', datname, CASE
             WHEN is_paused THEN 'it was paused because the disk was nearly full; see docs/guide/move-in.md#disk-space'
             WHEN heard IS NULL THEN 'it is not connected'
             WHEN copying > 0 THEN 'tables are being copied'
-            ELSE format('the last message from there is %s s old', extract(epoch FROM now() - heard)::int) END), '; ')
-        FROM (SELECT datname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying,
+            ELSE format('the last message from there is %s s old', extract(epoch FROM now() - heard)::int) END)] ORDER BY datname), '[]')
+        FROM (SELECT datname, subname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying,
                 bool_or(subowner IN (SELECT oid FROM pg_roles WHERE rolname = 'import-' || datname AND NOT rolcanlogin)) AS is_paused
             FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid JOIN pg_stat_subscription ON subid = s.oid
-            WHERE subenabled AND NOT pg_is_in_recovery() GROUP BY 1) subscriptions) AS following,
+            WHERE subenabled AND NOT pg_is_in_recovery() GROUP BY 1, 2) subscriptions) AS following,
     -- Not `pg_file_settings`: reading it marks settings as waiting for a restart. `ennead-slots.service` sets the exception.
     (SELECT string_agg(DISTINCT name[1], ', ')
         FROM regexp_matches(encode(pg_read_binary_file('postgresql.auto.conf', 0, 1000000, true), 'escape'), '^ *([A-Za-z0-9_.]+)', 'gn') name

@@ -7,7 +7,6 @@ use ennead_database::superuser::{Request, loader};
 use ennead_database::{Identifier, Password, Text};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::{Command, Host as _};
-use ennead_model::NodeName;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::units::size;
@@ -19,7 +18,6 @@ use serde_json::json;
 use super::Job;
 use crate::database::{ask, identifier};
 use crate::progress::say_with_time;
-use crate::session::Session;
 use crate::space::Disks;
 
 const PAUSE: Duration = Duration::from_millis(500);
@@ -50,10 +48,7 @@ impl Job<'_> {
         source: Option<Source>,
         app_role: Option<Identifier>,
     ) -> Result<Order, CommandError> {
-        let publication =
-            format!("ennead_{}_{}", self.session.spec().platform.replace('-', "_"), self.name);
-        let publication = identifier(&format!("{publication:.63}"))?;
-
+        let publication = identifier(&self.subscription())?;
         let (database, ca_path) = (self.name.clone(), self.ca_path());
         let allowed = extensions::allowed(&self.session.spec().context(), self.name.as_str());
         let extensions = allowed.into_iter().map(str::to_owned).collect();
@@ -202,7 +197,7 @@ impl Job<'_> {
                         return Err(self.killed(&self.unit()));
                     };
                     let message = format!("the import of {name} has failed: {why}");
-                    return Err(failure(session, node, message).await);
+                    return Err(self.failure(message).await);
                 }
                 _ => pause_for(PAUSE).await,
             }
@@ -215,14 +210,22 @@ impl Job<'_> {
             }
         }
     }
-}
 
-/// Returns the error for a job that has failed, with the error of a subscription if there is one.
-async fn failure(session: &Session, node: &NodeName, message: String) -> CommandError {
-    let logged = session.run_on(node, subscription_error()).await.unwrap_or_default();
-    let causes =
-        logged.lines().map(|line| format!("the subscription fails: {}", Text::lossy(line)));
-    causes
-        .fold(CommandError::failed(message), CommandError::hint)
-        .hint("remove the cause, and run the same command again")
+    /// Returns the name of the subscription here, and of the publication at the source.
+    fn subscription(&self) -> String {
+        let name =
+            format!("ennead_{}_{}", self.session.spec().platform.replace('-', "_"), self.name);
+        format!("{name:.63}")
+    }
+
+    /// Returns the error for a job that has failed, with its subscription's error if there is one.
+    async fn failure(&self, message: String) -> CommandError {
+        let print = subscription_error(&self.subscription());
+        let logged = self.session.run_on(self.node, print).await.unwrap_or_default();
+        let causes =
+            logged.lines().map(|line| format!("the subscription fails: {}", Text::lossy(line)));
+        causes
+            .fold(CommandError::failed(message), CommandError::hint)
+            .hint("remove the cause, and run the same command again")
+    }
 }
