@@ -8,7 +8,7 @@ use ennead_database::superuser::{self, Request};
 use ennead_database::{Identifier, Password};
 use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::environment;
-use ennead_host::ssh::Forward;
+use ennead_host::ssh::{Forward, SshHost};
 use ennead_model::{DatabaseName, NodeName, sha256_hex};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
@@ -33,6 +33,7 @@ pub struct Tunnel<'a> {
     database: DatabaseName,
     role: Identifier,
     password: Password,
+    host: SshHost,
     forward: Forward,
 }
 
@@ -63,7 +64,15 @@ impl<'a> Tunnel<'a> {
         let host = session.pool().host(&primary).await.or_exit(Exit::ApplyFailed)?;
         let forward =
             host.forward(Ipv4Addr::LOCALHOST, postgres::PORT).await.or_exit(Exit::ApplyFailed)?;
-        Ok(Self { session, node: primary, database: database.clone(), role, password, forward })
+        Ok(Self {
+            session,
+            node: primary,
+            database: database.clone(),
+            role,
+            password,
+            host,
+            forward,
+        })
     }
 
     /// Returns its URL, with the password. SSH has verified the server.
@@ -76,10 +85,11 @@ impl<'a> Tunnel<'a> {
     /// Waits for some work, and closes the tunnel. Fails if its node stops being the primary first:
     /// a replica would show old rows.
     pub async fn keep_during<T>(self, work: impl Future<Output = T>) -> Result<T, CommandError> {
-        let Self { session, node, database, role, forward, .. } = self;
+        let Self { session, node, database, role, host, forward, .. } = self;
         let done = tokio::select! {
             done = work => Some(done),
             () = while_primary(session, &node) => None,
+            () = host.keep_open() => None,
         };
         forward.close().await;
 

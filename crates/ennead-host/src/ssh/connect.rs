@@ -114,8 +114,10 @@ async fn resume(control: &Utf8Path) -> Option<Session> {
 
     let session = Session::resume_mux(control.as_std_path().into(), None);
     let probe = tokio::time::timeout(ALIVE, async {
-        // Do not inherit standard input: it may be the input of the next command.
-        session.raw_command("true").stdin(openssh::Stdio::null()).status().await
+        // Inherit no stream: the input may be the next command's, and a master whose machine is
+        // silent would keep this program's output open.
+        let null = openssh::Stdio::null;
+        session.raw_command("true").stdin(null()).stdout(null()).stderr(null()).status().await
     });
     probe.await.ok()?.ok()?.success().then_some(session)
 }
@@ -259,6 +261,8 @@ pub async fn open_shell(
     let control = control_path(&directory, target, key);
 
     let mut args = ["-F", "none", "-q", "-S", control.as_str()].map(str::to_owned).to_vec();
+    // If the master refuses, ssh would connect by itself, with the user's own keys.
+    args.extend(["-o", "ProxyCommand=false"].map(str::to_owned));
     let is_terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     if argv.is_empty() || is_terminal {
         args.push("-t".to_owned());

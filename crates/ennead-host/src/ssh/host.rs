@@ -140,6 +140,20 @@ impl SshHost {
         self.session.check().await.is_ok()
     }
 
+    /// Keeps the present connection open, and returns when it breaks. An idle [`Forward`] needs
+    /// this, because later commands may use another connection.
+    pub async fn keep_open(&self) {
+        if let Ok(mut idle) = self.start("exec cat").await {
+            let _input = idle.stdin.take();
+            idle.wait().await;
+        }
+    }
+
+    /// Returns the inode of the control socket, which changes when another connection takes over.
+    fn master(&self) -> Option<u64> {
+        rustix::fs::stat(self.session.control_socket()).ok().map(|it| it.st_ino)
+    }
+
     /// Starts a program and returns its standard streams. The command's deadline is ignored.
     pub async fn spawn(&self, command: &Command) -> Result<Conversation, HostError> {
         let line = format!("exec {}", quote::bare_line(command));
@@ -236,6 +250,7 @@ impl SshHost {
         pipes: &Streams,
     ) -> Result<Output, HostError> {
         let Conversation { child, stdin, stdout, stderr } = self.start(&line).await?;
+        let master = self.master();
         let (mut out, mut err) = (Vec::new(), Vec::new());
         tokio::join!(
             pipes.feed(stdin, input),
@@ -247,7 +262,11 @@ impl SshHost {
             Ok(status) => status,
             // Either the program was killed by a signal or the connection broke. Check the master
             // to find out.
-            Err(Error::RemoteProcessTerminated) if self.session.check().await.is_ok() => 255,
+            Err(Error::RemoteProcessTerminated)
+                if self.master() == master && self.is_open().await =>
+            {
+                255
+            }
             Err(error) => return Err(self.broken(&error)),
         };
         Ok(Output { status, stdout: out, stderr: err })

@@ -2,7 +2,6 @@
 //! operator's browser.
 
 use std::net::Ipv4Addr;
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -13,7 +12,7 @@ use axum::response::{IntoResponse as _, Response};
 use ennead_components::logs::{SOCKET, Search};
 use ennead_console::{Access, guarded};
 use ennead_host::Command;
-use ennead_host::clock::{self, pause_for};
+use ennead_host::clock;
 use ennead_host::ssh::SshHost;
 use ennead_model::NodeName;
 use ennead_platform::session::Session;
@@ -24,9 +23,6 @@ use tokio::signal::ctrl_c;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::{console, ui};
-
-/// Pause between checks of the SSH connection.
-const CHECK_PAUSE: Duration = Duration::from_secs(2);
 
 /// Serves the page of the first store that answers, until Ctrl-C.
 pub(super) async fn open(
@@ -51,15 +47,10 @@ pub(super) async fn open(
     ui::say(format!("Showing the logs on {store}. Ctrl-C closes the connection."));
     console::open(&url).await;
 
-    let broken = async {
-        while host.is_open().await {
-            pause_for(CHECK_PAUSE).await;
-        }
-    };
     let ended = tokio::select! {
         _ = ctrl_c() => Ok(Exit::Done),
         served = axum::serve(listener, pages) => served.or_exit(Exit::Internal).map(|()| Exit::Done),
-        () = broken => {
+        () = host.keep_open() => {
             let message = format!("the connection to {store} broke");
             Err(CommandError::failed(message).hint("run the same command again"))
         }
