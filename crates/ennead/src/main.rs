@@ -1,8 +1,4 @@
 //! The command line of ennead: reads arguments, calls the libraries, prints, chooses the exit code.
-#![cfg_attr(
-    not(target_os = "linux"),
-    expect(dead_code, reason = "the lab and the nodes' commands are left out there")
-)]
 
 mod cli;
 mod commands;
