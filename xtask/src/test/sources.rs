@@ -80,7 +80,7 @@ impl Sources {
             let is_test_of_a_crate = path.starts_with("crates/")
                 && !path.starts_with("crates/ennead/tests/")
                 && (path.contains("/tests/") || path.ends_with("/tests.rs") || extension == "snap");
-            !only_starts_checks && !is_test_of_a_crate
+            !only_starts_checks && !is_test_of_a_crate && path != "quickstart"
         }
     }
 }
