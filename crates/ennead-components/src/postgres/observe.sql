@@ -22,7 +22,7 @@ SELECT row_to_json(seen) FROM (SELECT
             WHEN heard IS NULL THEN 'it is not connected'
             WHEN copying > 0 THEN 'tables are being copied'
             ELSE format('the last message from there is %s s old', extract(epoch FROM now() - heard)::int) END)] ORDER BY datname), '[]')
-        FROM (SELECT datname, subname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying,
+        FROM (SELECT datname, s.subname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying,
                 bool_or(subowner IN (SELECT oid FROM pg_roles WHERE rolname = 'import-' || datname AND NOT rolcanlogin)) AS is_paused
             FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid JOIN pg_stat_subscription ON subid = s.oid
             WHERE subenabled AND NOT pg_is_in_recovery() GROUP BY 1, 2) subscriptions) AS following,
