@@ -39,7 +39,7 @@ pub use falls::{RunningShare, falling_shares, running_shares};
 pub use late::Late;
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;
-pub use observe::{CLOSED, subscription_error};
+pub use observe::{CLOSED, UNKNOWN_ROLE, subscription_error};
 pub use plan::{bootstrap, data_directory, open_postgres};
 pub(crate) use shares::Shares;
 pub use shares::shares;

@@ -20,6 +20,8 @@ const SQL: &str = include_str!("observe.sql");
 const CATCHING_UP: &str = "catching_up";
 /// The fact that a primary has while applications cannot open the database `postgres`.
 pub const CLOSED: &str = "closed";
+/// The fact of an instance that passes its health check, but whose own answer is an error.
+pub const UNKNOWN_ROLE: &str = "unknown_role";
 
 pub(super) const SUBSCRIPTION_ERROR: &str = "/etc/patroni/subscription-error";
 
@@ -149,7 +151,13 @@ pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
              `settings` in [components.postgres] instead"
         )
     });
-    [unarchived, copy, catching_up, kept, overridden, facts.get("following").cloned()]
+    let unknown = facts.get(UNKNOWN_ROLE).map(|_| {
+        format!(
+            "postgres on {node} runs, but does not report its role, lag or archiving; `ennead ssh \
+             {node} -- journalctl -t postgres -n 50` may show why"
+        )
+    });
+    [unknown, unarchived, copy, catching_up, kept, overridden, facts.get("following").cloned()]
         .into_iter()
         .flatten()
         .collect()

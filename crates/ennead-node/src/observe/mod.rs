@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use ennead_components::component::Observed;
 use ennead_components::kubernetes::minor;
+use ennead_components::postgres::UNKNOWN_ROLE;
 use ennead_host::Host;
 use ennead_host::clock::wait_sparingly;
 use ennead_model::inventory::Scope;
@@ -125,8 +126,12 @@ async fn observe_component(
         (health, _) => health,
     };
 
+    let has_failed = observed.as_ref().is_some_and(|it| it.facts.is_empty());
     let observed = observed.unwrap_or_default();
     let mut facts = observed.facts;
+    if name == components::POSTGRES && has_failed && health == Known::Known(Health::Healthy) {
+        facts.insert(UNKNOWN_ROLE.to_owned(), true.to_string());
+    }
     // Apart from the other facts, which are lost if the component does not answer.
     let minor = minor::installed(host, name).await;
     facts.extend(minor.map(|it| (minor::FACT.to_owned(), it.to_string())));
