@@ -121,3 +121,14 @@ async fn a_node_without_orders_has_no_components() {
     assert!(facts.components.is_empty() && facts.generation == 0);
     assert_eq!(host.lines().len(), 1);
 }
+
+#[tokio::test]
+async fn a_healthy_database_whose_query_fails_is_noted() {
+    let host = machine().answer("psql", 0, "no JSON");
+    let state = StateDirectory::without_locks("/var/lib/ennead");
+    let order = NodeOrder { component: components::POSTGRES.clone(), ..order() };
+    assert_eq!(crate::apply(&order, &host, &state).await.failed(), None);
+
+    let facts = observe(&host, &state, &Scope::ALL).await.unwrap();
+    assert!(facts.components["postgres"].facts.contains_key(UNKNOWN_ROLE));
+}
