@@ -5,9 +5,11 @@ use std::process::Command;
 
 use ennead_model::{AppSource, Catalogue};
 use ennead_spec::parse_spec;
+use serde_json::{Value, json};
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository};
+use crate::support::command_output;
 
 const SUPABASE: &str = r#"
 [buckets.files]
@@ -33,6 +35,7 @@ pub(super) fn checks() -> Checks {
     checks.run("`supabase test` passes whole", expect_the_whole_suite);
     let cut = checks.drill("the primary loses its power", "power-loss --rto-limit 300");
     checks.after(&cut, "`supabase test` passes after a power loss", expect_the_whole_suite);
+    checks.run("a rotation of all secrets ends the old keys and sessions", rotate);
 
     checks
 }
@@ -55,4 +58,49 @@ fn expect_the_whole_suite(lab: &TestLab) {
     let report = lab.place.ennead(&["supabase", "test"]).expect_code(0).out;
     // The suite skips the tests of a service that does not run.
     assert!(report.contains("skipped 0") && !report.contains("pass 0"), "{report}");
+}
+
+/// Returns the key that `supabase keys` prints as `SUPABASE_NAME_KEY`.
+fn key(lab: &TestLab, name: &str) -> String {
+    let keys = lab.place.ennead(&["supabase", "keys"]).expect_code(0).out;
+    let start = format!("SUPABASE_{name}_KEY=");
+    keys.lines().find_map(|line| line.strip_prefix(&start)).unwrap().to_owned()
+}
+
+/// Posts to the service for authentication, which must answer with this status. Returns its body.
+#[track_caller]
+fn post(lab: &TestLab, key: &str, path: &str, body: &Value, status: &str) -> Value {
+    let resolve = format!("api.example.com:443:{}", lab.address());
+    let url = format!("https://api.example.com/auth/v1/{path}");
+    let (apikey, bearer) = (format!("apikey: {key}"), format!("authorization: Bearer {key}"));
+    let options =
+        ["-sk", "--noproxy", "*", "-m", "60", "-w", " %{http_code}", "--resolve", &resolve];
+    let request = ["-H", &apikey, "-H", &bearer, "--json", &body.to_string(), &url];
+    let answer = command_output("curl", &[&options[..], &request].concat());
+
+    let (text, seen) = answer.rsplit_once(' ').unwrap();
+    assert_eq!(seen, status, "{path}");
+    serde_json::from_str(text).unwrap_or_default()
+}
+
+/// Whoever has a secret key can create a user and sign in. That session must not outlive the key.
+fn rotate(lab: &TestLab) {
+    let (sign_in, refresh) = ("token?grant_type=password", "token?grant_type=refresh_token");
+    let user =
+        json!({ "email": "eve@example.com", "password": "Long-enough-1", "email_confirm": true });
+    let old_keys = ["SECRET", "SERVICE_ROLE"].map(|name| key(lab, name));
+    post(lab, &old_keys[0], "admin/users", &user, "200");
+    let old_session = post(lab, &key(lab, "PUBLISHABLE"), sign_in, &user, "200");
+
+    lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
+
+    for old in &old_keys {
+        post(lab, old, "admin/users", &user, "401");
+    }
+    let public = key(lab, "PUBLISHABLE");
+    let new_session = post(lab, &public, sign_in, &user, "200");
+    for (session, status) in [(old_session, "400"), (new_session, "200")] {
+        post(lab, &public, refresh, &json!({ "refresh_token": session["refresh_token"] }), status);
+    }
+    expect_the_whole_suite(lab);
 }
