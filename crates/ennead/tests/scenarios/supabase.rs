@@ -94,9 +94,9 @@ fn rotate(lab: &TestLab) {
 
     lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
 
-    for old in &old_keys {
-        post(lab, old, "admin/users", &user, "401");
-    }
+    // The load balancer refuses an unknown `sb_` key, and the service a JWT with a wrong signature.
+    post(lab, &old_keys[0], "admin/users", &user, "401");
+    post(lab, &old_keys[1], "admin/users", &user, "403");
     let public = key(lab, "PUBLISHABLE");
     let new_session = post(lab, &public, sign_in, &user, "200");
     for (session, status) in [(old_session, "400"), (new_session, "200")] {
