@@ -124,7 +124,7 @@ async fn a_node_without_orders_has_no_components() {
 
 #[tokio::test]
 async fn a_healthy_database_whose_query_fails_is_noted() {
-    let host = machine().answer("psql", 0, "no JSON");
+    let host = machine();
     let state = StateDirectory::without_locks("/var/lib/ennead");
     let order = NodeOrder { component: components::POSTGRES.clone(), ..order() };
     assert_eq!(crate::apply(&order, &host, &state).await.failed(), None);
