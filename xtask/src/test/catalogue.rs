@@ -1,6 +1,6 @@
 //! All checks, what each of them needs, and which of them prove the README's promises.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 /// Lines of `NAME MINUTES min PLATFORM DESCRIPTION`.
 const LIST: &str = include_str!("../../../crates/ennead/tests/scenarios/list.txt");
@@ -32,7 +32,8 @@ pub(super) struct Check {
 /// Returns all checks. Those of a platform are adjacent, in the order in which they run.
 pub(super) fn read() -> anyhow::Result<Vec<Check>> {
     let command = format!("{CARGO_TEST} --quiet --test scenarios -- --catalogue");
-    let listed = Command::new("sh").args(["-c", &command]).stderr(Stdio::inherit()).output()?;
+    let listed =
+        crate::cargo().args(command.split(' ').skip(1)).stderr(Stdio::inherit()).output()?;
     anyhow::ensure!(listed.status.success(), "cannot list the checks: `{command}` failed");
 
     let list = format!("{NO_PLATFORM} 15 min -\n{PROMISED_TESTS} 3 min -\n{LIST}").leak();
