@@ -3,8 +3,8 @@ WORKDIR /app
 COPY requirements.txt .
 RUN pip install --no-cache-dir -r requirements.txt
 COPY . .
-# Otherwise, every start compiles the code again: its user cannot write here.
-RUN python -m compileall -q .
+# Otherwise, every start compiles the code again: its user cannot write here. A private checkout has files that it could not read.
+RUN python -m compileall -q . && chmod -R a+rX .
 USER 1000
 EXPOSE 9000
 CMD ["python", "worker.py"]
