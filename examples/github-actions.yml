@@ -20,7 +20,8 @@ jobs:
         run: |
           curl --fail --location --output /tmp/ennead.deb "$PACKAGE"
           sudo apt-get update
-          sudo apt-get install --yes --no-install-recommends /tmp/ennead.deb buildah runc slirp4netns
+          # The runner has Docker's runc, and Ubuntu's would remove Docker.
+          sudo apt-get install --yes --no-remove --no-install-recommends /tmp/ennead.deb buildah netavark slirp4netns
       - name: Deploy
         env:
           ENNEAD_DEPLOY_KEY: ${{ secrets.ENNEAD_DEPLOY_KEY }}

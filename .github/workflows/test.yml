@@ -29,17 +29,16 @@ jobs:
           node-version: 22
       - name: Install the Rust of rust-toolchain.toml
         run: rustup toolchain install
-      # The lab needs root, with the runner's compilers.
       - name: Test
         if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: sudo env PATH="$PATH" RUSTUP_HOME="$HOME/.rustup" CI=true ./test
+        run: ./test
       - name: Test everything, with a new seed
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
           echo "To repeat the property tests: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test"
           # Without the record of results, everything runs.
           rm -f crates/ennead/tests/scenarios/results.txt
-          sudo env PATH="$PATH" RUSTUP_HOME="$HOME/.rustup" CI=true PROPTEST_RNG_SEED="$GITHUB_RUN_ID" ./test --all
+          PROPTEST_RNG_SEED="$GITHUB_RUN_ID" ./test --all
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         if: failure()
         with:

@@ -23,9 +23,10 @@ use crate::serve::{Bound, ServeOptions, serve};
 use crate::state::{Limits, Prefix, PrefixExt as _};
 use crate::world::cause::Cause;
 use crate::world::memory::MemoryWorld;
+use crate::world::names::LabNames;
 use crate::world::place::{MARK, name_server_of, services_of};
 use crate::world::process::{Process, Run};
-use crate::world::{LabPlace, RealWorld, World, cgroup};
+use crate::world::{LabPlace, RealWorld, World, cgroup, network};
 
 /// How long the daemon may take to answer after it starts.
 const START_DEADLINE: Duration = Duration::from_secs(30);
@@ -95,7 +96,18 @@ impl Lab {
     /// # Errors
     /// If the directory is relative, and the current directory is unknown.
     pub fn new(name: &str, labs: Option<&Utf8Path>) -> std::io::Result<Self> {
-        Ok(Self { name: name.to_owned(), dir: ennead_hcloud::lab::directory(name, labs)? })
+        let dir = ennead_hcloud::lab::directory(name, labs)?;
+        Ok(Self { name: name.to_owned(), dir: without_links(&dir)? })
+    }
+
+    /// Returns the directory with this lab and its siblings.
+    pub(crate) fn labs(&self) -> &Utf8Path {
+        self.dir.parent().unwrap_or(&self.dir)
+    }
+
+    /// Returns whether this machine has a link to a lab of this name, wherever its directory is.
+    pub(crate) fn is_linked(&self) -> Result<bool, Cause> {
+        network::link_exists(&LabNames::new(&self.name).host_link())
     }
 
     /// Returns the configuration; `None` if the lab does not exist.
@@ -127,9 +139,17 @@ impl Lab {
                 )));
             }
             Some(config) => config,
+            None if !args.remember_only && self.is_linked()? => {
+                return Err(Cause(format!(
+                    "a lab {} runs already, in another directory or for another account; choose \
+                     another name with --lab, or end its servers with `{} down`",
+                    self.name,
+                    program()
+                )));
+            }
             None => LabConfig {
                 lab: self.name.clone(),
-                public_prefix: free_prefix(&self.name).await?,
+                public_prefix: free_prefix(&self.name, args.remember_only).await?,
                 remember_only: args.remember_only,
                 own_disks: !args.remember_only,
                 ..LabConfig::default()
@@ -286,7 +306,7 @@ impl Lab {
 
     /// Returns the memory that a server's programs use, in bytes, without the page cache.
     pub(crate) fn server_memory_bytes(&self, server: u64) -> Option<u64> {
-        let names = crate::world::names::LabNames::new(&self.name);
+        let names = LabNames::new(&self.name);
         cgroup::memory_bytes(&names.server_cgroup(server))
     }
 
@@ -299,13 +319,24 @@ impl Lab {
     }
 }
 
+/// Resolves the symbolic links in the part of a path that exists. The kernel lists mounts by such
+/// paths, and some machines keep `/home` elsewhere.
+fn without_links(path: &Utf8Path) -> std::io::Result<Utf8PathBuf> {
+    match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) if !path.exists() => Ok(without_links(parent)?.join(name)),
+        _ => path.canonicalize_utf8(),
+    }
+}
+
 /// Returns a /24 of 198.18.0.0/15 for which this machine has no route. The lab's name determines
-/// where the search starts.
-async fn free_prefix(name: &str) -> Result<String, Cause> {
-    let routes = LocalHost::new("lab")
-        .run_ok(&Command::new("ip").args(["-4", "-o", "route", "show"]))
-        .await?
-        .stdout_text();
+/// where the search starts. For simulated servers, any will do.
+async fn free_prefix(name: &str, is_simulated: bool) -> Result<String, Cause> {
+    let list = Command::new("ip").args(["-4", "-o", "route", "show"]);
+    let routes = match LocalHost::new("lab").run_ok(&list).await {
+        Ok(output) => output.stdout_text(),
+        Err(_) if is_simulated => String::new(),
+        Err(error) => return Err(error.into()),
+    };
 
     let start = u32::from_str_radix(sha256_hex(name).get(..6).unwrap_or("0"), 16).unwrap_or(0);
     (0..PREFIXES)

@@ -20,8 +20,6 @@ use crate::world::run;
 /// Default directory for images.
 pub const IMAGE_CACHE: &str = "/var/cache/ennead/images";
 
-pub use ennead_hcloud::lab::ARTIFACT_CACHE;
-
 /// Debian's release for the image.
 const SUITE: &str = "trixie";
 

@@ -85,6 +85,7 @@ async fn remove(names: &LabNames, lab: &str, state: &Utf8Path) -> Result<(), Cau
         nspawn::clear_runtime(name)?;
     }
     cgroup::remove(&names.cgroup()).await?;
+    cgroup::restore_root()?;
 
     if has_dir {
         mounts::unmount_below(state)?;

@@ -4,7 +4,8 @@ use std::process::ExitCode;
 
 use camino::Utf8PathBuf;
 use clap::Parser;
-use ennead_host::files;
+use ennead_hcloud::lab::CALLERS_ARTIFACTS;
+use ennead_host::{environment, files};
 use ennead_lab::commands::{LabCommand, run};
 use ennead_lab::daemon::Lab;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -45,7 +46,9 @@ async fn start(cli: &Cli) -> Result<Exit, CommandError> {
     let lab = Lab::new(&cli.lab, cli.lab_state.as_deref()).or_exit(Exit::Internal)?;
     let exit = run(&lab, &cli.command, &[]).await?;
 
-    if matches!(cli.command, LabCommand::Up(_)) {
+    // With sudo, this runs twice, and the caller prints them.
+    let is_for_caller = environment::read(CALLERS_ARTIFACTS).is_some();
+    if matches!(cli.command, LabCommand::Up(_)) && exit == Exit::Done && !is_for_caller {
         // Environment variables for the cloud's clients, for `eval "$(ennead-lab up)"`.
         for (variable, name) in [("HCLOUD_ENDPOINT", "endpoint"), ("HCLOUD_TOKEN", "token")] {
             let value = files::read_text(&lab.dir.join(name)).or_exit(Exit::Internal)?;

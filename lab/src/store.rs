@@ -3,7 +3,7 @@
 
 use std::fs::File;
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{HostError, files};
@@ -69,8 +69,15 @@ impl Store {
         Ok(text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
     }
 
-    /// Stores a word for the lab's clients: `token`, `endpoint` or `endpoint-of-servers`.
+    /// Stores a word for the lab's clients: `token`, `endpoint` or `endpoint-of-servers`. Only the
+    /// directory's owner can read it: the account that started the lab, perhaps through sudo.
     pub fn save_word(&self, name: &str, word: &str) -> Result<(), StoreError> {
-        Ok(files::write_private(&self.directory.join(name), format!("{word}\n"))?)
+        let path = self.directory.join(name);
+        files::write_private(&path, format!("{word}\n"))?;
+
+        let given = self.directory.metadata().and_then(|directory| {
+            std::os::unix::fs::lchown(&path, Some(directory.uid()), Some(directory.gid()))
+        });
+        Ok(given.map_err(|source| file_error("change the owner of", &path, source))?)
     }
 }

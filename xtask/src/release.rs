@@ -149,12 +149,15 @@ fn libraries(binary: &Path) -> anyhow::Result<String> {
 
 /// Returns the packages that the lab and deployments need, for `Recommends`.
 fn lab_packages() -> anyhow::Result<String> {
-    // Only builds and tests need these. On a minimal system, wireguard-tools would add a kernel.
-    let left_out =
-        ["build-essential", "openssh-server", "python3-venv", "hcloud-cli", "wireguard-tools"];
     let all = fs::read_to_string("scripts/apt-packages.txt")?;
-    let names = all.lines().filter(|line| !line.starts_with('#') && !left_out.contains(line));
-    Ok(names.chain(["ennead-artifacts"]).collect::<Vec<_>>().join(", "))
+    let mut names = Vec::new();
+    for line in all.lines().filter(|line| !line.starts_with('#')) {
+        if let [name, "lab" | "deploy", ..] = line.split_whitespace().collect::<Vec<_>>()[..] {
+            names.push(name);
+        }
+    }
+    names.push("ennead-artifacts");
+    Ok(names.join(", "))
 }
 
 fn pack(root: &Path, out: &Path, control: &str, commit_time: &str) -> anyhow::Result<()> {

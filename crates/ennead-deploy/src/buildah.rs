@@ -15,8 +15,7 @@ use super::dockerfile::{FILES, bases, rewrite};
 
 /// The shell's exit status for a command that is not found.
 const MISSING: i32 = 127;
-const PACKAGES: &str =
-    "install the packages buildah, runc and slirp4netns, or set ENNEAD_BUILDER=docker";
+const PACKAGES: &str = "install the packages buildah, netavark, runc, slirp4netns and uidmap, or set ENNEAD_BUILDER=docker";
 /// Starts `sandbox.sh`. A single stream keeps lines in order: build steps write to standard output,
 /// errors to standard error.
 const START: &str = r#"exec 2>&1
@@ -24,6 +23,53 @@ for program in buildah runc slirp4netns; do command -v $program > /dev/null || {
 if [ "$(id -u)" = 0 ]; then exec bash "$@"; else exec buildah unshare bash "$@"; fi"#;
 /// Where build steps find the CAs that this machine trusts.
 const CA_DIRECTORY: &str = "/run/ennead-authorities";
+
+/// The prefix of the images that `scripts/base-images` builds in place of Docker Hub's. Under the
+/// originals' names, they would also replace those for Podman, which shares buildah's store.
+const STAND_INS: &str = "localhost/ennead-stand-in/";
+
+/// Removes this account's cache directory, and from its store the images of applications and the
+/// stand-ins. Other images stay.
+///
+/// # Errors
+/// Something cannot be removed.
+pub async fn remove_caches() -> Result<(), CommandError> {
+    let host = LocalHost::new("this machine");
+    for image in own_images(&host).await {
+        let remove = Command::new("buildah").args(["rmi", &image]);
+        host.run_ok(&remove).await.or_exit(Exit::Internal)?;
+    }
+
+    let cache = environment::cache_directory();
+    // Go makes its modules read-only. Layers belong to the account's subordinate user IDs.
+    let script = r#"chmod -R u+w -- "$0"; rm -rf -- "$0" || buildah unshare rm -rf -- "$0""#;
+    let remove = Command::new("sh").args(["-c", script, cache.as_str()]).deadline(PULL_MAX);
+    let removed = tell_while(&format!("removing {cache}"), host.run_ok(&remove)).await;
+    removed.map(drop).or_exit(Exit::Internal)
+}
+
+/// Returns the names of the stand-ins and of applications' images, and the IDs of those without one.
+async fn own_images(host: &LocalHost) -> Vec<String> {
+    let mut images = Vec::new();
+    for (filter, prefix) in
+        [("label=ennead=application", "localhost/"), ("dangling=false", STAND_INS)]
+    {
+        let list = Command::new("buildah").args(["images", "--json", "--filter", filter]);
+        // An account that cannot use buildah has no images.
+        let Ok(listed) = host.run_ok(&list).await else { continue };
+        let listed: Vec<Value> = serde_json::from_slice(&listed.stdout).unwrap_or_default();
+
+        for image in listed {
+            let names = image["names"].as_array().cloned().unwrap_or_default();
+            if names.is_empty() && prefix != STAND_INS {
+                images.extend(image["id"].as_str().map(str::to_owned));
+            }
+            let names = names.iter().filter_map(Value::as_str);
+            images.extend(names.filter(|name| name.starts_with(prefix)).map(str::to_owned));
+        }
+    }
+    images
+}
 
 pub(super) async fn inspect(image: &str) -> Result<Facts, CommandError> {
     let inspect = Command::new("buildah").args(["inspect", "--type", "image", image]);
@@ -167,26 +213,29 @@ fn short_names(command: Command, work: &Utf8Path) -> Result<Command, CommandErro
 pub(super) async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
     let host = LocalHost::new("this machine");
     let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
-    // Without the transport, the name could choose an archive on this machine, whose tags would
-    // replace other images.
-    let name = format!("docker://{image}");
 
-    let fetch = |policy| {
+    let fetch = |image: &str, policy| {
+        // Without the transport, the name could choose an archive on this machine, whose tags would
+        // replace other images.
+        let name = format!("docker://{image}");
         let fetch =
             Command::new("buildah").args(["pull", "--quiet", policy]).args(platform_option());
         short_names(fetch.arg(&name).deadline(PULL_MAX), work.path())
     };
 
     let pulling = format!("pulling {image}");
-    let error = match tell_while(&pulling, host.run_ok(&fetch("--policy=always")?)).await {
+    let error = match tell_while(&pulling, host.run_ok(&fetch(image, "--policy=always")?)).await {
         Ok(pulled) => return Ok(pulled.stdout_text().trim().to_owned()),
         Err(error) => error,
     };
 
     // Fall back to an image that was built or pulled on this machine earlier.
-    if let Ok(local) = host.run_ok(&fetch("--policy=never")?).await {
-        say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
-        return Ok(local.stdout_text().trim().to_owned());
+    let stand_in = format!("{STAND_INS}{}", image.trim_start_matches("docker.io/"));
+    for copy in [image, &stand_in.replacen("/library/", "/", 1)] {
+        if let Ok(local) = host.run_ok(&fetch(copy, "--policy=never")?).await {
+            say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
+            return Ok(local.stdout_text().trim().to_owned());
+        }
     }
 
     Err(error).or_exit(Exit::ApplyFailed).map_err(|error: CommandError| {

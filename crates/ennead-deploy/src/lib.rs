@@ -66,3 +66,5 @@ pub fn find<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError>
             .hint(format!("it has: {}", names.join(", ")))
     })
 }
+
+pub use buildah::remove_caches;

@@ -22,12 +22,19 @@ if ! grep -q '^ *0 *0 *4294967295$' /proc/self/uid_map; then
     first=0 users=$(awk '{ print $1, $1, $3 }' /proc/self/uid_map)
 fi
 
+has_image() { buildah inspect --type image -- "$1" &> /dev/null; }
+
 # Copies the base images that this machine has, or can pull with the operator's logins; but no application's image.
 bring_bases() {
     local platform=()
     [ "$(uname -m)" = x86_64 ] || platform=(--platform=linux/amd64)
     while [ "$1" != -- ]; do
-        if ! id=$(buildah pull --quiet --policy=missing "${platform[@]}" "docker://$1"); then
+        # `scripts/base-images` may have built a stand-in. It counts unless the original is here.
+        local name=$1 short=${1#docker.io/}
+        local stand_in=localhost/ennead-stand-in/${short#library/}
+        if has_image "$stand_in" && ! has_image "$name"; then name=$stand_in; fi
+
+        if ! id=$(buildah pull --quiet --policy=missing "${platform[@]}" "docker://$name"); then
             echo "$1" >> "$work/not-pulled"
         elif [ -z "$(buildah inspect --type image --format '{{index .OCIv1.Config.Labels "ennead"}}' "$id")" ]; then
             options+=("--build-context=$1=container-image://localhost/base:$id")

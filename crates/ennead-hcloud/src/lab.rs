@@ -15,9 +15,12 @@ use thiserror::Error;
 pub const NEEDS: &str = "the lab needs root on Linux for x86-64, because it runs real servers";
 /// The prefix of the lab's own routes.
 pub const ROOT: &str = "/_lab";
-/// Directory for artifacts: software that Debian does not package. All servers can read the
-/// artifacts, as if they were part of the image.
+/// The directory for what root builds or downloads for labs.
+pub const CACHE: &str = "/var/cache/ennead";
+/// Root's directory for artifacts: software that Debian does not package.
 pub const ARTIFACT_CACHE: &str = "/var/cache/ennead/artifacts";
+/// The variable with which an account names its artifacts when it runs the lab through sudo.
+pub const CALLERS_ARTIFACTS: &str = "ENNEAD_LAB_ARTIFACTS";
 
 /// Timeout for one request. A response about a fault of servers arrives only after the fault has
 /// started or ended.
@@ -32,6 +35,15 @@ const S3_REQUEST: Duration = Duration::from_mins(20);
 pub fn directory(name: &str, labs: Option<&Utf8Path>) -> std::io::Result<Utf8PathBuf> {
     let labs = labs.map_or_else(|| environment::state_directory().join("labs"), Utf8Path::to_owned);
     Ok(environment::current_directory()?.join(labs).join(name))
+}
+
+/// Returns this account's directory for artifacts. The servers of its labs can read them, as if
+/// they were part of the image.
+pub fn artifacts() -> Utf8PathBuf {
+    if !environment::is_root() {
+        return environment::cache_directory().join("artifacts");
+    }
+    environment::read(CALLERS_ARTIFACTS).unwrap_or_else(|| ARTIFACT_CACHE.to_owned()).into()
 }
 
 /// The body of `PUT /_lab/s3`. It replaces the earlier settings, but deletes no bucket.

@@ -54,6 +54,13 @@ pub fn state_directory() -> Utf8PathBuf {
     state.unwrap_or_else(|| home_directory().join(".local/state")).join("ennead")
 }
 
+/// Returns the directory for data that can be made again: `$XDG_CACHE_HOME/ennead`, or else
+/// `~/.cache/ennead`. It may not exist yet.
+pub fn cache_directory() -> Utf8PathBuf {
+    let cache = read("XDG_CACHE_HOME").map(Utf8PathBuf::from);
+    cache.unwrap_or_else(|| home_directory().join(".cache")).join("ennead")
+}
+
 /// Returns the user's home directory: `$HOME`, or `/root` if that is not set.
 pub fn home_directory() -> Utf8PathBuf {
     read("HOME").map_or_else(|| Utf8PathBuf::from("/root"), Utf8PathBuf::from)

@@ -79,7 +79,7 @@ pub async fn collect(build: Build, directory: &Utf8Path) -> Result<(), CommandEr
 
 async fn copy(from: &Utf8Path, to: &Utf8Path) -> Result<(), CommandError> {
     let unfinished = Utf8PathBuf::from(format!("{to}.new"));
-    let script = r#"rm -rf -- "$2"; cp -R -- "$1" "$2""#;
+    let script = r#"umask 022; rm -rf -- "$2"; cp -R -- "$1" "$2""#;
     let copy = Command::new("sh").args(["-ec", script, "sh", from.as_str(), unfinished.as_str()]);
 
     LocalHost::new("this machine").run_ok(&copy).await.or_exit(Exit::Internal)?;
@@ -94,10 +94,13 @@ async fn make(artifact: &Artifact, path: &Utf8Path) -> Result<(), CommandError> 
     }
     write_sources(artifact, sources.as_str().into())?;
 
-    let script = r#"cd "$1"; sh ./make "$2" "$3"; cd /; rm -r -- "$1""#;
+    // Services on nodes must be able to run the result, whatever the operator's mask is.
+    let script = r#"umask 022; cd "$1"; sh ./make "$2" "$3"; cd /; rm -r -- "$1""#;
     // With `nice`, so that other processes on this machine take precedence.
     let make = Command::new("nice")
         .args(["sh", "-ec", script, "sh", &sources, &out, artifact.version()])
+        // The compiler writes gigabytes there, and /tmp may be in memory.
+        .env("GOTMPDIR", &sources)
         .env("GOOS", "linux")
         .env("GOARCH", "amd64")
         .deadline(MAKE_MAX);

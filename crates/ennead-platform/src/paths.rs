@@ -3,7 +3,8 @@
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::artifact::PACKAGE_DIR;
 use ennead_hcloud::lab::ARTIFACT_CACHE;
-use ennead_host::environment::{self, home_directory, state_directory};
+pub(crate) use ennead_hcloud::lab::artifacts;
+use ennead_host::environment::{self, cache_directory, home_directory, state_directory};
 use ennead_host::{files, store};
 use ennead_model::{App, sha256_hex};
 use ennead_spec::Spec;
@@ -12,12 +13,6 @@ use crate::Global;
 
 /// The extension of the note beside an image store.
 const SOURCE: &str = "source";
-
-/// Returns the directory of artifacts: the one that the lab uses, or one in the home directory if
-/// this account is not root.
-pub(crate) fn artifacts() -> Utf8PathBuf {
-    if environment::is_root() { ARTIFACT_CACHE.into() } else { cache().join("artifacts") }
-}
 
 /// Returns the directories from which artifacts can be copied: that of the archive or package with
 /// this binary, that of the Debian package, and root's.
@@ -32,7 +27,7 @@ pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
 /// is built there. A Dockerfile can read and change its whole store, so only applications that get
 /// the same image share one.
 pub fn builder(spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
-    let builders = cache().join("builders");
+    let builders = cache_directory().join("builders");
     let of = |owner: &App| {
         let key = format!("{} {} {context}", spec.platform, owner.name);
         builders.join(format!("{:.16}", sha256_hex(key)))
@@ -66,13 +61,7 @@ fn noted(dir: Utf8PathBuf, source: &str) -> Utf8PathBuf {
 
 /// Returns the directory for images on their way to registries, and for notes of their digests.
 pub fn exports() -> Utf8PathBuf {
-    cache().join("exports")
-}
-
-fn cache() -> Utf8PathBuf {
-    environment::read("XDG_CACHE_HOME")
-        .map_or_else(|| home_directory().join(".cache"), Utf8PathBuf::from)
-        .join("ennead")
+    cache_directory().join("exports")
 }
 
 /// Returns the path of a platform's audit log. Platforms with the same name in different clouds

@@ -31,6 +31,8 @@ pub enum LabCommand {
     Up(ServeArgs),
     /// Remove the lab and all its servers
     Down,
+    /// Remove all your labs, and the images and caches of ennead; specs and keys stay
+    Purge,
     /// Inject faults
     Fault(FaultArgs),
     /// Show the lab's endpoint and servers

@@ -3,7 +3,9 @@
 mod arguments;
 mod fault;
 mod fault_arguments;
+mod purge;
 mod status;
+mod sudo;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::{Command, environment, files};
@@ -12,17 +14,19 @@ use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui::{self, Cell, Tone};
 use ennead_terminal::waiting::say_with_time;
 use reqwest::Method;
+use rustix::fs::Mode;
 use serde_json::Value;
 use tokio::signal::unix::{SignalKind, signal};
 
 pub use self::arguments::{LabCommand, ServeArgs};
 use crate::daemon::Lab;
-use crate::doctor::{self, DoctorCheck, Need};
+use crate::doctor::{self, Need};
 use crate::image::{IMAGE_CACHE, ensure_image, image_packages, image_path};
 use crate::lifecycle::teardown;
 use ennead_hcloud::lab::AskError;
 
 /// Runs a command. The image of new servers contains Debian's standard packages and `packages`.
+/// If the command needs root and this process lacks it, its command line runs again through sudo.
 ///
 /// # Errors
 /// What failed, and what to do next.
@@ -31,6 +35,13 @@ pub async fn run(
     command: &LabCommand,
     packages: &[String],
 ) -> Result<Exit, CommandError> {
+    if environment::is_root() {
+        // sudo keeps its caller's mask, but servers' accounts must be able to read their files.
+        rustix::process::umask(Mode::from_raw_mode(0o022));
+    } else if let Some(purpose) = sudo::purpose(lab, command, packages)? {
+        return sudo::run_again(lab, command, purpose).await;
+    }
+
     match command {
         LabCommand::Doctor { json } => show_doctor(lab, *json).await,
         LabCommand::Image { rebuild } => {
@@ -40,6 +51,7 @@ pub async fn run(
         LabCommand::Serve(args) => serve(lab, args, packages).await,
         LabCommand::Up(args) => up(lab, args, packages).await,
         LabCommand::Down => down(lab).await,
+        LabCommand::Purge => purge::run(lab).await,
         LabCommand::Fault(args) => fault::run(lab, args).await,
         LabCommand::Status { json } => status::run(lab, *json).await,
     }
@@ -53,7 +65,7 @@ pub(crate) fn program() -> &'static str {
 }
 
 async fn show_doctor(lab: &Lab, json: bool) -> Result<Exit, CommandError> {
-    let checks = examine(lab).await;
+    let checks = doctor::examine(prepare_labs(lab)?, has_own_disks(lab, None)?).await;
     let can_boot = checks.iter().all(|check| check.ok || check.need != Need::Lab);
 
     if json {
@@ -78,15 +90,24 @@ async fn show_doctor(lab: &Lab, json: bool) -> Result<Exit, CommandError> {
     Ok(if can_boot { Exit::Done } else { Exit::Internal })
 }
 
-async fn examine(lab: &Lab) -> Vec<DoctorCheck> {
-    // The lab's directory may not exist yet, but one of its parents does.
-    doctor::examine(lab.dir.ancestors().find(|dir| dir.is_dir()).unwrap_or(&lab.dir)).await
+/// Returns the directory for labs, and creates it if it is missing.
+fn prepare_labs(lab: &Lab) -> Result<&Utf8Path, CommandError> {
+    // An existing directory keeps its mode: it may be one like /var/tmp.
+    if !lab.labs().exists() {
+        files::make_directory(lab.labs()).or_exit(Exit::Internal)?;
+    }
+    Ok(lab.labs())
+}
+
+/// Returns whether new servers will get their own disks, after an option that may change that.
+fn has_own_disks(lab: &Lab, option: Option<bool>) -> Result<bool, CommandError> {
+    let config = lab.config().or_exit(Exit::Internal)?.filter(|config| !config.remember_only);
+    Ok(option.or(config.map(|config| config.own_disks)).unwrap_or(true))
 }
 
 /// Fails with the first missing requirement if this machine cannot run real servers.
-async fn require_machine(lab: &Lab) -> Result<(), CommandError> {
-    let checks = examine(lab).await;
-    let missing = checks.iter().find(|check| !check.ok && check.need == Need::Lab);
+async fn require_machine(lab: &Lab, own_disks: Option<bool>) -> Result<(), CommandError> {
+    let missing = doctor::missing(prepare_labs(lab)?, has_own_disks(lab, own_disks)?).await;
     let Some(missing) = missing else { return Ok(()) };
 
     let message =
@@ -106,7 +127,8 @@ async fn image(lab: &Lab, packages: &[String], rebuild: bool) -> Result<Utf8Path
         return Ok(path);
     }
 
-    require_machine(lab).await?;
+    // An image needs no loop device.
+    require_machine(lab, Some(false)).await?;
     say_with_time("building the server image: about a minute, only the first time");
     let (sender, mut progress) = tokio::sync::mpsc::unbounded_channel::<String>();
     let printer = tokio::spawn(async move {
@@ -127,7 +149,7 @@ async fn serve(lab: &Lab, args: &ServeArgs, packages: &[String]) -> Result<Exit,
     let image = if args.remember_only {
         None
     } else {
-        require_machine(lab).await?;
+        require_machine(lab, args.own_disks).await?;
         Some(image(lab, packages, false).await?)
     };
     lab.configure(args).await.or_exit(Exit::Usage)?;
@@ -149,7 +171,7 @@ async fn serve(lab: &Lab, args: &ServeArgs, packages: &[String]) -> Result<Exit,
 
 async fn up(lab: &Lab, args: &ServeArgs, packages: &[String]) -> Result<Exit, CommandError> {
     if !args.remember_only {
-        require_machine(lab).await?;
+        require_machine(lab, args.own_disks).await?;
         image(lab, packages, false).await?;
     }
     if lab.configure(args).await.or_exit(Exit::Usage)? {
@@ -159,11 +181,10 @@ async fn up(lab: &Lab, args: &ServeArgs, packages: &[String]) -> Result<Exit, Co
 
     if lab.daemon().or_exit(Exit::Internal)?.is_none() {
         let executable = environment::executable().or_exit(Exit::Internal)?;
-        let parent = lab.dir.parent().unwrap_or(&lab.dir);
         let mut command = Command::new(executable)
             // Adds nothing for the lab's own binary, and `lab` for `ennead`.
             .args(program().split(' ').skip(1))
-            .args(["serve", "--lab", &lab.name, "--lab-state", parent.as_str()])
+            .args(["serve", "--lab", &lab.name, "--lab-state", lab.labs().as_str()])
             .args(["--port", &args.port.to_string()]);
         if args.remember_only {
             command = command.arg("--remember-only");

@@ -1,30 +1,24 @@
 //! Tests whether this machine meets the requirements of individual features.
 
-use std::fs::File;
-
 use camino::Utf8Path;
 use ennead_host::{Command, files};
-use rustix::mount::MountFlags;
 
-use super::probe::{answer, version};
+use super::probe::{MEMORY_BYTES_MIN, answer, gigabytes, memory, version};
 use super::{DoctorCheck, Need, at_least, check, works};
 use crate::world::cause::Cause;
 use crate::world::cgroup;
 use crate::world::limits::{self, Limits};
-use crate::world::{freezer, hold, loops, mounts};
+use crate::world::{freezer, hold};
 
 /// Minimum limit for inotify instances. A server of a platform uses about four, and this machine
 /// needs some too. The kernel's default is 128 per user, and the servers' root is the same user as
 /// this machine's.
 const INOTIFY_INSTANCES_MIN: u64 = 512;
 
-/// Size of the test disk in bytes: large enough for ext4 with a journal.
-const TRIAL_DISK_BYTES: u64 = 16 << 20;
-
-pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
+pub(super) async fn checks() -> Vec<DoctorCheck> {
     let group = format!("ennead-doctor-{}", std::process::id());
     let (freezer, cpu_quota) = (try_freezer(&group), try_cpu_quota(&group));
-    let removed = cgroup::remove(&group).await;
+    let removed = cgroup::remove(&group).await.and_then(|()| cgroup::restore_root());
 
     let inotify = inotify_instances()
         .and_then(|limit| at_least(limit, INOTIFY_INSTANCES_MIN, |number| number.to_string()));
@@ -42,10 +36,9 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
             "apt install util-linux; run as root with CAP_SYS_NICE",
         ),
         (
-            ("loop devices, ext4", "volumes, and `up` without --own-disks=false"),
-            works(try_loop(state).await),
-            "apt install e2fsprogs util-linux; modprobe loop; in a container, pass in \
-             /dev/loop-control and /dev/loop*",
+            ("free memory", "another platform with Kubernetes"),
+            memory("MemAvailable").and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, gigabytes)),
+            "end other programs or labs",
         ),
         (("mkfs.xfs", "volumes with xfs"), mkfs_xfs().await, "apt install xfsprogs; modprobe xfs"),
         (
@@ -91,30 +84,6 @@ fn try_cpu_quota(group: &str) -> Result<(), Cause> {
         return Ok(());
     }
     Err(Cause("control groups have neither cpu.cfs_quota_us nor cpu.max".to_owned()))
-}
-
-async fn try_loop(state: &Utf8Path) -> Result<(), Cause> {
-    let dir = state.join("doctor-disk");
-    let tried = try_loop_in(&dir).await;
-    mounts::unmount_below(&dir)?;
-    loops::release(&dir).await?;
-    files::remove_all(&dir)?;
-    tried
-}
-
-async fn try_loop_in(dir: &Utf8Path) -> Result<(), Cause> {
-    let (disk, point) = (dir.join("disk"), dir.join("point"));
-    files::make_directory(&point)?;
-
-    let failed = |error| Cause(format!("make {disk}: {error}"));
-    let file = File::options().create(true).append(true).open(&disk).map_err(failed)?;
-    file.set_len(TRIAL_DISK_BYTES).map_err(failed)?;
-    answer(&Command::new("mkfs.ext4").args(["-q", "-F", disk.as_str()])).await?;
-
-    let device = loops::ensure(&disk).await?.device();
-    let options: Option<&std::ffi::CStr> = None;
-    rustix::mount::mount(device.as_str(), point.as_str(), "ext4", MountFlags::empty(), options)
-        .map_err(|error| Cause(format!("mount {device} with ext4: {error}")))
 }
 
 /// Checks for mkfs.xfs, and for a kernel that can mount the file systems that it creates.

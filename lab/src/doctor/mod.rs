@@ -5,6 +5,7 @@
 
 mod features;
 mod probe;
+mod trial;
 
 use camino::Utf8Path;
 use serde::Serialize;
@@ -37,18 +38,27 @@ pub struct DoctorCheck {
     pub fix: &'static str,
 }
 
-/// Tries everything that a lab in this directory needs, in the order in which problems are best
-/// fixed. Creates the directory, and leaves nothing else behind.
-pub async fn examine(state: &Utf8Path) -> Vec<DoctorCheck> {
-    let mut checks = probe::checks(state).await;
-    checks.extend(features::checks(state).await);
+/// Tries everything that a lab needs, in the order in which problems are best fixed. `labs` is the
+/// directory for labs, which must exist; nothing stays behind in it. `own_disks` is the lab's
+/// setting.
+pub async fn examine(labs: &Utf8Path, own_disks: bool) -> Vec<DoctorCheck> {
+    let mut checks = requirements(labs, own_disks).await;
+    checks.extend(features::checks().await);
     checks
 }
 
-/// Returns the first requirement of real servers that this machine lacks, for a lab in this
-/// directory.
-pub async fn missing(state: &Utf8Path) -> Option<DoctorCheck> {
-    probe::checks(state).await.into_iter().find(|check| !check.ok)
+/// Like [`examine`], but returns only the first requirement of real servers that this machine lacks.
+pub async fn missing(labs: &Utf8Path, own_disks: bool) -> Option<DoctorCheck> {
+    requirements(labs, own_disks).await.into_iter().find(|it| !it.ok && it.need == Need::Lab)
+}
+
+async fn requirements(labs: &Utf8Path, own_disks: bool) -> Vec<DoctorCheck> {
+    let mut checks = probe::checks(labs).await;
+    // Otherwise, it would only fail for the same reason.
+    if checks.iter().all(|check| check.ok) {
+        checks.extend(trial::checks(labs, own_disks).await);
+    }
+    checks
 }
 
 fn check(

@@ -6,14 +6,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::{DoctorCheck, Need, at_least, check, works};
 use crate::world::cause::Cause;
-use crate::world::mounts;
 
 /// Minimum free disk space in bytes, for an image and nine servers with their databases.
 const DISK_BYTES_MIN: u64 = 10_000_000_000;
 
-/// Minimum available memory in bytes. Nine servers with a platform use about 2 GiB, and everything
-/// else gets the same again.
-const MEMORY_BYTES_MIN: u64 = 4 << 30;
+/// Minimum memory in bytes. Nine servers with a platform use about 2 GiB, and everything else gets
+/// the same again.
+pub(super) const MEMORY_BYTES_MIN: u64 = 4_000_000_000;
 
 /// Minimum limit for open files. The daemon needs several for each server and request.
 const OPEN_FILES_MIN: u64 = 4096;
@@ -29,17 +28,19 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
     let keyring = KEYRINGS.into_iter().find(|path| Utf8Path::new(path).exists()).ok_or("none");
     let owned = |text: Result<&str, &str>| text.map(str::to_owned).map_err(|no| Cause(no.into()));
 
-    // Tenths of a gigabyte, without floating-point numbers.
-    let size = |bytes: u64| format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10);
-    let disk = disk_free(state).and_then(|bytes| at_least(bytes, DISK_BYTES_MIN, size));
-    let memory = memory_available().and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, size));
+    let disk = disk_free(state).and_then(|bytes| at_least(bytes, DISK_BYTES_MIN, gigabytes));
+    let memory = memory("MemTotal").and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, gigabytes));
     let files = raise_open_files();
 
     let all = [
         ("CPU architecture", owned(architecture), "use an x86-64 machine, like Hetzner's servers"),
         ("root", owned(root), "run the lab as root, for example with sudo"),
-        ("overlayfs", works(try_overlay(state)), "modprobe overlay; use ext4 or xfs for the lab"),
-        ("network namespaces", in_namespace(&link).await, "apt install iproute2; modprobe veth"),
+        (
+            "namespaces",
+            in_namespace(&["true"]).await,
+            "use a virtual machine, or a privileged container",
+        ),
+        ("veth links", in_namespace(&link).await, "apt install iproute2; modprobe veth"),
         ("nftables", in_namespace(&table).await, "apt install nftables; modprobe nf_tables"),
         ("TUN", in_namespace(&tun).await, "modprobe tun; in a container, pass in /dev/net/tun"),
         ("mmdebstrap", version("mmdebstrap", "--version").await, "apt install mmdebstrap"),
@@ -51,7 +52,7 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
         ),
         ("SSH client", version("ssh", "-V").await, "apt install openssh-client"),
         ("disk", disk, "free 10 GB in the lab's directory, or put it on another disk"),
-        ("memory", memory, "free 4 GiB of memory: end other programs or use a larger machine"),
+        ("memory", memory, "use a larger machine"),
         ("open files", files, "raise the hard limit: ulimit -Hn 4096"),
     ];
 
@@ -76,19 +77,6 @@ const KEYRINGS: [&str; 2] = [
     "/usr/share/keyrings/debian-archive-keyring.pgp",
 ];
 
-fn try_overlay(state: &Utf8Path) -> Result<(), Cause> {
-    let dir = state.join("doctor");
-    let [lower, upper, work, root] = ["lower", "upper", "work", "root"].map(|name| dir.join(name));
-    for dir in [&lower, &upper, &work, &root] {
-        files::make_directory(dir)?;
-    }
-
-    let mounted = mounts::mount_overlay(&lower, &upper, &work, &root);
-    mounts::unmount_below(&dir)?;
-    files::remove_all(&dir)?;
-    mounted
-}
-
 async fn in_namespace(program: &[&str]) -> Result<String, Cause> {
     let command = Command::new("unshare").arg("--net").args(program.iter().copied());
     works(answer(&command).await)
@@ -111,9 +99,15 @@ fn disk_free(state: &Utf8Path) -> Result<u64, Cause> {
     Ok(stats.f_bavail.saturating_mul(stats.f_frsize))
 }
 
-fn memory_available() -> Result<u64, Cause> {
+/// Returns a field of `/proc/meminfo` in bytes.
+pub(super) fn memory(field: &str) -> Result<u64, Cause> {
     let text = files::read_text(Utf8Path::new("/proc/meminfo"))?.unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
+    let line = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
     let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    kib.map(|kib| kib * 1024).ok_or_else(|| Cause("/proc/meminfo has no MemAvailable".to_owned()))
+    kib.map(|kib| kib * 1024).ok_or_else(|| Cause(format!("/proc/meminfo has no {field}")))
+}
+
+/// Formats bytes with tenths of a gigabyte.
+pub(super) fn gigabytes(bytes: u64) -> String {
+    format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10)
 }

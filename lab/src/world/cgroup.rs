@@ -11,6 +11,7 @@ use ennead_host::clock::wait_until;
 use ennead_host::files;
 
 use super::cause::Cause;
+use super::cgroup_root::Root;
 use super::limits::Limits;
 use super::process::Process;
 
@@ -78,11 +79,15 @@ pub(crate) fn ensure(group: &str, limits: Limits) -> Result<Membership, Cause> {
     let mut membership = Membership::default();
     for hierarchy in hierarchies()? {
         let mut dir = hierarchy.mount.clone();
+        // Locked until the lab's group uses the controllers, so that no other lab disables them.
+        let root = (hierarchy.version == Version::Two).then(|| Root::lock(&dir)).transpose()?;
         for (depth, part) in group.split('/').enumerate() {
             let parent = dir.clone();
             dir.push(part);
-            if hierarchy.version == Version::Two {
-                delegate_controllers(&parent)?;
+            match &root {
+                Some(root) if depth == 0 => root.enable_controllers()?,
+                Some(_) => delegate_controllers(&parent)?,
+                None => {}
             }
             files::make_directory(&dir)?;
             inherit_cpuset(&parent, &dir)?;
@@ -216,6 +221,16 @@ pub(crate) async fn remove(group: &str) -> Result<(), Cause> {
     })
     .await
     .map_err(|error| Cause(format!("remove control group {group}: {error}")))
+}
+
+/// Disables the controllers that labs have enabled for the whole machine, unless one is in use.
+pub(crate) fn restore_root() -> Result<(), Cause> {
+    for hierarchy in hierarchies()? {
+        if hierarchy.version == Version::Two {
+            Root::restore(&hierarchy.mount)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns all groups in a directory, innermost first and the directory itself last. Omits groups

@@ -40,6 +40,11 @@ pub(crate) async fn open(place: &LabPlace) -> Result<(), Cause> {
 
     // The filter must exist before any packet is forwarded.
     nft(script(&names, &place.public.to_string(), &changed)).await?;
+    for rule in firewall_rules(&names) {
+        if has_firewall().await && !iptables("--check", &rule).await? {
+            LocalHost::new("lab").run_ok(&forward_rule("--insert", &rule)).await?;
+        }
+    }
     write(&forwarding(&names.host_link()), "1")?;
     if changed.forwarding_was_off {
         write(&forwarding(&changed.uplink), "1")?;
@@ -70,10 +75,39 @@ pub(crate) async fn close(names: &LabNames, state: &Utf8Path) -> Result<(), Caus
         write(&path, "0")?;
     }
 
+    for rule in firewall_rules(names) {
+        while has_firewall().await && iptables("--delete", &rule).await? {}
+    }
     let table = names.cgroup();
     nft(format!("table ip {table}\ndelete table ip {table}\n")).await?;
     files::remove(&changes_path(state))?;
     Ok(())
+}
+
+/// Returns whether iptables may drop forwarded packets, as it does with Docker or ufw. A packet
+/// must pass all tables, so accepting it in the lab's own does not help.
+async fn has_firewall() -> bool {
+    let list = Command::new("iptables").args(["--wait", "--list-rules", "FORWARD"]);
+    let listed = LocalHost::new("lab").run_ok(&list).await;
+    listed.is_ok_and(|rules| rules.stdout_text().trim() != "-P FORWARD ACCEPT")
+}
+
+/// Returns the rules that let servers' packets and the replies through such a firewall.
+fn firewall_rules(names: &LabNames) -> [String; 2] {
+    let link = names.host_link();
+    [
+        format!("-i {link} -j ACCEPT"),
+        format!("-o {link} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"),
+    ]
+}
+
+fn forward_rule(verb: &str, rule: &str) -> Command {
+    Command::new("iptables").args(["--wait", verb, "FORWARD"]).args(rule.split(' '))
+}
+
+/// Checks or deletes a rule, and returns whether it existed.
+async fn iptables(verb: &str, rule: &str) -> Result<bool, Cause> {
+    Ok(LocalHost::new("lab").run(&forward_rule(verb, rule)).await?.success())
 }
 
 fn script(names: &LabNames, public: &str, changed: &Changed) -> String {

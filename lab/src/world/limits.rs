@@ -75,8 +75,17 @@ fn cpu_quota(cores: u32, available: usize) -> Vec<(&'static str, String)> {
 
 /// Returns whether the CPUs of a group can be limited.
 pub(crate) fn has_cpu_quota(group: &str) -> Result<bool, Cause> {
+    has_file(group, ["cpu.cfs_quota_us", "cpu.max"])
+}
+
+/// Returns whether the memory of a group can be limited.
+pub(crate) fn has_memory_limit(group: &str) -> Result<bool, Cause> {
+    has_file(group, ["memory.limit_in_bytes", "memory.max"])
+}
+
+fn has_file(group: &str, names: [&str; 2]) -> Result<bool, Cause> {
     for dir in dirs(group)? {
-        for name in ["cpu.cfs_quota_us", "cpu.max"] {
+        for name in names {
             if files::exists(&dir.join(name))? {
                 return Ok(true);
             }

@@ -4,6 +4,7 @@
 
 pub(crate) mod cause;
 pub(crate) mod cgroup;
+mod cgroup_root;
 pub mod disks;
 pub(crate) mod egress;
 mod filter;
@@ -20,7 +21,7 @@ pub mod names;
 pub(crate) mod namespace;
 pub(crate) mod network;
 pub(crate) mod nspawn;
-mod own_disk;
+pub(crate) mod own_disk;
 pub mod place;
 mod power_cut;
 pub(crate) mod process;

@@ -47,27 +47,38 @@ pub(crate) fn mount_overlay(
 
 /// Makes unmounts below a directory propagate to all other mount namespaces. Every new container
 /// gets a copy of all mounts, and a copy of a disk's mount would otherwise keep that disk in use.
-/// No-op if the directory is already a mount. With systemd as init, the whole machine already works
-/// like this.
+/// No-op if the directory is already a mount.
 pub(crate) fn share(dir: &Utf8Path) -> Result<(), Cause> {
     if mounts_below(dir)?.iter().any(|point| point == dir) {
         return Ok(());
     }
 
-    let bound = rustix::mount::mount_bind(dir.as_str(), dir.as_str());
-    bound
-        .and_then(|()| rustix::mount::mount_change(dir.as_str(), MountPropagationFlags::SHARED))
-        .map_err(|error| Cause(format!("make {dir} a shared mount: {error}")))
+    let failed = |error| Cause(format!("make {dir} a shared mount: {error}"));
+    rustix::mount::mount_bind(dir.as_str(), dir.as_str()).map_err(failed)?;
+    // Below a shared mount, which systemd makes of `/`, the new one is its parent's peer. Whatever
+    // is mounted in it would then appear twice.
+    for propagation in [MountPropagationFlags::PRIVATE, MountPropagationFlags::SHARED] {
+        rustix::mount::mount_change(dir.as_str(), propagation).map_err(failed)?;
+    }
+    Ok(())
 }
 
 /// Unmounts everything at or below a directory. A mount in use disappears after its last user.
 pub(crate) fn unmount_below(dir: &Utf8Path) -> Result<(), Cause> {
-    for point in mounts_below(dir)? {
+    // One unmount can remove several entries of the table, so it is read again each time.
+    while let Some(point) = mounts_below(dir)?.first() {
         rustix::mount::unmount(point.as_str(), UnmountFlags::empty())
             .or_else(|_| rustix::mount::unmount(point.as_str(), UnmountFlags::DETACH))
             .map_err(|error| Cause(format!("unmount {point}: {error}")))?;
     }
     Ok(())
+}
+
+/// Returns whether an overlay reads from a directory below this one, as a running server does from
+/// its image.
+pub(crate) fn has_overlay_on(dir: &Utf8Path) -> Result<bool, Cause> {
+    let table = files::read_text(Utf8Path::new("/proc/self/mountinfo"))?.unwrap_or_default();
+    Ok(table.contains(&format!("lowerdir={dir}/")))
 }
 
 /// Unmounts the copies of an earlier mount in private mount namespaces, such as those that

@@ -17,8 +17,15 @@ impl LabNames {
         Self { id: sha256_hex(lab).chars().take(6).collect() }
     }
 
-    /// The link between this machine and the lab's internet, in the root namespace.
+    /// The link between this machine and the lab's internet, in the root namespace. Its name does
+    /// not look like that of a network card: many machines let systemd-networkd manage `en*`, and
+    /// it would remove the link's address.
     pub fn host_link(&self) -> String {
+        format!("lab-{}", self.id)
+    }
+
+    /// The name that version 0.3.0 gave to that link.
+    pub(crate) fn former_host_link(&self) -> String {
         format!("en{}", self.id)
     }
 

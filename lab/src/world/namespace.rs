@@ -11,7 +11,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use super::cause::Cause;
 
 /// Directory of named network namespaces, which `ip netns` uses too.
-const DIR: &str = "/run/netns";
+pub(crate) const DIR: &str = "/run/netns";
 
 /// Returns the path of a namespace.
 pub(crate) fn path(name: &str) -> Utf8PathBuf {

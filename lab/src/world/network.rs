@@ -1,8 +1,8 @@
 //! The lab's internet and its private networks: routers in namespaces, connected by veth links.
 //!
 //! ```text
-//! this machine --enID--> [internet router] --sN--> eth0 [server N]
-//!                        [network router]  --sN--> enp7s0 [server N]
+//! this machine --lab-ID-> [internet router] --sN--> eth0 [server N]
+//!                         [network router]  --sN--> enp7s0 [server N]
 //! ```
 //! Every link connects one server and one router. There are no bridges, so servers do not receive
 //! each other's ARP or multicast packets, and only routed IPv4 passes. Routers drop a packet if the
@@ -56,6 +56,7 @@ pub(crate) async fn ensure_internet(place: &LabPlace) -> Result<(), Cause> {
     ensure_router(&internet, &[PUBLIC_GATEWAY, &METADATA.to_string(), &name_server]).await?;
 
     if !link_exists(&host)? {
+        remove_host_link(&names).await?;
         let pair = format!("link add {host} type veth peer name host netns {internet}");
         namespace::script(&[pair]).await?;
     }
@@ -75,9 +76,10 @@ pub(crate) async fn ensure_internet(place: &LabPlace) -> Result<(), Cause> {
 
 /// Removes this machine's link to the lab's internet.
 pub(crate) async fn remove_host_link(names: &LabNames) -> Result<(), Cause> {
-    let host = names.host_link();
-    if link_exists(&host)? {
-        namespace::script(&[format!("link delete {host}")]).await?;
+    for host in [names.host_link(), names.former_host_link()] {
+        if link_exists(&host)? {
+            namespace::script(&[format!("link delete {host}")]).await?;
+        }
     }
     Ok(())
 }

@@ -7,11 +7,10 @@
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_hcloud::lab::artifacts;
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_model::order::ARTIFACTS;
-
-use crate::image::ARTIFACT_CACHE;
 
 use super::cause::Cause;
 use super::cgroup::Membership;
@@ -81,7 +80,7 @@ pub(crate) async fn start(container: &Container<'_>) -> Result<Process, Cause> {
     }
 
     files::remove(&place.run())?;
-    files::make_directory(Utf8Path::new(ARTIFACT_CACHE))?;
+    files::make_directory(&artifacts())?;
     run::detached(&start_command(container, &membership), &place.console())?;
 
     let booted = wait_until(INIT_DEADLINE, Duration::from_millis(5), || async {
@@ -132,7 +131,7 @@ fn nspawn_arguments(container: &Container<'_>, membership: &Membership) -> Vec<S
     let binds = container.disk.bound();
     arguments.extend(binds.iter().map(|(from, to)| format!("--bind={from}:{to}")));
     // Like their packages, servers get cached artifacts from here, so they need not be uploaded.
-    arguments.push(format!("--bind-ro={ARTIFACT_CACHE}:{ARTIFACTS}"));
+    arguments.push(format!("--bind-ro={}:{ARTIFACTS}", artifacts()));
     if membership.shares_cpus {
         arguments.push(format!("--bind-ro={}:{SHARED_CPUS_PATH}", place.drop_in()));
     }

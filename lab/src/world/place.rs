@@ -12,6 +12,9 @@ use crate::state::{Prefix, PrefixExt as _};
 /// A file that marks a directory as a lab's. Without it, nothing in the directory is removed.
 pub(crate) const MARK: &str = "ennead-lab";
 
+/// The directory for what all labs of this machine share until it reboots, such as locks.
+pub(crate) const RUNTIME: &str = "/run/ennead-lab";
+
 /// The settings of a real lab.
 #[derive(Debug, Clone)]
 pub struct LabPlace {

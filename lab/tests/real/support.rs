@@ -51,7 +51,7 @@ impl TestLab {
         let (state, keys) = (dir.join("lab"), dir.join("keys"));
 
         let probed = tempfile::tempdir_in("/var/tmp").unwrap();
-        if let Some(check) = doctor::missing(probed.path().try_into().unwrap()).await {
+        if let Some(check) = doctor::missing(probed.path().try_into().unwrap(), true).await {
             panic!("NOT RUN: the lab needs {}: {}", check.name, check.fix);
         }
 

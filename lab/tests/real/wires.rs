@@ -169,12 +169,12 @@ async fn servers_reach_the_outside_only_with_egress() {
 
         // The outside world: a separate namespace behind a link.
         local(
-            "ip netns add entest-outside && \
-              ip link add entest-o type veth peer name out netns entest-outside && \
-              ip address add 203.0.113.1/24 dev entest-o && ip link set entest-o up && \
-              ip -n entest-outside address add 203.0.113.2/24 dev out && \
-              ip -n entest-outside link set out up && \
-              echo 1 > /proc/sys/net/ipv4/conf/entest-o/forwarding",
+            "ip netns add labtest-outside && \
+              ip link add labtest-o type veth peer name out netns labtest-outside && \
+              ip address add 203.0.113.1/24 dev labtest-o && ip link set labtest-o up && \
+              ip -n labtest-outside address add 203.0.113.2/24 dev out && \
+              ip -n labtest-outside link set out up && \
+              echo 1 > /proc/sys/net/ipv4/conf/labtest-o/forwarding",
         )
         .await;
 
@@ -189,7 +189,8 @@ async fn servers_reach_the_outside_only_with_egress() {
         let disabled = world.set_egress(false).await;
         let closed_again = lab.ssh(&seeds[0], &ping).await.success();
 
-        local("ip netns delete entest-outside; ip link delete entest-o 2>/dev/null || true").await;
+        local("ip netns delete labtest-outside; ip link delete labtest-o 2>/dev/null || true")
+            .await;
 
         enabled.unwrap();
         disabled.unwrap();

@@ -51,9 +51,15 @@ const SUITES: [(&str, Format, &str); 11] = [
     ("rustfmt", Format::Status, "cargo fmt --all --check"),
 ];
 
-/// Builds the image of the lab's servers and the artifacts, which other tests use.
-const IMAGE: &str = r#"missing=$(target/debug/ennead lab doctor | grep -m 1 MISSING | tr -s ' ')
-if [ "$missing" ]; then echo "NOT RUN: $missing"; exit 1; fi; target/debug/ennead lab image"#;
+/// Builds the image of the lab's servers and the artifacts, which other tests use. Those run as
+/// root, which gets a copy of an ordinary account's artifacts.
+const IMAGE: &str = r#"set -e
+[ "$ENNEAD_NO_LAB" ] || scripts/as-root true
+missing=${ENNEAD_NO_LAB:-$(target/debug/ennead lab doctor | grep -m 1 MISSING | tr -s ' ')}
+if [ "$missing" ]; then echo "NOT RUN: $missing"; exit 1; fi
+target/debug/ennead lab image
+[ "$(id -u)" = 0 ] || scripts/as-root rsync --recursive --perms --times \
+    --delay-updates "${XDG_CACHE_HOME:-$HOME/.cache}/ennead/artifacts" /var/cache/ennead"#;
 
 /// Time limit in minutes for a suite that needs no platform. On two slow and busy CPUs, the longest
 /// takes over a third of it.

@@ -11,6 +11,10 @@ use super::tally::{Format, Tally, Verdict, reason_not_to_run};
 /// A platform's checks may take this many times as long as usual.
 const SLOWEST: u64 = 5;
 
+/// Removes the kept platform in `$0`, or what an interrupted removal has left of it.
+const REMOVE: &str = r#"[ ! -e "$0/ennead" ] || "$0/ennead" lab down
+umount "$0/labs" 2> /dev/null || true; rm -rf -- "$0""#;
+
 #[derive(Clone, Copy)]
 pub(super) struct Outcome<'a> {
     pub(super) check: &'a Check,
@@ -138,8 +142,7 @@ pub(super) fn remove_kept(except: Option<&str>) -> anyhow::Result<()> {
         let directory = std::fs::read_link(&link).with_context(|| format!("read {link}"))?;
         if directory.exists() {
             println!("removing the platform in {link}");
-            crate::run(Command::new(directory.join("ennead")).args(["lab", "down"]))?;
-            std::fs::remove_dir_all(&directory).with_context(|| format!("remove {link}"))?;
+            crate::run(Command::new("scripts/as-root").args(["sh", "-ec", REMOVE]).arg(directory))?;
         }
         std::fs::remove_file(&link).with_context(|| format!("remove {link}"))?;
     }

@@ -18,6 +18,17 @@ const TIMED_OUT: i32 = 124;
 /// The number of output lines to show after each panic, or from the end if there was none.
 const EXCERPT_LINES: usize = 25;
 
+/// The variable that names the program through which Cargo runs tests.
+const RUNNER: &str = "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER";
+
+/// How the commands begin among whose tests are some that need root.
+const CARGO_TEST_WORKSPACE: &str = "cargo test --locked --workspace";
+
+/// Returns whether `./test` has found that this account is root, or can use sudo.
+fn has_root() -> bool {
+    std::env::var("ENNEAD_HAS_ROOT").is_ok_and(|answer| answer == "yes")
+}
+
 /// A shell command that runs tests.
 pub(super) struct Suite {
     pub(super) name: String,
@@ -73,6 +84,9 @@ impl Suite {
         command
             .args(["sh", "-c", &format!(r#"{} "$@""#, self.command), "sh"])
             .args(&self.arguments);
+        if self.command.starts_with(CARGO_TEST_WORKSPACE) && has_root() {
+            command.env(RUNNER, std::path::absolute("scripts/as-root")?);
+        }
         let mut child =
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
 

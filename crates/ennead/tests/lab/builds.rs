@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::support::{Answer, Place, require_a_machine_for_servers};
+use crate::support::{Answer, Place, require_a_machine_for_servers, static_busybox};
 
 const SECRET: &str = "npm_8fK2 \"qLx$7'Zw41vTb90";
 const BASE: &str =
@@ -30,11 +30,8 @@ fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
     let app = "[apps.secretive]\nsource = \"app\"\nbuild_secrets = [\"NPM_TOKEN\"]\n";
     let place =
         Place::new("builds", &[include_str!("../../../../examples/compact.toml"), app].concat());
-    shell(
-        &place,
-        r#"mkdir app && cp /bin/busybox app && printf %s "$SECRET" | sha256sum > app/sum"#,
-    )
-    .expect_code(0);
+    shell(&place, r#"mkdir app && printf %s "$SECRET" | sha256sum > app/sum"#).expect_code(0);
+    std::fs::copy(static_busybox(), place.path().join("app/busybox")).unwrap();
     place.ennead_with_input(&["secret", "set", "secretive-npm-token"], SECRET).expect_code(0);
 
     let build = |steps: &str| {

@@ -13,7 +13,7 @@ use super::checks::Checks;
 use super::core::DOCKERFILE;
 use super::disks::begin;
 use super::lab::{TestLab, require_packages, wait_until};
-use crate::support::command_output;
+use crate::support::{as_user, command_output};
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
@@ -32,7 +32,7 @@ impl TestLab {
     pub(super) fn in_a_browser(&self, script: &str, app: &str) {
         require_packages(&["chromium"]);
         let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console");
-        let installed = Command::new("npm").args(["ci", "--silent"]).current_dir(&scripts).output();
+        let installed = as_user("npm").args(["ci", "--silent"]).current_dir(&scripts).output();
         assert!(installed.as_ref().is_ok_and(|it| it.status.success()), "{installed:?}");
 
         let output_path = self.place.path().join("address-of-console");

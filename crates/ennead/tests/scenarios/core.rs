@@ -1,11 +1,9 @@
 //! The scenario of every `./test`: the life of a small platform, from `up` to `down`.
 
-use std::process::Command;
-
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::{Answer, Place, command_output};
+use crate::support::{Answer, Place, as_user, command_output, make_users_directory};
 
 pub(super) const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
@@ -25,7 +23,8 @@ migrate = "/visits migrate"
 const ENCRYPTED: &str = "\n[components.disks]\nencrypted = true\n";
 
 pub(super) fn checks() -> Checks {
-    let spec = [include_str!("core.toml"), ENCRYPTED].concat();
+    // A worker with 192 GiB: users' machines are smaller than the servers that they simulate.
+    let spec = [&include_str!("core.toml").replace("cx43", "ccx63"), ENCRYPTED].concat();
     let mut checks = Checks::on(Platform::new("core", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a second `up` changes nothing", |lab| {
@@ -79,11 +78,15 @@ pub(super) fn deploy(lab: &TestLab) {
 
 /// Compiles the example outside its image, where Go has its cache and no base image is needed.
 pub(super) fn build(place: &Place) {
-    let mut go = Command::new("go");
+    let out = tempfile::tempdir().unwrap();
+    make_users_directory(out.path());
+    let mut go = as_user("go");
     go.current_dir(in_repository("examples/apps/visits")).env("CGO_ENABLED", "0");
-    go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]);
-    let built = go.arg(place.path().join("visits/visits")).output().unwrap();
-    assert!(built.status.success(), "{built:?}");
+    let built = go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]).arg(out.path()).output();
+    assert!(built.as_ref().is_ok_and(|it| it.status.success()), "{built:?}");
+
+    std::fs::create_dir_all(place.path().join("visits")).unwrap();
+    std::fs::copy(out.path().join("visits"), place.path().join("visits/visits")).unwrap();
     place.put("visits/Dockerfile", DOCKERFILE);
 }
 

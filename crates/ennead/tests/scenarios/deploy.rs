@@ -2,7 +2,7 @@
 //! broken.
 
 use super::lab::{TestLab, wait_until};
-use crate::support::command_output;
+use crate::support::{command_output, static_busybox};
 
 /// A web server in a single file, which needs no base image. There is no `/bin/sh` and no page at
 /// `/`, and the server listens on port 80 without root.
@@ -48,7 +48,7 @@ impl TestLab {
         let address = self.address();
         let dir = self.place.path().join("page");
         std::fs::create_dir(&dir).unwrap();
-        std::fs::copy("/bin/busybox", dir.join("busybox")).unwrap();
+        std::fs::copy(static_busybox(), dir.join("busybox")).unwrap();
         let spec = self.place.spec();
         self.place.put("ennead.toml", &(spec + APP));
 

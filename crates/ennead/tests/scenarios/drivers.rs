@@ -7,7 +7,7 @@ use std::process::Command;
 use super::checks::Checks;
 use super::intruder::deploy_pages;
 use super::lab::{Platform, TestLab, in_repository, require_packages};
-use crate::support::Answer;
+use crate::support::{Answer, as_user};
 
 const CA_PATH: &str = "/etc/ennead/ca.pem";
 
@@ -21,7 +21,7 @@ pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("drivers", include_str!("drivers.toml")));
     checks.require("the drivers are installed", |_| {
         require_packages(&["default-jdk-headless", "libpostgresql-jdbc-java"]);
-        output(Command::new(script("install")).arg(INSTALLED));
+        output(as_user(script("install")).arg(INSTALLED));
     });
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("two applications are deployed", deploy_pages);

@@ -3,7 +3,7 @@
 use super::checks::Checks;
 use super::core::VISITS;
 use super::lab::{Platform, TestLab, wait_until};
-use crate::support::{command_output, preset};
+use crate::support::{command_output, preset, static_busybox};
 use std::collections::BTreeSet;
 
 /// Each replica answers with the name of its pod.
@@ -53,7 +53,7 @@ pub(super) fn checks() -> Checks {
 
     checks.require("two applications are deployed", |lab| {
         std::fs::create_dir_all(lab.place.path().join("pages")).unwrap();
-        std::fs::copy("/bin/busybox", lab.place.path().join("pages/busybox")).unwrap();
+        std::fs::copy(static_busybox(), lab.place.path().join("pages/busybox")).unwrap();
         lab.place.put("pages/Dockerfile", DOCKERFILE);
         lab.place.ennead(&["deploy", "api", "frontend"]).expect_code(0);
     });

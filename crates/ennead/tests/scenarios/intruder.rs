@@ -10,7 +10,7 @@ use super::checks::Checks;
 use super::deploy::REDIS;
 use super::lab::{Platform, TestLab, wait_until};
 use super::{doors, hostile_dumps, pods, privileges, traps, without_tls};
-use crate::support::{Answer, command_output};
+use crate::support::{Answer, command_output, static_busybox};
 
 const DOCKERFILE: &str = r#"FROM scratch
 COPY busybox /bin/busybox
@@ -119,7 +119,7 @@ pub(super) fn deploy_pages(lab: &TestLab) {
     std::fs::create_dir_all(lab.place.path().join("pages")).unwrap();
     lab.place.put("pages/Dockerfile", DOCKERFILE);
     lab.place.put("pages/metrics", "patroni_primary 1\n");
-    std::fs::copy("/bin/busybox", lab.place.path().join("pages/busybox")).unwrap();
+    std::fs::copy(static_busybox(), lab.place.path().join("pages/busybox")).unwrap();
     lab.place.put("pages/page", "page");
     lab.place.ennead(&["deploy"]).expect_code(0);
 }

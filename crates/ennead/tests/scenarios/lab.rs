@@ -61,7 +61,8 @@ impl TestLab {
     /// Starts a lab, which has no servers yet.
     pub(super) fn start(platform: &Platform) -> Self {
         require_a_machine_for_servers();
-        let lab = Self::at(Place::with_lab(platform.name, &platform.spec, platform.options));
+        let Platform { name, spec, options } = platform;
+        let lab = Self::at(Place::with_lab_on_shared_mount(name, spec, options));
         lab.forget_checks();
         lab
     }
@@ -253,6 +254,8 @@ impl TestLab {
     pub(super) fn remove(&self) {
         assert!(!self.traces().is_empty(), "a lab that runs is seen");
         self.place.ennead(&["lab", "down"]).expect_code(0);
+        // The test's own mount. This fails if the lab has left one in it.
+        Answer::from(self.place.program("umount", &["labs"]).output().unwrap()).expect_code(0);
 
         let leftovers = self.census();
         assert!(leftovers.is_empty(), "left behind: {leftovers:?}");
@@ -278,7 +281,8 @@ impl TestLab {
     /// in its directory. Other labs may start and stop in the meantime.
     fn traces(&self) -> Vec<String> {
         let dir = self.place.path().to_str().unwrap().to_owned();
-        let marks = [dir, self.names.host_link(), self.names.cgroup()];
+        let marks =
+            [dir, self.names.host_link(), self.names.namespace_prefix(), self.names.cgroup()];
         let mut traces = Vec::new();
         let mut search = |kind: &str, text: &str| {
             let ours = text.lines().filter(|line| marks.iter().any(|mark| line.contains(mark)));

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, require_packages, wait_until};
-use crate::support::{Answer, command_output};
+use crate::support::{Answer, command_output, static_busybox};
 
 const APP: &str = r#"
 [apps.page]
@@ -58,7 +58,7 @@ fn expect_the_right_binary(laptop: &Laptop, lab: &TestLab) {
     let binary = artifacts.find(|it| it.join("ennead").exists()).unwrap().join("ennead");
 
     let built = std::fs::read(&binary).unwrap();
-    std::fs::copy("/bin/busybox", &binary).unwrap();
+    std::fs::copy(static_busybox(), &binary).unwrap();
     laptop.ennead(&["up"]).expect_error("so the nodes cannot run it");
     assert_eq!(lab.place.servers(), []);
 
@@ -130,7 +130,7 @@ impl Laptop {
                 .unwrap();
         }
         std::fs::copy(env!("CARGO_BIN_EXE_ennead"), laptop.path("release/bin/ennead")).unwrap();
-        std::fs::copy("/bin/busybox", laptop.path("page/busybox")).unwrap();
+        std::fs::copy(static_busybox(), laptop.path("page/busybox")).unwrap();
         laptop.put("ennead.toml", &lab.place.spec());
 
         let busybox = PROGRAMS.map(|name| (name, PathBuf::from("/bin/busybox")));

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::lab::{TestLab, wait_until};
+use crate::support::static_busybox;
 
 /// `/ennead` becomes a link, so `/ennead/busybox` and `/ennead/init` are this script and not the
 /// worker's binaries.
@@ -23,7 +24,7 @@ fn kubectl(lab: &TestLab, arguments: &[&str]) -> String {
 pub(super) fn pull_a_hostile_image(lab: &TestLab) {
     let (spec, directory) = (lab.place.spec(), lab.place.path().join("impostor"));
     std::fs::create_dir_all(&directory).unwrap();
-    std::fs::copy("/bin/busybox", directory.join("busybox")).unwrap();
+    std::fs::copy(static_busybox(), directory.join("busybox")).unwrap();
     lab.place.put("impostor/impostor", IMPOSTOR);
     lab.place.put("impostor/Dockerfile", DOCKERFILE);
 

@@ -13,14 +13,17 @@
 mod running;
 pub(crate) mod scan;
 
+use std::ffi::OsStr;
 use std::fs::Permissions;
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::LazyLock;
 use std::time::Instant;
 
+use ennead_lab::doctor::{self, DoctorCheck};
 use serde_json::Value;
 
 pub(crate) use running::Running;
@@ -98,7 +101,7 @@ impl From<Output> for Answer {
 impl Place {
     /// Creates a place with this spec, without starting its lab.
     pub(crate) fn new(lab: &str, spec: &str) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = on_disk();
         std::fs::write(dir.path().join("ennead.toml"), spec).unwrap();
         let lab = format!("{lab}-{}", std::process::id());
         Self { dir: dir.path().to_owned(), temporary: Some(dir), lab, remover: None }
@@ -113,8 +116,19 @@ impl Place {
         place
     }
 
+    /// Like [`Place::with_lab`], but the lab is below a shared mount, as on every machine that boots
+    /// with systemd. Needs root.
+    pub(crate) fn with_lab_on_shared_mount(lab: &str, spec: &str, arguments: &[&str]) -> Self {
+        let mut place = Self::new(lab, spec);
+        place.start_remover();
+        let share = "mkdir labs; mount --bind --make-private labs labs; mount --make-shared labs";
+        Answer::from(place.program("sh", &["-ec", share]).output().unwrap()).expect_code(0);
+        place.ennead(&[&["lab", "up"], arguments].concat()).expect_code(0);
+        place
+    }
+
     fn start_remover(&mut self) {
-        let script = r#"read -r _; "$0" lab down && rm -rf -- "$HOME""#;
+        let script = r#"read -r _; "$0" lab down && { umount labs; rm -rf -- "$HOME"; }"#;
         let mut remover = self.program("sh", &["-c", script, env!("CARGO_BIN_EXE_ennead")]);
         remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
         self.remover = Some(remover.spawn().unwrap());
@@ -125,9 +139,12 @@ impl Place {
         let (dir, lab) = (self.dir.display(), &self.lab);
         let variables = format!("HOME='{dir}' ENNEAD_LAB={lab} ENNEAD_LAB_STATE='{dir}/labs'");
         let program = env!("CARGO_BIN_EXE_ennead");
-        let script = format!("#!/bin/sh\ncd '{dir}' && {variables} exec '{program}' \"$@\"\n");
-        self.put("ennead", &script);
-        std::fs::set_permissions(self.dir.join("ennead"), Permissions::from_mode(0o700)).unwrap();
+        let as_root = r#"[ "$(id -u)" = 0 ] || exec sudo "$0" "$@""#;
+        let run = format!("cd '{dir}' && {variables} exec '{program}' \"$@\"");
+        self.put("ennead", &format!("#!/bin/sh\n{as_root}\n{run}\n"));
+        std::fs::set_permissions(self.dir.join("ennead"), Permissions::from_mode(0o755)).unwrap();
+        // For the account that has started the test through sudo.
+        std::fs::set_permissions(&self.dir, Permissions::from_mode(0o711)).unwrap();
         self.put(LAB_NAME, lab);
 
         drop(self.temporary.take().map(tempfile::TempDir::keep));
@@ -296,15 +313,46 @@ impl Drop for Place {
     }
 }
 
+/// Returns a temporary directory outside `/tmp`, which may be in memory.
+fn on_disk() -> tempfile::TempDir {
+    tempfile::tempdir_in("/var/tmp").unwrap()
+}
+
 /// Skips the test if this machine cannot boot servers.
 #[track_caller]
 pub(crate) fn require_a_machine_for_servers() {
-    let dir = tempfile::tempdir().unwrap();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let missing = runtime.block_on(ennead_lab::doctor::missing(dir.path().try_into().unwrap()));
-    if let Some(check) = missing {
-        panic!("NOT RUN: the lab needs {}: {}", check.name, check.fix);
+    static MISSING: LazyLock<Option<DoctorCheck>> = LazyLock::new(|| {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(doctor::missing(on_disk().path().try_into().unwrap(), true))
+    });
+    if let Some(check) = &*MISSING {
+        panic!("NOT RUN: the lab needs {} ({}): {}", check.name, check.seen, check.fix);
     }
+}
+
+/// Returns a command that runs as the account that has started the tests, even if they run as root.
+/// Compilers and package managers run this way.
+pub(crate) fn as_user(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/as-user"));
+    command.arg(program);
+    command
+}
+
+/// Creates a directory to which [`as_user`] can write.
+pub(crate) fn make_users_directory(path: &Path) {
+    std::fs::create_dir_all(path).unwrap();
+    if std::env::var_os("ENNEAD_USERS_HOME").is_some() {
+        let user = std::env::var("SUDO_UID").unwrap().parse().unwrap();
+        std::os::unix::fs::chown(path, Some(user), None).unwrap();
+    }
+}
+
+/// Returns the path of a statically linked busybox, for images `FROM scratch`. It is the servers':
+/// on this machine, its package would replace the one that Debian boots with.
+pub(crate) fn static_busybox() -> String {
+    require_a_machine_for_servers();
+    let image = command_output(env!("CARGO_BIN_EXE_ennead"), &["lab", "image"]);
+    format!("{}/usr/bin/busybox", image.trim())
 }
 
 /// Returns a preset's text.

@@ -111,7 +111,7 @@ def follow(now):
 
 def connect():
     """Creates the machines' network, and this machine's link to it."""
-    outside, link = open("/proc/self/ns/net"), f"envm{os.getpid()}"
+    outside, link = open("/proc/self/ns/net"), f"lab-vm{os.getpid()}"
     there = f"nsenter --net=/proc/{os.getpid()}/fd/{outside.fileno()}"
     services.unshare()
     run(f"{there} ip link add {link} type veth peer name host netns {os.getpid()}")
