@@ -29,6 +29,7 @@ mod drills;
 mod drivers;
 mod examples;
 mod first_run;
+mod fresh_debian;
 mod harm;
 mod home;
 mod hostile_dumps;
@@ -42,6 +43,7 @@ mod move_in;
 mod neighbours;
 mod old_keys;
 mod operator;
+mod ordinary_machine;
 mod people;
 mod pods;
 mod power;
@@ -65,6 +67,7 @@ mod traps;
 mod tutorial;
 mod update;
 mod upgrade;
+mod users_machine;
 mod visitor;
 mod volume_backups;
 mod volume_deploys;
@@ -112,6 +115,8 @@ const SCENARIOS: &[Scenario] = &[
     ("operator", operator::checks),
     ("drills", drills::checks),
     ("stock-debian", stock_debian::checks),
+    ("fresh-debian", fresh_debian::checks),
+    ("ordinary-machine", ordinary_machine::checks),
 ];
 
 /// The options that `./test` passes on.
