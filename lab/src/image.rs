@@ -226,7 +226,10 @@ async fn build(
     packages: &[String],
     progress: &UnboundedSender<String>,
 ) -> Result<(), ImageError> {
-    let command = Command::new("mmdebstrap").args(build_arguments(root, packages));
+    // If this process is killed, `timeout` ends all of the builder's processes. They would
+    // otherwise write to the directory of the next build.
+    let tied = Command::new("setpriv").args(["--pdeathsig", "TERM", "timeout", "0", "mmdebstrap"]);
+    let command = tied.args(build_arguments(root, packages));
     let result = run::follow(&command, |line| progress.send(line.to_owned()).unwrap_or_default())
         .await
         .map_err(|source| ImageError::Step {

@@ -26,7 +26,7 @@ const CA_DIRECTORY: &str = "/run/ennead-authorities";
 
 /// The prefix of the images that `scripts/base-images` builds in place of Docker Hub's. Under the
 /// originals' names, they would also replace those for Podman, which shares buildah's store.
-const STAND_INS: &str = "localhost/ennead-stand-in/";
+const STAND_INS: &str = "localhost/ennead-stand-in-";
 
 /// Removes this account's cache directory, and from its store the images of applications and the
 /// stand-ins. Other images stay.
@@ -48,7 +48,7 @@ pub async fn remove_caches() -> Result<(), CommandError> {
     removed.map(drop).or_exit(Exit::Internal)
 }
 
-/// Returns the names of the stand-ins and of applications' images, and the IDs of those without one.
+/// Returns the names of the stand-ins and of applications' images; IDs for those without a name.
 async fn own_images(host: &LocalHost) -> Vec<String> {
     let mut images = Vec::new();
     for (filter, prefix) in
@@ -230,8 +230,8 @@ pub(super) async fn pull(app: &App, image: &str) -> Result<String, CommandError>
     };
 
     // Fall back to an image that was built or pulled on this machine earlier.
-    let stand_in = format!("{STAND_INS}{}", image.trim_start_matches("docker.io/"));
-    for copy in [image, &stand_in.replacen("/library/", "/", 1)] {
+    let short = image.trim_start_matches("docker.io/").trim_start_matches("library/");
+    for copy in [image, &format!("{STAND_INS}{short}")] {
         if let Ok(local) = host.run_ok(&fetch(copy, "--policy=never")?).await {
             say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
             return Ok(local.stdout_text().trim().to_owned());

@@ -31,7 +31,7 @@ bring_bases() {
     while [ "$1" != -- ]; do
         # `scripts/base-images` may have built a stand-in. It counts unless the original is here.
         local name=$1 short=${1#docker.io/}
-        local stand_in=localhost/ennead-stand-in/${short#library/}
+        local stand_in=localhost/ennead-stand-in-${short#library/}
         if has_image "$stand_in" && ! has_image "$name"; then name=$stand_in; fi
 
         if ! id=$(buildah pull --quiet --policy=missing "${platform[@]}" "docker://$name"); then

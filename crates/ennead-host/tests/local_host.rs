@@ -102,9 +102,7 @@ async fn a_signal_is_reported_as_a_shell_does() {
 
 #[tokio::test]
 async fn another_user_has_its_own_groups_and_home() {
-    if !is_root() {
-        return;
-    }
+    assert!(is_root(), "NOT RUN: this needs root");
 
     let command = shell("id -un; id -gn; echo $HOME").user("nobody");
     let output = host().run_ok(&command).await.unwrap();
@@ -142,9 +140,7 @@ async fn a_file_is_replaced_whole_with_owner_and_mode() {
 
 #[tokio::test]
 async fn owner_and_group_are_set_by_name() {
-    if !is_root() {
-        return;
-    }
+    assert!(is_root(), "NOT RUN: this needs root");
 
     let (_keep, path) = directory();
     let sub = path.join("a/b");

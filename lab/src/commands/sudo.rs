@@ -78,7 +78,10 @@ pub(super) async fn run_again(
         files::make_private_directory(&lab.dir).or_exit(Exit::Internal)?;
     }
 
-    let mut line = ["sudo", PROXIES, "env"].map(str::to_owned).to_vec();
+    // It must end if this process is killed. The kernel sends no such signal to a set-user-ID
+    // program, so `timeout` passes it on.
+    let tied = "setpriv --pdeathsig TERM timeout --foreground 0".split(' ');
+    let mut line: Vec<String> = tied.chain(["sudo", PROXIES, "env"]).map(str::to_owned).collect();
     line.push(format!("ENNEAD_LAB={}", lab.name));
     line.push(format!("ENNEAD_LAB_STATE={}", lab.labs()));
     line.push(format!("{CALLERS_ARTIFACTS}={}", artifacts()));

@@ -47,7 +47,7 @@ pub async fn examine(labs: &Utf8Path, own_disks: bool) -> Vec<DoctorCheck> {
     checks
 }
 
-/// Like [`examine`], but returns only the first requirement of real servers that this machine lacks.
+/// Like [`examine`], but returns only the first missing requirement of real servers.
 pub async fn missing(labs: &Utf8Path, own_disks: bool) -> Option<DoctorCheck> {
     requirements(labs, own_disks).await.into_iter().find(|it| !it.ok && it.need == Need::Lab)
 }

@@ -2,6 +2,7 @@
 //! version 2 of control groups, AppArmor, ufw and 8 GB. Binaries and images come from outside,
 //! because compiling under emulation would take a day.
 
+use std::net::TcpListener;
 use std::process::Command;
 
 use ennead_components::artifact::PACKAGE_DIR;
@@ -39,14 +40,16 @@ pub(super) fn checks() -> Checks {
         machine.show("sudo iptables --list-rules FORWARD | grep -x -e '-P FORWARD DROP'");
         machine.show("./quickstart --database");
     });
-    visit.run("with `--egress`, servers get through the firewall", |machine| {
-        // QEMU's name server, which also listens on TCP.
-        let connect = "ssh seed-1 -- timeout 5 bash -c 'exec 3<> /dev/tcp/10.0.2.3/53'";
-        machine.show(&format!("{ENNEAD} lab up --egress; {ENNEAD} {connect}"));
-    });
     visit.run("a pod runs on a server that is larger than the machine", |machine| {
         machine.show(&format!("{ENNEAD} lab down"));
         machine.show(DEPLOY);
+    });
+    visit.run("with `--egress`, a server gets through the firewall", |machine| {
+        // For the guest, 10.0.2.2 is this machine's loopback interface.
+        let outside = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = format!("/dev/tcp/10.0.2.2/{}", outside.local_addr().unwrap().port());
+        machine.show("ennead lab up --egress");
+        machine.show(&format!("cd ~/one; ennead ssh one-1 -- timeout 5 bash -c ': > {target}'"));
     });
     visit.run("the removal leaves nothing, and nothing was harmed", |machine| {
         machine.expect_removal_to_leave_nothing();

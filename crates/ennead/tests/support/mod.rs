@@ -116,8 +116,8 @@ impl Place {
         place
     }
 
-    /// Like [`Place::with_lab`], but the lab is below a shared mount, as on every machine that boots
-    /// with systemd. Needs root.
+    /// Like [`Place::with_lab`], but the lab is below a shared mount, as on every machine that
+    /// boots with systemd. Needs root.
     pub(crate) fn with_lab_on_shared_mount(lab: &str, spec: &str, arguments: &[&str]) -> Self {
         let mut place = Self::new(lab, spec);
         place.start_remover();

@@ -1,4 +1,4 @@
-//! A user's machine: a Debian 13 without ennead's packages, with Docker's, and an account with sudo.
+//! A user's machine: Debian 13 without ennead's packages, with Docker's, and an account with sudo.
 //! The scenarios `fresh-debian` and `ordinary-machine` run the README's commands on one.
 
 use std::cell::RefCell;
