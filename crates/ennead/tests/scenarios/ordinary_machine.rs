@@ -30,9 +30,10 @@ printf '%s\n' 'FROM scratch' 'COPY busybox /bin/' 'RUN ["/bin/busybox", "touch",
 ennead lab up; ennead up; ennead deploy; ennead app exec page -- /bin/busybox ls /built"#;
 
 /// Runs `lab doctor` in a control group that looks like the root, as in a privileged container.
-const IN_A_CONTAINER: &str = "sudo systemd-run --quiet --scope --property Delegate=yes \
-    unshare --cgroup --mount sh -ec \
-    'umount /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; ennead lab doctor --lab-state /var/tmp'";
+const IN_A_CONTAINER: &str = r#"sudo unshare --pid --fork --mount-proc sh -ec '
+mkdir /sys/fs/cgroup/container; echo 0 > /sys/fs/cgroup/container/cgroup.procs
+exec unshare --cgroup sh -ec "umount /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup
+    ennead lab doctor --lab-state /var/tmp"'"#;
 
 pub(super) fn checks() -> Checks {
     let mut visit = Visit::new("guest", start);
@@ -45,9 +46,9 @@ pub(super) fn checks() -> Checks {
         machine.show(DEPLOY);
     });
     visit.run("with `--egress`, a server gets through the firewall", |machine| {
-        // For the guest, 10.0.2.2 is this machine's loopback interface.
+        // For the guest, 192.0.2.2 is this machine's loopback interface.
         let outside = TcpListener::bind("127.0.0.1:0").unwrap();
-        let target = format!("/dev/tcp/10.0.2.2/{}", outside.local_addr().unwrap().port());
+        let target = format!("/dev/tcp/192.0.2.2/{}", outside.local_addr().unwrap().port());
         machine.show("ennead lab up --egress");
         machine.show(&format!("cd ~/one; ennead ssh one-1 -- timeout 5 bash -c ': > {target}'"));
     });
