@@ -9,7 +9,6 @@
 mod support;
 
 mod lab {
-    mod buckets;
     mod builds;
     mod faults;
     mod first_run;

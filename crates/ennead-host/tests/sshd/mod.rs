@@ -82,17 +82,23 @@ impl Sshd {
     /// Kills sshd and its sessions, which breaks all connections.
     pub(crate) fn kill(&mut self) {
         let Some(mut child) = self.child.take() else { return };
-        let listener = child.id();
-        let sessions = format!("/proc/{listener}/task/{listener}/children");
-        let sessions = std::fs::read_to_string(sessions).unwrap_or_default();
+        // Since OpenSSH 9.8, a connection belongs to a grandchild.
+        let mut sessions = children(&child.id().to_string());
+        let grandchildren: Vec<String> = sessions.iter().flat_map(|it| children(it)).collect();
+        sessions.extend(grandchildren);
 
         // Any of these processes may have ended already.
         let _ = child.kill();
         let _ = child.wait();
         let mut kill = Process::new("kill");
-        kill.arg("-KILL").args(sessions.split_whitespace()).stderr(Stdio::null());
+        kill.arg("-KILL").args(sessions).stderr(Stdio::null());
         let _ = kill.status();
     }
+}
+
+fn children(process: &str) -> Vec<String> {
+    let listed = std::fs::read_to_string(format!("/proc/{process}/task/{process}/children"));
+    listed.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
 }
 
 impl Drop for Sshd {

@@ -9,8 +9,10 @@ mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" overlay 
 program=$2 test=$3; shift 3
 cp -r "$(dirname "$0")"/*.py "$@" /mnt/root/srv; cd /mnt/root; chmod -R a+rX srv
 mount -t proc proc proc; mount -t tmpfs tmpfs dev; mkdir -m 1777 dev/shm; ln -s /proc/self/fd dev/fd
-touch dev/null dev/urandom usr/local/bin/ennead
-for device in null urandom; do mount --bind /dev/$device dev/$device; done; mount --bind "$program" usr/local/bin/ennead
+touch dev/null dev/urandom
+for device in null urandom; do mount --bind /dev/$device dev/$device; done
+# A copy, because services run it, and the original may be for its owner alone.
+install "$program" usr/local/bin/ennead
 mkdir -p host/usr host/etc host/dev host/tmp; for part in usr etc; do mount --bind -o ro /$part host/$part; done
 mount --rbind dev host/dev; mount --bind tmp host/tmp; ln -s usr/bin usr/lib usr/lib64 host
 # shellcheck disable=SC2086 # The test may have arguments.

@@ -3,14 +3,27 @@
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::preset;
+use crate::support::{Place, preset};
 
 const BUCKET: &str = "\n[components.backup]\nbucket = \"backup\"\n\n[buckets.backup]\n";
 /// The node that makes the backups while it runs.
 const FIRST: &str = "seed-1";
 
+const TWO_BUCKETS: &str = r#"
+[components.backup]
+bucket = "backup"
+
+[buckets.backup]
+[buckets.files]
+
+[apps.shop]
+image = "example.com/shop:1"
+bucket = "files"
+"#;
+
 pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("bucket", &format!("{}{BUCKET}", preset("seed"))));
+    checks.run("`up` refuses an application's key that opens the backups", refuse_an_open_key);
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();
         wait_for_a_backup(lab);
@@ -33,6 +46,27 @@ pub(super) fn checks() -> Checks {
     });
 
     checks
+}
+
+/// Uses a lab of its own, whose buckets are all in one project.
+fn refuse_an_open_key(_: &TestLab) {
+    let platform = preset("compact").split("[apps.").next().unwrap();
+    let place = Place::with_lab("project", &[platform, TWO_BUCKETS].concat(), &["--one-project"]);
+
+    // Right after this check, `up` asks the cloud. The fault stops it there, so it boots no
+    // servers.
+    let up = |arguments: &[&str]| {
+        let fault = "lab fault api refuse --path /networks --code unauthorized --times 99";
+        place.ennead(&fault.split(' ').collect::<Vec<_>>()).expect_code(0);
+        place.ennead(&[&["up"], arguments].concat())
+    };
+
+    up(&[]).expect_error("shop could delete the backups").expect_hint("another project");
+    up(&["--allow-open-backups"]).expect_error("unauthorized");
+
+    place.ennead(&["lab", "up", "--one-project=false"]).expect_code(0);
+    let passed = up(&[]).expect_error("unauthorized");
+    assert!(passed.err.contains("testing that the key of shop is refused"), "{passed:?}");
 }
 
 #[track_caller]
