@@ -80,7 +80,7 @@ fn note_path() -> Utf8PathBuf {
 }
 
 fn note(controllers: &BTreeSet<String>) -> Result<(), Cause> {
-    Ok(files::write(&note_path(), Vec::from_iter(controllers.iter().cloned()).join(" "))?)
+    Ok(files::write(&note_path(), controllers.iter().cloned().collect::<Vec<_>>().join(" "))?)
 }
 
 /// Returns the words in a file; none if it is missing.
