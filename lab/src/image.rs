@@ -228,8 +228,10 @@ async fn build(
 ) -> Result<(), ImageError> {
     // If this process is killed, `timeout` ends all of the builder's processes. They would
     // otherwise write to the directory of the next build.
-    let tied = Command::new("setpriv").args(["--pdeathsig", "TERM", "timeout", "0", "mmdebstrap"]);
-    let command = tied.args(build_arguments(root, packages));
+    let tied = Command::new("setpriv").args(["--pdeathsig", "TERM", "timeout", "0"]);
+    // Debian 13's mmdebstrap makes all mounts of its namespace private, and leaves them so.
+    let builder = tied.args(["unshare", "--mount", "mmdebstrap"]);
+    let command = builder.args(build_arguments(root, packages));
     let result = run::follow(&command, |line| progress.send(line.to_owned()).unwrap_or_default())
         .await
         .map_err(|source| ImageError::Step {
