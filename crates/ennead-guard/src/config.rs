@@ -42,9 +42,6 @@ pub struct Config {
     /// Kubernetes workers that this guard watches; empty unless an API server runs on its node.
     #[serde(default)]
     pub workers: BTreeMap<NodeName, Worker>,
-    /// The volumes of applications, as earlier versions wrote them. They now have their own file.
-    #[serde(default)]
-    pub volumes: Option<Volumes>,
     /// Whether to make this node's kernel refuse connections to a dead node. False if other nodes
     /// share the kernel, as in tests.
     #[serde(default = "yes")]

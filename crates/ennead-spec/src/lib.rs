@@ -20,7 +20,6 @@ mod presets;
 mod promise;
 #[cfg(test)]
 mod reference;
-mod renamed;
 mod routes;
 mod spec;
 mod supabase;
@@ -31,5 +30,5 @@ pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};
 pub use promise::Promise;
 pub use spec::{CloudSpec, LAB_ENDPOINT, OperatorSpec, Spec, TokenSource};
-pub use supabase::{ExtensionStep, Migration, Migrations, Project};
+pub use supabase::{Access, ExtensionStep, Migration, Migrations, Project};
 pub use text::{Places, Position};

@@ -98,9 +98,6 @@ fn options_finding(path: &str, message: &str) -> Finding {
     let unknown = quoted.next().unwrap_or_default();
 
     if message.starts_with("unknown field") {
-        if let Some(finding) = crate::renamed::former_key(path) {
-            return finding;
-        }
         let hint = did_you_mean(unknown, "keys here", quoted);
         return Finding::error("unknown-key", path, "unknown key").hint(hint);
     }

@@ -1,10 +1,9 @@
 //! Creates the passwords, keys and certificates that a vault lacks.
 
-use ennead_components::kubernetes;
 use jiff::Timestamp;
 
 use crate::VaultError;
-use crate::contents::{Authority, FORMAT_VERSION, Password, Secret, Vault};
+use crate::contents::{Authority, FORMAT_VERSION, Password, Vault};
 use crate::keys::{ssh_key_pair, wireguard_key_pair};
 use crate::requirements::{LeafRequest, Requirements};
 use crate::secrets::random_value;
@@ -57,7 +56,7 @@ impl Vault {
                 Some(secret) if secret.kind == *kind => continue,
                 Some(secret) => secret.kind.clone_from(kind),
                 None => {
-                    let value = self.first_value(name);
+                    let value = random_value(name);
                     let (kind, since) = (kind.clone(), Some(now));
                     let (earlier, changes) = (Vec::new(), Vec::new());
                     let password = Password { kind, value, since, other: None, earlier, changes };
@@ -96,15 +95,6 @@ impl Vault {
             }
         }
         Ok(changed)
-    }
-
-    fn first_value(&self, name: &str) -> Secret {
-        // Until version 0.2, K3s had this secret as its token, and it cannot take another one.
-        let former = self.secrets.get(kubernetes::SECRET);
-        match former.filter(|_| name == kubernetes::K3S_TOKEN_SECRET) {
-            Some(former) => former.value.clone(),
-            None => random_value(name),
-        }
     }
 
     fn renew(&mut self, wanted: &Requirements, now: Timestamp) -> Result<bool, VaultError> {

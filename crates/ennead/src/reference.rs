@@ -9,7 +9,7 @@ use clap::CommandFactory;
 use clap::error::ErrorKind;
 
 use crate::cli::groups::groups;
-use crate::cli::{Cli, command_line, renamed};
+use crate::cli::{Cli, command_line};
 use crate::exit_code::Exit;
 
 const CONFIRMATION: &str = "## Confirmation
@@ -49,12 +49,6 @@ fn cli_page() -> String {
     }
 
     add_command(&mut page, &root);
-
-    page.push_str("\n## Former names\n\nEach of these fails, and prints its replacement.\n\n");
-    page.push_str("| 0.2.0 | now |\n|---|---|\n");
-    for (old, new) in renamed::table() {
-        writeln!(page, "| `{old}` | `{new}` |").unwrap();
-    }
     page
 }
 

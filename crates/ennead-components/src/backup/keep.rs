@@ -158,8 +158,7 @@ pub async fn revert(
     apply::stop_backups(host, Store::Disk).await?;
 
     let states = kept_states(host).await?;
-    // A node that `up` has not upgraded yet has no list.
-    for index in 0..passphrases.len().max(1) {
+    for index in 0..passphrases.len() {
         let (config, suffix) = match passphrases.get(index..=index).filter(|_| index > 0) {
             Some(earlier) => {
                 let one = Generations::with(host, Store::Disk.config(), None, earlier).await?;

@@ -55,14 +55,10 @@ async fn access(host: &dyn Host) -> Result<bool, ComponentError> {
     let options = ["--server-side", "--force-conflicts", "--validate=false"];
     let files = ["--filename", ACCESS_PATH, "--filename", ADMISSION_PATH];
     let apply = kubectl().arg("apply").args(options).args(files);
-    // Version 0.2.0 created this policy.
-    let kinds = "mutatingadmissionpolicybindings,mutatingadmissionpolicies";
-    let delete = kubectl().args(["delete", kinds, "ennead-earlier-versions", "--ignore-not-found"]);
 
     // An API server that has just started does not answer yet.
     let applied = wait_until(ACCESS_MAX, PAUSE, || async {
-        host.run_ok(&apply).await.map_err(|error| error.to_string())?;
-        host.run_ok(&delete).await.map(drop).map_err(|error| error.to_string())
+        host.run_ok(&apply).await.map(drop).map_err(|error| error.to_string())
     });
     applied.await.map(|()| false).map_err(|error| ComponentError::Answer {
         component: NAME,
@@ -115,22 +111,4 @@ async fn forget(host: &dyn Host, workers: &[NodeName]) -> Result<bool, Component
     let delete = kubectl().args(["delete", "nodes", "--ignore-not-found", "--wait=false"]);
     host.run_ok(&delete.args(gone)).await?;
     Ok(true)
-}
-
-#[cfg(test)]
-mod tests {
-    use ennead_host::FakeHost;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn an_upgrade_removes_the_policy_for_earlier_versions() {
-        let host = FakeHost::new("n1").answer(super::super::program().as_str(), 0, "");
-        access(&host).await.unwrap();
-
-        let lines = host.lines();
-        let removes =
-            |line: &String| line.contains(" delete ") && line.contains("earlier-versions");
-        assert!(lines.iter().any(removes), "{lines:?}");
-    }
 }

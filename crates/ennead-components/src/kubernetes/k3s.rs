@@ -26,7 +26,7 @@ pub(crate) const JOIN_PORT: u16 = API_PORT - 1;
 pub(crate) const CONFIG_PATH: &str = "/etc/rancher/k3s/config.yaml";
 
 /// The token of control planes. K3s encrypts its own keys with it.
-pub const TOKEN_SECRET: &str = "k3s-token";
+pub(super) const TOKEN_SECRET: &str = "k3s-token";
 /// The secret with which workers join. It grants no other access.
 const JOIN_SECRET: &str = "kubernetes-join";
 const JOIN_PATH: &str = "/etc/kubernetes/join";

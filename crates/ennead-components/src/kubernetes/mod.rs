@@ -27,7 +27,6 @@ pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
 pub use action::Action;
 pub use apply::{drain, uncordon};
-pub use k3s::TOKEN_SECRET as K3S_TOKEN_SECRET;
 pub use observe::short_of_replicas;
 pub use plan::{API_PORT, NODE_PORTS, SECRET};
 pub use spec::{Distribution, Options};

@@ -6,7 +6,7 @@ mod renew;
 mod spec;
 
 pub use plan::PASSWORDS;
-pub(crate) use plan::{await_lookup, memory_mib};
+pub(crate) use plan::memory_mib;
 pub(crate) use renew::Renewal;
 pub use spec::Options;
 

@@ -97,17 +97,6 @@ fn lookup_login() -> String {
     format!("host={socket} port={} user={role}", postgres::PORT)
 }
 
-/// Returns an action that keeps a pooler from loading settings with which no client could log in.
-/// It waits while the instance answers, but not in the platform's database. `login` is a connection
-/// string without a database, for the account `user`.
-pub(crate) fn await_lookup(user: &str, login: &str) -> NodeAction {
-    let script = r#"opens() { psql -Xwc '' "$0 connect_timeout=2 dbname=$1"; }
-        opens "$1" || ! opens postgres"#;
-    let argv = ["sh", "-c", script, login, postgres::PLATFORM].map(str::to_owned).to_vec();
-    let condition = Condition::Command { argv, user: user.to_owned(), stdout_contains: None };
-    NodeAction::WaitUntil { condition, deadline_s: HEALTH_DEADLINE_S }
-}
-
 fn renewal() -> Renewal<'static> {
     let socket = postgres::SOCKET_DIRECTORY;
     Renewal {
@@ -169,7 +158,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(DROP_IN_PATH, render(&DropIn { files_max: FILES_MAX })),
             renewal().file(),
         ],
-        prepare: vec![await_lookup(postgres::USER, &lookup_login())],
         priorities: vec![("pgbouncer.service".to_owned(), Priority::Query)],
         units: vec![
             unit(

@@ -82,11 +82,6 @@ fn renewal() -> pgbouncer::Renewal<'static> {
     }
 }
 
-fn await_lookup() -> NodeAction {
-    let tls = format!("sslmode=require sslcert={} sslkey={KEY_PATH}", OWN.cert_path());
-    pgbouncer::await_lookup(USER, &format!("host=127.0.0.1 port={ROUTE_PORT} user={USER} {tls}"))
-}
-
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
     let route = Route { node, instances: context.fleet.running(components::POSTGRES).collect() };
     // This password is never used, but without one, any client could log in as the role.
@@ -160,7 +155,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             "keeps clients of the workers' poolers from using their own role",
         )],
         files: files(context, node),
-        prepare: vec![await_lookup()],
         priorities: ["", "-route"]
             .map(|name| (format!("{USER}{name}.service"), Priority::Query))
             .into(),

@@ -25,9 +25,8 @@ const FOUNDED_DEADLINE: Duration = Duration::from_secs(85);
 const FOUNDER_DEADLINE: Duration = Duration::from_mins(1);
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Whether `postgres` is closed although no pooler can need it. Otherwise, `up` opens it last.
-const IS_NEW: &str =
-    "SELECT to_regproc('pooler.lookup') IS NULL AND to_regrole('\"ennead-guests\"') IS NULL";
+/// Whether applications cannot open the database `postgres` yet.
+const IS_CLOSED: &str = "SELECT to_regrole('\"ennead-guests\"') IS NULL";
 
 pub(super) async fn apply(
     host: &dyn Host,
@@ -148,8 +147,8 @@ async fn catch_up(host: &dyn Host) -> Result<bool, ComponentError> {
 async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, ComponentError> {
     let roles = host.run_ok(&script(&database.roles_sql)).await?;
 
-    let is_new = host.run_ok(&query(IS_NEW)).await?.stdout_text().trim() == "t";
-    if is_new {
+    let is_closed = host.run_ok(&query(IS_CLOSED)).await?.stdout_text().trim() == "t";
+    if is_closed {
         host.run_ok(&request(&Request::OpenPostgres)).await?;
     }
 
@@ -166,7 +165,7 @@ async fn create_missing(host: &dyn Host, database: &Database) -> Result<bool, Co
     }
 
     host.run_ok(&request(&Request::Harden(None))).await?;
-    Ok(is_new || lacks_login || !roles.stdout.is_empty())
+    Ok(is_closed || lacks_login || !roles.stdout.is_empty())
 }
 
 /// Returns the instance's role once it is settled: the primary, or a replica that receives WAL.

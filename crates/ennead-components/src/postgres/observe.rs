@@ -18,8 +18,6 @@ const SQL: &str = include_str!("observe.sql");
 
 /// The fact with a sentence about a replica that is far behind.
 const CATCHING_UP: &str = "catching_up";
-/// The fact that a primary has while applications cannot open the database `postgres`.
-pub const CLOSED: &str = "closed";
 /// The fact of an instance that passes its health check, but whose own answer is an error.
 pub const UNKNOWN_ROLE: &str = "unknown_role";
 
@@ -55,9 +53,6 @@ struct Row {
     overridden: Option<String>,
     /// The limit and the open connections of each database, as JSON.
     shares: Option<String>,
-    /// Whether applications cannot open the database `postgres` yet.
-    #[serde(default)]
-    is_closed: bool,
     connections: u32,
 }
 
@@ -130,7 +125,6 @@ fn observed(row: Row) -> Observed {
             let sentences: Vec<String> = row.following.into_iter().map(|(_, text)| text).collect();
             facts.insert("following".to_owned(), sentences.join("; "));
         }
-        facts.extend(row.is_closed.then(|| (CLOSED.to_owned(), "postgres".to_owned())));
     }
 
     let role = if row.in_recovery { Role::Replica } else { Role::Primary };

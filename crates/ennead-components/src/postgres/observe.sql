@@ -39,5 +39,4 @@ SELECT row_to_json(seen) FROM (SELECT
         LEFT JOIN (SELECT usesysid, count(*) AS sessions FROM pg_stat_activity WHERE backend_type = 'client backend' GROUP BY 1) used
             ON usesysid = r.oid
         WHERE rolconnlimit > 0 GROUP BY 1) databases) AS shares,
-    to_regrole('"ennead-guests"') IS NULL AS is_closed,
     (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections) seen

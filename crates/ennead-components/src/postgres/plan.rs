@@ -1,7 +1,7 @@
 //! What PostgreSQL and Patroni need on a node.
 
 use askama::Template;
-use ennead_database::superuser::{GUESTS, LOGIN_DIGITS, Request};
+use ennead_database::superuser::{GUESTS, LOGIN_DIGITS};
 use ennead_model::{
     ComponentName, Condition, Node, NodeAction, OnChange, Ref, RefKind, components,
 };
@@ -202,9 +202,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
-        health: Some(health(node, &["--command", HAS_PLATFORM])),
-        // In an upgrade, the replicas change before the primary has the platform's database.
-        gate: Some(health(node, &[])),
+        health: Some(health(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
         disruption: Disruption::OneAtATime,
         memory_mib: memory_mib(context, node),
@@ -353,19 +351,6 @@ pub fn bootstrap() -> NodeAction {
     Action::BootstrapDatabase(database).to_node_action()
 }
 
-/// Returns the action with which a primary lets applications open the database `postgres`. Poolers
-/// of earlier versions cannot look up passwords after it.
-pub fn open_postgres() -> NodeAction {
-    let open = super::request(&Request::OpenPostgres);
-    NodeAction::Command {
-        stdin: open.stdin_text().map(str::to_owned),
-        argv: open.into_argv(),
-        user: USER.to_owned(),
-        unless: None,
-        deadline_s: HEALTH_DEADLINE_S,
-    }
-}
-
 fn restart(context: &Context<'_>, node: &Node) -> Restart {
     let mut settings = cluster_settings(context);
     Restart {
@@ -453,13 +438,13 @@ fn secrets() -> Vec<SecretRequest> {
 }
 
 /// Healthy if Patroni answers, and the instance either is the primary or receives the primary's
-/// WAL. `more` has further arguments of `psql`.
-fn health(node: &Node, more: &[&str]) -> Condition {
+/// WAL.
+fn health(node: &Node) -> Condition {
     Condition::All {
         of: vec![
             https_ok(format!("https://{}:{REST_PORT}/readiness", node.address)),
             Condition::Command {
-                argv: super::query(SETTLED_ROLE).args(more.iter().copied()).into_argv(),
+                argv: super::query(SETTLED_ROLE).args(["--command", HAS_PLATFORM]).into_argv(),
                 user: USER.to_owned(),
                 stdout_contains: Some("settled".to_owned()),
             },

@@ -1,7 +1,7 @@
 //! Opens the database `postgres` to applications, which can write nothing there.
 //!
 //! `pg_hba.conf` admits only members of a role that exists once the database has been cleaned. So
-//! it is closed in an older backup, and until an upgrade has ended.
+//! it is closed on a new instance, and in an older backup.
 
 use super::Instance;
 use super::roles::login_endings;

@@ -8,17 +8,14 @@ BEGIN
     RAISE 'the database ennead-platform is not complete: run `ennead up`';
   END IF;
 
-  -- What earlier versions have kept here.
+  -- What a restored backup of an earlier version has here.
   DROP SCHEMA IF EXISTS pooler CASCADE;
   BEGIN
     DROP EXTENSION IF EXISTS pg_stat_statements;
   EXCEPTION WHEN dependent_objects_still_exist THEN
     -- An operator's view needs it. Its schema is closed below.
   END;
-  -- A backup that began before the upgrade could not end without them.
-  IF NOT EXISTS (SELECT FROM pg_stat_activity WHERE (usename, datname) = ('ennead-backup', 'postgres')) THEN
-    REVOKE ALL ON FUNCTION pg_backup_start, pg_backup_stop, pg_create_restore_point, pg_switch_wal FROM "ennead-backup";
-  END IF;
+  REVOKE ALL ON FUNCTION pg_backup_start, pg_backup_stop, pg_create_restore_point, pg_switch_wal FROM "ennead-backup";
 
   -- Privileges, because a session can override `default_transaction_read_only`.
   REVOKE CREATE, TEMPORARY ON DATABASE postgres FROM PUBLIC;

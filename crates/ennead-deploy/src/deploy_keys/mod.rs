@@ -63,9 +63,8 @@ pub struct Token {
 /// What a key asks of a node.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Fails unless these applications could be deployed. Nodes that would not compare the
-    /// versions know it only by its former name, so they refuse it.
-    #[serde(rename = "CheckDeploy", alias = "Check")]
+    /// Fails unless these applications could be deployed.
+    #[serde(rename = "CheckDeploy")]
     Check {
         apps: Vec<App>,
     },

@@ -24,7 +24,7 @@ fn app(name: &str) -> App {
 fn requests(name: &str) -> Vec<Request> {
     let (shop, named) = (app("shop"), app(name));
     let sent = [
-        json!({ "Check": { "apps": [shop, named] } }),
+        json!({ "CheckDeploy": { "apps": [shop, named] } }),
         json!({ "Lacks": { "app": name, "digests": [] } }),
         json!({ "Put": { "app": name, "registry": 0 } }),
         json!({ "Deploy": { "app": named, "digest": "", "origin": Origin::default() } }),

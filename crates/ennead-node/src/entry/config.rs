@@ -78,9 +78,8 @@ pub(super) struct Acme {
     pub(super) directory: String,
     /// Contact address for the CA.
     pub(super) contact: String,
-    /// The names that users connect to. Only earlier versions wrote them here, and not into a file
-    /// of their own.
-    #[serde(default)]
+    /// The names that users connect to. They come from a file of their own.
+    #[serde(skip)]
     pub(super) names: Vec<String>,
     /// The directory from which HAProxy reads certificates.
     #[serde(rename = "folder")]

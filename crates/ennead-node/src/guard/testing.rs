@@ -32,7 +32,6 @@ pub(crate) fn config(
     };
 
     Config {
-        volumes: None,
         format_version: CONFIG_VERSION,
         node: name("own"),
         scope: "s".to_owned(),

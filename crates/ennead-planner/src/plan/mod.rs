@@ -133,7 +133,6 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
 
     whole.steps.extend(binary::restart_plan(input).steps);
     whole.steps.extend(upgrade::workers_plan(input).steps);
-    whole.steps.extend(upgrade::open_postgres_plan(input).steps);
     whole.steps.extend(upgrade::finish(input));
     whole.steps.extend(leave::leave_plan(input).steps);
     whole.steps.extend(move_volumes::gather_plan(input).steps);
@@ -159,9 +158,6 @@ pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
     }
     if next.is_empty() {
         next = upgrade::workers_plan(input);
-    }
-    if next.is_empty() {
-        next = upgrade::open_postgres_plan(input);
     }
     if next.is_empty() {
         next.steps = upgrade::finish(input);
@@ -219,7 +215,7 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
 /// Returns how many plans it may take until the platform matches the spec. The first creates
 /// servers and their components. The second handles nodes that did not answer before. Changing
 /// server types takes one more, and the settings that depend on them another. Each server that is
-/// removed takes two, and so does a new binary. The end of an upgrade takes three. The rest allows
+/// removed takes two, and so does a new binary. The end of an upgrade takes two. The rest allows
 /// for concurrent changes.
 pub fn rounds_max(fleet: &Fleet, inventory: &Inventory) -> u32 {
     retire::dropped(fleet, inventory).fold(12, |rounds, _| rounds + 2)

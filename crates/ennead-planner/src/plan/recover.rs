@@ -55,7 +55,7 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     }
 
     "the restored database may have older passwords".clone_into(&mut steps.why);
-    let roles = vec![postgres::bootstrap(), postgres::open_postgres()];
+    let roles = vec![postgres::bootstrap()];
     let order = steps.one_time_order(&leader.name, components::POSTGRES, roles);
     steps.send(leader, "set-passwords", order);
 

@@ -5,11 +5,10 @@
 //!    versions refuse the platform.
 //! 3. The usual steps, but without workers that get a new minor version of Kubernetes.
 //! 4. Drain and change these workers, one after another. So the control plane is first.
-//! 5. Let applications open the database `postgres`, which no pooler uses now.
-//! 6. Remove the label with the old version. From then on, `deploy` works again.
+//! 5. Remove the label with the old version. From then on, `deploy` works again.
 
 use ennead_components::kubernetes::minor::{self, Minor};
-use ennead_components::{ALL, kubelet, order_for, postgres};
+use ennead_components::{ALL, kubelet, order_for};
 use ennead_model::inventory::{LABEL_UPGRADE_FROM, LABEL_VERSION};
 use ennead_model::{Blocked, CloudAction, Known, Node, NodeName, Plan, Step, StepId, components};
 
@@ -55,23 +54,6 @@ pub(super) fn labels_first(input: &PlanInput<'_>, mut plan: Plan) -> Plan {
     }
     plan.steps.splice(..0, labels);
     plan
-}
-
-/// Opens the database `postgres` if the primary reports it as closed. Every pooler must have its
-/// order by then.
-pub(super) fn open_postgres_plan(input: &PlanInput<'_>) -> Plan {
-    let mut steps = Steps::new(input, input.fleet);
-    "applications cannot open the database `postgres` yet".clone_into(&mut steps.why);
-
-    for node in input.fleet.running(components::POSTGRES) {
-        let instance = input.inventory.observation(node.name.as_str(), components::POSTGRES);
-        if instance.is_some_and(|it| it.facts.contains_key(postgres::CLOSED)) {
-            let open = vec![postgres::open_postgres()];
-            let order = steps.one_time_order(&node.name, components::POSTGRES, open);
-            steps.send(node, "open-postgres", order);
-        }
-    }
-    steps.plan()
 }
 
 /// Returns the steps that end an upgrade, for when nothing else is left of it.
@@ -189,7 +171,7 @@ mod tests {
     /// their labels, and the release in between would be refused as older.
     #[test]
     fn the_oldest_release_that_is_upgraded_is_at_most_one_minor_of_kubernetes_behind() {
-        let (release, its_kubernetes) = (Version::new(0, 2, 0), Minor(36));
+        let (release, its_kubernetes) = (Version::new(0, 3, 0), Minor(36));
         assert_eq!(UPGRADES_FROM, release, "name its Kubernetes here");
         for artifact in [KUBE, K3S] {
             assert!(Minor::of(artifact) <= its_kubernetes.next(), "raise UPGRADES_FROM");

@@ -217,9 +217,7 @@ impl<'d, 't> Section<'d, 't> {
 
         for key in self.table.keys() {
             let name: &str = key.get_ref();
-            if let Some(finding) = crate::renamed::former_key(&self.place(name)) {
-                self.note(finding);
-            } else if !known.contains(&name) {
+            if !known.contains(&name) {
                 let mut keys = known.clone();
                 keys.sort_unstable();
                 keys.dedup();

@@ -244,12 +244,8 @@ impl Job<'_> {
         let target = self.open_target().await?;
         target.run("BEGIN; UPDATE ennead_import.state SET is_complete = true").await?;
 
-        // An import that an earlier version has begun lacks the column.
-        let can_store = "SELECT FROM ennead_import.state WHERE to_jsonb(state) ? 'compared'";
-        if target.finds(can_store, &[]).await? {
-            let store = "UPDATE ennead_import.state SET compared = $1";
-            target.execute(store, &[&json!(differences).to_string()]).await?;
-        }
+        let store = "UPDATE ennead_import.state SET compared = $1";
+        target.execute(store, &[&json!(differences).to_string()]).await?;
         target.run(sql!("ALTER SUBSCRIPTION {} DISABLE; COMMIT", self.order.publication)).await
     }
 
@@ -277,7 +273,7 @@ impl Job<'_> {
         self.fill_views().await?;
 
         let target = self.open_target().await?;
-        let stored = "SELECT (to_jsonb(state) ->> 'compared')::json FROM ennead_import.state";
+        let stored = "SELECT compared::json FROM ennead_import.state";
         if let Some(differences) = target.value::<Option<Vec<Difference>>>(stored, &[]).await? {
             self.say(
                 "The last comparison was interrupted, and the database takes writes already. So the \
@@ -287,7 +283,7 @@ impl Job<'_> {
             return self.unsubscribe().await;
         }
 
-        // An earlier version has begun this import, so nothing is stored.
+        // No comparison is stored, so make a new one.
         self.say("The database takes writes already, so what differs may have been written since.");
         let mut found = self.target_side(&target).schema().await?;
         found.extend(sequences_and_rows(&target).await?);

@@ -7,7 +7,7 @@
 use clap::CommandFactory as _;
 use clap::error::{ContextKind, ErrorKind};
 
-use super::{Cli, renamed, split_at_command};
+use super::{Cli, guesses, split_at_command};
 
 /// What stands for a value that is not known before the text is printed.
 const PLACEHOLDER: &str = "{}";
@@ -54,15 +54,15 @@ impl Parsers {
         Self { operator: with_any_values(Cli::command()), agent }
     }
 
-    /// Returns whether a word begins a command, or once did.
+    /// Returns whether a word begins a command, or a known guess.
     fn knows(&self, word: &str) -> bool {
         self.operator.find_subcommand(word).is_some()
-            || renamed::explain(&[word.to_owned()]).is_some()
+            || guesses::explain(&[word.to_owned()]).is_some()
     }
 
     /// Returns what is wrong with the arguments.
     fn mistake(&mut self, words: &[String]) -> Option<String> {
-        if let Some(error) = renamed::explain(words) {
+        if let Some(error) = guesses::explain(words) {
             return Some(error.message);
         }
 

@@ -10,6 +10,7 @@ pub(crate) mod backup;
 pub(crate) mod database;
 pub(crate) mod drill;
 pub(crate) mod groups;
+pub(crate) mod guesses;
 pub(crate) mod logs;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
@@ -17,7 +18,6 @@ mod mentions;
 pub(crate) mod new_project;
 pub(crate) mod nodes;
 pub(crate) mod people;
-pub(crate) mod renamed;
 pub(crate) mod secrets;
 mod versions;
 pub(crate) mod volume;

@@ -112,24 +112,6 @@ fn error_findings_stop_everything_with_one_line_each() {
 }
 
 #[test]
-fn a_former_key_of_a_disk_names_the_new_one_and_is_never_read_as_a_removal() {
-    for (former, new) in [
-        ("[volumes.data]\nnode = \"seed-1\"\nsize_gb = 10\n", "[disks.NAME]"),
-        ("[components.postgres]\nvolume_gb = 10\n", "`disk_gb`"),
-    ] {
-        let place = Place::new("cli", &[preset("seed"), former].concat());
-        for command in [&["check"][..], &["plan"], &["up"]] {
-            let answer = place.ennead(command).expect_code(3);
-            assert!(answer.out.contains(new) || answer.err.contains(new), "{answer:?}");
-        }
-
-        let renamed = former.replace("volume", "disk");
-        place.put("ennead.toml", &[preset("seed"), &renamed].concat());
-        place.ennead(&["check"]).expect_code(0);
-    }
-}
-
-#[test]
 fn an_unreachable_endpoint_is_named() {
     let place = Place::new("cli", preset("seed"));
     let answer = place.ennead(&["plan"]).expect_code(2).expect_error("lab");

@@ -1,4 +1,4 @@
-//! Tests former names, the rule for confirmation, and options that must not be ignored.
+//! Tests guessed names, the rule for confirmation, and options that must not be ignored.
 
 use crate::support::{Answer, Place};
 
@@ -11,31 +11,17 @@ fn refused(line: &str) -> Answer {
 }
 
 #[test]
-fn a_former_command_fails_with_the_whole_new_command_line() {
+fn a_guessed_command_fails_with_the_whole_right_command_line() {
     for (old, new) in [
-        ("apps shop --json", "app list shop --json"),
-        ("--spec run -v run shop -- ls --yes *", "--spec run -v app run shop -- ls --yes '*'"),
-        ("deploy-keys list", "app deploy-key list"),
-        ("maintenance db-1 --end", "node maintenance db-1 --end"),
-        ("etcd recover db-1 --yes", "node recover-etcd db-1 --confirm NAME"),
-        ("secrets rotate --all", "secret rotate --all"),
-        ("backup", "backup create"),
-        ("backup --full", "backup create --full"),
-        ("backup revert", "backup repair"),
-        ("restore --remove-copy", "backup remove-copy"),
-        ("volume backup", "backup create --all-volumes"),
         ("destroy", "down"),
-        ("node ssh db-1", "ssh db-1"),
-        ("volume backup a b", "backup create --volume a b"),
-        ("volume backups a --all", "backup list --volume a --all"),
-        ("volume restore a --yes=a", "restore --volume a --confirm a"),
-        ("up --allow-destroy a --yes --allow-destroy b", "up --confirm a --yes --confirm b"),
+        ("destroy --yes", "down --confirm NAME"),
+        ("-v node ssh db-1 -- ls --yes *", "-v ssh db-1 -- ls --yes '*'"),
     ] {
         let answer = refused(old);
         assert!(answer.err.ends_with(&format!("use: ennead {new}\n")), "{answer:?}");
     }
 
-    refused("volume restore --to now a").expect_error("`restore --volume`").expect_hint("cli.");
+    refused("apply -f a").expect_error("`up`").expect_hint("cli.");
     assert!(refused("backup lsit").err.contains("'list'"));
 }
 

@@ -79,7 +79,6 @@ def setUpModule():
     def expect_closed():
         deploy("shop")
         assert "pg_hba.conf rejects" in refusal("", SHOP)
-        assert sql("SELECT pooler.lookup('')") == "secret", "an old pooler cannot look up passwords"
 
     expect_closed()
     assert run("ennead", "node", "database", "/tmp", stdin='"open-postgres"').returncode != 0

@@ -1,9 +1,11 @@
 //! The previous release builds a platform. Then one `up` and one `deploy` upgrade it, under writes.
 //!
-//! The spec keeps its old keys until the upgrade, so the `up` that follows a failed check cannot
-//! upgrade the platform too early. Files beside the spec carry what later checks compare.
+//! All checks up to the upgrade are required, so no `up` that follows a failed check can upgrade
+//! the platform too early. Files beside the spec carry what later checks compare.
 
 use std::os::unix::fs::PermissionsExt as _;
+
+use ennead_components::artifact::KUBE;
 
 use super::checks::Checks;
 use super::core::{DOCKERFILE, build, visit_at};
@@ -13,13 +15,7 @@ use super::previous;
 use super::visitor::while_writing;
 use crate::support::{Answer, Place};
 
-const OLD_SPEC: &str = include_str!("upgrade.toml");
-
-/// Each edit that the spec needs: the old text, the new one, and what `check` says about it.
-const EDITS: [(&str, &str, &str); 2] = [
-    ("[volumes.backups]", "[disks.backups]", "rename each [volumes.NAME] to [disks.NAME]"),
-    ("idle_timeout_min = 60\n", "", "idle_timeout_min: this key no longer exists"),
-];
+const SPEC: &str = include_str!("upgrade.toml");
 
 const NODES: [&str; 4] = ["upgrade-1", "upgrade-2", "upgrade-3", "upgrade-4"];
 
@@ -42,16 +38,16 @@ const DAEMONS: [&str; 5] =
     ["node guard", "node entry", "node pools", "node database", "node volumes run"];
 
 pub(super) fn checks() -> Checks {
-    let mut checks = Checks::on(Platform::new("upgrade", OLD_SPEC));
+    let mut checks = Checks::on(Platform::new("upgrade", SPEC));
     checks.require("the previous release builds a platform", build_platform);
     checks.require("it gets an application, data, a deploy key and backups", fill);
-    checks.run("`check` names each edit of the spec, and `up` waits for them", name_edits);
     checks.require("one `up` and one `deploy` upgrade it, and lose no write", upgrade);
 
     checks.run("the plan is empty", TestLab::expect_settled);
     checks.run("no process runs the old binary", |lab| {
         expect_all_to_run_other_than(lab, lab.place.get("old-binary").trim());
     });
+    checks.run("the new Kubernetes and the public HAProxy run", expect_new_services);
     checks.run("no node or database has restarted, and no address or volume has moved", |lab| {
         assert_eq!(lab.place.get("steady-after"), lab.place.get("steady-before"));
     });
@@ -79,19 +75,13 @@ fn old(lab: &TestLab, arguments: &[&str]) -> Answer {
     run(&lab.place, &previous::binary(), arguments).expect_code(0)
 }
 
-/// Splits a command line of the previous release. As an array, a test would take it for one of
-/// today's, and miss its names.
-fn former(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
-
-/// Returns the arguments of `exec` that run a script in the application's replica.
+/// Returns the arguments of `app exec` that run a script in the application's replica.
 fn in_replica<'a>(script: &[&'a str]) -> Vec<&'a str> {
-    [&former("exec visits -- /ennead/busybox sh -c"), script].concat()
+    [&["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c"], script].concat()
 }
 
 fn new_in_replica(lab: &TestLab, script: &[&str]) -> Answer {
-    lab.place.ennead(&[vec!["app"], in_replica(script)].concat())
+    lab.place.ennead(&in_replica(script))
 }
 
 /// Returns the output of a script on all nodes. `ennead` runs a command of one of the versions.
@@ -115,58 +105,28 @@ fn fill(lab: &TestLab) {
 
     build(place);
     old(lab, &["deploy"]);
-    place.put("ci.key", old(lab, &former("deploy-keys add ci --app visits")).out.trim());
+    place
+        .put("ci.key", old(lab, &["app", "deploy-key", "add", "ci", "--app", "visits"]).out.trim());
     wait_until("the cache takes a key", || {
         old(lab, &in_replica(&[REDIS, "SET kept before"])).out.matches("+OK").count() == 3
     });
 
     sql("CREATE TABLE IF NOT EXISTS kept AS SELECT 'in the old backup' AS note");
-    old(lab, &former("backup"));
+    old(lab, &["backup", "create"]);
     place.put("database-time", sql("SELECT clock_timestamp() AT TIME ZONE 'UTC'").trim());
     sql("INSERT INTO kept VALUES ('after the backup')");
 
     old(lab, &in_replica(&["echo in the old backup > /data/note"]));
-    old(lab, &former("volume backup files"));
-    let backups = old(lab, &former("volume backups files --json")).json();
+    old(lab, &["backup", "create", "--volume", "files"]);
+    let backups = old(lab, &["backup", "list", "--volume", "files", "--json"]).json();
     place.put("volume-time", backups.as_array().unwrap().last().unwrap()["time"].as_str().unwrap());
     old(lab, &in_replica(&["echo after the backup > /data/note"]));
 
     place.put("steady-before", &on_all(STEADY, |arguments| old(lab, arguments)));
-    copy_vault(place, "before");
-}
-
-/// Saves the old spec as `NAME.toml`, and the present vault as the one that belongs to it.
-fn copy_vault(place: &Place, name: &str) {
-    place.put(&format!("{name}.toml"), OLD_SPEC);
-    let vault = |name: &str| place.path().join(format!("{name}.secrets.age"));
-    std::fs::copy(vault("ennead"), vault(name)).unwrap();
-}
-
-fn name_edits(_: &TestLab) {
-    // A copy, so that this check also works after the upgrade.
-    let place = Place::new("old-spec", OLD_SPEC);
-    let found = place.ennead(&["check"]).expect_code(3);
-    for (_, _, finding) in EDITS {
-        assert!(found.out.contains(finding), "{found:?}");
-    }
-
-    let refused = place.ennead(&["up"]);
-    assert!(refused.code != 0 && refused.err.contains("idle_timeout_min"), "{refused:?}");
-    place.put("ennead.toml", &new_spec());
-    place.ennead(&["check"]).expect_code(0);
-}
-
-fn new_spec() -> String {
-    let mut spec = OLD_SPEC.to_owned();
-    for (from, to, _) in EDITS {
-        spec = spec.replace(from, to);
-    }
-    spec
 }
 
 fn upgrade(lab: &TestLab) {
     let place = &lab.place;
-    place.put("ennead.toml", &new_spec());
 
     while_writing(lab, || {
         print!("{}", place.ennead(&["plan"]).expect_code(0).out);
@@ -206,27 +166,32 @@ fn expect_data(lab: &TestLab) {
     let unread = "SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL)";
     let unread = lab.sql_on(&lab.primary(), unread);
     assert!(unread.contains("after the backup"), "{unread}");
-    expect_open_postgres(lab);
 }
 
-/// The database `postgres` must have lost the poolers' functions, and admit the application.
-fn expect_open_postgres(lab: &TestLab) {
-    let sql = "SELECT to_regnamespace('pooler') IS NULL \
-        AND pg_has_role('visits_migrate', 'ennead-guests', 'MEMBER')";
-    assert_eq!(lab.place.ennead(&["psql", "--", "-qAtc", sql]).expect_code(0).out.trim(), "t");
+fn expect_new_services(lab: &TestLab) {
+    for node in &NODES[..3] {
+        lab.on_ok(node, "systemctl is-active haproxy.service");
+        lab.on_ok(node, "systemctl is-active haproxy-public.service");
+    }
+
+    for unit in ["kube-apiserver", "kubelet", "kube-proxy", "kube-dns"] {
+        let script = format!("readlink /proc/$(systemctl show -P MainPID {unit})/exe");
+        let program = lab.on_ok(NODES[3], &script);
+        assert!(program.contains(KUBE.id), "{unit} runs {program}");
+    }
 }
 
 fn use_the_old_key(lab: &TestLab) {
-    let deploy = |binary: &str, spec: &str| {
-        let ci = Place::new("ci", spec);
+    let deploy = |binary: &str| {
+        let ci = Place::new("ci", SPEC);
         build(&ci);
         ci.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=second\n"));
         let mut command = ci.program(binary, &["deploy"]);
         Answer::from(command.env("ENNEAD_DEPLOY_KEY", lab.place.get("ci.key")).output().unwrap())
     };
 
-    deploy(&previous::binary(), OLD_SPEC).expect_code(4).expect_hint("install ennead");
-    deploy(env!("CARGO_BIN_EXE_ennead"), &new_spec()).expect_code(0);
+    deploy(&previous::binary()).expect_code(4).expect_hint("install ennead");
+    deploy(env!("CARGO_BIN_EXE_ennead")).expect_code(0);
     assert_eq!(new_in_replica(lab, &["echo $EDITION"]).out, "second\n");
 }
 
@@ -243,7 +208,6 @@ fn restore_the_database(lab: &TestLab) {
 
     assert_eq!(lab.sql_on(&lab.primary(), "SELECT note FROM kept"), "in the old backup\n");
     wait_until("the application writes", || visit_at(&lab.address(), 60).ends_with(" visits\n"));
-    expect_open_postgres(lab);
 }
 
 /// No order differs for such a build, so only its digest can cause the steps.
@@ -264,14 +228,13 @@ fn rebuild(lab: &TestLab) {
     assert_eq!(steady(), before);
 }
 
-/// It knows no version labels, so only the vault stops it: the present one, and a copy from before.
 fn refuse_the_old_ennead(lab: &TestLab) {
-    let up = |spec: &str| run(&lab.place, &previous::binary(), &["--spec", spec, "up"]);
     let installed = || lab.on_ok(NODES[0], "readlink /usr/local/bin/ennead");
     let before = installed();
 
-    copy_vault(&lab.place, "after");
-    up("after.toml").expect_code(2).expect_error("has format");
-    up("before.toml").expect_code(4).expect_error("is older than the secrets");
+    for command in ["up", "deploy"] {
+        let refused = run(&lab.place, &previous::binary(), &[command]);
+        refused.expect_code(4).expect_hint("a platform cannot go back");
+    }
     assert_eq!(installed(), before);
 }

@@ -154,10 +154,9 @@ postgresql:
     - local all postgres peer
     # Before Patroni takes the lock, it queries the local instance's timeline over this connection.
     - local replication replicator peer map=members
-    # Until their own orders arrive, pgBackRest and the poolers of an earlier version use `postgres`.
-    - local {{ PLATFORM }},postgres {{ backup }} peer
+    - local {{ PLATFORM }} {{ backup }} peer
     # The pooler on this node needs no password, so a password rotation does not affect it.
-    - local {{ PLATFORM }},postgres {{ pooler }} peer map={{ pooler_map }}
+    - local {{ PLATFORM }} {{ pooler }} peer map={{ pooler_map }}
     # This role exists only once nothing can be written there.
     - local postgres +{{ GUESTS }} scram-sha-256
     - local {{ PLATFORM }},postgres,template1 all reject
@@ -172,7 +171,7 @@ postgresql:
     - hostssl all rewind {{ peer }}/32 cert map=members
 {%- endfor %}
 {%- for worker in workers %}
-    - hostssl {{ PLATFORM }},postgres {{ crate::pooling::USER }} {{ worker }}/32 cert
+    - hostssl {{ PLATFORM }} {{ crate::pooling::USER }} {{ worker }}/32 cert
 {%- endfor %}
     - host all rewind,replicator,{{ pooler }},{{ backup }},{{ crate::pooling::USER }} all reject
     - local all rewind,replicator,{{ backup }} reject

@@ -64,10 +64,7 @@ struct Watch<'a> {
 
 /// Watches the volumes, and starts over whenever their list changes. Never returns.
 pub(crate) async fn watch(tasks: Arc<Tasks>) {
-    let current = || {
-        let written = read_json::<Volumes>(VOLUMES_PATH).ok().flatten();
-        written.or_else(|| tasks.config.volumes.clone())
-    };
+    let current = || read_json::<Volumes>(VOLUMES_PATH).ok().flatten();
 
     loop {
         let watched = current();

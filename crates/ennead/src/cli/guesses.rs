@@ -1,0 +1,68 @@
+//! Commands and options that people guess, and their real names.
+//!
+//! They are not aliases: each fails with the command line to use instead.
+
+use clap::Parser as _;
+
+use super::{Cli, split_at_command};
+use crate::error::CommandError;
+
+/// What people who know other tools try, and the command that they want.
+const GUESSES: [(&str, &str); 4] =
+    [("apply", "up"), ("database shell", "psql"), ("destroy", "down"), ("node ssh", "ssh")];
+
+/// The commands that destroy data, and therefore have no `--yes`.
+const NEED_A_NAME: [&str; 7] = [
+    "down",
+    "restore",
+    "database drop",
+    "database promote",
+    "node recover-etcd",
+    "supabase import",
+    "volume move",
+];
+
+/// Returns the error for arguments with a known guess; `None` if they have none.
+pub(crate) fn explain(words: &[String]) -> Option<CommandError> {
+    let (global, command) = split_at_command(words);
+    let mut command = command.to_vec();
+    let mut changes = Vec::new();
+
+    for (guess, right) in GUESSES {
+        if begins_with(&command, guess) {
+            command.splice(..guess.split(' ').count(), [right.to_owned()]);
+            changes.push(format!("`{guess}` is called `{right}`"));
+        }
+    }
+
+    if NEED_A_NAME.iter().any(|name| begins_with(&command, name))
+        && let Some(at) = command.iter().position(|word| word == "--yes")
+    {
+        command.splice(at..=at, ["--confirm", "NAME"].map(str::to_owned));
+        changes.push("this command takes `--confirm NAME`, not `--yes`".to_owned());
+    }
+    if changes.is_empty() {
+        return None;
+    }
+
+    let error = CommandError::usage(changes.join(", and "));
+    let line = [&["ennead".to_owned()][..], global, &command].concat();
+    if Cli::try_parse_from(&line).is_err() {
+        return Some(error.hint("see docs/reference/cli.md"));
+    }
+    let line: Vec<String> = line.iter().map(|word| quote(word)).collect();
+    Some(error.hint(format!("use: {}", line.join(" "))))
+}
+
+fn begins_with(command: &[String], start: &str) -> bool {
+    start.split(' ').eq(command.iter().take(start.split(' ').count()))
+}
+
+/// Quotes a word for a shell, if it needs that.
+fn quote(word: &str) -> String {
+    let is_plain = |char: char| char.is_ascii_alphanumeric() || "-_./:=@,".contains(char);
+    if !word.is_empty() && word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
