@@ -19,6 +19,8 @@ use crate::{output, run, site};
 
 /// Where the release is written. Its content is replaced.
 const OUT: &str = "target/release-packages";
+/// The file with the day of the release.
+const RELEASED: &str = "crates/ennead/src/released";
 /// Packages that every command needs to connect to servers. Those for the lab and deployments are
 /// only recommended.
 const DEPENDS: &str = "curl, openssh-client, procps";
@@ -29,6 +31,13 @@ pub(crate) fn run_release(is_untested: bool) -> anyhow::Result<()> {
         is_untested || crate::test::has_passed("upgrade")?,
         "the scenario `upgrade` has not passed on this code, so platforms may not reach this \
          release: run `./test upgrade`, or build packages for yourself with `--untested`"
+    );
+
+    let month =
+        output(Command::new("git").args(["log", "-1", "--format=%cd", "--date=format:%Y-%m"]))?;
+    anyhow::ensure!(
+        is_untested || fs::read_to_string(RELEASED)?.starts_with(month.trim()),
+        "`status` would take this release for an older one: write today's date into {RELEASED}"
     );
 
     let commit_time = output(Command::new("git").args(["log", "-1", "--format=%ct"]))?;

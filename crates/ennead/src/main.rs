@@ -9,6 +9,7 @@ mod people;
 mod profile;
 #[cfg(test)]
 mod reference;
+mod release_age;
 #[cfg(test)]
 mod testing;
 
@@ -110,8 +111,8 @@ fn explain(error: &clap::Error, words: &[String]) -> Result<ExitCode, CommandErr
         }
     }
 
-    match cli::renamed::explain(words) {
-        Some(renamed) => Err(renamed),
+    match cli::guesses::explain(words) {
+        Some(guessed) => Err(guessed),
         None if lacks_verb => Ok(Exit::Usage.into()),
         None => Ok(print_usage(error)),
     }

@@ -79,6 +79,11 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
             }
         }
 
+        // Nobody on the internet reaches a lab.
+        if let Some(old) = crate::release_age::warning(clock::now()).filter(|_| !session.is_lab()) {
+            ui::say(format!("{}: {old}", ui::paint("old release", Tone::Warn)));
+        }
+
         if !args.watch {
             return Ok(if status.healthy { Exit::Done } else { Exit::Findings });
         }
