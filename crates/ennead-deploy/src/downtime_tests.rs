@@ -120,7 +120,7 @@ impl Kubernetes {
     }
 
     fn answer(&mut self, ran: &Ran) -> String {
-        let words: Vec<&str> = ran.line.split(' ').collect();
+        let words: Vec<&str> = crate::tests::words_of(&ran.line).collect();
         let input: Value =
             serde_json::from_str(ran.stdin.as_deref().unwrap_or_default()).unwrap_or_default();
         match &words[3..] {

@@ -25,8 +25,8 @@ const DAY: Duration = Duration::from_hours(24);
 const START: Awaited =
     Awaited { name: "the run to start", max: Duration::from_mins(10), is_urgent: false };
 const END: Awaited = Awaited { name: "the run to end", max: DAY, is_urgent: false };
-/// Runs kubectl with its arguments, then deletes the job. The first three arguments start kubectl.
-const ATTACH: &str = r#"trap '"$1" "$2" "$3" delete job "$0" --wait=false > /dev/null' EXIT; "$@""#;
+/// Runs kubectl with its arguments, then deletes the job. The first six arguments start kubectl.
+const ATTACH: &str = r#"trap '"${@:1:6}" delete job "$0" --wait=false > /dev/null' EXIT; "$@""#;
 
 /// What to run. Deploy keys send it to nodes, so the names of its fields must stay.
 #[derive(Debug, Serialize, Deserialize)]

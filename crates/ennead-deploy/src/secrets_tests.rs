@@ -82,7 +82,8 @@ impl Kubernetes {
     }
 
     fn answer(&mut self, ran: &Ran) -> String {
-        let words: Vec<&str> = ran.line.split(' ').map(|it| it.trim_matches('\'')).collect();
+        let words: Vec<&str> =
+            crate::tests::words_of(&ran.line).map(|it| it.trim_matches('\'')).collect();
         let input: Value =
             serde_json::from_str(ran.stdin.as_deref().unwrap_or_default()).unwrap_or_default();
         match &words[3..] {

@@ -83,12 +83,17 @@ fn control_plane(pod: Option<Value>, served: bool, probe: &'static str) -> Arc<F
         };
         let lists: Vec<String> =
             line.split(' ').filter_map(list).map(|it| json!({ "items": it }).to_string()).collect();
-        let text = match line.split(' ').nth(3) {
+        let text = match words_of(line).nth(3) {
             Some("exec") => probe,
             _ => &lists.concat(),
         };
         Some(output(0, text, ""))
     }))
+}
+
+/// Returns the words of a command, without the shell that starts `kubectl`.
+pub(super) fn words_of(line: &str) -> impl Iterator<Item = &str> {
+    line.split_once(ennead_model::order::ARTIFACTS).map_or(line, |(_, rest)| rest).split(' ')
 }
 
 pub(super) fn settings_of(app: &App) -> Settings {

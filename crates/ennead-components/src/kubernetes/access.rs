@@ -89,11 +89,15 @@ pub(crate) fn program() -> Utf8PathBuf {
     KUBE.dir().join("kube")
 }
 
+/// Runs the binary `$0`, or else the newest version of it. In an upgrade, a node lacks the new one
+/// until its order, but `status`, deploy keys and a rollback must work before that.
+const OR_NEWEST: &str = r#"kube=$0; [ -x "$0" ] || kube=$(ls -v "${0%/*/*}"/kube-*/kube | tail -n 1); exec "$kube" "$@""#;
+
 /// Returns `kubectl` with the administrator's login, for a node of the control plane. Pass
 /// manifests on standard input: `apply -f -`.
 pub fn kubectl() -> Command {
     let login = format!("--kubeconfig={ADMIN_PATH}");
-    Command::new(program().as_str()).args(["kubectl", &login])
+    Command::new("sh").args(["-c", OR_NEWEST, program().as_str(), "kubectl", &login])
 }
 
 /// Returns a command that prints paths of the node's own API server, such as `/readyz`, and fails
@@ -104,4 +108,25 @@ pub fn read(node: &Node, paths: impl IntoIterator<Item = String>) -> Command {
         .args(["--silent", "--show-error", "--fail", "--fail-early", "--cacert", CA_PATH])
         .args(["--cert", ADMIN.cert_path().as_str(), "--key", ADMIN.key_path().as_str()])
         .args(paths.into_iter().map(url))
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::{Host as _, LocalHost};
+
+    use super::*;
+
+    /// No scenario shows this, because the lab's servers have all artifacts of their machine.
+    #[tokio::test]
+    async fn kubectl_works_before_a_node_has_the_new_kubernetes() {
+        let script = r#"cd "$(mktemp -d /var/tmp/kube.XXXXXX)"; trap 'rm -r "$PWD"' EXIT
+            for id in kube-1.9 kube-1.10; do
+                mkdir $id; echo "echo $id \$1" > $id/kube; chmod +x $id/kube
+            done
+            sh -c "$0" ./kube-1.9/kube own; sh -c "$0" ./kube-1.11/kube newest"#;
+        let command = Command::new("sh").args(["-ec", script, OR_NEWEST]);
+
+        let output = LocalHost::new("here").run_ok(&command).await.unwrap().stdout_text();
+        assert_eq!(output.trim(), "kube-1.9 own\nkube-1.10 newest");
+    }
 }

@@ -6,7 +6,7 @@ use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::access::{ADMIN, ADMIN_PATH, PUSHER, SERVER};
 use super::action::Action;
-use super::{Login, NAME, SERVICES, kubectl, program};
+use super::{Login, NAME, SERVICES, program};
 use crate::ComponentAction as _;
 use crate::action::{
     directory, file, https_ok_as, metrics, owned_file, peers, secret_file, tcp, unit,
@@ -222,7 +222,8 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
 
 /// Returns the shell commands that print the metrics of applications.
 fn apps_metrics() -> String {
-    render(&Samples { kubectl: kubectl().into_argv().join(" "), apps: APPS_METRICS_PATH })
+    let kubectl = format!("{} kubectl --kubeconfig={ADMIN_PATH}", program());
+    render(&Samples { kubectl, apps: APPS_METRICS_PATH })
 }
 
 fn login(node: &Node, path: &str, purpose: Purpose<'_>) -> NodeAction {
