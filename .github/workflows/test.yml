@@ -1,4 +1,4 @@
-# Runs ./test for each change. Once a week it runs all scenarios, and the property tests with new seeds.
+# Runs ./test for each change. Once a week it runs all scenarios, the property tests with new seeds, and the checks for advisories.
 name: test
 on:
   push:
@@ -44,3 +44,41 @@ jobs:
         with:
           name: logs
           path: target/test/*.log
+
+  # These need the internet, and can fail without a change, so they are not part of ./test.
+  advisories:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
+        with:
+          go-version: "1.26"
+          cache: false
+      - name: Crates
+        run: rustup toolchain install && scripts/tool cargo-deny 0.19.0 --locked check advisories
+      - name: Kubernetes, the log store and their compiler
+        if: ${{ !cancelled() }}
+        env:
+          CGO_ENABLED: "0"
+        run: |
+          eval "$(grep '^export GOTOOLCHAIN=' kube/make)"
+          go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+          govulncheck -C kube ./... || failed=1
+          govulncheck -C third-party/logs "$(sed -n 's/^tool //p' third-party/logs/go.mod)" || failed=1
+          exit "${failed:-0}"
+
+  # ./test runs the same targets with a few fixed inputs.
+  fuzz:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: PROPTEST_RNG_SEED=${{ github.run_id }} FUZZ_CASES=300000 cargo test --locked -p ennead-supabase fuzz_

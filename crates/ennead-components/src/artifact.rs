@@ -11,8 +11,8 @@ pub use ennead_model::order::ARTIFACTS as DIR;
 /// An artifact and how to build it.
 #[derive(Debug, Clone, Copy)]
 pub struct Artifact {
-    /// Name, version and, if ennead changed the build, a revision: for example `kube-1.36.3-2`.
-    /// Also the name of its directory, whose content never changes.
+    /// Name, version, compiler and, if ennead changed the build, a revision: for example
+    /// `kube-1.36.8-go1.26.8-2`. Also the name of its directory, whose content never changes.
     pub id: &'static str,
     /// What the build or download needs, and how long it takes or how large it is. The operator
     /// sees this before it starts.
@@ -23,8 +23,8 @@ pub struct Artifact {
 
 /// The Kubernetes binaries.
 pub const KUBE: Artifact = Artifact {
-    id: "kube-1.36.3-2",
-    needs: "Go 1.26 or newer, once, about ten minutes",
+    id: "kube-1.36.8-go1.26.8",
+    needs: "Go 1.21 or newer, once, about ten minutes",
     sources: &[
         ("make", include_str!("../../../kube/make")),
         ("image", include_str!("../../../kube/image")),
@@ -46,8 +46,8 @@ pub const K3S: Artifact = Artifact {
 
 /// `VictoriaLogs`, a single binary.
 pub const LOGS: Artifact = Artifact {
-    id: "logs-1.52.2",
-    needs: "Go 1.26.5 or newer, once, about two minutes",
+    id: "logs-1.52.2-go1.26.8",
+    needs: "Go 1.21 or newer, once, about two minutes",
     sources: &[
         ("make", include_str!("../../../third-party/logs/make")),
         ("go.mod", include_str!("../../../third-party/logs/go.mod")),
@@ -76,4 +76,22 @@ impl Artifact {
 /// Finds an artifact by its ID.
 pub fn find(id: &str) -> Option<Artifact> {
     [KUBE, K3S, LOGS].into_iter().find(|artifact| artifact.id == id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Otherwise, a build with a fixed module or compiler would replace nothing on nodes.
+    #[test]
+    fn an_id_names_what_is_built_and_its_compiler() {
+        let has =
+            |artifact: Artifact, text: &str| artifact.sources.iter().any(|it| it.1.contains(text));
+
+        assert!(has(KUBE, &format!("k8s.io/kubernetes v{}\n", KUBE.version())));
+        for artifact in PACKAGED {
+            let go = artifact.id.split('-').nth(2).unwrap();
+            assert!(has(artifact, &format!("export GOTOOLCHAIN={go}\n")), "{}", artifact.id);
+        }
+    }
 }
