@@ -19,6 +19,8 @@ use super::records::zone_of;
 /// Timeout for the CA to check the challenges, and again to issue the certificate.
 const CA_MAX: Duration = Duration::from_mins(2);
 const POLL_EVERY: Duration = Duration::from_millis(500);
+/// The CA's errors for an account that is deactivated, is unknown, or has another key now.
+const KEY_REFUSALS: [&str; 3] = [":unauthorized", ":accountDoesNotExist", ":malformed"];
 
 /// How the platform proves that it controls a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,6 +43,9 @@ pub(super) enum AcmeError {
     /// The CA did not accept the challenges, or rejects a name.
     #[error("the certificate authority refused the order: {0}")]
     Refused(String),
+    /// The CA has ignored a request to deactivate the account.
+    #[error("the certificate authority has not deactivated the old account")]
+    StillActive,
 }
 
 /// Returns the account that belongs to the stored credentials. Without any, creates an account and
@@ -62,6 +67,21 @@ pub(super) async fn account(
     };
     let (account, credentials) = builder.create(&new, acme.directory.clone(), None).await?;
     Ok((account, Some(credentials)))
+}
+
+/// Deactivates an account. Succeeds if the CA refuses its key afterwards, or has done so before.
+pub(super) async fn deactivate(account: Account) -> Result<(), AcmeError> {
+    // `deactivate` ignores the CA's answer, so another request shows whether it has worked.
+    account.clone().deactivate().await?;
+    let refuses_key = |kind: &str| KEY_REFUSALS.iter().any(|end| kind.ends_with(end));
+
+    match account.update_contacts(&[]).await {
+        Err(instant_acme::Error::Api(it)) if it.r#type.as_deref().is_some_and(refuses_key) => {
+            Ok(())
+        }
+        Err(error) => Err(error.into()),
+        Ok(()) => Err(AcmeError::StillActive),
+    }
 }
 
 /// Orders a certificate for a name. Returns the chain and the key, as PEM.

@@ -9,16 +9,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_hcloud::types::Zone;
-use ennead_host::clock::{Stopwatch, now, pause_for};
+use ennead_host::clock::{Stopwatch, now};
 use ennead_host::files;
 use ennead_model::wildcard_domain;
 use instant_acme::Account;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio::time::timeout;
 
+use super::account::{self, ACCOUNT_KEY, THUMBPRINT_KEY, read, write};
 use super::acme::Proof;
 use super::config::{Acme, Config};
 use super::records::zone_of;
@@ -29,12 +29,6 @@ use crate::problem::chain;
 
 /// Prefix of the certificates' keys in etcd. The rest of a key is the DNS name of the certificate.
 const CERTIFICATE_KEYS: &str = "/ennead/entry/certificates/";
-const ACCOUNT_KEY: &str = "/ennead/entry/account";
-/// The thumbprint of the account's key, which all load balancers need.
-const THUMBPRINT_KEY: &str = "/ennead/entry/thumbprint";
-
-/// Time until all load balancers know a new thumbprint: they check every 10 s.
-const THUMBPRINT_DELAY: Duration = Duration::from_secs(15);
 
 /// Pause after a failed order. Let's Encrypt refuses more orders after five failures per name and
 /// hour.
@@ -53,6 +47,9 @@ struct Stored {
     directory: String,
     /// The chain, then the key.
     pem: String,
+    /// Whether it was stored before the present account, as after a lockout.
+    #[serde(skip)]
+    is_superseded: bool,
 }
 
 /// An order that failed.
@@ -93,7 +90,7 @@ impl Certificates {
         leads: bool,
     ) -> Result<(), String> {
         let mut stored = self.stored().await?;
-        if let Some(thumbprint) = self.read::<String>(THUMBPRINT_KEY).await? {
+        if let Some(thumbprint) = read::<String>(&self.etcd, THUMBPRINT_KEY).await? {
             challenge::set_thumbprint(&acme.socket, &thumbprint).await?;
         }
 
@@ -136,7 +133,7 @@ impl Certificates {
     ) {
         let is_fresh = |name: &str| {
             let current = stored.get(name).filter(|it| it.directory == acme.directory);
-            current.is_some_and(|it| life_left(&it.pem) > RENEW_AT)
+            current.is_some_and(|it| !it.is_superseded && life_left(&it.pem) > RENEW_AT)
         };
         let overdue = |name: &str| match self.failures.get(name) {
             Some(failure) => failure.since.elapsed().checked_sub(failure.pause),
@@ -166,7 +163,8 @@ impl Certificates {
         let early_failure = |why| Failure::new(RETRY_AFTER, why);
         let client = dns_client(config).map_err(early_failure)?;
         let zones = client.zones("").await.map_err(|error| early_failure(chain(&error)))?;
-        let account = self.account(acme).await.map_err(|why| Failure::new(REORDER_AFTER, why))?;
+        let account = account::open(&self.etcd, acme).await;
+        let account = account.map_err(|why| Failure::new(REORDER_AFTER, why))?;
 
         let zone = zone_of(&zones, name).map(|(zone, _)| zone);
         let proof = self.choose_proof(acme, &account, zone, name).await.map_err(early_failure)?;
@@ -176,8 +174,8 @@ impl Certificates {
             Failure { proof: Some(proof), ..Failure::new(REORDER_AFTER, chain(&error)) }
         })?;
 
-        let stored = Stored { directory: acme.directory.clone(), pem };
-        let written = self.write(&format!("{CERTIFICATE_KEYS}{name}"), &stored).await;
+        let stored = Stored { directory: acme.directory.clone(), pem, is_superseded: false };
+        let written = write(&self.etcd, &format!("{CERTIFICATE_KEYS}{name}"), &stored).await;
         written.map_err(|why| Failure::new(REORDER_AFTER, why))?;
         Ok(stored)
     }
@@ -196,7 +194,7 @@ impl Certificates {
         }
 
         let thumbprint = account.key_thumbprint();
-        self.publish(acme, thumbprint).await?;
+        account::publish(&self.etcd, acme, thumbprint).await?;
         let Some(zone) = zone else {
             return challenge::require_here(name, thumbprint).await.map(|()| Proof::Http);
         };
@@ -211,58 +209,23 @@ impl Certificates {
         Ok(if is_here { Proof::Http } else { Proof::Dns })
     }
 
-    /// Opens the platform's account with the CA, or creates one.
-    async fn account(&self, acme: &Acme) -> Result<Account, String> {
-        let stored: Option<Value> = self.read(ACCOUNT_KEY).await?;
-        // An account is valid only with one CA.
-        let stored = stored.filter(|account| account["directory"] == acme.directory.as_str());
-        let stored = stored.and_then(|it| serde_json::from_value(it).ok());
-
-        let (account, new) = acme::account(acme, stored).await.map_err(|error| chain(&error))?;
-        if let Some(new) = new {
-            self.write(ACCOUNT_KEY, &new).await?;
-        }
-        Ok(account)
-    }
-
-    /// Lets all load balancers answer the CA's challenges.
-    async fn publish(&self, acme: &Acme, thumbprint: &str) -> Result<(), String> {
-        if self.read::<String>(THUMBPRINT_KEY).await?.as_deref() == Some(thumbprint) {
-            return challenge::set_thumbprint(&acme.socket, thumbprint).await;
-        }
-
-        self.write(THUMBPRINT_KEY, &thumbprint).await?;
-        challenge::set_thumbprint(&acme.socket, thumbprint).await?;
-        pause_for(THUMBPRINT_DELAY).await;
-        Ok(())
-    }
-
     /// Returns all certificates in etcd, by name.
     async fn stored(&self) -> Result<BTreeMap<String, Stored>, String> {
-        let txn = Txn::reading(vec![Part::Range(Keys::Prefix(CERTIFICATE_KEYS.to_owned()))]);
+        let txn = Txn::reading(vec![
+            Part::Range(Keys::Prefix(CERTIFICATE_KEYS.to_owned())),
+            Part::Names(Keys::One(ACCOUNT_KEY.to_owned())),
+        ]);
         let answer = self.etcd.txn(&txn).await.map_err(|error| error.to_string())?;
+        let account = answer.one(1)?.map(|it| it.mod_revision.count());
 
         let parse = |kv: &Kv| {
             let name = kv.key()?.strip_prefix(CERTIFICATE_KEYS)?.to_owned();
             // A certificate that cannot be parsed is ordered again.
-            Some((name, serde_json::from_str(&kv.value()?).ok()?))
+            let stored: Stored = serde_json::from_str(&kv.value()?).ok()?;
+            let is_superseded = account.is_none_or(|since| kv.mod_revision.count() < since);
+            Some((name, Stored { is_superseded, ..stored }))
         };
         Ok(answer.range(0).unwrap_or_default().iter().filter_map(parse).collect())
-    }
-
-    async fn read<T: for<'de> Deserialize<'de>>(&self, key: &str) -> Result<Option<T>, String> {
-        let txn = Txn::reading(vec![Part::Range(Keys::One(key.to_owned()))]);
-        let answer = self.etcd.txn(&txn).await.map_err(|error| error.to_string())?;
-        let value = answer.one(0)?.and_then(Kv::value);
-        let parsed = value.map(|text| serde_json::from_str(&text)).transpose();
-        parsed.map_err(|error| format!("{key} in etcd: {error}"))
-    }
-
-    async fn write(&self, key: &str, value: &impl Serialize) -> Result<(), String> {
-        let value = serde_json::to_string(value).map_err(|error| error.to_string())?;
-        let put = Part::Put { key: key.to_owned(), value, lease: None };
-        let txn = Txn { then: vec![put], ..Txn::default() };
-        self.etcd.txn(&txn).await.map(drop).map_err(|error| error.to_string())
     }
 }
 

@@ -7,11 +7,13 @@
 //! records.rs      the leader keeps lost sites out of DNS; sites.rs decides
 //! cloud.rs        moves floating IPs, with a token or through proxy.rs     each load balancer
 //! certificate.rs  the leader orders certificates with acme.rs, all nodes load them
+//! account.rs      the account with the CA, which a lockout replaces
 //! challenge.rs    all answer the CA's HTTP challenges
 //! name_servers.rs waits until the record of a DNS challenge is public
 //! status.rs       reports which of these tasks fail                        each load balancer
 //! ```
 
+mod account;
 mod acme;
 mod address;
 mod certificate;
@@ -57,7 +59,7 @@ const CERTIFICATE_MAX: Duration = Duration::from_mins(10);
 /// Timeout for a request to etcd.
 const ETCD_MAX: Duration = Duration::from_secs(3);
 
-/// The daemon cannot start.
+/// The daemon cannot start, or the account cannot be replaced.
 #[derive(Debug, Error)]
 pub enum EntryError {
     /// A file cannot be read.
@@ -71,6 +73,14 @@ pub enum EntryError {
         /// The problem.
         why: String,
     },
+    /// The CA or etcd has failed.
+    #[error("cannot replace the account at {directory}: {why}")]
+    Account {
+        /// URL of the CA's ACME directory.
+        directory: String,
+        /// The problem.
+        why: String,
+    },
 }
 
 /// Runs until the process ends. Problems with the cloud, etcd or other nodes are reported in
@@ -79,6 +89,27 @@ pub enum EntryError {
 /// # Errors
 /// [`EntryError`] if it cannot start.
 pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
+    let (config, etcd) = load(path)?;
+    let (board, leads) = (Board::new(), AtomicBool::new(false));
+    tokio::join!(
+        address::keep(&config, &board),
+        proxy::serve(&config),
+        lead(&config, Arc::clone(&etcd), &leads, &board),
+        keep_certificate(&config, etcd, &leads, &board),
+        board.publish(Utf8Path::new(STATUS_FILE)),
+    );
+    Ok(())
+}
+
+/// Replaces the platform's account with the CA of its public certificates, if it has one.
+pub async fn replace_account(path: &Utf8Path) -> Result<(), EntryError> {
+    let (config, etcd) = load(path)?;
+    let Some(acme) = &config.acme else { return Ok(()) };
+    let failed = |why| EntryError::Account { directory: acme.directory.clone(), why };
+    account::replace(&etcd, acme).await.map_err(failed)
+}
+
+fn load(path: &Utf8Path) -> Result<(Config, Arc<Etcd>), EntryError> {
     let invalid = |why: String| EntryError::Config { path: path.to_string(), why };
     let config: Config =
         toml::from_str(&read_file(path)?).map_err(|error| invalid(error.to_string()))?;
@@ -92,15 +123,7 @@ pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
 
     let tls = tls_files(&config.etcd).map_err(invalid)?;
     let etcd = Arc::new(Etcd::new(&config.etcd.endpoints, &tls, ETCD_MAX).map_err(invalid)?);
-    let (board, leads) = (Board::new(), AtomicBool::new(false));
-    tokio::join!(
-        address::keep(&config, &board),
-        proxy::serve(&config),
-        lead(&config, Arc::clone(&etcd), &leads, &board),
-        keep_certificate(&config, etcd, &leads, &board),
-        board.publish(Utf8Path::new(STATUS_FILE)),
-    );
-    Ok(())
+    Ok((config, etcd))
 }
 
 fn read_file(path: &Utf8Path) -> Result<String, EntryError> {

@@ -142,6 +142,9 @@ pub(crate) enum AgentCommand {
         /// Print whether the daemon on this node works, and metrics of certificates
         #[arg(long, conflicts_with = "config")]
         status: bool,
+        /// Replace the ACME account, so that all public certificates are ordered again
+        #[arg(long, conflicts_with = "status")]
+        replace_account: bool,
     },
     /// Run the guard, which fences a dead primary
     Guard {

@@ -81,6 +81,9 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Realtime => run_service(ennead_supabase::realtime::run).await?,
         AgentCommand::Webhooks => run_service(ennead_supabase::webhooks::run).await?,
         AgentCommand::Entry { status: true, .. } => entry_status()?,
+        AgentCommand::Entry { config, replace_account: true, .. } => {
+            entry::replace_account(config).await.or_exit(Exit::Internal)?;
+        }
         AgentCommand::Entry { config, .. } => {
             entry::run(config).await.or_exit(Exit::Internal)?;
         }

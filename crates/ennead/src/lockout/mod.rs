@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_deploy::renew;
-use ennead_host::clock;
+use ennead_host::{Command, clock};
+use ennead_model::components;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c};
 use ennead_platform::{Global, ssh, supabase};
@@ -173,6 +174,7 @@ impl Step<'_> {
         if !is_closing {
             let signing_out = Box::pin(supabase::sign_out_all(&session));
             tell_while("signing out Supabase's users", signing_out).await?;
+            Box::pin(replace_acme_account(&session)).await?;
             return self.end(&session).await;
         }
 
@@ -213,6 +215,20 @@ async fn run(up: &impl Up) -> Result<(), CommandError> {
         Exit::Done => Ok(()),
         exit => Err(CommandError::new(exit, "`up` cannot go on").hint("see `ennead plan`")),
     }
+}
+
+/// Comes last, because until then, old certificates could read the new account's key in etcd.
+async fn replace_acme_account(session: &Session) -> Result<(), CommandError> {
+    let spec = session.spec();
+    let balancer = spec.fleet.running(components::KEEPALIVED).next();
+    let (Some(node), Some(_)) = (balancer, &spec.options.haproxy.acme_contact) else {
+        return Ok(());
+    };
+
+    say_with_time("replacing the ACME account of the public certificates");
+    let replace =
+        Command::new("/usr/local/bin/ennead").args(["node", "entry", "--replace-account"]);
+    session.run_on(&node.name, replace).await.map(drop)
 }
 
 /// Fails unless every node answers, and admits only the spec's keys and ennead's current one.

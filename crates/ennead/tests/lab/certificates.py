@@ -38,11 +38,12 @@ lease_s = 10
 [acme]
 directory = "https://127.0.0.1:14000/dir"
 contact = "ops@example.com"
-names = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com",
-    "proxied.example.org", "new.example.org"]
 folder = "/etc/haproxy/certificates"
-socket = "/run/haproxy/admin.sock"
+socket = "/run/haproxy-public/admin.sock"
 """
+NAMES = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com",
+    "proxied.example.org", "new.example.org"]
+ETCDCTL = "etcdctl --endpoints https://127.0.0.1:2379 --cacert /srv/ca.pem --cert /srv/leaf.pem --key /srv/leaf.key".split()
 PEBBLE = {
     "listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000", "certificate": "/srv/leaf.pem",
     "privateKey": "/srv/leaf.key", "httpPort": 80, "tlsPort": 443, "retryAfter": {"authz": 1, "order": 1},
@@ -92,12 +93,21 @@ def status():
         return {"life_left": {}, "failed_orders": {}}
 
 
-def served_names(name):
-    """Returns the names in the certificate that HAProxy presents. Fails unless the authority has issued it for this name."""
+def served(name):
+    """Returns the certificate that HAProxy presents. Fails unless the authority has issued it for this name."""
     root = urllib.request.urlopen("https://127.0.0.1:15000/roots/0", context=ssl.create_default_context(cafile="/srv/ca.pem"))
     context = ssl.create_default_context(cadata=root.read().decode())
     with context.wrap_socket(socket.create_connection((BALANCER, 443)), server_hostname=name) as connection:
-        return [value for _, value in connection.getpeercert()["subjectAltName"]]
+        return connection.getpeercert()
+
+
+def served_names(name):
+    return [value for _, value in served(name)["subjectAltName"]]
+
+
+def want(names):
+    os.makedirs("/etc/ennead/entry", exist_ok=True)
+    open("/etc/ennead/entry/names.json", "w").write(json.dumps(names))
 
 
 def wait_until(what, holds):
@@ -109,9 +119,9 @@ def wait_until(what, holds):
 
 
 write_files(1)
-config = open("/etc/haproxy/haproxy.cfg").read()
+config = open("/etc/haproxy/public.cfg").read()
 # Another web server uses the same port at another address.
-open("/etc/haproxy/haproxy.cfg", "w").write(config.replace("bind :80", f"bind {HERE}:80,{BALANCER}:80"))
+open("/etc/haproxy/public.cfg", "w").write(config.replace("bind :80", f"bind {HERE}:80,{BALANCER}:80"))
 subprocess.run(["sh", "-c", KEYS], check=True, capture_output=True)
 os.umask(0o077)
 for path, text in {"token": "t" * 64, "entry.toml": ENTRY, "pebble.json": json.dumps({"pebble": PEBBLE})}.items():
@@ -121,6 +131,7 @@ for path, text in {"resolv.conf": "nameserver 127.0.0.1\n", "nsswitch.conf": "ho
         os.remove(f"/etc/{path}")
     open(f"/etc/{path}", "w").write(text)
 os.makedirs("/run/ennead", exist_ok=True)
+want(NAMES)
 log = begin()
 for name_server in {HERE: 0, **NAME_SERVERS}.items():
     threading.Thread(target=serve_names, args=name_server, daemon=True).start()
@@ -143,3 +154,18 @@ wait_until("a wildcard without its zone is reported", lambda: "needs its DNS zon
 wait_until("a name that also points elsewhere is reported", lambda: f"does not point to this platform: {ELSEWHERE}" in str(status()["failed_orders"]))
 ADDRESSES["moved.example.com"] = [HERE]
 wait_until("it gets its certificate after its DNS record was corrected", lambda: len(status()["life_left"]) == len(issued) + 1)
+
+# A lockout. Two names are enough: one for each kind of proof.
+want(["shop.example.com", "*.example.org"])
+serials = lambda: {served(name)["serialNumber"] for name in ["shop.example.com", "ann.example.org"]}
+answer = lambda: urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{HERE}/.well-known/acme-challenge/token").read()
+replace = lambda: subprocess.run("ennead node entry --config /srv/entry.toml --replace-account".split(), env=environment, check=True)
+stolen = subprocess.check_output([*ETCDCTL, "get", "--print-value-only", "/ennead/entry/account"])
+old_serials, old_answer = serials(), answer()
+replace()
+wait_until("all certificates are ordered again", lambda: not serials() & old_serials)
+assert answer() != old_answer, "challenges are still answered for the old account"
+subprocess.check_output([*ETCDCTL, "put", "/ennead/entry/account", stolen])
+wait_until("the old account gets no certificate", lambda: "deactivated" in str(status()["failed_orders"]))
+# The same state is left by a lockout that was interrupted after the deactivation.
+replace()
