@@ -87,8 +87,12 @@ pub(crate) async fn remove(
     if reach == Reach::Secrets {
         ui::line(Box::pin(advice::last(global)).await?.join("\n"));
     } else {
-        ui::line(advice::share(global, &Session::open(global).await?));
+        let session = Session::open(global).await?;
+        ui::line(advice::share(global, &session));
         ui::line(SECRETS_STAY);
+        if let Some(studio) = advice::studio(session.spec()).filter(|_| reach == Reach::Network) {
+            warn(studio);
+        }
     }
     Ok(Exit::Done)
 }
@@ -131,6 +135,7 @@ async fn plan(
         Reach::Network => {
             lines.push("- runs `up`, which also applies other changes of the spec.".to_owned());
             lines.push(SECRETS_STAY.to_owned());
+            lines.extend(advice::studio(session.spec()).map(str::to_owned));
         }
         Reach::Applications => lines.push(SECRETS_STAY.to_owned()),
     }

@@ -2,7 +2,7 @@
 
 use ennead_components::vpn::{Person, gateways};
 use ennead_host::{clock, files};
-use ennead_model::{Node, PersonName, Ref, RefKind, RefResolver as _, SiteName};
+use ennead_model::{Node, PersonName, Ref, RefKind, RefResolver as _, SiteName, components};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, Session, check_spec};
 use ennead_spec::Spec;
@@ -55,6 +55,7 @@ pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, Comm
     let add = async { hand_over(&profile, args, &store, &people) };
     session.audited(&format!("vpn add {}", person.name), 1, add).await?;
     ui::say(format!("{} is added; `ennead up` lets them in.", person.name));
+    warn_of_studio(session.spec());
     Ok(Exit::Done)
 }
 
@@ -113,7 +114,11 @@ fn choose<'a>(
     }
 
     if all.is_empty() {
-        let first = |site: &SiteName| spec.fleet.nodes.values().find(|node| node.site == *site);
+        // Pods on a gateway can reach internal applications.
+        let first = |site: &SiteName| {
+            let nodes = spec.fleet.nodes.values().filter(|node| node.site == *site);
+            nodes.min_by_key(|node| node.components.contains(components::KUBELET))
+        };
         let proposed = spec.fleet.sites.keys().filter_map(first);
         let proposed: Vec<String> = proposed.map(|node| format!("\"{}\"", node.name)).collect();
         let hint =
@@ -161,7 +166,14 @@ pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, C
     session.audited(&format!("vpn remove {name}"), 1, removing).await?;
     ui::say(format!("{name} is removed; `ennead up` cuts them off."));
     ui::say(crate::lockout::advice::share(global, &session));
+    warn_of_studio(session.spec());
     Ok(Exit::Done)
+}
+
+fn warn_of_studio(spec: &Spec) {
+    if let Some(text) = crate::lockout::advice::studio(spec) {
+        ui::say(format!("{}: {text}", ui::paint("warning", Tone::Warn)));
+    }
 }
 
 pub(crate) fn rotate(global: &Global) -> Result<Exit, CommandError> {

@@ -3,6 +3,7 @@
 use ennead_components::{ALL, SecretKind, disks, supabase, vpn};
 use ennead_platform::session::{OperatorVault, Session};
 use ennead_platform::{Global, passwords};
+use ennead_spec::Spec;
 use ennead_vault::{SecretFacts, Vault, phased_secrets};
 
 use crate::error::CommandError;
@@ -60,7 +61,8 @@ pub(crate) fn steps(vault: &Vault) -> Vec<String> {
             "- replaces the platform's passwords, keys and CA in three rounds. Each runs `up`, and \
              restarts the running versions of applications whose secrets have changed. \
              One with a volume is down while it restarts;",
-            "- revokes the old passwords of databases, and ends their sessions.",
+            "- revokes the old passwords of databases, and ends their sessions;",
+            "- replaces the ACME account, if there is one, and orders its certificates again.",
             "`up` also applies other changes of the spec: `ennead plan` shows them.",
         ]
         .map(str::to_owned),
@@ -146,8 +148,9 @@ fn for_components(session: &Session) -> Vec<&'static str> {
     }
     if spec.options.haproxy.acme_contact.is_some() {
         todo.push(
-            "Root could read the keys of public certificates. With them, somebody on a visitor's \
-             network path can pose as your sites until those certificates expire or are revoked.",
+            "The public certificates are being ordered again, with a new account: `ennead status` \
+             names those that fail. With the keys of the old ones, somebody on a visitor's network \
+             path can pose as your sites until those expire or you have them revoked.",
         );
     }
     todo
@@ -157,6 +160,15 @@ fn for_components(session: &Session) -> Vec<&'static str> {
 pub(crate) fn share(global: &Global, session: &Session) -> String {
     let vault = OperatorVault::of(global, session.spec()).path();
     format!("Share {vault}, the spec and the files beside them with the other operators.")
+}
+
+/// Returns what a person on the VPN can take with them; `None` without Supabase's Studio.
+pub(crate) fn studio(spec: &Spec) -> Option<&'static str> {
+    spec.fleet.apps.contains_key("supabase-studio").then_some(
+        "Studio shows Supabase's secret key and JWT secret to everybody on the VPN. They open all \
+         of Supabase's data from the internet, also after a profile is removed or has expired. To \
+         change them then, run `ennead secret rotate --all`, which signs out all users.",
+    )
 }
 
 fn has_supabase(vault: &Vault) -> bool {
@@ -205,4 +217,24 @@ fn unchanged(vault: &Vault) -> Vec<String> {
         ));
     }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_with_studio_does_the_vpn_give_away_secrets() {
+        let advice = |more: &str| {
+            let compact = ennead_spec::preset("compact").unwrap().text;
+            let (node, _) = compact.split_once("[nodes.").unwrap().1.split_once(']').unwrap();
+            let vpn = format!("[components.vpn]\ngateways = [\"{node}\"]\n");
+            let text = format!("{compact}{vpn}[supabase]\nhost = \"api.example.com\"\n{more}");
+            let parsed = ennead_spec::parse_spec(&text, ennead_model::Catalogue::embedded());
+            studio(&parsed.spec.unwrap())
+        };
+
+        assert_eq!(advice(""), None);
+        assert!(advice("[apps.supabase-studio]\n").unwrap().contains("secret rotate --all"));
+    }
 }
