@@ -53,7 +53,7 @@ impl Login {
         Self::from_url(&url).with_context(|| format!("cannot use the URL in {name}"))
     }
 
-    fn from_url(url: &str) -> anyhow::Result<Self> {
+    pub(crate) fn from_url(url: &str) -> anyhow::Result<Self> {
         let mut url = Url::parse(url)?;
         let option = |name: &str| {
             url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())

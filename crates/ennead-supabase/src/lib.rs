@@ -2,6 +2,9 @@
 //! from environment variables, and have no superuser.
 
 mod database;
+#[cfg(test)]
+mod fuzz;
+mod json;
 pub mod realtime;
 pub mod webhooks;
 

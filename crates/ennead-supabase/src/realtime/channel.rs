@@ -4,7 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::Server;
@@ -15,6 +16,7 @@ use super::outbox::Outbox;
 use super::protocol::{Broadcast, NAME_BYTES_MAX, PREFIX, Request, Topic};
 use super::subscription::{Failure, Subscriber, Subscription, SubscriptionRequest};
 use super::token::{Identity, is_opaque_key};
+use crate::json::Object;
 
 const PRESENCE_BYTES_MAX: usize = 8 << 10;
 /// A channel's memory, apart from its names, token and subscriptions.
@@ -54,7 +56,8 @@ struct Join {
 struct Config {
     broadcast: Option<BroadcastConfig>,
     presence: Option<PresenceConfig>,
-    postgres_changes: Option<Vec<SubscriptionRequest>>,
+    /// They are counted first: parsed, even `{}` needs 150 bytes.
+    postgres_changes: Option<Vec<Box<RawValue>>>,
     private: Option<bool>,
 }
 
@@ -71,6 +74,7 @@ struct BroadcastConfig {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct PresenceConfig {
+    #[serde(deserialize_with = "crate::json::scalar")]
     key: Value,
     /// Older clients do not say, and may use it.
     enabled: Option<bool>,
@@ -79,7 +83,7 @@ struct PresenceConfig {
 #[derive(Deserialize)]
 #[serde(tag = "event", rename_all = "lowercase")]
 enum Tracking {
-    Track { payload: Option<Map<String, Value>> },
+    Track { payload: Option<Object> },
     Untrack,
 }
 
@@ -103,15 +107,12 @@ impl Channel {
         let topic = Topic { name: name.to_owned(), is_private: config.private == Some(true) };
         let (broadcast, presence) =
             (config.broadcast.unwrap_or_default(), config.presence.unwrap_or_default());
-        let requested = config.postgres_changes.unwrap_or_default();
+        let requested = parse_subscriptions(config.postgres_changes.unwrap_or_default(), room)?;
         let id = rand::random();
         let (wants_presence, presence_key) = (presence.enabled != Some(false), presence.key_or(id));
 
         if broadcast.replay.is_some() {
             return Err("this server keeps no broadcasts, so it cannot replay them".into());
-        }
-        if requested.len() > room {
-            return Err("this socket has too many subscriptions to postgres_changes".into());
         }
 
         let identity = match access_token.filter(|token| !is_opaque_key(token)) {
@@ -270,7 +271,7 @@ impl Channel {
         let presence = match parse(request)? {
             Tracking::Untrack => None,
             Tracking::Track { payload } => {
-                let mut meta = payload.unwrap_or_default();
+                let mut meta = payload.map(|Object(members)| members).unwrap_or_default();
                 meta.insert("phx_ref".to_owned(), format!("{:x}", rand::random::<u64>()).into());
                 let meta = serde_json::value::to_raw_value(&meta).map_err(|it| it.to_string())?;
                 Some(Presence { key: self.presence_key.clone(), meta })
@@ -382,6 +383,22 @@ async fn require_rights(
 }
 
 fn parse<'r, T: Deserialize<'r>>(request: &'r Request) -> Result<T, String> {
-    serde_json::from_str(request.payload.get())
-        .map_err(|error| format!("the payload of {} is wrong: {error:.200}", request.event))
+    serde_json::from_str(request.payload.get()).map_err(|error| explain(&request.event, &error))
+}
+
+fn parse_subscriptions(
+    all: Vec<Box<RawValue>>,
+    room: usize,
+) -> Result<Vec<SubscriptionRequest>, String> {
+    if all.len() > room {
+        return Err("this socket has too many subscriptions to postgres_changes".to_owned());
+    }
+    let parsed: Result<_, _> = all.into_iter().map(|it| serde_json::from_str(it.get())).collect();
+    parsed.map_err(|error| explain("phx_join", &error))
+}
+
+fn explain(event: &str, error: &serde_json::Error) -> String {
+    // The error may quote the whole message, and its own `Display` ignores a precision.
+    let why = error.to_string();
+    format!("the payload of {event} is wrong: {why:.200}")
 }

@@ -20,6 +20,8 @@ mod channel;
 mod checker;
 mod comparison;
 mod filter;
+#[cfg(test)]
+mod fuzz;
 mod http;
 mod hub;
 mod message;
@@ -95,20 +97,8 @@ pub async fn run(stop: &CancellationToken) -> anyhow::Result<()> {
     let listener = listener.with_context(|| format!("cannot listen on port {port}"))?;
     let address = SocketAddr::new(peers::own_address(&reader).await?, port);
 
-    let server = Arc::new(Server {
-        peers: Peers::new(address, keys.secret()),
-        keys,
-        secret_key: ennead_host::environment::read("SECRET_KEY"),
-        schemas: crate::list_variable("SCHEMAS"),
-        budget: Budget::default(),
-        hub: Hub::default(),
-        checkers: Checkers::new(Login::from_variable("CHECKER_URL")?),
-        metrics: Metrics::default(),
-        stream: watch::Sender::new(None),
-        is_ready: AtomicBool::new(false),
-        stop: stop.clone(),
-        sockets: TaskTracker::new(),
-    });
+    let checker = Login::from_variable("CHECKER_URL")?;
+    let server = Arc::new(Server::new(address, keys, checker, stop.clone()));
 
     let listener = listener.tap_io(|connection| {
         // It fails only for a connection that has already ended.
@@ -129,6 +119,23 @@ pub async fn run(stop: &CancellationToken) -> anyhow::Result<()> {
 }
 
 impl Server {
+    fn new(address: SocketAddr, keys: Keys, checker: Login, stop: CancellationToken) -> Self {
+        Self {
+            peers: Peers::new(address, keys.secret()),
+            keys,
+            secret_key: ennead_host::environment::read("SECRET_KEY"),
+            schemas: crate::list_variable("SCHEMAS"),
+            budget: Budget::default(),
+            hub: Hub::default(),
+            checkers: Checkers::new(checker),
+            metrics: Metrics::default(),
+            stream: watch::Sender::new(None),
+            is_ready: AtomicBool::new(false),
+            stop,
+            sockets: TaskTracker::new(),
+        }
+    }
+
     fn has_stream(&self) -> bool {
         self.stream.borrow().is_some()
     }

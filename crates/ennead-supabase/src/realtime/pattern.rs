@@ -6,6 +6,8 @@ use regex_automata::nfa::thompson::WhichCaptures;
 use regex_automata::util::syntax;
 
 const AUTOMATON_BYTES_MAX: usize = 64 << 10;
+/// The compiler is recursive. Without optimisation, its own limit of 250 overflows the stack.
+const NESTING_MAX: u32 = 32;
 /// The structures that `Regex::memory_usage` leaves out.
 const FIXED_BYTES: usize = 8 << 10;
 /// The least memory for a state, which the forward and the reverse automaton each have.
@@ -38,8 +40,10 @@ impl Pattern {
             .auto_prefilter(false)
             .onepass(false)
             .dfa(false);
-        let syntax =
-            syntax::Config::new().case_insensitive(ignores_case).dot_matches_new_line(true);
+        let syntax = syntax::Config::new()
+            .case_insensitive(ignores_case)
+            .dot_matches_new_line(true)
+            .nest_limit(NESTING_MAX);
 
         let built = Regex::builder().configure(config).syntax(syntax).build(pattern);
         built.map(Self).map_err(|error| {

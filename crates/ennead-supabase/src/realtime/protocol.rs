@@ -40,9 +40,9 @@ pub(super) struct Topic {
 /// What a client has sent. The order of the fields is that of [`Version::Arrays`].
 #[derive(Debug, Deserialize)]
 pub(super) struct Request {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::json::scalar")]
     pub(super) join_ref: Value,
-    #[serde(default, rename = "ref")]
+    #[serde(default, rename = "ref", deserialize_with = "crate::json::scalar")]
     pub(super) reference: Value,
     pub(super) topic: String,
     pub(super) event: String,

@@ -8,9 +8,10 @@ use ennead_host::clock;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{AlgorithmParameters, JwkSet};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::budget::Party;
+use crate::json::Object;
 
 const TOKEN_BYTES_MAX: usize = 16 << 10;
 const INVALID: &str = "the token is not valid";
@@ -100,7 +101,7 @@ impl Identity {
         self.role == "anon"
     }
 
-    fn from_claims(claims: Map<String, Value>) -> Result<Self, &'static str> {
+    fn from_claims(Object(claims): Object) -> Result<Self, &'static str> {
         #[expect(clippy::cast_possible_truncation, reason = "fractions of a second do not count")]
         let expires_s = match claims.get("exp") {
             Some(seconds) => seconds.as_f64().ok_or(INVALID)? as i64,

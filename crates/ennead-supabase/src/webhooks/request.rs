@@ -1,6 +1,9 @@
 //! Sends one request. An application's users may choose its URL, so the URL must lead to the public
 //! internet.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -14,8 +17,10 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{self, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Certificate, Client, Url};
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
 use tokio_postgres::Row;
+
+use crate::json::Object;
 
 pub(super) const TIMEOUT_MAX_MS: i32 = 300_000;
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
@@ -233,7 +238,7 @@ fn not_on_the_internet(host: &str) -> String {
 
 /// Returns the members of a JSON object that are not null, with their values as text.
 fn pairs(object: &str) -> anyhow::Result<impl Iterator<Item = (String, String)>> {
-    let object: Map<String, Value> = serde_json::from_str(object)?;
+    let Object(object) = serde_json::from_str(object)?;
     Ok(object.into_iter().filter_map(|(name, value)| match value {
         Value::Null => None,
         Value::String(text) => Some((name, text)),

@@ -36,3 +36,24 @@ fn parse_bytea(text: &str) -> Option<Vec<u8>> {
     let byte = |start: usize| u8::from_str_radix(digits.get(start..start + 2)?, 16).ok();
     (0..digits.len()).step_by(2).map(byte).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::realtime::protocol::Version;
+
+    #[test]
+    fn fuzz_rows() {
+        let seeds = [
+            r#"{"id":"1","topic":"a","event":"e","private":true,"payload":{"a":[1]}}"#,
+            r#"{"id":"1","topic":"a","event":"e","payload":null,"binary_payload":"\\xdeadbeef"}"#,
+        ];
+        assert!(seeds.iter().all(|seed| parse(seed.as_bytes()).is_some()));
+
+        crate::fuzz::run(&seeds, 64 << 10, |row| {
+            if let Some((topic, broadcast)) = parse(row) {
+                broadcast.encode(Version::Arrays, &topic);
+            }
+        });
+    }
+}
