@@ -11,7 +11,7 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_hcloud::lab::{AskError, LabClient};
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host as _, LocalHost, files};
+use ennead_host::{Command, Host as _, LocalHost, Run, files};
 use ennead_model::sha256_hex;
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ use crate::world::cause::Cause;
 use crate::world::memory::MemoryWorld;
 use crate::world::names::LabNames;
 use crate::world::place::{MARK, name_server_of, services_of};
-use crate::world::process::{Process, Run};
+use crate::world::process::Process;
 use crate::world::{LabPlace, RealWorld, World, cgroup, network};
 
 /// How long the daemon may take to answer after it starts.
@@ -195,7 +195,7 @@ impl Lab {
     /// Returns the lab's daemon, if it is running.
     pub(crate) fn daemon(&self) -> Result<Option<Process>, Cause> {
         let text = files::read_text(&self.daemon_path())?;
-        text.and_then(|text| Run::parse(&text)).map_or(Ok(None), |run| run.hold())
+        text.and_then(|text| Run::parse(&text)).map_or(Ok(None), |run| Process::of(&run))
     }
 
     /// Serves the lab in this process until `shutdown` completes.

@@ -9,14 +9,14 @@ use std::time::Duration;
 use camino::Utf8Path;
 use ennead_hcloud::lab::artifacts;
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host as _, LocalHost, files};
+use ennead_host::{Command, Host as _, LocalHost, Run, files};
 use ennead_model::order::ARTIFACTS;
 
 use super::cause::Cause;
 use super::cgroup::Membership;
 use super::limits::Limits;
 use super::place::{DiskPlace, ServerPlace};
-use super::process::{Process, Run, container_init};
+use super::process::{Process, container_init};
 use super::{cgroup, mounts, namespace, run};
 
 /// How long a container's init may take to start running.
@@ -146,7 +146,7 @@ fn nspawn_arguments(container: &Container<'_>, membership: &Membership) -> Vec<S
 /// Returns a server's container; `None` if none is running.
 pub(crate) fn find(place: &ServerPlace) -> Result<Option<Process>, Cause> {
     let text = files::read_text(&place.run())?.unwrap_or_default();
-    Run::parse(&text).map_or(Ok(None), |run| run.hold())
+    Run::parse(&text).map_or(Ok(None), |run| Process::of(&run))
 }
 
 /// Returns whether a server whose container has ended requested a reboot; false if its exit status

@@ -2,7 +2,7 @@
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_hcloud::{Client, RetryPolicy};
-use ennead_host::{environment, files};
+use ennead_host::{Run, environment, files};
 use ennead_model::{Finding, Severity, sha256_hex};
 use ennead_planner::check::{check, has_errors};
 use ennead_spec::{CloudSpec, Project, Spec, TokenSource, parse_spec_with};
@@ -113,6 +113,8 @@ pub fn cloud_access(global: &Global, cloud: &CloudSpec) -> Result<CloudAccess, C
         })?,
     };
 
+    require_daemon(global, &lab, &endpoint)?;
+
     // With `--endpoint`, the variable's token takes precedence over the spec's.
     let named = TokenSource::Env(TOKEN_VARIABLE.to_owned());
     let elsewhere = global.endpoint.is_some() && environment::read(TOKEN_VARIABLE).is_some();
@@ -127,6 +129,22 @@ pub fn cloud_access(global: &Global, cloud: &CloudSpec) -> Result<CloudAccess, C
     };
     let endpoint_of_nodes = of_nodes.unwrap_or_else(|| endpoint.clone());
     Ok(CloudAccess { endpoint, token, is_lab, endpoint_of_nodes, token_of_nodes })
+}
+
+/// Fails if the endpoint is that of a lab whose daemon has ended. Any account could listen on its
+/// port now, and would get the token.
+fn require_daemon(global: &Global, lab: &Utf8Path, endpoint: &str) -> Result<(), CommandError> {
+    if !read_word(&lab.join("endpoint")).is_ok_and(|own| own.as_deref() == Some(endpoint)) {
+        return Ok(());
+    }
+    // Without this file, the directory is a copy, and the lab is somebody else's.
+    let Some(text) = read_word(&lab.join("daemon"))? else { return Ok(()) };
+    if Run::parse(&text).map_or(Ok(false), |run| run.is_running()).or_exit(Exit::Internal)? {
+        return Ok(());
+    }
+
+    let message = format!("lab {} is not running at {endpoint}", global.lab);
+    Err(CommandError::usage(message).hint("start it with `ennead lab up`"))
 }
 
 fn token_at(
@@ -190,6 +208,13 @@ mod tests {
         assert!(lab.is_lab);
         assert_eq!(lab.token.expose_secret(), "lab/token");
         assert_eq!(lab.endpoint_of_nodes, "lab/endpoint-of-servers");
+
+        let daemon = global.spec.with_file_name("lab/daemon");
+        let run = Run::of_this_process().unwrap();
+        files::write(&daemon, &run).unwrap();
+        assert!(cloud_access(&global, &cloud).is_ok());
+        files::write(&daemon, format!("earlier-boot-{run}")).unwrap();
+        assert!(cloud_access(&global, &cloud).is_err(), "another account may have the port");
 
         cloud.endpoint = Some("https://cloud".to_owned());
         cloud.token = TokenSource::File("own".into());
