@@ -11,6 +11,7 @@ use ennead_model::sha256_hex;
 
 /// How long a browser stays signed in.
 const SESSION: Duration = Duration::from_hours(12);
+const COOKIE: &str = "ennead-console";
 
 /// Which browsers are signed in.
 #[derive(Debug)]
@@ -20,6 +21,9 @@ pub struct Access {
     host: String,
     /// Digest of the key in the address that the owner opens.
     key: String,
+    /// A random path above all pages, which a browser learns by signing in. Browsers send a cookie
+    /// to all ports of a host, also to those of other accounts, but only below the cookie's path.
+    pub(crate) root: String,
     /// Time since sign-in, by the digest of the browser's cookie.
     sessions: Mutex<BTreeMap<String, Stopwatch>>,
 }
@@ -29,7 +33,8 @@ impl Access {
     /// port.
     pub fn new(host: String) -> (Self, String) {
         let key = secret();
-        (Self { host, key: sha256_hex(&key), sessions: Mutex::default() }, key)
+        let root = format!("/{:032x}", rand::random::<u128>());
+        (Self { host, key: sha256_hex(&key), root, sessions: Mutex::default() }, key)
     }
 
     fn sessions(&self) -> MutexGuard<'_, BTreeMap<String, Stopwatch>> {
@@ -53,10 +58,10 @@ impl Access {
         let token = secret();
         self.sessions().insert(sha256_hex(&token), Stopwatch::start());
 
-        let (name, seconds) = (self.cookie_name(), SESSION.as_secs());
+        let (root, seconds) = (&self.root, SESSION.as_secs());
         // Not `Strict`: the browser arrives from a local file, so it would not send such a cookie
         // after the redirect.
-        Some(format!("{name}={token}; Path=/; HttpOnly; SameSite=Lax; Max-Age={seconds}"))
+        Some(format!("{COOKIE}={token}; Path={root}/; HttpOnly; SameSite=Lax; Max-Age={seconds}"))
     }
 
     /// Returns whether a request comes from a browser that is signed in.
@@ -66,21 +71,13 @@ impl Access {
 
         let cookies =
             headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-        let name = self.cookie_name();
         let token_digest = |cookie: &str| {
             let (key, token) = cookie.trim().split_once('=')?;
-            (key == name).then(|| sha256_hex(token))
+            (key == COOKIE).then(|| sha256_hex(token))
         };
 
         let mut tokens = cookies.flat_map(|cookies| cookies.split(';')).filter_map(token_digest);
         tokens.any(|token| sessions.contains_key(&token))
-    }
-
-    /// Returns the cookie's name. It contains the port, because browsers send cookies to all ports
-    /// of a host.
-    fn cookie_name(&self) -> String {
-        let port = self.host.rsplit(':').next().unwrap_or_default();
-        format!("ennead-console-{port}")
     }
 }
 

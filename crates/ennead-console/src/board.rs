@@ -107,6 +107,8 @@ impl Panel {
 #[derive(Template)]
 #[template(path = "board.html")]
 pub(crate) struct BoardPage<'a> {
+    /// The path above all pages.
+    root: &'a str,
     it: &'a Board,
     range: &'a str,
     /// Where the data begins and ends. All charts share it.
@@ -114,13 +116,13 @@ pub(crate) struct BoardPage<'a> {
 }
 
 impl<'a> BoardPage<'a> {
-    pub(crate) fn new(it: &'a Board, range: &'a str) -> Self {
+    pub(crate) fn new(root: &'a str, it: &'a Board, range: &'a str) -> Self {
         let charts = it.panels.iter().filter(|panel| !panel.is_figure);
         let times =
             charts.flat_map(|panel| &panel.series).flat_map(|it| &it.points).map(|(time, _)| *time);
         let (from, to) =
             times.fold((f64::MAX, 0.0_f64), |(from, to), time| (from.min(time), to.max(time)));
-        Self { it, range, span: (from.min(to - 1.0), to) }
+        Self { root, it, range, span: (from.min(to - 1.0), to) }
     }
 
     fn marks(&self) -> Vec<&(f64, String)> {

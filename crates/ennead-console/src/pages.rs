@@ -39,7 +39,7 @@ impl Page {
         }
     }
 
-    /// Returns the part of the page that is updated live.
+    /// Returns the part of the page that is updated live. Its links are relative.
     pub(crate) fn content(self, model: &Model) -> Result<String, askama::Error> {
         match self {
             Self::Platform => platform(&model.platform),
@@ -49,33 +49,42 @@ impl Page {
         }
     }
 
-    pub(crate) fn whole(self, model: &Model) -> Result<String, askama::Error> {
-        let live = format!("/live{}", self.path());
+    pub(crate) fn whole(self, root: &str, model: &Model) -> Result<String, askama::Error> {
+        let live = format!("{root}/live{}", self.path());
         let main = self.content(model)?;
         let here = self.path();
-        Layout { title: self.name(), platform: &model.platform.name, here, live, main }.render()
+        Layout { root, title: self.name(), platform: &model.platform.name, here, live, main }
+            .render()
     }
 }
 
 pub(crate) fn board(
+    root: &str,
     platform: &str,
     here: &str,
     it: &Board,
     range: &str,
 ) -> Result<String, askama::Error> {
-    let main = BoardPage::new(it, range).render()?;
-    Layout { title: &it.title, platform, here, live: String::new(), main }.render()
+    let main = BoardPage::new(root, it, range).render()?;
+    Layout { root, title: &it.title, platform, here, live: String::new(), main }.render()
 }
 
 /// Returns a page with only a message.
-pub(crate) fn message(platform: &str, title: &str, text: &str) -> Result<String, askama::Error> {
+pub(crate) fn message(
+    root: &str,
+    platform: &str,
+    title: &str,
+    text: &str,
+) -> Result<String, askama::Error> {
     let main = Message { title, text }.render()?;
-    Layout { title, platform, here: "", live: String::new(), main }.render()
+    Layout { root, title, platform, here: "", live: String::new(), main }.render()
 }
 
 #[derive(Template)]
 #[template(path = "layout.html")]
 struct Layout<'a> {
+    /// The path above all pages.
+    root: &'a str,
     title: &'a str,
     platform: &'a str,
     here: &'a str,

@@ -60,35 +60,38 @@ type Shared = State<Arc<Console>>;
 /// Returns all pages.
 pub fn router(console: Console) -> Router {
     let console = Arc::new(console);
+    let root = &console.access.root;
     let mut router = Router::new();
 
     for page in Page::ALL {
-        let whole = move |State(console): Shared| async move { html(page.whole(&console.now())) };
+        let whole = move |State(console): Shared| async move {
+            html(page.whole(&console.access.root, &console.now()))
+        };
         let live = move |State(console): Shared| async move {
             Sse::new(changes(page, console.model.clone())).keep_alive(KeepAlive::default())
         };
         router = router
-            .route(page.path(), get(whole))
-            .route(&format!("/live{}", page.path()), get(live));
+            .route(&format!("{root}{}", page.path()), get(whole))
+            .route(&format!("{root}/live{}", page.path()), get(live));
     }
 
     let subjects: [(&str, fn(_) -> _); 3] =
         [("/dashboards", Subject::Dashboard), ("/apps", Subject::App), ("/logs", Subject::Logs)];
     for (path, subject) in subjects {
         let page = move |console, Path(name), query| board(console, subject(name), path, query);
-        router = router.route(&format!("{path}/{{name}}"), get(page));
+        router = router.route(&format!("{root}{path}/{{name}}"), get(page));
     }
 
     let guarded = router
         .route(
-            "/dashboards",
+            &format!("{root}/dashboards"),
             get(|console, query| {
                 board(console, Subject::Dashboard(String::new()), "/dashboards", query)
             }),
         )
-        .route("/try", post(order))
-        .route("/apps", post(order))
-        .route("/try/evidence.svg", get(evidence))
+        .route(&format!("{root}/try"), post(order))
+        .route(&format!("{root}/apps"), post(order))
+        .route(&format!("{root}/try/evidence.svg"), get(evidence))
         .layer(from_fn_with_state(Arc::clone(&console), require_sign_in));
 
     let file = |kind: &'static str, text: &'static str| {
@@ -103,6 +106,7 @@ pub fn router(console: Console) -> Router {
 }
 
 /// Puts other pages behind the console's access control. After signing in, a browser opens `start`.
+/// The pages move below a random path, so their links must be relative.
 pub fn guarded(pages: Router, access: Access, start: String) -> Router {
     async fn admit(
         State(state): State<Arc<(Access, String)>>,
@@ -122,13 +126,19 @@ pub fn guarded(pages: Router, access: Access, start: String) -> Router {
         }
         (StatusCode::UNAUTHORIZED, "Open the address that ennead printed.\n").into_response()
     }
+
+    let pages = Router::new().nest_service(&access.root, pages);
     pages.layer(from_fn_with_state(Arc::new((access, start)), admit))
 }
 
 /// Signs the browser in and redirects it to `start`, if the request has the right key.
 fn sign_in(access: &Access, request: &Request, start: &str) -> Option<Response> {
     let cookie = access.sign_in(request.uri().query()?.strip_prefix("key=")?)?;
-    Some(([(header::SET_COOKIE, cookie)], Redirect::to(start)).into_response())
+    Some(([(header::SET_COOKIE, cookie)], redirect(access, start)).into_response())
+}
+
+fn redirect(access: &Access, page: &str) -> Redirect {
+    Redirect::to(&format!("{}{page}", access.root))
 }
 
 impl Console {
@@ -137,7 +147,8 @@ impl Console {
     }
 
     fn message_page(&self, status: StatusCode, title: &str, text: &str) -> Response {
-        (status, html(message(&self.now().platform.name, title, text))).into_response()
+        (status, html(message(&self.access.root, &self.now().platform.name, title, text)))
+            .into_response()
     }
 }
 
@@ -190,7 +201,9 @@ async fn require_sign_in(State(console): Shared, request: Request, next: Next) -
         return next.run(request).await;
     }
     let text = "Open the address that `ennead console` printed in its terminal.";
-    console.message_page(StatusCode::UNAUTHORIZED, "You are not signed in", text)
+    // Its links must not give away the random path.
+    let page = message("", &console.now().platform.name, "You are not signed in", text);
+    (StatusCode::UNAUTHORIZED, html(page)).into_response()
 }
 
 /// Starts the action that a form requests, and redirects to the page that shows its progress.
@@ -203,7 +216,7 @@ async fn order(State(console): Shared, form: String) -> Response {
     };
 
     match (console.obey)(order) {
-        Ok(()) => Redirect::to(page.path()).into_response(),
+        Ok(()) => redirect(&console.access, page.path()).into_response(),
         Err(why) => console.message_page(StatusCode::CONFLICT, "Nothing was done", &why),
     }
 }
@@ -222,7 +235,10 @@ async fn board(
     // If the receiver is gone, `answer` is dropped, which is handled below.
     let _ = console.questions.send(Question { subject, range, answer });
     match answered.await {
-        Ok(board) => html(pages::board(&console.now().platform.name, section, &board, range.0)),
+        Ok(board) => {
+            let (root, model) = (&console.access.root, console.now());
+            html(pages::board(root, &model.platform.name, section, &board, range.0))
+        }
         Err(_) => console.message_page(
             StatusCode::SERVICE_UNAVAILABLE,
             "The spec has just changed",

@@ -11,6 +11,8 @@ const filled = async (name) => {
 };
 
 await page.goto(address);
+// Signing in leads to a random path.
+const root = page.url();
 await open("Dashboards");
 const tabs = page.getByRole("navigation", { name: "Dashboards" }).getByRole("link");
 await filled("Overview");
@@ -26,7 +28,7 @@ for (const name of names) {
   await filled(name);
 }
 
-await page.goto(new URL(`/apps/${app}`, address).href);
+await page.goto(new URL(`apps/${app}`, root).href);
 await filled(app);
 await page.locator(".plot").first().hover();
 assert.match(await page.innerText(".pointer"), /UTC/);

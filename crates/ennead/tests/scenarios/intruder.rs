@@ -293,15 +293,17 @@ fn expect_honest_metrics(lab: &TestLab) {
 fn expect_guarded_logs(lab: &TestLab) {
     let mut page = lab.place.command(&["logs", "--web"]).stdout(Stdio::piped()).spawn().unwrap();
     let url = BufReader::new(page.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-    let origin = url.split('/').take(3).collect::<Vec<_>>().join("/");
+    // Signing in leads to a random path.
+    let start = command_output("curl", &["-s", "-w", "%{redirect_url}", &url]);
+    let (root, _) = start.split_once("/select/").unwrap();
     let jar = lab.place.path().join("cookies").display().to_string();
     let status = |url: &str| {
         let options = ["-s", "--path-as-is", "-b", &jar, "-c", &jar, "-o", "/dev/null"];
         command_output("curl", &[&options[..], &["-w", "%{http_code}", url]].concat())
     };
 
-    let search = format!("{origin}/select/logsql/query?query=*&limit=1");
-    let (flags, traversal) = (format!("{origin}/flags"), format!("{origin}/select/../flags"));
+    let search = format!("{root}/select/logsql/query?query=*&limit=1");
+    let (flags, traversal) = (format!("{root}/flags"), format!("{root}/select/../flags"));
     let statuses = [&search, &url, &search, &flags, &traversal].map(|url| status(url));
     command_output("kill", &["-INT", &page.id().to_string()]);
     page.wait().unwrap();
