@@ -1,6 +1,6 @@
 //! Checks the VPN's options and placement.
 
-use ennead_model::Finding;
+use ennead_model::{Finding, Fleet, components};
 
 use super::NAME;
 use crate::{Context, wireguard};
@@ -45,5 +45,23 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
             );
         }
     }
+
+    findings.extend(gateways_on_workers(context.fleet));
     findings
+}
+
+/// A gateway's pods have the same source address as people on the VPN.
+fn gateways_on_workers(fleet: &Fleet) -> Vec<Finding> {
+    let internal = fleet.apps.values().find(|app| app.internal && app.route.is_some());
+    let Some(app) = internal.map(|app| &app.name) else { return Vec::new() };
+
+    let warn = |node| {
+        let message = format!(
+            "the gateway {node} runs applications, so they can reach internal ones such as {app}"
+        );
+        Finding::warning("vpn-gateway-on-worker", "components.vpn.gateways", message)
+            .hint("choose gateways without the component kubelet")
+    };
+    let workers = fleet.running(NAME).filter(|node| node.components.contains(components::KUBELET));
+    workers.map(|node| warn(&node.name)).collect()
 }

@@ -94,3 +94,21 @@ fn a_prefix_that_overlaps_a_site_is_an_error() {
     let answer = place.ennead(&["check"]).expect_code(3);
     assert!(answer.out.contains("[vpn-prefix]"), "{answer:?}");
 }
+
+#[test]
+fn a_gateway_on_a_worker_is_not_proposed_and_gets_a_warning_with_an_internal_application() {
+    let place = Place::new("vpn", preset("compact"));
+    let answer = place.ennead(&["vpn", "add", "anna"]).expect_code(2);
+    answer.expect_hint(r#"["crm-ctrl-ash-1", "crm-ctrl-hil-1"]"#);
+
+    let warns = |gateway: &str, internal: bool| {
+        let app = format!(
+            "[apps.office]\nimage = \"office:1\"\nport = 8000\npath = \"/\"\ninternal = {internal}"
+        );
+        let vpn = format!("[components.vpn]\ngateways = [\"{gateway}\"]");
+        place.put("ennead.toml", &format!("{}\n{app}\n{vpn}\n", preset("compact")));
+        place.ennead(&["check"]).expect_code(0).out.contains("[vpn-gateway-on-worker]")
+    };
+    assert!(warns("crm-app-ash-1", true));
+    assert!(!warns("crm-app-ash-1", false) && !warns("crm-ctrl-ash-1", true));
+}
