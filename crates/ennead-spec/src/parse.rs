@@ -17,7 +17,7 @@ use crate::options::read_options;
 use crate::promise::read_promises;
 use crate::routes::read_routes;
 use crate::spec::{CloudSpec, Spec};
-use crate::supabase::{self, Project, read_supabase};
+use crate::supabase::{self, Access, Project, read_supabase};
 use crate::text::{Document, Places, Section, without_errors};
 
 /// The version of the spec's format that ennead reads.
@@ -55,13 +55,13 @@ pub fn parse_spec(text: &str, catalogue: &Catalogue) -> Parsed {
 /// Reads a spec with the settings and functions of its Supabase project. Pure.
 pub fn parse_spec_with(text: &str, catalogue: &Catalogue, project: &Project) -> Parsed {
     let readable = without_errors(text);
-    let (implied, findings) = supabase::implied(&readable, project);
+    let (implied, findings, access) = supabase::implied(&readable, project);
     let document = Document::read(text, &readable, &implied);
     for finding in findings {
         document.note(finding);
     }
 
-    let spec = read_spec(&document, catalogue);
+    let spec = read_spec(&document, catalogue, access);
     let (findings, places) = document.finish();
     Parsed { spec, findings, places }
 }
@@ -74,7 +74,7 @@ pub fn parse_cloud(text: &str, catalogue: &Catalogue) -> Option<CloudSpec> {
     document.finish().0.is_empty().then_some(cloud)
 }
 
-fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
+fn read_spec(document: &Document<'_>, catalogue: &Catalogue, access: Access) -> Option<Spec> {
     let root = document.root();
     if !read_format(&root) {
         return None;
@@ -116,6 +116,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue) -> Option<Spec> {
         fleet,
         options,
         supabase_baseline,
+        supabase_access: access,
     })
 }
 

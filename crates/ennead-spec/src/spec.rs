@@ -32,6 +32,8 @@ pub struct Spec {
     pub options: Options,
     /// The dump that stands for a Supabase project's older migrations, relative to the spec.
     pub supabase_baseline: Option<String>,
+    /// What a Supabase project lets its clients reach.
+    pub supabase_access: crate::Access,
 }
 
 impl Spec {

@@ -12,6 +12,7 @@ mod lab {
     mod builds;
     mod faults;
     mod first_run;
+    mod grants;
     mod image;
     mod limits;
     mod remembering;

@@ -7,3 +7,4 @@ DROP POLICY IF EXISTS everybody_reads ON todos;
 CREATE POLICY everybody_reads ON todos FOR SELECT USING (true);
 DROP POLICY IF EXISTS everybody_adds ON todos;
 CREATE POLICY everybody_adds ON todos FOR INSERT WITH CHECK (true);
+GRANT SELECT, INSERT ON todos TO anon, authenticated;

@@ -1,6 +1,4 @@
 //! Removes whatever an application could use to run code as the superuser.
-//!
-//! Earlier versions of ennead have left such routines, and so their backups have them too.
 
 use ennead_model::DatabaseName;
 use serde::Deserialize;
@@ -47,7 +45,7 @@ pub(super) async fn harden(
 
 async fn harden_one(instance: &Instance<'_>, database: &RawName) -> Result<Vec<Text>, Error> {
     let session = instance.connect(database.as_str()).await?;
-    remove_old_routines(&session).await?;
+    demote_extensions(&session).await?;
     subscriptions::harden(&session).await?;
 
     // By this schema, because a restore keeps Supabase's database under another name.
@@ -59,12 +57,6 @@ async fn harden_one(instance: &Instance<'_>, database: &RawName) -> Result<Vec<T
         supabase::create_routines(&session).await?;
     }
     supabase::unpublished(&session).await
-}
-
-/// Commits at once, so that no lock on an application's table can delay it.
-pub(super) async fn remove_old_routines(session: &Connection) -> Result<(), Error> {
-    session.run(include_str!("old-routines.sql")).await?;
-    demote_extensions(session).await
 }
 
 /// Keeps the functions and foreign keys of extensions from running as the superuser.

@@ -25,6 +25,7 @@ CREATE EXTENSION pgcrypto SCHEMA extensions;
 CREATE EXTENSION "uuid-ossp" SCHEMA extensions;
 
 -- New tables in `public` are open to all clients until row-level security is enabled: `ennead status` lists them.
+-- For a project that does not want that, the deploy takes the owner's defaults away before the first migration.
 ALTER DEFAULT PRIVILEGES FOR ROLE supabase IN SCHEMA public
   GRANT ALL ON TABLES TO anon, authenticated, service_role, supabase;
 -- A trigger on a table of the superuser, or a foreign key to one, would run the owner's functions as the superuser.

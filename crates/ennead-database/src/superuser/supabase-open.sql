@@ -1,4 +1,4 @@
--- What the public key reaches past row-level security, in the schemas of the JSON array $1.
+-- What the public key reaches past row-level security or past grants on columns, in the schemas of the JSON array $1.
 WITH exposed AS (
     SELECT oid FROM pg_namespace WHERE nspname IN (SELECT json_array_elements_text($1::json)) AND has_schema_privilege('anon', oid, 'USAGE'))
 SELECT kind, left(regexp_replace(regexp_replace(name, '^public[.]', ''), '[[:cntrl:]]', '?', 'g'), 500) AS name FROM (
@@ -9,4 +9,7 @@ SELECT kind, left(regexp_replace(regexp_replace(name, '^public[.]', ''), '[[:cnt
     UNION ALL
     SELECT oid, 'function', oid::regprocedure::text FROM pg_proc
     WHERE pronamespace IN (TABLE exposed) AND prosecdef AND prorettype <> 'trigger'::regtype AND has_function_privilege('anon', oid, 'EXECUTE')
+    UNION
+    SELECT oid, 'columns', oid::regclass::text FROM pg_class JOIN pg_attribute ON attrelid = oid AND NOT attisdropped, aclexplode(attacl)
+    WHERE relnamespace IN (TABLE exposed) AND grantee IN ('anon'::regrole, 'authenticated'::regrole) AND has_table_privilege(grantee, oid, privilege_type)
 ) found WHERE NOT EXISTS (SELECT FROM pg_depend WHERE objid = found.oid AND deptype = 'e') ORDER BY 2

@@ -8,7 +8,7 @@ use super::sessions::Sessions;
 use super::{Instance, databases, hardening};
 use crate::{Connection, Error, Identifier, Password, SortOrder, Text, sql};
 
-/// An object that anyone with the public key can use, bypassing row-level security.
+/// An object that anyone with the public key can use, bypassing row-level security or a grant.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(tag = "kind", content = "name", rename_all = "snake_case")]
 pub enum Open {
@@ -16,6 +16,8 @@ pub enum Open {
     View(Text),
     MaterializedView(Text),
     Function(Text),
+    /// A table on which a client has a privilege that was also granted for only some columns.
+    Columns(Text),
     /// Why the database could not be queried.
     Unknown(Text),
 }
@@ -33,7 +35,7 @@ pub(super) async fn ensure(
     instance.take_turn().await?;
     databases::ensure(instance, &database(), &SortOrder::Platform).await?;
     let session = instance.connect(database().as_str()).await?;
-    hardening::remove_old_routines(&session).await?;
+    hardening::demote_extensions(&session).await?;
 
     // One transaction, so if the schema `extensions` exists, so does everything else.
     session.run("BEGIN").await?;

@@ -13,6 +13,7 @@ use ennead_terminal::error::CommandError;
 use ennead_terminal::ui::{self, Tone};
 
 pub use self::project::Project;
+pub use self::project::grants::{WiderGrants, access_findings, report_access, wider_grants};
 use super::database::{ask, exists, identifier, owner, primary};
 use crate::session::Session;
 
@@ -117,21 +118,6 @@ pub(crate) async fn renew_schemas(session: &Session) -> Result<(), CommandError>
     create_schemas(session, &primary(session).await?).await
 }
 
-/// Names the tables that `up` has taken out of a publication. The next deploy does so too, so an
-/// error is only logged.
-pub async fn report_unpublished(session: &Session) {
-    if !is_in_spec(session) {
-        return;
-    }
-
-    let harden = Request::harden(Some(database()));
-    let tables = async { ask(session, &primary(session).await?, &harden).await };
-    match tables.await {
-        Ok(tables) => warn_of_unpublished(&tables),
-        Err(error) => tracing::debug!("cannot list the unpublished tables: {}", error.message),
-    }
-}
-
 /// Warns of each table that has left its publication because of a row filter.
 pub fn warn_of_unpublished(tables: &[Text]) {
     let (warning, hint) = (ui::paint("warning", Tone::Warn), ui::paint("hint", Tone::Good));
@@ -210,6 +196,11 @@ pub fn warnings(objects: &[Open]) -> impl Iterator<Item = String> {
                 name,
                 "run these functions with their owner's rights",
                 "REVOKE EXECUTE ON FUNCTION NAME FROM PUBLIC, anon",
+            ),
+            Open::Columns(name) => (
+                name,
+                "use all columns of these tables, at least after signing in, although a grant names only some",
+                "REVOKE ALL ON NAME FROM anon, authenticated; GRANT PRIVILEGE (COLUMNS) ON NAME TO ROLE",
             ),
             Open::Unknown(why) => {
                 lines.push(format!(

@@ -28,7 +28,7 @@ const HIDDEN_SCHEMAS: [&str; 5] = ["graphql_public", "storage", "auth", "net", "
 const BUCKET_KEYS: [&str; 3] = ["public", "file_size_limit", "allowed_mime_types"];
 
 /// A table in `[storage.buckets]`. `None` leaves a setting as it is.
-#[derive(Debug, serde::Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Bucket {
     name: String,
     public: Option<bool>,
@@ -110,9 +110,12 @@ impl Reader<'_> {
                     self.settings.functions.remove(*name);
                     true
                 }
-                // The spec decides which services run.
-                (["api" | "auth" | "storage"], Value::Table(inner)) => self.table(&path, inner),
-                // A deploy reads them, with `Project::buckets`.
+                // `access.rs` reads these, the buckets, and whether a service is enabled.
+                (["remotes"] | ["api", "auto_expose_new_tables"], _) => true,
+                (
+                    ["api" | "auth" | "storage"] | ["storage", "s3_protocol"],
+                    Value::Table(inner),
+                ) => self.table(&path, inner),
                 (["storage", "buckets", name], Value::Table(inner)) => {
                     let others = inner.keys().filter(|key| !BUCKET_KEYS.contains(&key.as_str()));
                     let others = others.map(|key| format!("{}.{key}", path.join(".")));

@@ -44,6 +44,7 @@ const KEYS: &[(&str, &str, Kind)] = &[
     ("api.max_rows", "PGRST_DB_MAX_ROWS", Plain),
 
     ("storage.file_size_limit", "FILE_SIZE_LIMIT", Bytes),
+    ("storage.s3_protocol.enabled", "S3_PROTOCOL_ENABLED", Plain),
 
     ("auth.site_url", "GOTRUE_SITE_URL", Urls),
     ("auth.additional_redirect_urls", "GOTRUE_URI_ALLOW_LIST", Urls),

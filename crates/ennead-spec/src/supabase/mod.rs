@@ -1,5 +1,6 @@
 //! The `[supabase]` table, which adds the applications of Supabase as if the spec itself had them.
 
+mod access;
 mod config;
 mod keys;
 mod migrations;
@@ -17,6 +18,7 @@ use serde_json::json;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
+pub use self::access::Access;
 use self::config::{Settings, TEMPLATE_ADDRESS, TEMPLATE_DIRECTORY};
 pub use self::migrations::{ExtensionStep, Migration, Migrations};
 pub use self::project::Project;
@@ -26,9 +28,9 @@ use crate::text::Section;
 /// The place of findings about a project.
 const PROJECT_KEY: &str = "supabase.project";
 
-/// Returns the tables that `[supabase]` adds to the spec, and findings about them; nothing without
-/// `[supabase]`.
-pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>) {
+/// Returns the tables that `[supabase]` adds to the spec, findings about them, and what the project
+/// closes; nothing without `[supabase]`.
+pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>, Access) {
     let spec = read_leniently(text);
     let read = |path| lookup(&spec, path).and_then(Value::as_str);
 
@@ -36,7 +38,7 @@ pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>) {
     let is_plain =
         |text: &&str| text.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
     let names = read("supabase.host").filter(is_plain).zip(read("platform.name").filter(is_plain));
-    let Some((host, platform)) = names else { return (String::new(), Vec::new()) };
+    let Some((host, platform)) = names else { return Default::default() };
 
     let mut findings = Vec::from_iter(project.problem.clone());
     let dir = Utf8Path::new(read("supabase.project").unwrap_or_default());
@@ -72,7 +74,7 @@ pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>) {
 
     findings.extend(unsupported_note(&settings, dir));
     findings.extend(project.findings(&settings, bucket.is_some()));
-    (added.to_string(), findings)
+    (added.to_string(), findings, access::read(project, &settings, &spec, &added))
 }
 
 /// Returns the bucket for storage: the one that the spec names for it, or else the one that nothing
@@ -204,6 +206,8 @@ pub(crate) fn read_supabase(section: &Section<'_, '_>) -> Option<String> {
         read_name(section, "host", host);
     }
     let project = section.text("project").map(str::to_owned);
+    // Only reports mistakes: `Project::read` has used it.
+    section.text("remote");
     section.finish();
     project
 }

@@ -3,9 +3,9 @@
 use camino::Utf8Path;
 use ennead_host::files;
 use ennead_model::{Finding, Fleet};
-use toml::Table;
+use toml::{Table, Value};
 
-use super::config::{Bucket, Settings};
+use super::config::Settings;
 use super::{PROJECT_KEY, lookup, read_leniently};
 use crate::text::without_errors;
 
@@ -13,7 +13,7 @@ use crate::text::without_errors;
 /// directory.
 #[derive(Debug, Default)]
 pub struct Project {
-    /// The content of `config.toml`.
+    /// The content of `config.toml`, with the settings of the spec's `remote` in their places.
     pub(super) config: Table,
     /// The directories in `functions/` that have an `index.ts`.
     pub(super) functions: Vec<String>,
@@ -26,28 +26,23 @@ impl Project {
     /// went wrong.
     pub fn read(text: &str, dir: &Utf8Path) -> Self {
         let spec = read_leniently(&without_errors(text));
-        let Some(name) = lookup(&spec, "supabase.project").and_then(toml::Value::as_str) else {
+        let Some(name) = lookup(&spec, "supabase.project").and_then(Value::as_str) else {
             return Self::default();
         };
 
-        Self::read_dir(dir, name.into()).unwrap_or_else(|message| {
+        let mut project = Self::read_dir(dir, name.into()).unwrap_or_else(|message| {
             let hint =
                 "`project` names the directory that `supabase init` made, relative to the spec";
             let problem = Finding::error("supabase-project", PROJECT_KEY, message).hint(hint);
             Self { problem: Some(problem), ..Self::default() }
-        })
-    }
+        });
 
-    /// Returns the buckets in the `config.toml` of the spec at `spec_path`.
-    pub fn buckets(fleet: &Fleet, spec_path: &Utf8Path) -> Vec<Bucket> {
-        let beside_spec = spec_path.parent().unwrap_or(".".into());
-        let project = fleet.supabase_project.as_deref();
-        // The spec's parser has reported a project that cannot be read.
-        let project = project.and_then(|name| Self::read_dir(beside_spec, name.into()).ok());
-
-        let config = project.unwrap_or_default().config;
-        let tables = lookup(&config, "storage.buckets").and_then(toml::Value::as_table);
-        tables.into_iter().flatten().filter_map(|(name, it)| Bucket::read(name, it)).collect()
+        let remote = lookup(&spec, "supabase.remote").and_then(Value::as_str);
+        let remote = remote.and_then(|name| project.config.get("remotes")?.get(name)?.as_table());
+        if let Some(remote) = remote.cloned() {
+            overlay(&mut project.config, remote);
+        }
+        project
     }
 
     /// Returns a warning for each file of the functions that needs Supabase's own runtime.
@@ -126,6 +121,16 @@ impl Project {
         };
         functions.retain(|name| is_function(name) && dir.join(name).join("index.ts").is_file());
         Ok(Self { config, functions, problem: None })
+    }
+}
+
+/// Replaces single values of a table, at any depth.
+fn overlay(table: &mut Table, with: Table) {
+    for (key, value) in with {
+        match (table.get_mut(&key), value) {
+            (Some(Value::Table(inner)), Value::Table(more)) => overlay(inner, more),
+            (_, value) => drop(table.insert(key, value)),
+        }
     }
 }
 

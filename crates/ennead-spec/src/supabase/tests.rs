@@ -154,3 +154,48 @@ fn a_project_that_cannot_be_read_is_an_error() {
     let parsed = with_config("", "[auth]\nsecret = hunter2");
     assert!(parsed.has_errors() && messages(&parsed).contains("backend/config.toml:2: "));
 }
+
+#[test]
+fn a_setting_that_closes_something_is_an_error_until_the_spec_follows_it() {
+    let errors = |tables: &str, config| {
+        let parsed = with_config(&format!("{tables}\n[buckets.files]"), config);
+        assert!(!parsed.has_errors(), "`up` must still work: {}", messages(&parsed));
+        parsed.spec.unwrap().supabase_access.errors.len()
+    };
+
+    for (config, remedy) in [
+        ("api.enabled = false", "[apps.supabase-rest]\nreplicas = 0"),
+        ("api.schemas = []", "[apps.supabase-rest]\nreplicas = 0"),
+        ("api.schemas = ['graphql_public']", "[apps.supabase-rest]\nreplicas = 0"),
+        ("realtime.enabled = false", "[apps.supabase-realtime]\nreplicas = 0"),
+        ("storage.enabled = 'env(ON)'", "[apps.supabase-storage]\nreplicas = 0"),
+        (
+            "auth.enable_signup = 'env(ON)'",
+            "[apps.supabase-auth]\nenvironment.GOTRUE_DISABLE_SIGNUP = 'true'",
+        ),
+        ("remotes.live.auth.enable_signup = false", "remote = ''"),
+    ] {
+        assert_eq!((errors("", config), errors(remedy, config)), (1, 0), "{config}");
+    }
+    let unreadable = "api.auto_expose_new_tables = 'false'\nfunctions.a.enabled = 'env(ON)'\n\
+                      storage.buckets.a.public = 'no'";
+    assert_eq!(errors("remote = 'missing'", unreadable), 4);
+    assert_eq!(errors("", "auth.password_requirements = ''\nedge_runtime.enabled = false"), 0);
+}
+
+#[test]
+fn a_remote_replaces_single_settings() {
+    let config = "auth = { enable_signup = true, jwt_expiry = 600 }
+        [remotes.live]
+        api.auto_expose_new_tables = false
+        auth.enable_signup = false
+        storage.s3_protocol.enabled = false";
+
+    let parsed = with_config("remote = 'live'\n[buckets.files]", config);
+
+    assert_eq!(parsed.findings, []);
+    assert_eq!(app(&parsed, AUTH).environment["GOTRUE_DISABLE_SIGNUP"], "true");
+    assert_eq!(app(&parsed, AUTH).environment["GOTRUE_JWT_EXP"], "600");
+    assert_eq!(app(&parsed, STORAGE).environment["S3_PROTOCOL_ENABLED"], "false");
+    assert_eq!(parsed.spec.unwrap().supabase_access.exposes_new_tables, Some(false));
+}

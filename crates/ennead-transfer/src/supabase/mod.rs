@@ -3,6 +3,7 @@
 //! The tables come from the project's migrations and from the services, so no SQL of the source
 //! runs anywhere. That is why this needs no sandbox.
 
+mod access;
 mod files;
 
 use ennead_database::{Connection, Error, Text, sql};
@@ -50,9 +51,11 @@ pub struct Copied {
 }
 
 /// Replaces the rows of `target` with those of `source`, and copies the files that it lacks.
+/// Refuses a target whose clients may do more, unless that is allowed.
 pub async fn import(
     source: &Project,
     target: &Project,
+    allow_more_open: bool,
     say: &(dyn Fn(Text) + Sync),
 ) -> Result<Copied, Error> {
     let say = &|line: String| say(Text::lossy(line));
@@ -67,6 +70,12 @@ pub async fn import(
 
     let (ours, theirs) = (of_project(&here).await?, of_project(&there).await?);
     let tables = match_tables(&there, &theirs, &ours, say).await?;
+    if access::is_wider(&there, &here, say).await? && !allow_more_open {
+        return Err(Error::new(
+            "nothing was copied, because clients may do more here than at the source: close what is \
+             listed above with a migration, or accept it with --allow-more-open",
+        ));
+    }
     let files = files::copy((&there, &source.storage), (&here, &target.storage), say).await?;
 
     here.run("BEGIN; SET LOCAL session_replication_role = replica").await?;

@@ -165,6 +165,8 @@ pub(crate) enum SupabaseCommand {
     Keys,
     /// Test every service with Supabase's official client, in separate tables; needs Node.js
     Test,
+    /// Print the SQL that revokes from clients what no migration grants; changes nothing
+    Grants,
     /// Copy the rows, users and files of a project on Supabase's cloud
     #[command(
         after_help = "The variables SOURCE_DATABASE_URL, SOURCE_URL and SOURCE_SECRET_KEY name the project."
@@ -173,6 +175,9 @@ pub(crate) enum SupabaseCommand {
         /// Confirm with the database's name, supabase, that all its rows are replaced
         #[arg(long, value_name = "NAME")]
         confirm: Option<String>,
+        /// Import even if privileges or policies let clients do more here than at the source
+        #[arg(long)]
+        allow_more_open: bool,
     },
 }
 

@@ -50,7 +50,9 @@ impl Command {
             Self::Database(command) => of_database(command),
             Self::Backup(command) => of_backup(command),
             Self::Node(command) => of_node(command),
-            Self::Supabase(SupabaseCommand::Import { .. } | SupabaseCommand::Test) => Same,
+            Self::Supabase(
+                SupabaseCommand::Import { .. } | SupabaseCommand::Test | SupabaseCommand::Grants,
+            ) => Same,
             // It saves missing keys in the vault.
             Self::Supabase(SupabaseCommand::Keys) => Upgrade,
             Self::Cert(CertsCommand::List { .. }) => Any,

@@ -212,7 +212,7 @@ async fn settle(
     if summary.steps + prepared == 0 {
         return Ok(inventory);
     }
-    supabase::report_unpublished(session).await;
+    supabase::report_access(session).await;
     let inventory = if prepared > 0 { session.observe().await? } else { inventory };
     Ok(wait_for_replicas(session, inventory, cancel).await)
 }

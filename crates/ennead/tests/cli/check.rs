@@ -111,6 +111,7 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
         "warning: supabase.project: 3_c.sql sets pgrst.db_schemas",
         "warning: supabase.project: 3_c.sql has ALTER ROLE",
         "_shared/embed.ts:2 uses Supabase.ai",
+        "error: supabase.project: supabase/config.toml does not say whether clients may use new",
         "functions that have no index.ts: gone",
         "anyone can sign up with somebody else's address",
     ] {
@@ -119,6 +120,8 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
     for word in ["pg_graphql", "postgis", "index_advisor", "statement_timeout", "hunter2"] {
         assert!(!listed.contains(word), "{word} is in {listed}");
     }
+
+    place.put("supabase/config.toml", "api.auto_expose_new_tables = false");
 
     // The files before a baseline stop nothing, but what only they make is missed.
     place.put("supabase/3_dump.sql", "create table deals ()");

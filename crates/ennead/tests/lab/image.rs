@@ -17,7 +17,7 @@ pub(super) fn image() -> Utf8PathBuf {
 }
 
 /// The files that `supabase_database.py` needs.
-const SUPABASE: [&str; 5] = [
+pub(super) const SUPABASE: [&str; 5] = [
     "../ennead-platform/src/supabase/net.sql",
     "../ennead-platform/src/supabase/realtime.sql",
     "../ennead-platform/src/supabase/vault.sql",
@@ -60,11 +60,7 @@ fn applications_open_the_database_postgres_and_write_nothing() {
 
 #[test]
 fn no_function_of_an_owner_runs_with_more_rights() {
-    let files = [
-        "tests/lab/traps.sql",
-        "tests/lab/old-routines.sql",
-        "../ennead-database/src/superuser/mod.rs",
-    ];
+    let files = ["tests/lab/traps.sql", "../ennead-database/src/superuser/mod.rs"];
     run_in_image("traps.py", &[&files[..], &SUPABASE].concat());
 }
 

@@ -414,27 +414,6 @@ class Supabase(Trapped):
         self.assertIn("could not be ended", refused)
         ask({"ensure-supabase": {"logins": []}})
 
-    def test_what_an_earlier_version_has_left_is_removed(self):
-        sql("SELECT vault.create_secret('hunter2')")
-        as_superuser(Path("/srv/old-routines.sql").read_text(), "supabase")
-        sql("ALTER PUBLICATION supabase_realtime ADD TABLE bell WHERE (id > 0), part; CREATE PUBLICATION mine FOR TABLE bait WHERE (id > 0)")
-        # A restore keeps the replaced database, which its owner can still open.
-        as_superuser("CREATE DATABASE kept TEMPLATE supabase OWNER supabase; REVOKE CONNECT ON DATABASE kept FROM PUBLIC")
-        as_superuser("ALTER DATABASE kept ALLOW_CONNECTIONS false")
-
-        ask({"harden": None})
-
-        as_superuser("ALTER DATABASE kept ALLOW_CONNECTIONS true")
-        for database in ["supabase", "kept"]:
-            self.assertEqual(self.routines_of_the_superuser(database), [])
-            self.assertEqual(as_superuser("SELECT prrelid::regclass FROM pg_publication_rel", database), "public.part")
-        self.assertEqual(as_superuser("SELECT count(prqual) FROM pg_publication_rel", "shop"), "1")
-        self.assertIn("permission denied", refusal("CREATE TABLE refers (id int REFERENCES of_the_superuser)"))
-        self.assertEqual(sql("SELECT decrypted_secret FROM vault.decrypted_secrets"), "hunter2")
-        named = ["public.bait in mine", "public.bell in supabase_realtime"]
-        self.assertEqual([ask({"ensure-supabase": {"logins": []}}) for _ in range(2)], [named, []])
-        as_superuser("DROP DATABASE kept")
-
     def test_realtime_delivers_rows_from_among_the_traps(self):
         sql("ALTER PUBLICATION supabase_realtime ADD TABLE bait")
         self.addCleanup(sql, "ALTER PUBLICATION supabase_realtime DROP TABLE bait")

@@ -170,6 +170,8 @@ fn import_a_project(place: &Place) {
     };
     let refused = import();
     psql("supabase", "ALTER TABLE deals ADD note text");
+    let too_open = import();
+    psql("supabase", "REVOKE ALL ON deals FROM anon, authenticated");
     let imported = import();
     command_output("kill", &["-INT", &tunnel.id().to_string()]);
     tunnel.wait().unwrap();
@@ -178,6 +180,8 @@ fn import_a_project(place: &Place) {
         String::from_utf8_lossy(&refused.stderr).contains("lacks public.deals.note"),
         "{refused:?}"
     );
+    let is_named = String::from_utf8_lossy(&too_open.stderr).contains("deals is more open here");
+    assert!(is_named && !too_open.status.success(), "{too_open:?}");
     assert!(imported.status.success(), "{imported:?}");
 
     let is_forced = "SELECT relforcerowsecurity FROM pg_class WHERE relname = 'deals'";
@@ -194,7 +198,10 @@ fn expect_functions(lab: &TestLab) {
         const ask = () => fetch(`${Deno.env.get('SUPABASE_URL')}/rest/v1/`, { headers })
         Deno.serve(async (request) => new Response(`${request.url} ${(await ask()).status} ${Deno.pid}`))";
     for (name, text) in [
-        ("config.toml", "[functions.crash]\nverify_jwt = false\n"),
+        (
+            "config.toml",
+            "api.auto_expose_new_tables = false\n[functions.crash]\nverify_jwt = false\n",
+        ),
         ("functions/.env", "KEY=secret"),
         ("functions/api/index.ts", api),
         ("functions/crash/index.ts", "Deno.serve(() => Deno.exit(1))"),

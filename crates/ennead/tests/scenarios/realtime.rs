@@ -35,6 +35,7 @@ pub(super) fn checks() -> Checks {
     checks.run("an extension needs the spec and `up`, and says so", add_an_extension);
     checks.run("a webhook of the database reaches the API", send_a_webhook);
     checks.run("the running API follows a new setting of its role", change_a_timeout);
+    checks.run("a running project is closed, but loses no grant unasked", close_the_project);
     checks.run("`supabase test` passes, through a power loss", |lab| {
         let mut test = lab.place.command(&["supabase", "test"]);
         let output = test.env("ENNEAD_TEST_DRILL", "power-loss --rto-limit 300").output().unwrap();
@@ -58,6 +59,7 @@ fn deploy_the_project(lab: &TestLab) {
     std::fs::create_dir_all(&project).unwrap();
     let migrations = in_repository("crates/ennead/tests/lab/migrations");
     command_output("cp", &["-r", migrations.to_str().unwrap(), project.to_str().unwrap()]);
+    lab.place.put("supabase/config.toml", "api.auto_expose_new_tables = true");
     if !lab.place.spec().contains("project =") {
         lab.place.edit_spec("[supabase]\n", PROJECT);
     }
@@ -99,6 +101,29 @@ fn change_a_timeout(lab: &TestLab) {
         sql(lab, &ask);
         sql(lab, "SELECT content FROM net._http_response").contains(r#""9s""#)
     });
+}
+
+fn close_the_project(lab: &TestLab) {
+    let (place, deploy) = (&lab.place, ["deploy", "supabase-webhooks"]);
+    let is_open = |table: &str| {
+        sql(lab, &format!("SELECT has_table_privilege('anon', '{table}', 'SELECT')")) == "t"
+    };
+    place.put("supabase/config.toml", "");
+    place.put("supabase/migrations/109_older.sql", "CREATE TABLE older ()");
+    assert!(place.ennead(&["check"]).expect_code(0).out.contains("auto_expose_new_tables"));
+    assert!(place.ennead(&deploy).expect_code(0).err.contains("auto_expose_new_tables"));
+
+    place.put("supabase/config.toml", "api.auto_expose_new_tables = false");
+    place.put("supabase/migrations/110_newer.sql", "CREATE TABLE newer ()");
+    let closed = place.ennead(&deploy).expect_code(0);
+    assert!(closed.err.contains("that no migration grants"), "{closed:?}");
+    assert_eq!(["orders", "older", "newer"].map(is_open), [true, true, false]);
+
+    let narrowing = place.ennead(&["supabase", "grants"]).expect_code(0).out;
+    place.put("supabase/migrations/111_narrow.sql", &narrowing);
+    let narrowed = place.ennead(&deploy).expect_code(0);
+    assert!(!narrowed.err.contains("supabase-grants"), "{narrowed:?}");
+    assert_eq!(["orders", "older"].map(is_open), [true, false]);
 }
 
 fn restore_among_traps(lab: &TestLab) {

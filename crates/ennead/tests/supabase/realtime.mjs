@@ -35,6 +35,7 @@ export const testRealtime = ({ client, sql, skip, fault }) => describe('Realtime
     CREATE POLICY own ON judge_members TO authenticated USING (member = auth.uid());
     CREATE POLICY own ON judge_deals TO authenticated
       USING (organisation = 'all' OR organisation IN (SELECT organisation FROM judge_members));
+    GRANT ALL ON judge_members, judge_deals TO anon, authenticated, service_role;
     REVOKE SELECT ON judge_deals FROM authenticated;
     GRANT SELECT (id, organisation, title, amount, tags, due) ON judge_deals TO authenticated;
     ALTER PUBLICATION supabase_realtime ADD TABLE judge_deals;

@@ -49,7 +49,9 @@ before(async () => {
     ALTER TABLE judge_notes ENABLE ROW LEVEL SECURITY;
     CREATE POLICY anyone ON judge_authors FOR SELECT USING (true);
     CREATE POLICY own ON judge_notes TO authenticated USING (owner = auth.uid()) WITH CHECK (owner = auth.uid());
-    CREATE FUNCTION judge_add(a int, b int) RETURNS int LANGUAGE sql AS 'SELECT a + b';`)
+    CREATE FUNCTION judge_add(a int, b int) RETURNS int LANGUAGE sql AS 'SELECT a + b';
+    GRANT ALL ON judge_authors, judge_notes TO anon, authenticated, service_role;
+    GRANT ALL ON FUNCTION judge_add TO anon;`)
   // Replicas notice changed tables slightly later.
   const end = Date.now() + 60_000
   for (let known = 0; known < 10 && Date.now() < end; ) {
@@ -85,7 +87,7 @@ test('functions are called', async () => {
 })
 
 test('a new table is available at once', async () => {
-  sql('CREATE TABLE judge_late (id int); ALTER TABLE judge_late ENABLE ROW LEVEL SECURITY')
+  sql('CREATE TABLE judge_late (id int); ALTER TABLE judge_late ENABLE ROW LEVEL SECURITY; GRANT SELECT ON judge_late TO service_role')
   const end = Date.now() + 10_000
   let seen
   do seen = await service.from('judge_late').select()

@@ -2,6 +2,7 @@
 
 mod extensions;
 mod failure;
+pub(super) mod grants;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -44,9 +45,21 @@ impl Project {
             return Ok(None);
         }
 
+        let errors = &session.spec().supabase_access.errors;
+        if !errors.is_empty() {
+            findings::say(errors, Severity::Error);
+            return Err(CommandError::usage(
+                "the project could be more open here than on Supabase",
+            )
+            .hint("nothing was deployed; follow the hints above, and deploy again"));
+        }
+        Self::read(session).map(Some)
+    }
+
+    fn read(session: &Session) -> Result<Self, CommandError> {
         let migrations = Migrations::of(session.spec(), session.spec_path());
         let migrations = migrations.map_err(|it| CommandError::usage(it.message).hint(it.hint))?;
-        Ok(Some(Self(migrations)))
+        Ok(Self(migrations))
     }
 
     /// Applies the migrations that the database lacks, in the order of their versions. Then it
@@ -59,9 +72,11 @@ impl Project {
     ) -> Result<(), CommandError> {
         let owner = Owner { session, primary, role: owner(session, primary, &database()).await? };
         let history = self.history(&owner).await?;
+        grants::require_decision(session, &history).await?;
         self.refuse_used_database(session, &history).await?;
         let pending = self.missing_from(&history)?;
         self.refuse_obstacles(session, &pending)?;
+        owner.set_default_privileges().await?;
         owner.begin_extensions(&pending).await?;
 
         // The files before one that fails get their settings too.
@@ -87,6 +102,7 @@ impl Project {
         }
         migrated.and(owner.set_for_roles(settings).await)?;
 
+        grants::report_grants(session).await;
         owner.create_buckets().await
     }
 
@@ -94,10 +110,11 @@ impl Project {
     /// nothing.
     pub async fn preview(&self, session: &Session) -> Result<Vec<&Migration>, CommandError> {
         if self.0.is_empty() || !is_in_spec(session) {
-            return Ok(Vec::new());
+            return grants::require_decision(session, "").await.map(|()| Vec::new());
         }
 
         let history = peek_at_history(session).await?;
+        grants::require_decision(session, &history).await?;
         self.refuse_used_database(session, &history).await?;
         let pending = self.missing_from(&history)?;
         self.refuse_obstacles(session, &pending)?;
@@ -141,16 +158,10 @@ impl Project {
         let Some(dump) = self.0.baseline().filter(|_| history.trim().is_empty()) else {
             return Ok(());
         };
-        let primary = primary(session).await?;
-        if !exists(session, &primary, &database()).await? {
+        if !has_tables(session).await? {
             return Ok(());
         }
 
-        let role = owner(session, &primary, &database()).await?;
-        let has_tables = include_str!("has-tables.sql");
-        if run_as_owner(session, &primary, &role, has_tables).await?.trim() == "f" {
-            return Ok(());
-        }
         let message =
             format!("the baseline {} needs an empty database, but this one has tables", dump.file);
         Err(CommandError::failed(message)
@@ -173,6 +184,17 @@ impl Project {
         }
         Ok(())
     }
+}
+
+/// Returns whether the database exists, and has tables of the project.
+async fn has_tables(session: &Session) -> Result<bool, CommandError> {
+    let primary = primary(session).await?;
+    if !exists(session, &primary, &database()).await? {
+        return Ok(false);
+    }
+
+    let role = owner(session, &primary, &database()).await?;
+    Ok(run_as_owner(session, &primary, &role, include_str!("has-tables.sql")).await?.trim() != "f")
 }
 
 /// Returns the versions of the applied migrations, one in each line. It creates no table for them.
@@ -234,7 +256,7 @@ impl Owner<'_> {
     /// Creates the buckets of `config.toml`, or gives them its settings.
     async fn create_buckets(&self) -> Result<(), CommandError> {
         let fleet = &self.session.spec().fleet;
-        let buckets = ennead_spec::Project::buckets(fleet, self.session.spec_path());
+        let buckets = &self.session.spec().supabase_access.buckets;
         if buckets.is_empty() || !fleet.apps.contains_key(STORAGE) {
             return Ok(());
         }

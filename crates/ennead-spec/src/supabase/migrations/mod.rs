@@ -3,6 +3,7 @@
 mod adapt;
 mod baseline;
 mod extensions;
+mod grants;
 mod needs;
 mod read;
 mod settings;

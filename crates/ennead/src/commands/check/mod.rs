@@ -60,6 +60,7 @@ fn project_findings(global: &Global, spec: &Spec) -> Vec<ennead_model::Finding> 
         Err(unreadable) => vec![unreadable],
     };
     findings.extend(ennead_spec::Project::runtime_findings(&spec.fleet, &global.spec));
+    findings.extend(ennead_platform::supabase::access_findings(global, spec));
     findings
 }
 

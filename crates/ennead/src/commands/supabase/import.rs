@@ -22,7 +22,11 @@ use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;
 
-pub(super) async fn run(session: &Session, confirm: Option<&str>) -> Result<Exit, CommandError> {
+pub(super) async fn run(
+    session: &Session,
+    confirm: Option<&str>,
+    allow_more_open: bool,
+) -> Result<Exit, CommandError> {
     let (source, storage) = (source()?, platform_storage(session).await?);
     if confirm.is_none() {
         ui::say(format!("This replaces all rows of the database {DATABASE}, its users included."));
@@ -33,8 +37,11 @@ pub(super) async fn run(session: &Session, confirm: Option<&str>) -> Result<Exit
     let url = tunnel.url();
     let copy = async {
         let target = Project { database: Source::from_url(&url)?, storage };
-        tell_while("importing", import(&source, &target, &|line| say_with_time(line.as_str())))
-            .await
+        tell_while(
+            "importing",
+            import(&source, &target, allow_more_open, &|line| say_with_time(line.as_str())),
+        )
+        .await
     };
     let disks = Disks::of_database(session);
     let until_interrupted = async {

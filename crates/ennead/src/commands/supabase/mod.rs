@@ -1,4 +1,4 @@
-//! `ennead supabase`: prints settings for clients, runs tests, and imports a project.
+//! `ennead supabase`: prints settings for clients, runs tests, compares grants, and imports a project.
 
 mod import;
 
@@ -12,6 +12,7 @@ use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_platform::Global;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
+use ennead_platform::supabase::wider_grants;
 
 use crate::cli::apps::SupabaseCommand;
 use crate::error::{CommandError, OrExit as _};
@@ -38,8 +39,9 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
 
     match command {
         SupabaseCommand::Test => return test(global, &session).await,
-        SupabaseCommand::Import { confirm } => {
-            return Box::pin(import::run(&session, confirm.as_deref())).await;
+        SupabaseCommand::Grants => return Box::pin(grants(&session)).await,
+        SupabaseCommand::Import { confirm, allow_more_open } => {
+            return Box::pin(import::run(&session, confirm.as_deref(), *allow_more_open)).await;
         }
         SupabaseCommand::Keys => {}
     }
@@ -56,6 +58,33 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
     ui::say(
         "SUPABASE_PUBLISHABLE_KEY and SUPABASE_ANON_KEY may be used in frontends. The other two \
          keys can read and change everything: keep them on servers.",
+    );
+    Ok(Exit::Done)
+}
+
+/// Prints the SQL that narrows the database's grants to those of the project.
+async fn grants(session: &Session) -> Result<Exit, CommandError> {
+    if session.spec().supabase_access.exposes_new_tables != Some(false) {
+        return Err(CommandError::usage("the project may rely on grants that no migration makes")
+            .hint("if it does not, set `auto_expose_new_tables = false` in [api] of its config.toml; see docs/guide/supabase.md#grants"));
+    }
+
+    let wider = wider_grants(session).await?;
+    if wider.statements.is_empty() {
+        ui::say("In the schema public, clients have only what the migrations grant.");
+        return Ok(Exit::Done);
+    }
+
+    for file in &wider.unclear_files {
+        ui::line(format!(
+            "-- {file} has a GRANT that could not be followed: check that no line below undoes it."
+        ));
+    }
+    for statement in &wider.statements {
+        ui::line(statement.replace(char::is_control, "?"));
+    }
+    ui::say(
+        "Nothing was changed. Read this SQL, save it as a new migration, and run `ennead deploy`.",
     );
     Ok(Exit::Done)
 }

@@ -1,0 +1,1 @@
+DO $$ BEGIN EXECUTE format('GRANT SELECT ON %I TO anon', 'prices'); END $$;
