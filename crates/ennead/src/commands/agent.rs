@@ -81,11 +81,8 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Realtime => run_service(ennead_supabase::realtime::run).await?,
         AgentCommand::Webhooks => run_service(ennead_supabase::webhooks::run).await?,
         AgentCommand::Entry { status: true, .. } => entry_status()?,
-        AgentCommand::Entry { config, replace_account: true, .. } => {
-            entry::replace_account(config).await.or_exit(Exit::Internal)?;
-        }
-        AgentCommand::Entry { config, .. } => {
-            entry::run(config).await.or_exit(Exit::Internal)?;
+        AgentCommand::Entry { config, replace_account, .. } => {
+            run_entry(config, *replace_account).await?;
         }
         AgentCommand::Guard { status: true, .. } => guard_status()?,
         AgentCommand::Guard { config, forget_acts: true, .. } => {
@@ -99,6 +96,13 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+async fn run_entry(config: &Utf8Path, replace_account: bool) -> Result<(), CommandError> {
+    if replace_account {
+        return entry::replace_account(config).await.or_exit(Exit::Internal);
+    }
+    entry::run(config).await.or_exit(Exit::Internal)
 }
 
 /// Runs one of a component's actions on this node.
