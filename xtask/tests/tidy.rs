@@ -310,9 +310,10 @@ const OFFERED: &[(&str, &str)] = &[
                   PLATFORM POOLER PORT REST_PORT SOCKET_DIRECTORY Shares TUNNEL_PORT USER \
                   WalLimits add_software confined confined_with data_directory query query_in \
                   request shares"),
-    ("pgbouncer", "Renewal await_lookup memory_mib"),
-    ("haproxy", "CUT_SESSIONS DIRECT_PORT Options PODS_PATH PUBLIC_PATH READ_PORT SOCKET \
-                 STATUS_PORT STEER_READS WRITE_PORT entries gate public_names route_ports"),
+    ("pgbouncer", "Renewal memory_mib"),
+    ("haproxy", "CUT_SESSIONS DIRECT_PORT Options PODS_PATH PUBLIC_PATH PUBLIC_SOCKET \
+                 PUBLIC_STATUS_PORT PUBLIC_UNIT READ_PORT SOCKET STEER_READS WRITE_PORT \
+                 entries gate public_names route_ports"),
     ("pooler", "PLAIN_PORT PLAIN_READ_PORT PORT READ_SESSIONS_PORT SESSIONS_PORT host"),
     ("valkey", "Cache PROBE_SECRET cache_secret caches host replicas_least variables"),
     ("metrics", "drop_in restart_always"),

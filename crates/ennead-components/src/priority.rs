@@ -14,6 +14,8 @@ use crate::action::{directory, file};
 /// plane, monitoring, backups, and commands over SSH.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Priority {
+    /// Services that anyone on the internet can keep busy.
+    Public,
     /// Services that users' queries and requests pass through.
     Query,
     /// Daemons that trigger a failover if they stop answering, and the tunnel that carries their
@@ -26,6 +28,7 @@ impl Priority {
     /// sched(7).
     const fn nice(self) -> i8 {
         match self {
+            Self::Public => -5,
             Self::Query => -10,
             Self::Heartbeat => -20,
         }
@@ -35,6 +38,7 @@ impl Priority {
     /// systemd.resource-control(5).
     const fn weight(self) -> u16 {
         match self {
+            Self::Public => 300,
             Self::Query => 1000,
             Self::Heartbeat => 10_000,
         }

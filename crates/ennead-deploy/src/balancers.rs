@@ -70,7 +70,7 @@ async fn wait_for_one(host: &dyn Host, app: &AppName) -> Verdict {
 /// Returns the statistics of a load balancer's backends as CSV.
 async fn statistics(host: &dyn Host) -> Option<String> {
     // With this protocol, curl only passes text on.
-    let options = ["--silent", "--unix-socket", haproxy::SOCKET, "telnet://localhost"];
+    let options = ["--silent", "--unix-socket", haproxy::PUBLIC_SOCKET, "telnet://localhost"];
     let ask = Command::new("curl").args(options).stdin("show stat -1 2 -1\n");
     let output = clock::strictly(clock::timeout(ANSWER_MAX, host.run(&ask))).await?.ok()?;
     // The load balancer of a node without a public address has no routes.

@@ -58,6 +58,8 @@ struct Rules<'a> {
     ways: Vec<Carriers>,
     forwards: Vec<String>,
     for_world: Vec<Rule>,
+    /// The TCP ports among them.
+    public_ports: Vec<u16>,
     for_nodes: Vec<Rule>,
     for_operator: Vec<Rule>,
     /// Interfaces through which people arrive.
@@ -83,6 +85,12 @@ struct Rules<'a> {
     refused: Vec<String>,
 }
 
+fn public_ports(context: &Context<'_>, node: &Node) -> Vec<u16> {
+    let ports = openings(context, node).into_iter().map(|opening| opening.port);
+    let public = ports.filter(|port| port.peers == Peers::World && port.protocol == Protocol::Tcp);
+    public.map(|port| port.number).collect()
+}
+
 /// Returns the rules of a node. The same fleet and options always give the same text.
 pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     let interfaces = interfaces(context, node);
@@ -96,6 +104,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         ways: ways(&interfaces),
         forwards: names(&interfaces, |it| it.forwards && !it.has_containers),
         for_world: Vec::new(),
+        public_ports: public_ports(context, node),
         for_nodes: Vec::new(),
         for_operator: Vec::new(),
         people: names(&interfaces, |it| it.has_people),

@@ -10,7 +10,7 @@ use crate::Context;
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     let place = "components.haproxy";
     let mut findings = Vec::new();
-    if context.options.haproxy.connections_max == 0 {
+    if context.options.haproxy.connections_max == Some(0) {
         findings.push(Finding::error(
             "haproxy-connections",
             "components.haproxy.connections_max",

@@ -4,26 +4,31 @@ mod api_keys;
 mod check;
 pub(crate) mod gate;
 mod hosts;
+mod limits;
 mod notices;
 mod observe;
 mod plan;
+mod public;
 mod spec;
 mod web;
 
+pub use limits::Limits;
 pub use observe::serves;
 pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
+pub(crate) use public::PUBLIC_UNIT;
 pub use spec::Options;
-pub(crate) use web::PODS_PATH;
 pub use web::{
-    NO_APPLICATION, PUBLIC_PATH, THUMBPRINT_PATH, backends, entries, public_names, route_ports,
+    NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, THUMBPRINT_PATH, backends, entries, public_names,
+    route_ports,
 };
+pub(crate) use web::{PODS_PATH, PUBLIC_STATUS_PORT};
 
 use ennead_model::{ComponentName, components};
 
 use crate::Component;
 
 pub(crate) const NAME: &ComponentName = components::HAPROXY;
-/// Its runtime socket.
+/// The runtime socket of the database's HAProxy.
 pub const SOCKET: &str = "/run/haproxy/admin.sock";
 /// A Lua script for other instances of HAProxy, in place of `on-marked-down shutdown-sessions`.
 pub(crate) const CUT_SESSIONS: &str = include_str!("templates/cut-sessions.lua");

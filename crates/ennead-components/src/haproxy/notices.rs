@@ -2,7 +2,7 @@
 
 use ennead_model::{Changes, Node, Notice};
 
-use super::web;
+use super::{PUBLIC_UNIT, web};
 use crate::{Context, Topics};
 
 /// Returns the routes, if users connect to the node.
@@ -20,7 +20,7 @@ pub(super) fn topics(context: &Context<'_>, node: &Node) -> Topics {
 /// A reload keeps all connections. But requests may miss a route that has changed or is gone.
 pub(super) fn of(_: &Context<'_>, changes: &Changes) -> Vec<Notice> {
     let mut notices = Vec::new();
-    if changes.interrupts("haproxy.service") {
+    if changes.interrupts("haproxy.service") || changes.interrupts(PUBLIC_UNIT) {
         notices.push(Notice::Cut("the load balancer".to_owned()));
     }
     if !changes.changed.is_empty() || !changes.removed.is_empty() {

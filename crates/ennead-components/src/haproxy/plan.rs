@@ -3,14 +3,14 @@
 use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
-use super::{NAME, SOCKET, STEER_READS, api_keys, web};
+use super::{NAME, SOCKET, STEER_READS, public};
 use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
     Certificate, Context, Declaration, Endpoint, Peers, Priority, SecretRequest, Usage, pooling,
-    postgres, supabase,
+    postgres,
 };
 
 const CONFIG_PATH: &str = "/etc/haproxy/haproxy.cfg";
@@ -18,7 +18,7 @@ const USERS_PATH: &str = "/etc/haproxy/users.cfg";
 const STEER_PATH: &str = "/etc/haproxy/steer-reads.lua";
 const DEFAULT_PATH: &str = "/etc/default/haproxy";
 const DROP_IN_PATH: &str = "/etc/systemd/system/haproxy.service.d/ennead.conf";
-pub(super) const TLS_DIRECTORY: &str = "/etc/haproxy/tls";
+const TLS_DIRECTORY: &str = "/etc/haproxy/tls";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
 const KEY_PATH: &str = "/etc/haproxy/tls/haproxy.pem.key";
 const STATS_SECRET: &str = "haproxy-stats";
@@ -35,6 +35,8 @@ pub const STATUS_PORT: u16 = 7000;
 const READY_DEADLINE_S: u32 = 60;
 /// Memory of a busy connection, in KiB.
 const CONNECTION_KIB: u32 = 35;
+/// The default limit for connections to the database: twice a pooler's clients.
+const CONNECTIONS_MAX: u32 = 4000;
 const HEALTH_DEADLINE_S: u32 = 30;
 
 /// The certificate of the status page. HAProxy reads it as root before it drops its privileges.
@@ -70,7 +72,6 @@ struct Config<'a> {
     postgres_port: u16,
     servers: Vec<Server>,
     certificate: Purpose<'a>,
-    /// The limit for connections to the database and from users together.
     connections_max: u32,
 }
 
@@ -90,7 +91,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let pooled_max = context.options.pgbouncer.clients_max.div_ceil(4);
     let users = Users { password: Ref::new(RefKind::Secret, STATS_SECRET) };
     let status_url = |path: &str| format!("https://{}:{STATUS_PORT}{path}", node.address);
-    let connections_max = connections_max(context, node);
+    let connections_max = connections_max(context);
 
     let mut declaration = Declaration {
         // A deploy reads the statistics with curl.
@@ -112,7 +113,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(DEFAULT_PATH, render(&Defaults { users: USERS_PATH })),
             secret_file(USERS_PATH, render(&users), "root", "root"),
             file(STEER_PATH, STEER_READS),
-            file(CONFIG_PATH, whole_config(context, node)),
+            file(CONFIG_PATH, render(&config(context, node))),
             file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
         ],
         priorities: vec![("haproxy.service".to_owned(), Priority::Query)],
@@ -152,50 +153,12 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..Declaration::default()
     };
 
-    if is_public(context, node) {
-        add_public(&mut declaration, context, node);
-    }
+    public::add(&mut declaration, context, node);
     declaration
 }
 
-/// Adds the configuration for requests from users.
-fn add_public(declaration: &mut Declaration, context: &Context<'_>, node: &Node) {
-    let certificate = web::certificate(context, node);
-    let mut watched = vec![certificate.cert_path.clone(), certificate.key_path.clone()];
-    if let Some(files) = api_keys::files(context) {
-        watched.extend([api_keys::KEYS_PATH.into(), api_keys::OPAQUE_PATH.into()]);
-        declaration.files.extend(files);
-        declaration.secrets.extend(supabase::secrets_of_api_keys());
-    }
-    if let Some(NodeAction::Unit { watches, .. }) = declaration.units.first_mut() {
-        watches.extend(watched);
-    }
-
-    declaration.certificates.push(certificate);
-    declaration.directories.push(web::public_directory());
-    declaration.files.extend(web::pages(context));
-    declaration.ports.extend(web::ports());
-}
-
-/// Returns whether users connect to this node.
-fn is_public(context: &Context<'_>, node: &Node) -> bool {
-    web::entries(context.fleet, node).next().is_some()
-}
-
-/// Returns the limit for all connections together. On a node of an entry, it is twice as high, and
-/// connections from users can use only half of it, so that they cannot keep clients from the
-/// database.
-fn connections_max(context: &Context<'_>, node: &Node) -> u32 {
-    let sides = if is_public(context, node) { 2 } else { 1 };
-    context.options.haproxy.connections_max.saturating_mul(sides)
-}
-
-fn whole_config(context: &Context<'_>, node: &Node) -> String {
-    let mut text = render(&config(context, node));
-    if is_public(context, node) {
-        text.push_str(&web::config(context, node));
-    }
-    text
+fn connections_max(context: &Context<'_>) -> u32 {
+    context.options.haproxy.connections_max.unwrap_or(CONNECTIONS_MAX)
 }
 
 fn config(context: &Context<'_>, node: &Node) -> Config<'static> {
@@ -220,6 +183,6 @@ fn config(context: &Context<'_>, node: &Node) -> Config<'static> {
             })
             .collect(),
         certificate: STATUS,
-        connections_max: connections_max(context, node),
+        connections_max: connections_max(context),
     }
 }

@@ -5,16 +5,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
-    /// Maximum number of connections through one load balancer to the database. On the nodes of an
-    /// entry (ingress), the limit for all connections is twice as high, and connections from users
-    /// can use up to half of it. Default 4000: twice a pooler's clients. Each uses two file
-    /// descriptors, and about 35 KiB if busy. Effect of a change: reload.
-    pub connections_max: u32,
+    /// Maximum number of connections from users to one load balancer, and of those through it to
+    /// the database. One client address gets a tenth. Default for users: 4000 for each GiB of the
+    /// node's memory, 64,000 at most; for the database: 4000. Each takes about 32 KiB. Effect of a
+    /// change: reload.
+    pub connections_max: Option<u32>,
     /// Maximum number of requests that one client address can send in 10 seconds, and have in
     /// progress. Above that, it gets status 429. For IPv6, a whole /64 network counts as one
-    /// address. The platform's own pods have no limit. Default 1000, enough for an office behind
-    /// one address. 0 means no limit. Effect of a change: reload.
-    pub requests_max: u32,
+    /// address. The platform's own pods have no limit. Default: 2500 on average over two minutes,
+    /// so that an office of 200 can load its pages at once. 0 lifts all limits of an address, also
+    /// that for connections: use it only for load tests. Effect of a change: reload.
+    pub requests_max: Option<u32>,
     /// Networks of the proxies in front of the platform, such as Cloudflare's. For their requests,
     /// the client's address is the last one in `X-Forwarded-For`. Default: none; the header is
     /// ignored. Effect of a change: reload.
@@ -32,8 +33,8 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
-            connections_max: 4000,
-            requests_max: 1000,
+            connections_max: None,
+            requests_max: None,
             proxies: Vec::new(),
             acme_contact: None,
             acme_directory: "https://acme-v02.api.letsencrypt.org/directory".to_owned(),

@@ -10,13 +10,21 @@ use ennead_model::{
 };
 
 use super::api_keys::{KEYS_PATH, OPAQUE_PATH, OpaqueKeys};
-use super::{NAME, Options, hosts};
+use super::{Limits, NAME, Options, hosts};
 use crate::access::members;
-use crate::action::{directory, file, peers, tcp};
+use crate::action::{file, peers, tcp};
 use crate::leaf::{Purpose, leaf};
 use crate::render::render;
 use crate::{Certificate, Context, Peers, Port, Usage, home, vpn};
 
+/// The account of the public HAProxy.
+pub(super) const USER: &str = "haproxy-public";
+/// Its runtime socket.
+pub const PUBLIC_SOCKET: &str = "/run/haproxy-public/admin.sock";
+/// Its port for health checks and metrics, on loopback.
+pub(crate) const PUBLIC_STATUS_PORT: u16 = 7001;
+pub(super) const TLS_DIRECTORY: &str = "/etc/haproxy/public";
+pub(super) const WAIT_PATH: &str = "/etc/haproxy/wait.lua";
 const READY_PATH: &str = "/etc/haproxy/ready.html";
 const UNAVAILABLE_PATH: &str = "/etc/haproxy/unavailable.html";
 /// Certificates from a public CA. They take precedence over the one from the platform's CA.
@@ -29,7 +37,7 @@ pub const THUMBPRINT_PATH: &str = "/etc/haproxy/thumbprint.map";
 /// they are known only while all workers have a server, and a deploy must not depend on that.
 pub(crate) const PODS_PATH: &str = "/etc/haproxy/pods.acl";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
-const KEY_PATH: &str = "/etc/haproxy/tls/web.pem.key";
+const KEY_PATH: &str = "/etc/haproxy/public/public.pem.key";
 
 /// The body of the load balancers' own 404. Drills tell it from an application's by this.
 pub const NO_APPLICATION: &str = "No application answers here.";
@@ -39,10 +47,10 @@ const WORKERS: &ComponentName = components::KUBELET;
 
 /// The certificate that users see until there is one from a public CA.
 const SERVER: Purpose<'static> = Purpose {
-    name: "web",
-    common_name: "web",
+    name: "public",
+    common_name: "public",
     usage: Usage::Server,
-    directory: super::plan::TLS_DIRECTORY,
+    directory: TLS_DIRECTORY,
     owner: "root",
     group: "root",
 };
@@ -103,6 +111,7 @@ struct Config<'a> {
     /// Backends in the order in which they are tried, each with its condition.
     rules: Vec<(String, Option<String>)>,
     options: &'a Options,
+    limits: Limits,
 }
 
 #[derive(Template)]
@@ -159,7 +168,7 @@ pub fn route_ports(context: &Context<'_>, node: &Node) -> Vec<Port> {
     context.fleet.all_routes().flat_map(port).collect()
 }
 
-pub(super) fn config(context: &Context<'_>, node: &Node) -> String {
+pub(super) fn config(context: &Context<'_>, node: &Node, limits: Limits) -> String {
     let routes: Vec<RouteConfig<'_>> =
         context.fleet.all_routes().map(|route| route_config(context, node, route)).collect();
     let rules = hosts::rules(context.fleet).into_iter();
@@ -179,6 +188,7 @@ pub(super) fn config(context: &Context<'_>, node: &Node) -> String {
         routes,
         rules: rules.map(|rule| (hosts::backend(rule.route), rule.condition())).collect(),
         options: &context.options.haproxy,
+        limits,
     })
 }
 
@@ -231,18 +241,14 @@ fn route_config<'a>(context: &'a Context<'_>, node: &Node, route: &'a Route) -> 
 }
 
 /// Returns a regular expression for all spellings of a path, and of paths below it, that an
-/// application may accept: with empty parts, `.` and `..`, with parameters such as `;a=b`, and with
-/// formats such as `.json`.
+/// application may accept: with empty parts, `.` and `..`, and with formats such as `.json`. It is
+/// for paths without parameters such as `;a=b`. No group repeats, because a long path would then
+/// exhaust the stack of HAProxy's matcher, which counts as no match.
 fn spellings(path: &str) -> String {
-    let part = |part: &str| format!("/([.]?(;[^/]*)?/)*{}([.;][^/]*)?", part.replace('.', "[.]"));
+    let part = |part: &str| format!("(/[./]*)?/{}([.][^/]*)?", part.replace('.', "[.]"));
     let parts: String = path.split('/').filter(|it| !it.is_empty()).map(part).collect();
-    let below = if parts.is_empty() { "/*" } else { "(/.*)?" };
-    format!("^{parts}{below}$|/[.][.](;[^/]*)?(/|$)")
-}
-
-/// Returns the directory for certificates from a public CA.
-pub(super) fn public_directory() -> NodeAction {
-    directory(PUBLIC_PATH, "root", "root", 0o700)
+    let end = if parts.is_empty() { "/*$" } else { "(/|$)" };
+    format!("^{parts}{end}|/[.][.](/|$)")
 }
 
 /// Returns the pages that HAProxy itself serves.
@@ -260,7 +266,13 @@ pub(super) fn pages(context: &Context<'_>) -> [NodeAction; 2] {
 /// Returns a certificate from the platform's own CA. It is valid for the public names, unless a
 /// public CA issues certificates for them.
 pub(super) fn certificate(context: &Context<'_>, node: &Node) -> Certificate {
-    let mut certificate = Certificate { key_path: KEY_PATH.into(), ..leaf(context, node, &SERVER) };
+    // With the node's name or address, a thief of this key could pose as the node's other services.
+    let mut certificate = Certificate {
+        key_path: KEY_PATH.into(),
+        dns_names: vec!["public.invalid".to_owned()],
+        addresses: Vec::new(),
+        ..leaf(context, node, &SERVER)
+    };
     // If two certificates have the same name, HAProxy may switch to this one when the other one is
     // renewed.
     if context.options.haproxy.acme_contact.is_none() {

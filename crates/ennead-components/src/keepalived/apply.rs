@@ -12,6 +12,7 @@ use super::action::Action;
 use super::observe::observe;
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
+use crate::haproxy::PUBLIC_UNIT;
 
 /// While this file exists, the node does not take the address. A reboot removes it.
 pub(super) const OUT_OF_USE: &str = "/run/ennead-out-of-use";
@@ -44,7 +45,7 @@ async fn drain(host: &dyn Host, give_up: &Command) -> Result<(), ComponentError>
     host.run_ok(&Command::new("nft").args(["--file", "-"]).stdin(DEFER)).await?;
     // The old process closes each connection after its next response. If HAProxy is not running,
     // there are no connections.
-    host.run(&Command::new("systemctl").args(["reload", "haproxy.service"])).await?;
+    host.run(&Command::new("systemctl").args(["reload", PUBLIC_UNIT])).await?;
     host.run_ok(give_up).await?;
 
     let list = Command::new("ss").args(USER_CONNECTIONS.split(' '));

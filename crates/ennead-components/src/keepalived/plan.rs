@@ -215,7 +215,7 @@ fn elect(context: &Context<'_>, node: &Node, others: &[Peer], declaration: &mut 
         peers: others,
         master: MASTER_ADDRESS,
     };
-    let check = render(&Check { status_port: haproxy::STATUS_PORT, out_of_use: OUT_OF_USE });
+    let check = render(&Check { status_port: haproxy::PUBLIC_STATUS_PORT, out_of_use: OUT_OF_USE });
 
     declaration.directories.extend([
         directory("/etc/keepalived", "root", "root", 0o755),
@@ -261,7 +261,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node, peers: &'a [Peer]) -> Co
         clients: if is_proxy { clients(context) } else { Vec::new() },
         records: haproxy::entries(context.fleet, node).filter_map(record).collect(),
         dir: haproxy::PUBLIC_PATH,
-        socket: haproxy::SOCKET,
+        socket: haproxy::PUBLIC_SOCKET,
         options: &context.options.haproxy,
     }
 }

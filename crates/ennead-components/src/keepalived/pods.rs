@@ -9,7 +9,7 @@ use crate::{Context, Declaration, kubernetes};
 
 /// A copy of the addresses that HAProxy has loaded.
 const LOADED_PATH: &str = "/etc/haproxy/pods.loaded";
-const RELOAD: &str = r#"systemctl try-reload-or-restart haproxy.service && cp "$0" "$1""#;
+const RELOAD: &str = r#"systemctl try-reload-or-restart haproxy-public.service && cp "$0" "$1""#;
 const RELOAD_DEADLINE_S: u32 = 120;
 
 /// A pod has its worker's public address, or its own if the floating IP is on that worker.

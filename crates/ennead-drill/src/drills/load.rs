@@ -3,10 +3,11 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ennead_components::haproxy;
 use ennead_components::kubernetes::apps::host;
 use ennead_deploy::routes::require_routes;
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_model::AppName;
+use ennead_model::{AppName, Node};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
@@ -122,18 +123,31 @@ fn require_room(
     options: &Options<'_>,
     sites: usize,
 ) -> Result<(), CommandError> {
-    let (limits, sites) = (&session.spec().options.haproxy, u32::try_from(sites).unwrap_or(1));
-    let (in_ten_seconds, connections) =
-        (options.rate / 6 / sites, options.connections.div_ceil(sites));
-    let (what, setting) = if (1..=in_ten_seconds.max(connections)).contains(&limits.requests_max) {
-        (
-            format!("{} requests in 10 seconds from one address", limits.requests_max),
-            "`requests_max = 0` for the drill",
-        )
-    } else if connections > limits.connections_max {
-        (format!("{} connections", limits.connections_max), "a higher `connections_max`")
-    } else {
-        return Ok(());
+    let (spec, sites) = (session.spec(), u32::try_from(sites).unwrap_or(1));
+    let (per_second, connections) =
+        (options.rate / 60 / sites, options.connections.div_ceil(sites));
+    let is_public = |node: &&Node| haproxy::entries(&spec.fleet, node).next().is_some();
+    let smallest = spec.fleet.nodes.values().filter(is_public).min_by_key(|it| it.memory_bytes);
+    let Some(node) = smallest else { return Ok(()) };
+    let limits = haproxy::Limits::of(&spec.options.haproxy, node);
+
+    let no_limits = "`requests_max = 0` for the drill";
+    let (what, setting) = match limits.per_address.map(|it| (it.rate, it.connections)) {
+        Some((rate, _))
+            if rate.requests <= connections.max(per_second.saturating_mul(rate.period_s)) =>
+        {
+            (
+                format!("{} requests in {} seconds from one address", rate.requests, rate.period_s),
+                no_limits,
+            )
+        }
+        Some((_, share)) if connections > share => {
+            (format!("{share} connections from one address"), no_limits)
+        }
+        _ if connections > limits.connections => {
+            (format!("{} connections", limits.connections), "a higher `connections_max`")
+        }
+        _ => return Ok(()),
     };
 
     Err(CommandError::usage(format!("a load balancer allows only {what}"))

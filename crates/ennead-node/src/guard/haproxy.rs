@@ -19,6 +19,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
+/// The public HAProxy is not trusted with this process's memory. Enough to list 100,000 sessions.
+const REPLY_BYTES_MAX: u64 = 64 << 20;
 /// Timeout for one command. An estimate: HAProxy answers from memory.
 const COMMAND_MAX: Duration = Duration::from_secs(2);
 
@@ -140,7 +142,7 @@ pub(crate) async fn ask(path: &Utf8Path, command: &str) -> Result<String, Haprox
         stream.write_all(format!("{command}\n").as_bytes()).await?;
         let mut reply = String::new();
         // HAProxy closes the connection after one command.
-        stream.read_to_string(&mut reply).await?;
+        stream.take(REPLY_BYTES_MAX).read_to_string(&mut reply).await?;
         Ok(reply)
     };
 

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use camino::Utf8Path;
+use ennead_components::haproxy::PUBLIC_SOCKET;
 use ennead_guard::config::Config;
 use ennead_guard::fence::ReactionOrder;
 use ennead_guard::react::ReactionKind;
@@ -101,11 +103,21 @@ impl Tasks {
         });
     }
 
-    /// Marks a dead node's servers as down in this node's load balancer.
+    /// Marks a dead node's servers as down in this node's load balancers.
     async fn mark_down(&self, dead: &NodeName) {
         let Some(socket) = &self.config.balancer_socket else {
             return tracing::warn!(%dead, "no load balancer is configured here");
         };
+        self.mark_down_at(socket, dead).await;
+
+        // Only the nodes of an entry have this one.
+        let public = Utf8Path::new(PUBLIC_SOCKET);
+        if public.exists() {
+            self.mark_down_at(public, dead).await;
+        }
+    }
+
+    async fn mark_down_at(&self, socket: &Utf8Path, dead: &NodeName) {
         match haproxy::mark_down(socket, dead).await {
             Ok(servers) => tracing::info!(%dead, ?servers, "marked down at the load balancer"),
             Err(error) => {

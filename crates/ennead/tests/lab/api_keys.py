@@ -21,7 +21,7 @@ def prepare():
     for path in Path("/etc/haproxy").glob("supabase-keys*"):
         path.write_text(re.sub(r"@{supabase-key:(\w+)}", lambda found: keys[found[1]], path.read_text()))
     # The snapshot's fleet has no workers.
-    config = Path("/etc/haproxy/haproxy.cfg")
+    config = Path("/etc/haproxy/public.cfg")
     config.write_text(re.sub(r"\nbackend route_supabase-.*", rf"\g<0>\n    server echo {APPLICATION}:8080", config.read_text()))
 
 

@@ -9,8 +9,8 @@ WORKER, OWN_PROXY = "198.51.100.20", "173.245.48.8"
 LONG = 600 / SPEED
 
 
-def write_files(speed):
-    snapshot = open("/srv/behind-proxies.snap").read()
+def write_files(speed, case="behind-proxies"):
+    snapshot = open(f"/srv/{case}.snap").read()
     parts = re.split(r"^=== (/\S+) \S+ \d+.*\n", snapshot, flags=re.M)
     for path, text in zip(parts[1::2], parts[2::2]):
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -19,15 +19,12 @@ def write_files(speed):
         text = re.sub(r"(timeout (?:client|server|tunnel|http-request|http-keep-alive|client-fin) )(\d+)([smh])\b", faster, text)
         open(path, "w").write(text)
     os.makedirs("/etc/haproxy/certificates", exist_ok=True)
-    os.makedirs("/etc/haproxy/tls", exist_ok=True)
-    os.makedirs("/run/haproxy", exist_ok=True)
+    os.makedirs("/etc/haproxy/public", exist_ok=True)
+    os.makedirs("/run/haproxy-public", exist_ok=True)
     open("/etc/haproxy/pods.acl", "w").write(f"# Written by ennead.\n100.64.0.0/10\n{WORKER}\n{OWN_PROXY}\n")
-    pem = "/etc/haproxy/tls/web.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=web", "-keyout", pem + ".key", "-out", pem], check=True, stderr=subprocess.DEVNULL)
-    for copy in ["/etc/haproxy/tls/haproxy.pem", "/etc/ennead/ca.pem"]:
-        os.makedirs(os.path.dirname(copy), exist_ok=True)
-        open(copy, "w").write(open(pem).read())
-    open("/etc/haproxy/tls/haproxy.pem.key", "w").write(open(pem + ".key").read())
+    pem = "/etc/haproxy/public/public.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=web", "-keyout", pem + ".key", "-out", pem], check=True, stderr=subprocess.DEVNULL)
+    subprocess.run(["useradd", "--system", "haproxy-public"], check=True)
 
 
 class Application(http.server.BaseHTTPRequestHandler):
@@ -121,7 +118,7 @@ def begin():
     os.chmod("/dev/log", 0o666)
     log.settimeout(5)
     threading.Thread(target=Server((APPLICATION, 8080), Application).serve_forever, daemon=True).start()
-    haproxy = subprocess.Popen(["haproxy", "-db", "-f", "/etc/haproxy/users.cfg", "-f", "/etc/haproxy/haproxy.cfg"])
+    haproxy = subprocess.Popen(["haproxy", "-db", "-f", "/etc/haproxy/public.cfg"])
     deadline = time.monotonic() + 30
     while time.monotonic() < deadline and haproxy.poll() is None:
         try:
@@ -161,6 +158,24 @@ def addresses(log):
         for visitor in ["203.0.113.6", "203.0.113.7", None, "203.0.113.8"]:
             connection.sendall(head("/api/echo", [f"X-Forwarded-For: {visitor}"] if visitor else []))
             assert forwarded(read(connection)) == (visitor or PROXY)
+
+
+def long_fields_leave_their_line_in_the_log(log):
+    for index, fields in enumerate([{"host": "a" * 8200}, {"method": "A" * 8200}]):
+        with connect(PROXY) as connection:
+            connection.sendall(head("/" + '"' * 2000, [f"X-Forwarded-For: 203.0.113.10{index}"], **fields))
+            assert read(connection)[0] == 400
+        logged(log, f"203.0.113.10{index}")
+
+
+def metrics_are_hidden():
+    hidden = ["/metrics", "/x\\..\\metrics", "//x/metrics", "/" * 3000 + "metrics", "/." * 3000 + "/metrics", "/;a" * 3000 + "/metrics"]
+    hidden += ["/%6Detrics.json", "/metrics;a/b", "/x/..;/metrics", "/metrics/%0a/a"]
+    # Without a replica, 503 means that the load balancer let the request pass.
+    for path in [*hidden, "/metrics-guide", "/a/metrics", "/a//b", "/a%5Cb"]:
+        with connect(WORKER) as connection:
+            connection.sendall(head(path, host="shop.example.com"))
+            assert read(connection)[0] == (404 if path in hidden else 503), path[-30:]
 
 
 def schemes():
@@ -207,7 +222,7 @@ def challenges():
     path = "/.well-known/acme-challenge/some-token_1"
     assert ask(STRANGER, path, port=80)[0] == 301, "without an account there is nothing to answer"
     with socket.socket(socket.AF_UNIX) as admin:
-        admin.connect("/run/haproxy/admin.sock")
+        admin.connect("/run/haproxy-public/admin.sock")
         admin.sendall(b"add map /etc/haproxy/thumbprint.map thumbprint abc-DEF\n")
         reply = admin.recv(1000)
     for port in [80, 443]:
@@ -343,6 +358,8 @@ if __name__ == "__main__":
     write_files(SPEED)
     haproxy, log = begin()
     addresses(log)
+    long_fields_leave_their_line_in_the_log(log)
+    metrics_are_hidden()
     schemes()
     challenges()
     host_names()

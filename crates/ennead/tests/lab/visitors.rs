@@ -18,6 +18,11 @@ fn names_that_lead_here_get_certificates_and_others_are_reported() {
 }
 
 #[test]
+fn one_address_uses_up_neither_connections_nor_memory_and_an_office_is_served() {
+    run_in_image("floods.py", &["../ennead-components/src/haproxy/cases/small-node.snap"]);
+}
+
+#[test]
 fn supabase_gets_a_jwt_for_each_of_its_opaque_keys() {
     run_in_image("api_keys.py", &[CASE]);
 }

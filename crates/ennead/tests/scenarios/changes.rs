@@ -281,7 +281,7 @@ fn preview_the_rename(lab: &TestLab) {
         let columns = "--output=custom-columns=NAME:.metadata.name,CHANGES:.metadata.generation";
         let objects = ["kubectl", "get", "deployments,cronjobs,services,secrets", columns];
         let objects = lab.place.ennead(&objects).expect_code(0).out;
-        let routes = lab.on_ok("data", "sha256sum /etc/haproxy/haproxy.cfg");
+        let routes = lab.on_ok("data", "sha256sum /etc/haproxy/public.cfg");
         (objects, routes)
     };
 

@@ -46,11 +46,17 @@ pub(super) fn checks() -> Checks {
     checks.after(&deployed, "a layer that the registry has is not sent again", push_again);
 
     checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
-        let print_nice = "for unit in etcd patroni pgbouncer haproxy prometheus-node-exporter; do \
+        let print_nice = "for unit in etcd patroni pgbouncer haproxy haproxy-public prometheus-node-exporter; do \
                     ps -e -o unit:60=,ni= | awk -v unit=$unit.service '$1 == unit { print $2 }' | sort -u; done";
         let values = lab.on_ok("core-1", print_nice);
-        assert_eq!(values.split_whitespace().collect::<Vec<_>>(), ["-20", "-10", "-10", "-10", "0"]);
+        assert_eq!(values.split_whitespace().collect::<Vec<_>>(), ["-20", "-10", "-10", "-10", "-5", "0"]);
     });
+
+    checks.after(
+        &deployed,
+        "the public HAProxy has no key of the database, and dies alone",
+        kill_entry,
+    );
 
     checks.around_drill(
         "the guard fences a primary without power, and no write is lost",
@@ -107,6 +113,22 @@ fn push_again(lab: &TestLab) {
 
     // The layer has several MiB, so 1 MiB is only the image's new configuration, rounded up.
     assert!(pushed.contains("visits-twin: pushed to core-4 (1 MiB sent)"), "{pushed}");
+}
+
+/// Prints the accounts of the public HAProxy's processes, and the keys that even root among them
+/// could find. Then kills them during a connection to the database, which still offers TLS.
+const KILL_ENTRY: &str = r#"set -e; master=$(systemctl show --value -p MainPID haproxy-public)
+ps -o user:20= --ppid "$master" | sort -u
+test -e /etc/haproxy/tls/haproxy.pem.key; ls "/proc/$master/root/etc/haproxy/tls"
+exec 3<> /dev/tcp/127.0.0.1/5000; systemctl kill --signal KILL haproxy-public
+printf '\0\0\0\10\4\322\26\57' >&3; head -c 1 <&3"#;
+
+fn kill_entry(lab: &TestLab) {
+    for node in ["core-1", "core-2", "core-3"] {
+        let answer = lab.place.ennead(&["ssh", node, "--", "bash", "-c", KILL_ENTRY]);
+        assert_eq!(answer.expect_code(0).out, "haproxy-public\nS");
+    }
+    wait_until("users are served again", || visit(lab).ends_with(" visits\n"));
 }
 
 fn visit(lab: &TestLab) -> String {

@@ -99,11 +99,11 @@ impl TestLab {
         self.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
         wait_until("the first one is", || is_master(first) && !is_master(second));
 
-        self.on_ok(first, "systemctl stop haproxy");
+        self.on_ok(first, "systemctl stop haproxy-public");
         wait_until("another load balancer has the address", || {
             !is_master(first) && addresses.iter().all(|it| answers(it))
         });
-        self.on_ok(first, "systemctl start haproxy");
+        self.on_ok(first, "systemctl start haproxy-public");
     }
 
     /// Without its private address, Keepalived hears no peer and becomes master.

@@ -1,0 +1,82 @@
+//! The HAProxy that faces the internet. It shares no process, account or key with the database's.
+
+use askama::Template;
+use ennead_model::{Condition, Node, NodeAction, OnChange};
+
+use super::{Limits, api_keys, web};
+use crate::action::{directory, file, metrics, metrics_port, succeeds, sysctl, unit, unit_off};
+use crate::render::render;
+use crate::{Context, Declaration, Disruption, Endpoint, Priority, supabase};
+
+pub(crate) const PUBLIC_UNIT: &str = "haproxy-public.service";
+const UNIT_PATH: &str = "/etc/systemd/system/haproxy-public.service";
+const CONFIG_PATH: &str = "/etc/haproxy/public.cfg";
+const PAGES_PER_MIB: u64 = 256;
+/// Version 0.3.0 had the users' certificate here.
+const OLD_PATHS: [&str; 2] = ["/etc/haproxy/tls/web.pem", "/etc/haproxy/tls/web.pem.key"];
+
+#[derive(Template)]
+#[template(path = "haproxy/templates/public.service", escape = "none")]
+struct Service {
+    limits: Limits,
+}
+
+/// Adds the public HAProxy if users connect to the node, and stops it otherwise.
+pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
+    if web::entries(context.fleet, node).next().is_none() {
+        to.units.push(unit_off(PUBLIC_UNIT));
+        return;
+    }
+
+    let limits = Limits::of(&context.options.haproxy, node);
+    let certificate = web::certificate(context, node);
+    let mut watched = vec![CONFIG_PATH.into(), web::WAIT_PATH.into()];
+    watched.extend([certificate.cert_path.clone(), certificate.key_path.clone()]);
+    if let Some(files) = api_keys::files(context) {
+        watched.extend([api_keys::KEYS_PATH.into(), api_keys::OPAQUE_PATH.into()]);
+        to.files.extend(files);
+        to.secrets.extend(supabase::secrets_of_api_keys());
+    }
+
+    let (name, home) = (web::USER.to_owned(), "/nonexistent".into());
+    to.users.push(NodeAction::User { name, home, groups: Vec::new() });
+    for path in [web::PUBLIC_PATH, web::TLS_DIRECTORY] {
+        to.directories.push(directory(path, "root", "root", 0o700));
+    }
+    to.certificates.push(certificate);
+    to.files.extend(web::pages(context));
+    to.files.extend([
+        file(web::WAIT_PATH, include_str!("templates/wait.lua")),
+        file(CONFIG_PATH, web::config(context, node, limits)),
+        file(UNIT_PATH, render(&Service { limits })),
+    ]);
+    to.files.extend(OLD_PATHS.map(|path| NodeAction::Absent { path: path.into() }));
+
+    let pages = u64::from(limits.memory_max_mib()) * PAGES_PER_MIB;
+    to.sysctls.extend([
+        // By default, all of a node's sockets slow down when they have a sixteenth of its memory.
+        // The unit's own limit must come first, or visitors could do that to the database.
+        sysctl("net.ipv4.tcp_mem", &format!("{pages} {} {}", pages * 5 / 4, pages * 3 / 2)),
+        // Otherwise, the kernel keeps up to 4 MiB for each client that does not read.
+        sysctl("net.ipv4.tcp_notsent_lowat", "32768"),
+        // If one of two listeners on a port closes, the other gets its waiting connections.
+        sysctl("net.ipv4.tcp_migrate_req", "1"),
+    ]);
+
+    // First, so that in an upgrade from 0.3.0 it listens before the other HAProxy stops doing so.
+    to.units.insert(0, unit(PUBLIC_UNIT, OnChange::Reload, &watched));
+    to.priorities.push((PUBLIC_UNIT.to_owned(), Priority::Public));
+    to.disruption = Disruption::InTurn;
+    to.memory_mib += limits.memory_mib();
+
+    let port = web::PUBLIC_STATUS_PORT;
+    to.ports.extend(web::ports());
+    to.ports.push(metrics_port(port));
+    to.metrics.push(Endpoint { is_local: true, ..metrics(web::USER, port) });
+    include_str!("alerts.yml").clone_into(&mut to.alerts);
+
+    let url = format!("http://127.0.0.1:{port}/healthz");
+    let answers = succeeds(&["curl", "--silent", "--show-error", "--fail", &url]);
+    let of = to.health.take().into_iter().chain([answers]).collect();
+    to.health = Some(Condition::All { of });
+}
