@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The files below `crates/` that may name the `psql` binary, and why that is safe.
-const MAY_START_PSQL: [(&str, &str); 15] = [
+const MAY_START_PSQL: [(&str, &str); 14] = [
     ("ennead-components/src/postgres/client.rs", "fixed SQL, a stand-in, or `psql --superuser`"),
     ("ennead-components/src/backup/scratch.rs", "fixed SQL"),
     ("ennead-components/src/backup/copy.rs", "`psql --copy`, in the sandbox"),
@@ -15,7 +15,6 @@ const MAY_START_PSQL: [(&str, &str); 15] = [
     ("ennead-components/src/postgres/templates/end-readers", "fixed SQL"),
     ("ennead-components/src/postgres/templates/samples", "fixed SQL"),
     ("ennead-components/src/postgres/templates/role-changed", "PgBouncer's console"),
-    ("ennead-components/src/pgbouncer/plan.rs", "tries a pooler's own login"),
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
     ("ennead-platform/src/supabase/project/migrate.sh", "as a stand-in, in the sandbox"),

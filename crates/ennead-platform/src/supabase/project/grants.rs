@@ -104,7 +104,7 @@ async fn review(connection: &Connection, migrations: &Migrations) -> Result<(), 
         return Ok(());
     }
 
-    let objects = compare(connection, migrations).await?.objects;
+    let WiderGrants { objects, unclear_files, .. } = compare(connection, migrations).await?;
     if !objects.is_empty() {
         let (shown, others) = objects.split_at(objects.len().min(NAMES_MAX));
         let more =
@@ -116,6 +116,11 @@ async fn review(connection: &Connection, migrations: &Migrations) -> Result<(), 
                 .hint("none was revoked; `ennead supabase grants` prints the SQL that does so"),
         );
     } else if is_closed {
+        // Only once, because no later migration can make an earlier one clear.
+        if !unclear_files.is_empty() {
+            let message = "some migrations could not be followed, so clients may have privileges that none of them grants";
+            warn(finding(message).hint("`ennead supabase grants` names those migrations"));
+        }
         connection
             .run("UPDATE supabase_migrations.ennead_closed SET may_have_old_grants = false")
             .await?;
@@ -154,7 +159,10 @@ impl Owner<'_> {
     pub(super) async fn set_default_privileges(&self) -> Result<(), CommandError> {
         let (script, effect) = match self.session.spec().supabase_access.exposes_new_tables {
             Some(true) => (include_str!("reopen.sql"), "are open to all clients"),
-            Some(false) => (include_str!("close.sql"), "need a GRANT for each of the API's roles"),
+            Some(false) => (
+                include_str!("close.sql"),
+                "need a GRANT for each of the API's roles, whatever default privileges were set before",
+            ),
             None => return Ok(()),
         };
         if !run_as_owner(self.session, self.primary, &self.role, script).await?.trim().is_empty() {

@@ -18,7 +18,7 @@ CREATE TEMPORARY TABLE unclear (file text);
 
 SET LOCAL search_path = public, extensions, pg_temp;
 DO $$
-DECLARE it record;
+DECLARE it record; has_granted_all boolean := false;
 BEGIN
   FOR it IN SELECT DISTINCT kind, name FROM pg_temp.actual LOOP
     EXECUTE format('REVOKE ALL ON %s %s FROM anon, authenticated CASCADE', it.kind, it.name);
@@ -27,9 +27,10 @@ BEGIN
   FOR it IN SELECT step ->> 0 AS file, step ->> 1 AS statement FROM json_array_elements(current_setting('ennead.grants')::json) step LOOP
     BEGIN
       EXECUTE it.statement;
-    -- Its object may have been dropped or renamed since.
+      has_granted_all := has_granted_all OR it.statement ~* '^grant .* on all ';
+    -- Its object may have been dropped or renamed since. Then only a grant on all objects can have reached it.
     EXCEPTION WHEN OTHERS THEN
-      INSERT INTO pg_temp.unclear SELECT it.file WHERE coalesce(it.statement, '') !~* '^revoke';
+      INSERT INTO pg_temp.unclear SELECT it.file WHERE has_granted_all OR coalesce(it.statement, '') !~* '^revoke';
     END;
   END LOOP;
 END $$;

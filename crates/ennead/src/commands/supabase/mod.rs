@@ -1,4 +1,5 @@
-//! `ennead supabase`: prints settings for clients, runs tests, compares grants, and imports a project.
+//! `ennead supabase`: prints settings for clients, runs tests, compares grants, and imports a
+//! project.
 
 mod import;
 
@@ -71,7 +72,14 @@ async fn grants(session: &Session) -> Result<Exit, CommandError> {
 
     let wider = wider_grants(session).await?;
     if wider.statements.is_empty() {
-        ui::say("In the schema public, clients have only what the migrations grant.");
+        for file in &wider.unclear_files {
+            ui::say(format!(
+                "{file} could not be followed: check its objects with `\\dp` in `ennead psql -d supabase`."
+            ));
+        }
+        if wider.unclear_files.is_empty() {
+            ui::say("In the schema public, clients have only what the migrations grant.");
+        }
         return Ok(Exit::Done);
     }
 
