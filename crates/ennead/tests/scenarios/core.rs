@@ -58,6 +58,10 @@ pub(super) fn checks() -> Checks {
         kill_entry,
     );
 
+    checks.run("a busy HAProxy keeps the address, and a frozen one does not", |lab| {
+        assert_eq!(lab.on_ok("core-3", BUSY_ENTRY), "1\n0\n");
+    });
+
     checks.around_drill(
         "the guard fences a primary without power, and no write is lost",
         "power-loss --rto-limit 300",
@@ -122,6 +126,13 @@ ps -o user:20= --ppid "$master" | sort -u
 test -e /etc/haproxy/tls/haproxy.pem.key; ls "/proc/$master/root/etc/haproxy/tls"
 exec 3<> /dev/tcp/127.0.0.1/5000; systemctl kill --signal KILL haproxy-public
 printf '\0\0\0\10\4\322\26\57' >&3; head -c 1 <&3"#;
+
+/// Prints the status of Keepalived's check while the public HAProxy is silent: first without using
+/// CPU time, and then with a process in its unit that does.
+const BUSY_ENTRY: &str = r#"systemctl kill --signal STOP haproxy-public; /etc/keepalived/check; echo $?
+cd /sys/fs/cgroup/unified 2> /dev/null || cd /sys/fs/cgroup
+nice -n -5 yes > /dev/null & echo $! > system.slice/haproxy-public.service/cgroup.procs
+/etc/keepalived/check; echo $?; kill "$!"; systemctl kill --signal CONT haproxy-public"#;
 
 fn kill_entry(lab: &TestLab) {
     for node in ["core-1", "core-2", "core-3"] {
