@@ -151,7 +151,7 @@ fn connections() -> anyhow::Result<String> {
     )?;
     output(&mut ennead(&["up"]))?;
 
-    let (report, entry) = growth("other", "haproxy", || load("visits", 30_000, 10_000, 20))?;
+    let (report, entry) = growth("other", "haproxy-public", || load("visits", 30_000, 10_000, 20))?;
 
     let login = ["app", "exec", "pooled", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
     fs::write(format!("{DIR}/login"), output(&mut ennead(&login))?)?;

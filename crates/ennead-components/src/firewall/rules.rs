@@ -8,7 +8,7 @@ use askama::Template;
 use ennead_model::fleet::Prefix;
 use ennead_model::{ComponentName, Node, components};
 
-use crate::access::{admits_containers, interfaces, members, openings, private_prefixes};
+use crate::access::{Opening, admits_containers, interfaces, members, openings, private_prefixes};
 use crate::render::render;
 use crate::{
     Context, Interface, PODS_ADDRESS, Peers, Port, Protocol, haproxy, kubernetes, pooler, postgres,
@@ -59,7 +59,7 @@ struct Rules<'a> {
     forwards: Vec<String>,
     for_world: Vec<Rule>,
     /// The TCP ports among them.
-    public_ports: Vec<u16>,
+    public_ports: String,
     for_nodes: Vec<Rule>,
     for_operator: Vec<Rule>,
     /// Interfaces through which people arrive.
@@ -85,15 +85,16 @@ struct Rules<'a> {
     refused: Vec<String>,
 }
 
-fn public_ports(context: &Context<'_>, node: &Node) -> Vec<u16> {
-    let ports = openings(context, node).into_iter().map(|opening| opening.port);
+fn public_ports(openings: &[Opening]) -> String {
+    let ports = openings.iter().map(|opening| &opening.port);
     let public = ports.filter(|port| port.peers == Peers::World && port.protocol == Protocol::Tcp);
-    public.map(|port| port.number).collect()
+    public.map(|port| port.number.to_string()).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the rules of a node. The same fleet and options always give the same text.
 pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     let interfaces = interfaces(context, node);
+    let openings = openings(context, node);
     let limits = postgres::Limits::of(context);
     let mut rules = Rules {
         node: node.name.as_str(),
@@ -104,7 +105,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         ways: ways(&interfaces),
         forwards: names(&interfaces, |it| it.forwards && !it.has_containers),
         for_world: Vec::new(),
-        public_ports: public_ports(context, node),
+        public_ports: public_ports(&openings),
         for_nodes: Vec::new(),
         for_operator: Vec::new(),
         people: names(&interfaces, |it| it.has_people),
@@ -120,7 +121,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     };
 
     let mut groups = BTreeSet::new();
-    for opening in openings(context, node) {
+    for opening in openings {
         let rule = |from: &str| rule(opening.component, &opening.port, from);
         if admits_containers(context, &opening.port, node, node) {
             let mut rule = rule("");

@@ -15,7 +15,7 @@ const DEFAULT_CONNECTIONS_MAX: u32 = 64_000;
 /// Memory of an ordinary connection with TLS, in KiB.
 const CONNECTION_KIB: u32 = 32;
 /// Memory for the requests of one address that reads no answer, in MiB.
-const UNREAD_MIB: u32 = 768;
+const UNREAD_MIB: u32 = 1024;
 
 /// 200 people in an office, each with six connections and a WebSocket, and some to spare.
 const OFFICE_CONNECTIONS: u32 = 1600;

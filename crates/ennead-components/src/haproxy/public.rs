@@ -25,6 +25,8 @@ struct Service {
 pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     if web::entries(context.fleet, node).next().is_none() {
         to.units.push(unit_off(PUBLIC_UNIT));
+        let keys = [web::KEY_PATH, api_keys::KEYS_PATH, api_keys::OPAQUE_PATH];
+        to.files.extend(keys.map(|path| NodeAction::Absent { path: path.into() }));
         return;
     }
 
@@ -59,6 +61,8 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
         sysctl("net.ipv4.tcp_mem", &format!("{pages} {} {}", pages * 5 / 4, pages * 3 / 2)),
         // Otherwise, the kernel keeps up to 4 MiB for each client that does not read.
         sysctl("net.ipv4.tcp_notsent_lowat", "32768"),
+        // A closed socket keeps its unread data, but no longer counts for its address.
+        sysctl("net.ipv4.tcp_max_orphans", &(limits.connections / 4).max(4096).to_string()),
         // If one of two listeners on a port closes, the other gets its waiting connections.
         sysctl("net.ipv4.tcp_migrate_req", "1"),
     ]);

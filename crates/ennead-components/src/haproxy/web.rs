@@ -37,7 +37,7 @@ pub const THUMBPRINT_PATH: &str = "/etc/haproxy/thumbprint.map";
 /// they are known only while all workers have a server, and a deploy must not depend on that.
 pub(crate) const PODS_PATH: &str = "/etc/haproxy/pods.acl";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
-const KEY_PATH: &str = "/etc/haproxy/public/public.pem.key";
+pub(super) const KEY_PATH: &str = "/etc/haproxy/public/public.pem.key";
 
 /// The body of the load balancers' own 404. Drills tell it from an application's by this.
 pub const NO_APPLICATION: &str = "No application answers here.";

@@ -1,7 +1,7 @@
 # One address does its worst to a real HAProxy with the default limits, and an office does its ordinary work.
-import asyncio, contextlib, multiprocessing, resource, struct
+import asyncio, contextlib, multiprocessing, re, resource, socket, ssl, struct, subprocess, time
 from pathlib import Path
-from visitors import *
+from visitors import BALANCER, PROXY, STRANGER, ask, begin, head, read, start_haproxy, write_files
 
 CONNECTIONS, TENTH = 16000, 1600
 UPGRADE = ["Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="]
@@ -82,6 +82,12 @@ def idle_connections(source):
     wait_until("connections are refused", lambda: metric("denied_connections_total") == 4000 - TENTH)
 
 
+def http2_without_alpn(source):
+    for tls in [None, HTTP1]:
+        with contextlib.suppress(ConnectionError):
+            assert hold(source, streams(1, b"/api/echo", 0), tls).recv(9)[3:4] != b"\x04", "it sends its settings"
+
+
 def unread_web_sockets(source):
     flood(TENTH + 200, source, head("/api/endless", UPGRADE))
 
@@ -155,7 +161,7 @@ if __name__ == "__main__":
     prepare()
     haproxy, log = begin()
     memory_max = int(re.search(r"MemoryMax=(\d+)M", Path("/etc/systemd/system/haproxy-public.service").read_text())[1])
-    cases = [idle_connections, an_office, a_network_behind_a_proxy, an_office_with_http2, unread_web_sockets, unread_streams, everything_at_once]
+    cases = [http2_without_alpn, idle_connections, an_office, a_network_behind_a_proxy, an_office_with_http2, unread_web_sockets, unread_streams, everything_at_once]
     for index, case in enumerate(cases):
         case(f"127.0.1.{index + 1}")
         for _ in range(20):
@@ -166,6 +172,10 @@ if __name__ == "__main__":
         used = memory_mib()
         print(f"{case.__name__}: {metric('current_sessions')} connections, {used} of {memory_max} MiB", flush=True)
         assert used + (CONNECTIONS - TENTH) * 32 // 1024 < memory_max
+
+        # A new process has its own peak of memory, and its own counters.
+        haproxy.kill()
+        haproxy.wait()
         while held:
             held.pop().close()
-        wait_until(f"the connections of {case.__name__} end", lambda: metric("current_sessions") == 0)
+        haproxy = start_haproxy()

@@ -118,12 +118,16 @@ def begin():
     os.chmod("/dev/log", 0o666)
     log.settimeout(5)
     threading.Thread(target=Server((APPLICATION, 8080), Application).serve_forever, daemon=True).start()
+    return start_haproxy(), log
+
+
+def start_haproxy():
     haproxy = subprocess.Popen(["haproxy", "-db", "-f", "/etc/haproxy/public.cfg"])
     deadline = time.monotonic() + 30
     while time.monotonic() < deadline and haproxy.poll() is None:
         try:
             if ask(STRANGER)[0] == 200:
-                return haproxy, log
+                return haproxy
         except OSError:
             pass
         time.sleep(0.1)
