@@ -59,6 +59,8 @@ pub(super) fn checks() -> Checks {
     );
 
     checks.run("a busy HAProxy keeps the address, and a frozen one does not", |lab| {
+        let check = "/etc/keepalived/check && echo passes";
+        wait_until("HAProxy answers", || lab.on("core-3", check).out == "passes\n");
         assert_eq!(lab.on_ok("core-3", BUSY_ENTRY), "1\n0\n");
     });
 
