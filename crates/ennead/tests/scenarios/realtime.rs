@@ -122,7 +122,9 @@ fn close_the_project(lab: &TestLab) {
     let narrowing = place.ennead(&["supabase", "grants"]).expect_code(0).out;
     place.put("supabase/migrations/111_narrow.sql", &narrowing);
     let narrowed = place.ennead(&deploy).expect_code(0);
-    assert!(!narrowed.err.contains("supabase-grants"), "{narrowed:?}");
+    assert!(!narrowed.err.contains("that no migration grants"), "{narrowed:?}");
+    // The dump sets default privileges.
+    assert!(narrowed.err.contains("could not be followed"), "{narrowed:?}");
     assert_eq!(["orders", "older"].map(is_open), [true, false]);
 }
 
