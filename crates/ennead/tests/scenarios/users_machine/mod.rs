@@ -98,6 +98,8 @@ impl Machine {
 
         let begun = Instant::now();
         while machine.answer("systemctl is-system-running --wait").out.is_empty() {
+            let console = std::fs::read_to_string(format!("{root}.console")).unwrap_or_default();
+            assert!(!console.contains("Kernel panic"), "{console}");
             assert!(begun.elapsed() < BOOT, "the guest does not answer: see {root}.console");
             std::thread::sleep(Duration::from_secs(5));
         }
