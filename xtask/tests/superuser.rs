@@ -5,19 +5,17 @@ use std::path::Path;
 use std::process::Command;
 
 /// The files below `crates/` that may name the `psql` binary, and why that is safe.
-const MAY_START_PSQL: [(&str, &str); 14] = [
+const MAY_START_PSQL: [(&str, &str); 12] = [
     ("ennead-components/src/postgres/client.rs", "fixed SQL, a stand-in, or `psql --superuser`"),
     ("ennead-components/src/backup/scratch.rs", "fixed SQL"),
     ("ennead-components/src/backup/copy.rs", "`psql --copy`, in the sandbox"),
     ("ennead-components/src/postgres/apply.rs", "tries the login of `app`"),
     ("ennead-components/src/postgres/plan.rs", "installs a faster wrapper"),
-    ("ennead-components/src/postgres/templates/hold-clients", "fixed SQL"),
     ("ennead-components/src/postgres/templates/end-readers", "fixed SQL"),
-    ("ennead-components/src/postgres/templates/samples", "fixed SQL"),
     ("ennead-components/src/postgres/templates/role-changed", "PgBouncer's console"),
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
-    ("ennead-platform/src/supabase/project/migrate.sh", "as a stand-in, in the sandbox"),
+    ("ennead-platform/src/supabase/project/migrate.rs", "as a stand-in, in the sandbox"),
     ("ennead-transfer/src/job/scratch.rs", "a scratch instance, in the sandbox"),
     ("ennead/src/commands/new_project/steps.rs", "ennead's own command"),
 ];
@@ -83,7 +81,7 @@ fn no_value_passes_for_fixed_sql() {
         }
 
         // psql reads the value of a variable as a part of its script.
-        let is_sandboxed = path == "ennead-platform/src/supabase/project/migrate.sh";
+        let is_sandboxed = path == "ennead-platform/src/supabase/project/migrate.rs";
         let code = code.replace("\\set ON_ERROR_STOP o", "").replace("\\set QUIET off", "");
         let code = code.replace("\\set VERBOSITY sqlstate", "");
         for way in ["\\set ", "\\gset", "--variable"] {

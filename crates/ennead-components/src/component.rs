@@ -6,11 +6,13 @@ use std::sync::LazyLock;
 
 use ennead_host::{Host, HostError};
 use ennead_model::{
-    Changes, ComponentName, Condition, Finding, Fleet, Inventory, Node, NodeName, Notice, Role,
+    Changes, ComponentName, Condition, Finding, Fleet, Inventory, Known, Node, NodeName, Notice,
+    Observation,
 };
 use thiserror::Error;
 
 use crate::declaration::{Declaration, Disruption};
+use crate::status::{Metrics, Observed};
 use crate::{Options, Topics};
 
 /// The input of a declaration. Pure data: no host, clock or random source.
@@ -112,24 +114,10 @@ pub enum ComponentError {
     },
 }
 
-/// What a component reports about its instance on a node, besides its health.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Observed {
-    /// The instance's current role.
-    pub role: Option<Role>,
-    /// Further facts for the operator, such as `lag_bytes`.
-    pub facts: BTreeMap<String, String>,
-    /// Settings that were written but are not active, one line each. Sending the order again makes
-    /// them active.
-    pub drift: Vec<String>,
-}
-
-/// The facts of an instance, by name. Only its component knows the names.
-pub type Facts = BTreeMap<String, String>;
-
 /// Returns what a component needs on a node.
 pub type Declare = dyn Fn(&Context<'_>, &Node) -> Declaration + Sync;
-type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ComponentError>> + Send + 'a>>;
+pub(crate) type Answer<'a, T> =
+    Pin<Box<dyn Future<Output = Result<T, ComponentError>> + Send + 'a>>;
 type Apply = for<'a> fn(&'a dyn Host, &'a str, &'a serde_json::Value) -> Answer<'a, bool>;
 type Notices = fn(&Context<'_>, &Changes) -> Vec<Notice>;
 
@@ -171,9 +159,13 @@ pub struct Component {
     /// accept a new value before anyone uses it. `@{other-secret:NAME}` is the second value.
     pub phased_secrets: &'static [&'static str],
     pub observe: for<'a> fn(&'a dyn Host) -> Answer<'a, Observed>,
-    /// Returns warnings about the facts of a node's instance: problems that do not make it
-    /// unhealthy, each with what to do.
-    pub warnings: fn(&str, &Facts) -> Vec<String>,
+    /// Returns the warnings in the status of a node's instance.
+    pub warnings: fn(&str, &Observation) -> Known<Vec<String>>,
+    /// Prefixes of the metrics that keep their last values while its status is unknown, so that
+    /// their alerts go on. List none whose old value could hide what another node reports.
+    pub lasting_metrics: &'static [&'static str],
+    /// Adds the metrics of a node that follow from the spec alone.
+    pub constants: fn(&Context<'_>, &Node, &mut Metrics),
     pub apply: Option<Apply>,
 }
 
@@ -199,7 +191,9 @@ impl Component {
             kept_secrets: &[],
             phased_secrets: &[],
             observe: |_| Box::pin(async { Ok(Observed::default()) }),
-            warnings: |_, _| Vec::new(),
+            warnings: |_, _| Known::Known(Vec::new()),
+            lasting_metrics: &[],
+            constants: |_, _, _| {},
             apply: None,
         }
     }
@@ -259,10 +253,10 @@ impl Component {
         others.filter_map(gate).collect()
     }
 
-    /// Observes the instance on its node. Never changes anything.
+    /// Observes the instance on its node. Changes nothing in it.
     ///
     /// # Errors
-    /// The instance does not answer. Its role is then unknown.
+    /// The instance does not answer. Its status is then unknown.
     pub async fn observe(&self, host: &dyn Host) -> Result<Observed, ComponentError> {
         (self.observe)(host).await
     }

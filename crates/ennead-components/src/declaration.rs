@@ -74,9 +74,6 @@ pub struct Declaration {
     pub metrics: Vec<Endpoint>,
     /// Daemons that export metrics for it. They run only if the platform has Prometheus.
     pub exporters: Vec<Exporter>,
-    /// Lines of a shell script that print metrics. The component `metrics` runs them every two
-    /// minutes, as root.
-    pub samples: String,
     /// Its alert rules: the Prometheus rule file `alerts.yml` in its directory; empty if it has
     /// none.
     pub alerts: String,

@@ -14,6 +14,8 @@ use ennead_host::{Command, FileWrite, Host, HostError, Output, files};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::processes::{Process, Processes};
+
 /// Pause between two looks at a job.
 const PAUSE: Duration = Duration::from_mins(1);
 /// After this many looks without progress, a job has stalled. pgBackRest gives a query or an answer
@@ -36,18 +38,6 @@ pub const STALLED: &str = "has read and written nothing for 30 minutes, and was 
 const STATUS: i32 = 124;
 
 const VARIABLE: &str = "ENNEAD_JOB";
-/// Prints the processes that have `$1` in their environment.
-const MARKED: &str = r#"grep -lsxzF -- "$1" /proc/[0-9]*/environ | cut -d/ -f3"#;
-/// Prints the processes that replay and save WAL in the data directory `$1`.
-const REPLAYING: &str = r#"for pid in $(pgrep -f '^postgres: .*(startup|checkpointer)'); do
-    [ ! "/proc/$pid/cwd" -ef "$1" ] || echo "$pid"; done"#;
-/// Prints the processes that serve sessions on the socket of the data directory `$1`.
-const SESSIONS: &str = r#"for pid in $(pgrep -f '^postgres: .*\[local\]'); do
-    [ ! "/proc/$pid/cwd" -ef "$1" ] || echo "$pid"; done"#;
-/// Prints a line for each of those processes: its ID, its parent's, its name, its seconds of CPU
-/// time, and its counters. Work on directories, such as that of `rm`, shows only as CPU time.
-const COUNTERS: &str = r#"while read -r pid; do
-    io=$(cat "/proc/$pid/io") || exit; echo $(ps -o pid=,ppid=,comm=,times= -p "$pid") $io; done"#;
 
 /// Says that a job stands still.
 #[derive(Serialize, Deserialize)]
@@ -60,32 +50,30 @@ struct Note {
 /// Processes on a node that do one piece of work.
 #[derive(Debug)]
 pub struct Job {
-    /// The script that finds them, and its argument.
-    finder: &'static str,
-    argument: String,
+    processes: Processes,
     pause: Duration,
 }
 
 impl Job {
     /// Describes a program that will get [`Job::mark`] in its environment, with its children.
     pub fn marked() -> Self {
-        let argument = format!("{VARIABLE}={}", now().as_nanosecond());
-        Self { finder: MARKED, argument, pause: PAUSE }
+        let mark = format!("{VARIABLE}={}", now().as_nanosecond());
+        Self { processes: Processes::Marked(mark), pause: PAUSE }
     }
 
     /// Describes PostgreSQL while it replays WAL in a data directory.
     pub(crate) fn replay(directory: &str) -> Self {
-        Self { finder: REPLAYING, argument: directory.to_owned(), pause: PAUSE }
+        Self { processes: Processes::Replaying(directory.to_owned()), pause: PAUSE }
     }
 
     /// Describes the local sessions of the PostgreSQL in a data directory.
     pub(crate) fn sessions(directory: &str) -> Self {
-        Self { finder: SESSIONS, argument: directory.to_owned(), pause: PAUSE }
+        Self { processes: Processes::Sessions(directory.to_owned()), pause: PAUSE }
     }
 
     /// Returns the variable of a marked job, as `NAME=VALUE`.
     pub fn mark(&self) -> &str {
-        &self.argument
+        if let Processes::Marked(mark) = &self.processes { mark } else { "" }
     }
 
     /// Returns a command with the variable of a marked job.
@@ -102,9 +90,10 @@ impl Job {
             processes = Box::pin(self.until_stalled(host, LOOKS)) => processes,
         };
 
-        let ids = processes.lines().filter_map(|line| line.split(' ').next());
+        let ids = processes.iter().map(|process| process.id.to_string());
+        let kill = Command::new("kill").arg("-KILL").args(ids);
         // Fails for processes that have ended with the work. The caller reports the stall anyway.
-        let _ = host.run(&Command::new("kill").arg("-KILL").args(ids)).await;
+        let _ = host.run(&kill).await;
         None
     }
 
@@ -120,15 +109,17 @@ impl Job {
         }
     }
 
-    /// Returns the lines of [`COUNTERS`] once they have not changed in this many looks.
-    async fn until_stalled(&self, host: &dyn Host, looks: u32) -> String {
-        let script = format!("{{ {}; }} | {COUNTERS}", self.finder);
-        let look = Command::new("sh").args(["-c", &script, "sh", &self.argument]);
+    /// Returns the job's processes once they have done nothing in this many looks.
+    async fn until_stalled(&self, host: &dyn Host, looks: u32) -> Vec<Process> {
+        // A program of its own, because the host may be another machine, and `/proc` may hang.
+        let look = Command::new("/usr/local/bin/ennead").args(["node", "processes"]);
+        let look = look.stdin(serde_json::json!(self.processes).to_string());
 
         let (mut before, mut unchanged) = (Reading::default(), 0);
         loop {
             pause_for(self.pause).await;
-            let seen = host.run_ok(&look).await.map(|it| it.stdout_text()).unwrap_or_default();
+            let answer = host.run_ok(&look).await.map(|it| it.stdout).unwrap_or_default();
+            let seen: Vec<Process> = serde_json::from_slice(&answer).unwrap_or_default();
 
             let reading = Reading::of(&seen);
             if !reading.is_as(&before) {
@@ -176,25 +167,20 @@ impl Job {
 struct Reading {
     /// The ID and the name of each process.
     processes: Vec<(u32, String)>,
-    /// The sum of their counters, in which a second of CPU time counts like a MiB.
+    /// The sum of their work.
     work: u64,
 }
 
 impl Reading {
-    fn of(lines: &str) -> Self {
+    fn of(all: &[Process]) -> Self {
         let mut reading = Self::default();
-        for line in workers(lines) {
-            let words: Vec<&str> = line.split(' ').collect();
-            let [id, _parent, name, seconds, counters @ ..] = words.as_slice() else { continue };
-            let Ok(id) = id.parse() else { continue };
-
-            // A process can choose its name.
-            let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-            reading.processes.push((id, name));
-
-            let number = |word: &str| word.parse::<u64>().unwrap_or_default();
-            let counted = counters.iter().copied().map(number).fold(0, u64::wrapping_add);
-            reading.work = reading.work.wrapping_add(number(seconds) << 20).wrapping_add(counted);
+        for process in all {
+            // While pgBackRest has workers, its main process keeps its connections alive, even if
+            // they all hang.
+            if process.name != "pgbackrest" || all.iter().all(|it| it.parent != process.id) {
+                reading.processes.push((process.id, process.name.clone()));
+                reading.work = reading.work.wrapping_add(process.work);
+            }
         }
         reading
     }
@@ -224,17 +210,6 @@ pub(crate) async fn standing_still(host: &dyn Host) -> Option<String> {
         }
     }
     None
-}
-
-/// Returns the lines of [`COUNTERS`] that show progress. While pgBackRest has workers, its main
-/// process keeps its connections alive, even if they all hang.
-fn workers(lines: &str) -> Vec<&str> {
-    let word = |line, at| str::split(line, ' ').nth(at);
-    let has_children = |line| lines.lines().any(|other| word(other, 1) == word(line, 0));
-    lines
-        .lines()
-        .filter(|&line| !(word(line, 2) == Some("pgbackrest") && has_children(line)))
-        .collect()
 }
 
 /// Like [`Host::run`]. A command that stalls is killed, and fails with a message that says so.
@@ -268,11 +243,22 @@ mod tests {
         Job { pause: Duration::from_millis(1), ..Job::marked() }
     }
 
+    const LOOK: &str = "/usr/local/bin/ennead node processes";
+
+    /// Returns the answer for processes that have done this much. Each is a child of the last.
+    fn seen(name: &str, works: &[u32]) -> String {
+        let mut all = Vec::new();
+        for (id, work) in (7_u32..).zip(works) {
+            all.push(Process { id, parent: id - 1, name: name.into(), work: u64::from(*work) });
+        }
+        serde_json::json!(all).to_string()
+    }
+
     /// Returns whether a job is killed within 200 looks, whose answers depend on their number.
-    async fn is_killed(answer: fn(u32) -> (i32, String)) -> bool {
+    async fn is_killed(answer: fn(u32) -> String) -> bool {
         let host = FakeHost::new("n1");
-        for (status, lines) in (0..10_000).map(answer) {
-            host.set_answer("sh", output(status, &lines, ""));
+        for json in (0..10_000).map(answer) {
+            host.set_answer(LOOK, output(0, &json, ""));
         }
 
         let work = wait_until(Duration::from_mins(5), Duration::ZERO, || async {
@@ -283,19 +269,18 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_job_that_is_seen_to_stand_still_is_killed() {
-        assert!(!is_killed(|look| (0, format!("7 1 rsync {}", look / LOOKS))).await, "slow");
-        assert!(!is_killed(|_| (1, "7 1 rsync 0".to_owned())).await, "unreadable");
-        assert!(!is_killed(|_| (0, String::new())).await, "not found");
-        assert!(!is_killed(|look| (0, format!("7 1 pgbackrest {look}"))).await, "without workers");
-        assert!(is_killed(|look| (0, format!("7 1 pgbackrest {look}\n8 7 pgbackrest 0"))).await);
-        assert!(!is_killed(|look| (0, format!("7 1 pgbackrest 0 rchar: {look}"))).await, "a byte");
-        assert!(is_killed(|look| (0, format!("7 1 restic 0 rchar: {}", 500 * look))).await);
-        assert!(!is_killed(|look| (0, format!("7 1 restic 0 rchar: {}", 50_000 * look))).await);
+        assert!(!is_killed(|look| seen("rsync", &[look / LOOKS])).await, "slow");
+        assert!(!is_killed(|_| "null".to_owned()).await, "unreadable");
+        assert!(!is_killed(|_| seen("rsync", &[])).await, "not found");
+        assert!(!is_killed(|look| seen("pgbackrest", &[look])).await, "a byte, without workers");
+        assert!(is_killed(|look| seen("pgbackrest", &[look, 0])).await);
+        assert!(is_killed(|look| seen("restic", &[500 * look])).await);
+        assert!(!is_killed(|look| seen("restic", &[50_000 * look])).await);
     }
 
     #[tokio::test]
     async fn a_job_that_stands_still_is_reported_and_may_go_on() {
-        let host = FakeHost::new("n1").answer("sh", 0, "7 1 postgres 0 rchar: 5");
+        let host = FakeHost::new("n1").answer(LOOK, 0, &seen("postgres", &[5]));
         assert_eq!(standing_still(&host).await, None);
 
         let work = wait_until(Duration::from_mins(5), Duration::ZERO, || async {
@@ -321,10 +306,15 @@ mod tests {
     #[tokio::test]
     async fn a_real_program_that_hangs_is_stopped() {
         let hang = Command::new("sh").args(["-c", "sleep 600 | cat"]);
-        let hang = hang.deadline(Duration::from_mins(5));
+        let job = hasty();
+        let hang = job.marking(&hang.deadline(Duration::from_mins(5)));
+        let agent = FakeHost::new("here").respond(|ran| {
+            let asked: Processes = serde_json::from_str(ran.stdin.as_ref()?).unwrap();
+            Some(output(0, &serde_json::json!(asked.read()).to_string(), ""))
+        });
 
-        let output = hasty().run(&LocalHost::new("here"), &hang).await.unwrap();
+        assert!(job.watch(&agent, LocalHost::new("here").run(&hang)).await.is_none());
 
-        assert!(!output.success() && output.stderr_tail().contains(STALLED), "{output:?}");
+        assert!(agent.lines().last().unwrap().starts_with("kill -KILL "));
     }
 }

@@ -5,6 +5,7 @@ use ennead_host::clock::now;
 
 use crate::board::{Board, BoardPage};
 use crate::chart;
+use crate::report::Section;
 use crate::view::{
     Apps, Data, Line, Model, Platform, Repository, Reserve, Server, Site, Tone, Trial,
 };
@@ -16,10 +17,12 @@ pub(crate) enum Page {
     Trial,
     Apps,
     Data,
+    Availability,
 }
 
 impl Page {
-    pub(crate) const ALL: [Self; 4] = [Self::Platform, Self::Trial, Self::Apps, Self::Data];
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Platform, Self::Trial, Self::Apps, Self::Data, Self::Availability];
 
     pub(crate) fn path(self) -> &'static str {
         match self {
@@ -27,6 +30,7 @@ impl Page {
             Self::Trial => "/try",
             Self::Apps => "/apps",
             Self::Data => "/data",
+            Self::Availability => "/availability",
         }
     }
 
@@ -36,6 +40,7 @@ impl Page {
             Self::Trial => "Try it",
             Self::Apps => "Applications",
             Self::Data => "Data",
+            Self::Availability => "Availability",
         }
     }
 
@@ -46,6 +51,7 @@ impl Page {
             Self::Trial => trial(&model.platform, &model.trial),
             Self::Apps => AppsPage { it: &model.apps }.render(),
             Self::Data => DataPage { it: &model.data }.render(),
+            Self::Availability => AvailabilityPage { sections: &model.availability }.render(),
         }
     }
 
@@ -95,9 +101,10 @@ struct Layout<'a> {
 
 impl Layout<'_> {
     #[expect(clippy::unused_self, reason = "the template calls methods of the page")]
-    fn pages(&self) -> [(&'static str, &'static str); 5] {
-        let [platform, trial, apps, data] = Page::ALL.map(|page| (page.path(), page.name()));
-        [platform, apps, data, ("/dashboards", "Dashboards"), trial]
+    fn pages(&self) -> [(&'static str, &'static str); 6] {
+        let [platform, trial, apps, data, availability] =
+            Page::ALL.map(|page| (page.path(), page.name()));
+        [platform, apps, data, availability, ("/dashboards", "Dashboards"), trial]
     }
 }
 
@@ -106,6 +113,12 @@ impl Layout<'_> {
 struct Message<'a> {
     title: &'a str,
     text: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "availability.html")]
+struct AvailabilityPage<'a> {
+    sections: &'a [Section],
 }
 
 #[derive(Template)]

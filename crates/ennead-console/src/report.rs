@@ -10,13 +10,15 @@ pub struct Report {
     pub sections: Vec<Section>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Section {
     pub title: &'static str,
     /// What the table shows, and where it comes from.
     pub about: &'static str,
     pub header: &'static [&'static str],
     pub rows: Vec<Vec<String>>,
+    /// What stands in place of a table without rows.
+    pub if_empty: &'static str,
     /// What is not known, and why.
     pub gaps: Vec<String>,
 }
@@ -24,7 +26,8 @@ pub struct Section {
 impl Section {
     /// Creates a section without rows.
     pub fn new(title: &'static str, about: &'static str, header: &'static [&'static str]) -> Self {
-        Self { title, about, header, rows: Vec::new(), gaps: Vec::new() }
+        let if_empty = "There is no record.";
+        Self { title, about, header, rows: Vec::new(), if_empty, gaps: Vec::new() }
     }
 }
 

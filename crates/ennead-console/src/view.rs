@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use crate::report::Section;
+
 /// How good a state is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Tone {
@@ -41,6 +43,8 @@ pub struct Model {
     pub apps: Apps,
     /// The "Data" page.
     pub data: Data,
+    /// The "Availability" page.
+    pub availability: Vec<Section>,
 }
 
 /// What is stored, and how safe it is.

@@ -124,15 +124,8 @@ impl Platform for Session {
         to: Option<&NodeName>,
     ) -> Result<(), PlatformError> {
         let what = format!("move the primary away from {from}");
-        let command = drill::switchover(from.as_str(), to.map(NodeName::as_str));
-        let output = run_command(self, &what, from, command).await?;
-        if drill::has_switched(&output) {
-            return Ok(());
-        }
-
-        let last =
-            output.lines().rev().find(|line| line.contains("failed")).unwrap_or(output.trim());
-        Err(PlatformError { what, why: last.to_owned() })
+        run_command(self, &what, from, drill::switchover(from, to)).await?;
+        Ok(())
     }
 
     async fn forget_acts(&self, node: &NodeName) -> Result<(), PlatformError> {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::short_of_replicas;
-use ennead_components::postgres::Late;
+use ennead_components::postgres::{self, Late};
+use ennead_components::{InstanceStatus as _, guard};
 use ennead_model::{
-    ComponentName, Fleet, Health, Inventory, Known, Node, NodeName, Role, components,
+    ComponentName, Fleet, Health, Inventory, Known, Node, NodeName, Observation, Role, components,
 };
 
 pub(crate) const POSTGRES: &ComponentName = components::POSTGRES;
@@ -57,18 +58,20 @@ pub fn steady(fleet: &Fleet, inventory: &Inventory) -> Result<Steady, Vec<String
         return Err(reasons);
     }
 
-    let fact = |key: &str| {
-        let postgres = inventory.observation(primary.as_str(), POSTGRES)?;
-        postgres.facts.get(key).filter(|value| !value.is_empty())
+    let Some(status) = database(inventory, primary) else {
+        return Err(vec![format!("{primary}: the status of PostgreSQL cannot be read")]);
     };
     Ok(Steady {
         primary: primary.clone(),
-        replicas: fact("replicas").and_then(|count| count.parse().ok()).unwrap_or(0),
-        synchronous: fact("synchronous")
-            .map(|names| names.split(',').filter_map(|name| name.parse().ok()).collect())
-            .unwrap_or_default(),
+        replicas: status.replicas.unwrap_or(0),
+        synchronous: status.synchronous.iter().filter_map(|name| name.parse().ok()).collect(),
         leaders: leaders(fleet, inventory),
     })
+}
+
+/// Returns the status of a node's PostgreSQL, if it is known.
+fn database(inventory: &Inventory, node: &NodeName) -> Option<postgres::Status> {
+    postgres::Status::of(inventory.observation(node.as_str(), POSTGRES)?).into_known()
 }
 
 /// Returns why the guard would not fence a dead primary, if the platform has guards. Without
@@ -85,9 +88,9 @@ fn why_guard_would_not_fence(fleet: &Fleet, inventory: &Inventory) -> Option<Str
 }
 
 /// Returns why the guard on a node would not fence. Only the leading one reports that.
-pub(crate) fn held_back<'a>(inventory: &'a Inventory, node: &NodeName) -> Option<&'a String> {
+pub(crate) fn held_back(inventory: &Inventory, node: &NodeName) -> Option<String> {
     let guard = inventory.observation(node.as_str(), GUARD)?;
-    guard.facts.get("held_back").filter(|why| !why.is_empty())
+    guard::Status::of(guard).into_known()?.held_back.filter(|why| !why.is_empty())
 }
 
 fn leaders(fleet: &Fleet, inventory: &Inventory) -> BTreeMap<String, NodeName> {
@@ -125,11 +128,11 @@ pub fn as_before(
 pub(crate) fn problems(node: &Node, inventory: &Inventory) -> Vec<String> {
     let problem = |component: &ComponentName| {
         let instance = inventory.observation(node.name.as_str(), component);
-        let (state, why) = match instance.map(|instance| &instance.health) {
+        let (state, why) = match instance.map(Observation::verdict) {
             Some(Known::Known(Health::Healthy)) => return None,
-            Some(Known::Known(Health::Unhealthy { why })) => ("is not healthy", why.as_str()),
-            Some(Known::Unknown { why }) => ("is unknown", why.as_str()),
-            None => ("is missing", "`ennead up` installs it"),
+            Some(Known::Known(Health::Unhealthy { why })) => ("is not healthy", why),
+            Some(Known::Unknown { why }) => ("is unknown", why),
+            None => ("is missing", "`ennead up` installs it".to_owned()),
         };
         Some(format!("{}: {component} {state} ({})", node.name, why.lines().next().unwrap_or("")))
     };
@@ -155,7 +158,7 @@ pub fn is_streaming(inventory: &Inventory, node: &NodeName) -> bool {
     inventory.observation(node.as_str(), POSTGRES).is_some_and(|postgres| {
         postgres.is_healthy()
             && postgres.role == Some(Role::Replica)
-            && postgres.facts.get("streaming").is_some_and(|streaming| streaming == "true")
+            && database(inventory, node).is_some_and(|it| it.streaming == Some(true))
     })
 }
 
@@ -236,7 +239,8 @@ mod tests {
         let (fleet, mut inventory) = (fleet(), healthy("db-1"));
         let Some(Known::Known(facts)) = inventory.nodes.get_mut("db-2") else { panic!() };
         let mut instance = facts.components["haproxy"].clone();
-        instance.facts.insert("short_of_replicas".to_owned(), "web (1 of 2 ready)".to_owned());
+        instance.status =
+            Known::Known(serde_json::json!({ "short_of_replicas": ["web (1 of 2 ready)"] }));
         facts.components.insert("kubernetes".parse().unwrap(), instance);
 
         let reasons = steady(&fleet, &inventory).unwrap_err();
@@ -278,7 +282,7 @@ mod tests {
 
         let Some(Known::Known(facts)) = inventory.nodes.get_mut("db-2") else { panic!() };
         let instance = facts.components.get_mut("postgres").unwrap();
-        instance.facts.insert("streaming".to_owned(), "false".to_owned());
+        instance.status = Known::Known(serde_json::json!({ "streaming": false }));
 
         assert!(!has_rejoined(&fleet, &inventory, &name("db-2")));
         assert_eq!(steady(&fleet, &inventory).unwrap_err(), ["db-2: PostgreSQL does not stream"]);

@@ -88,7 +88,7 @@ async fn ask_again(
         }
 
         for component in components() {
-            if state.observation(name, component).is_none_or(|it| it.health.known().is_none()) {
+            if state.observation(name, component).is_none_or(|it| it.verdict().known().is_none()) {
                 update(platform, &node.name, &Scope::only([component]), state).await;
             }
             if !state.observation(name, component).is_some_and(Observation::is_healthy) {
@@ -198,7 +198,7 @@ mod tests {
         let rounds = std::cell::Cell::new(0);
         let judge = |state: &Inventory| {
             assert!(rounds.replace(rounds.get() + 1) < 10, "the wait never ends");
-            held_back(state, &name("db-2")).cloned().map_or(Ok(()), Err)
+            held_back(state, &name("db-2")).map_or(Ok(()), Err)
         };
 
         observe_until(&platform, &nodes, Duration::from_mins(5), Duration::ZERO, judge)

@@ -128,6 +128,7 @@ pub(crate) fn facts(path: &Utf8Path) -> io::Result<Option<FileFacts>> {
         group: group_name(meta.gid()),
         mode: meta.mode() & 0o7777,
         len: meta.len(),
+        modified_s: meta.mtime(),
     }))
 }
 

@@ -158,6 +158,7 @@ fn facts_of(is_directory: bool, owner: &str, group: &str, mode: u32, content: &[
         group: group.to_owned(),
         mode,
         len: content.len() as u64,
+        modified_s: 0,
     }
 }
 

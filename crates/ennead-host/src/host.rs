@@ -104,6 +104,8 @@ pub struct FileFacts {
     pub mode: u32,
     /// Size in bytes.
     pub len: u64,
+    /// When its content last changed, in seconds since 1970.
+    pub modified_s: i64,
 }
 
 /// A machine. All methods can be called concurrently.

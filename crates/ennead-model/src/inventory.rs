@@ -205,8 +205,16 @@ pub struct Observation {
     pub health: Known<Health>,
     /// Its current role, if it has one and has reported it.
     pub role: Option<Role>,
-    /// Additional facts, for example `lag_bytes`.
-    pub facts: BTreeMap<String, String>,
+    /// The JSON of the component's own type of status; null if it has none. While it is unknown,
+    /// so are the role and a part of the drift.
+    pub status: Known<serde_json::Value>,
+    /// For Kubernetes, the minor version in its unit, for example `1.36`. Unlike the status, it is
+    /// known while the API does not answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installed: Option<String>,
+    /// The warnings of a node with ennead 0.3.0 that its status cannot express.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 /// Whether a component is healthy.
@@ -278,7 +286,37 @@ impl ServerFacts {
 }
 
 impl Observation {
-    /// Returns whether the component is known to be healthy. Unknown counts as unhealthy.
+    /// Creates the observation of an instance without a completed order, drift or role.
+    pub fn new(health: Known<Health>, status: Known<serde_json::Value>) -> Self {
+        let (drift, notes) = (Vec::new(), Vec::new());
+        Self {
+            applied: None,
+            outline: None,
+            drift,
+            health,
+            role: None,
+            status,
+            installed: None,
+            notes,
+        }
+    }
+
+    /// Returns its health for people, drills and alerts: unknown also if only its status is.
+    pub fn verdict(&self) -> Known<Health> {
+        match &self.status {
+            Known::Unknown { why } if self.is_healthy() => Known::unknown(why),
+            _ => self.health.clone(),
+        }
+    }
+
+    /// Returns whether it leads, or could without anybody knowing.
+    pub fn may_lead(&self) -> bool {
+        let is_hidden = self.status.known().is_none() && self.verdict().known().is_none();
+        is_hidden || self.role.as_ref().is_some_and(Role::leads)
+    }
+
+    /// Returns whether its health condition is known to hold, so that it serves. See also
+    /// [`Observation::verdict`].
     pub fn is_healthy(&self) -> bool {
         matches!(self.health, Known::Known(Health::Healthy))
     }

@@ -29,6 +29,11 @@ impl<T> Known<T> {
         }
     }
 
+    /// Like [`Known::known`], by value.
+    pub fn into_known(self) -> Option<T> {
+        if let Self::Known(fact) = self { Some(fact) } else { None }
+    }
+
     /// Returns the reason if the fact is unknown.
     pub fn why_unknown(&self) -> Option<&str> {
         match self {

@@ -5,6 +5,7 @@
 //! for the data flow, `ARCHITECTURE.md`.
 
 pub mod app;
+pub mod availability;
 pub mod bucket;
 pub mod catalogue;
 pub mod cloud;

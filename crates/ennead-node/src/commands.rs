@@ -3,17 +3,19 @@
 
 use std::io::IsTerminal as _;
 
+use camino::Utf8PathBuf;
 use ennead_audit::wire::{AppendRequest, ReadRequest};
 use ennead_audit::{AuditLog, LogError};
 use ennead_host::LocalHost;
 use ennead_host::clock::patiently;
 use ennead_model::inventory::Scope;
 use ennead_model::reach::ReachRequest;
-use ennead_model::{ComponentName, Condition, NodeOrder, Observation};
+use ennead_model::{Condition, NodeOrder};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
+use crate::observe::metrics;
 use crate::state::{STATE_DIRECTORY, StateDirectory};
 
 /// Why a command ended without an answer. All other problems are part of the answer.
@@ -73,20 +75,33 @@ pub async fn observe() -> Result<(), CommandError> {
     write(&facts.map_err(|why| CommandError::Observe { why })?).await
 }
 
-/// `ennead node health`: returns a metric for each component, from the data that `ennead status`
-/// shows.
+/// `ennead node metrics`: writes the node exporter's file, with the ends of these certificates.
+pub async fn metrics(certificates: &[Utf8PathBuf]) -> Result<(), CommandError> {
+    let (host, state) = this_node();
+    let written = metrics::write(&host, &state, certificates).await;
+    written.map_err(|problem| CommandError::Observe { why: problem.error })
+}
+
+/// `ennead node metrics --of`: returns the metrics of one component's observer.
+pub async fn metrics_of(name: &str) -> Result<String, CommandError> {
+    let Some(component) = ennead_components::find(name) else {
+        return Err(CommandError::Observe { why: format!("there is no component {name}") });
+    };
+    match component.observe(&this_node().0).await {
+        Ok(observed) => Ok(observed.metrics.to_string()),
+        Err(error) => Err(CommandError::Observe { why: ennead_host::with_causes(&error) }),
+    }
+}
+
+/// `ennead node health`: returns the metrics that the collector of 0.3.0 gets from this binary,
+/// until `up` has replaced it.
 pub async fn health() -> Result<String, CommandError> {
     let (host, state) = this_node();
-    let facts = crate::observe(&host, &state, &Scope::ALL)
-        .await
-        .map_err(|why| CommandError::Observe { why })?;
-
-    let line = |(name, observed): (&ComponentName, &Observation)| {
-        let healthy = u8::from(observed.is_healthy() && observed.drift.is_empty());
-        format!("ennead_component_healthy{{component=\"{name}\"}} {healthy}\n")
-    };
-    let lines: String = facts.components.iter().map(line).collect();
-    Ok(format!("# TYPE ennead_component_healthy gauge\n{lines}"))
+    let all = metrics::of_components(&host, &state, "").await;
+    let all = all.map_err(|problem| CommandError::Observe { why: problem.error })?;
+    let mut wanted = ennead_components::status::Metrics::default();
+    wanted.keep(&all.to_string(), &["ennead_component_", "ennead_volume_"]);
+    Ok(wanted.to_string())
 }
 
 /// `ennead node test`: reads a condition, writes whether it holds.

@@ -20,6 +20,8 @@ pub mod apply;
 #[cfg(target_os = "linux")]
 pub mod audit;
 #[cfg(target_os = "linux")]
+pub mod availability;
+#[cfg(target_os = "linux")]
 mod changes;
 #[cfg(target_os = "linux")]
 pub mod commands;

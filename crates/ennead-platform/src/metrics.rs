@@ -98,7 +98,7 @@ pub async fn query_ranges(session: &Session, queries: &[(&str, TimeRange)]) -> O
 }
 
 /// Like [`query_ranges`], for one node. After a query that takes too long, all answers are errors.
-pub async fn query_ranges_on(
+async fn query_ranges_on(
     session: &Session,
     node: &Node,
     queries: &[(&str, TimeRange)],

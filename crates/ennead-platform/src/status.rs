@@ -1,9 +1,6 @@
 //! The health of every node and component.
 
-use std::collections::BTreeMap;
-
-use ennead_components::base::Updates;
-use ennead_components::kubernetes;
+use ennead_components::{InstanceStatus as _, base, kubernetes};
 use ennead_model::{
     ComponentName, Finding, Health, Inventory, Known, NodeFacts, Observation, Role, ServerFacts,
     components,
@@ -24,8 +21,8 @@ pub const ABSENT: &str = "absent";
 pub struct Status {
     pub platform: String,
     pub endpoint: String,
-    /// Whether every node answers, every component is healthy, nothing has drifted, no disk is
-    /// full, and every application has its replicas.
+    /// Whether every node answers, every component is known to be healthy, nothing has drifted, no
+    /// disk is full, and every application has its replicas.
     pub healthy: bool,
     pub nodes: Vec<NodeStatus>,
     /// The applications that lack replicas, for example `web (1 of 2 ready)`; null if none does.
@@ -83,7 +80,10 @@ pub struct ComponentStatus {
     pub why: Option<String>,
     pub role: Option<Role>,
     pub drift: Vec<String>,
-    pub facts: BTreeMap<String, String>,
+    /// The component's own status; empty if it has none, or if that is unknown.
+    pub facts: serde_json::Map<String, serde_json::Value>,
+    /// Problems that do not make it unhealthy, each with what to do.
+    pub warnings: Vec<String>,
 }
 
 /// Computes the status from the inventory.
@@ -94,10 +94,15 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         let answer = inventory.nodes.get(&node.name);
         let facts = answer.and_then(Known::known);
         let components = node.components.iter().map(|name| {
-            component_status(name.as_str(), facts.and_then(|facts| facts.components.get(name)))
+            component_status(
+                node.name.as_str(),
+                name.as_str(),
+                facts.and_then(|facts| facts.components.get(name)),
+            )
         });
         let base = facts.and_then(|facts| facts.components.get(components::BASE));
-        let updates = base.map(Updates::of).unwrap_or_default();
+        let base = base.and_then(|it| base::Status::of(it).into_known()).unwrap_or_default();
+        let updates = base.updates.filter(|count| *count > 0).map(|count| count.to_string());
 
         nodes.push(NodeStatus {
             name: node.name.to_string(),
@@ -107,8 +112,8 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
             address: node.address.to_string(),
             public_ip: server.and_then(|server| server.public_ip).map(|ip| ip.to_string()),
             maintenance: server.and_then(ServerFacts::maintenance).map(str::to_owned),
-            updates: updates.count.filter(|count| count != "0"),
-            reboot: updates.reboot,
+            updates: if base.cannot_count { Some("unknown".to_owned()) } else { updates },
+            reboot: base.reboot,
             unknown: answer.and_then(Known::why_unknown).map(str::to_owned),
             disk_used_percent: facts.and_then(disk_used_percent),
             components: components.collect(),
@@ -120,7 +125,7 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
             && node.disk_used_percent.is_none_or(|used| used < DISK_FULL)
             && node.components.iter().all(|one| one.healthy == Some(true) && one.drift.is_empty())
     });
-    let short_of_replicas = kubernetes::short_of_replicas(inventory).map(str::to_owned);
+    let short_of_replicas = kubernetes::short_of_replicas(inventory);
 
     let (platform, endpoint) = (spec.platform.clone(), endpoint.to_owned());
     Status {
@@ -182,21 +187,27 @@ fn disk_used_percent(facts: &NodeFacts) -> Option<u64> {
     (used * 100).checked_div(facts.disk_bytes)
 }
 
-fn component_status(name: &str, observation: Option<&Observation>) -> ComponentStatus {
-    let (healthy, why) = match observation.map(|observation| &observation.health) {
-        None => (None, Some("not observed".to_owned())),
-        Some(Known::Unknown { why }) => (None, Some(why.clone())),
-        Some(Known::Known(Health::Healthy)) => (Some(true), None),
-        Some(Known::Known(Health::Unhealthy { why })) => (Some(false), Some(why.clone())),
-    };
-    ComponentStatus {
-        name: name.to_owned(),
-        healthy,
-        why,
-        role: observation.and_then(|observation| observation.role.clone()),
-        drift: observation.map(|observation| observation.drift.clone()).unwrap_or_default(),
-        facts: observation.map(|observation| observation.facts.clone()).unwrap_or_default(),
+fn component_status(node: &str, name: &str, observation: Option<&Observation>) -> ComponentStatus {
+    let absent = Observation::new(Known::unknown("not observed"), Known::unknown("not observed"));
+    let mut instance = observation.cloned().unwrap_or(absent);
+
+    let mut warnings = Vec::new();
+    warnings.extend(instance.notes.iter().map(|note| format!("{name} on {node}: {note}")));
+    match ennead_components::find(name).map(|it| (it.warnings)(node, &instance)) {
+        Some(Known::Known(own)) => warnings.extend(own),
+        // Also if the node has reported a status that this version cannot read.
+        Some(Known::Unknown { why }) => instance.status = Known::Unknown { why },
+        None => {}
     }
+
+    let (healthy, why) = match instance.verdict() {
+        Known::Unknown { why } => (None, Some(why)),
+        Known::Known(Health::Healthy) => (Some(true), None),
+        Known::Known(Health::Unhealthy { why }) => (Some(false), Some(why)),
+    };
+    let facts = instance.status.known().and_then(|it| it.as_object().cloned()).unwrap_or_default();
+    let Observation { role, drift, .. } = instance;
+    ComponentStatus { name: name.to_owned(), healthy, why, role, drift, facts, warnings }
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The command line of ennead: reads arguments, calls the libraries, prints, chooses the exit code.
 
+mod availability;
 mod cli;
 mod commands;
 mod console;
@@ -85,7 +86,11 @@ fn run_agent() -> Result<ExitCode, CommandError> {
     } else {
         Builder::new_multi_thread()
     };
-    runtime(builder)?.block_on(commands::agent::run(&command))
+    let runtime = runtime(builder)?;
+    let result = runtime.block_on(commands::agent::run(&command));
+    // An observer that was given up may still hang in a read, which must not hold back the answer.
+    runtime.shutdown_timeout(std::time::Duration::from_secs(1));
+    result
 }
 
 fn runtime(mut builder: Builder) -> Result<Runtime, CommandError> {

@@ -98,11 +98,6 @@ pub(super) fn add_copies(
     ]);
     declaration.prepare.push(load_units());
     declaration.units.push(unit(PROVE_TIMER, OnChange::Restart, &[PROVE_TIMER_PATH.into()]));
-
-    // There is no report before the first restore test.
-    let report = prove::REPORT_PATH;
-    let failed = format!(r#"ennead_backup_proof_failed $(grep -c '"failed"' {report})"#);
-    declaration.samples.insert_str(0, &format!("    [ ! -e {report} ] || echo \"{failed}\"\n"));
 }
 
 /// Ends the restore tests of a database node that may have run them until now.

@@ -126,8 +126,10 @@ fn needed_backup(newest: Option<Timestamp>, has_gap: bool, now: Timestamp) -> Op
 /// # Errors
 /// The node does not answer.
 pub async fn kept_states(host: &dyn Host) -> Result<Vec<Timestamp>, ComponentError> {
-    let list = Command::new("sh").args(["-c", "[ ! -e \"$1\" ] || ls \"$1\"", "sh", DIR]);
-    let names = host.run_ok(&list).await?.stdout_text();
+    if host.facts(DIR.into()).await?.is_none() {
+        return Ok(Vec::new());
+    }
+    let names = host.run_ok(&Command::new("ls").arg(DIR)).await?.stdout_text();
 
     let time = |name: &str| {
         let time = DateTime::strptime(TIME, name).ok()?.to_zoned(TimeZone::UTC).ok()?;

@@ -33,6 +33,7 @@ mod store;
 mod watch;
 
 pub use action::Action;
+pub use observe::Status;
 pub use passphrases::{PASSPHRASE, Passphrase};
 pub use place::{Repository, repositories};
 pub use room::{copy_nodes, scratch_volumes};
@@ -43,6 +44,7 @@ use ennead_model::{ComponentName, components};
 
 use crate::Component;
 use crate::component::ComponentError;
+use crate::status::{observed, warnings};
 
 pub(crate) use plan::is_on_volume;
 
@@ -57,8 +59,9 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     place: |options, nodes| place::place_beside_databases(&options.backup, nodes),
     holds_data: true,
-    observe: |host| Box::pin(observe::observe(host)),
-    warnings: observe::warnings,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<Status>,
+    lasting_metrics: &["ennead_backup_"],
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "backups pause, and those that are not on a volume or at S3 are lost",
     ..Component::new(NAME, &plan::declare)

@@ -7,10 +7,11 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
 use super::action::Action;
 use super::copies::{add_copies, remove_copies};
 use super::generations::PASSPHRASES_PATH;
+use super::observe::{DUTIES_PATH, Duties};
 use super::pace::{Processes, sources};
 use super::place::{REPOSITORY_DIRECTORY, Repository, repositories};
 use super::room::copy_nodes;
-use super::schedule::{S3_END_PATH, add_keeping, add_schedule, bucket_timers, hour};
+use super::schedule::{add_keeping, add_schedule, bucket_timers, hour};
 use super::store::Store;
 use super::{NAME, Options, PASSPHRASE, rescue, watch};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
@@ -32,7 +33,7 @@ const SERVER: &str = "pgbackrest.service";
 const VOLUME: &str = "ennead-backup-volume.service";
 const VOLUME_PATH: &str = "/etc/systemd/system/ennead-backup-volume.service";
 const PORT: u16 = 8432;
-const SPOOL_DIRECTORY: &str = "/var/spool/pgbackrest";
+pub(super) const SPOOL_DIRECTORY: &str = "/var/spool/pgbackrest";
 const HEALTH_DEADLINE_S: u32 = 30;
 
 /// The certificate of every server. Backup nodes also use it as clients of database nodes.
@@ -127,23 +128,6 @@ struct VolumeService<'a> {
     bytes_min: u64,
 }
 
-#[derive(Template)]
-#[template(path = "backup/templates/dropped-samples", escape = "none")]
-struct DroppedSamples<'a> {
-    repos: &'a [Repository<'a>],
-    spool: &'a str,
-}
-
-#[derive(Template)]
-#[template(path = "backup/templates/samples", escape = "none")]
-struct Samples<'a> {
-    path: String,
-    stanza: &'a str,
-    /// A file whose modification time is the time of the newest backup in the bucket. Until the
-    /// first backup, the modification time of the bucket's settings is used.
-    s3_end: Option<&'a str>,
-}
-
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let repositories = repositories(context.fleet, &context.options.backup);
     let (certificate, config, clients): (_, _, &[&str]) = if is_repository(node) {
@@ -176,6 +160,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(DROP_IN_PATH, render(&DropIn { has_volume: volume.is_some(), confined, data })),
             secret_file(PASSPHRASES_PATH, passphrases, "root", USER),
+            duties(node, &repositories),
         ],
         units: vec![unit(SERVER, OnChange::Restart, &watched)],
         ports: vec![tcp(PORT, peers(&[NAME]), "backups").accepts(clients)],
@@ -213,6 +198,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration
 }
 
+/// Returns the file that tells the observer what to look at.
+fn duties(node: &Node, repositories: &[Repository<'_>]) -> NodeAction {
+    let stores = repositories.iter().filter(|it| it.is_made_by(node)).map(|it| it.store).collect();
+    let archives = repositories.iter().filter(|_| !is_repository(node));
+    let duties = Duties { stores, archives: archives.map(|it| it.name.to_owned()).collect() };
+    file(DUTIES_PATH, format!("{}\n", serde_json::json!(duties)))
+}
+
 /// Returns the names of the certificates with which nodes make backups.
 fn makers_certificates(repositories: &[Repository<'_>]) -> &'static [&'static str] {
     let makers = || repositories.iter().flat_map(|repository| &repository.makers);
@@ -233,7 +226,6 @@ fn add_repositories(
     declaration: &mut Declaration,
 ) {
     let stanza = context.fleet.platform.as_str();
-    let mut s3_end = None;
     let made_here = || repositories.iter().filter(|repository| repository.is_made_by(node));
     add_keeping(context, node, made_here().map(|it| it.store).collect(), declaration);
     for repository in made_here() {
@@ -252,8 +244,6 @@ fn add_repositories(
                 render(&config(context, node, vec![repository], vec![node.name.as_str()]));
             declaration.files.push(secret_file(COPY_CONFIG_PATH, settings, "root", USER));
             add_copies(context, node, hour, declaration);
-        } else {
-            s3_end = Some(S3_END_PATH);
         }
     }
 
@@ -270,9 +260,7 @@ fn add_repositories(
         declaration.take_over.push(NodeAction::WaitUntil { condition, deadline_s });
     } else {
         declaration.certificates.push(leaf(context, node, &BUCKET_CLIENT));
-        declaration.samples.push('\n');
     }
-    declaration.samples += &render(&Samples { path, stanza, s3_end });
 }
 
 /// Configures a database node to push WAL to each repository, and to restore from any.
@@ -291,7 +279,6 @@ fn add_database(
     };
     let push =
         render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY, queue_gib });
-    declaration.samples = render(&DroppedSamples { repos: repositories, spool: SPOOL_DIRECTORY });
     watch::add(stanza, repositories, declaration);
     let data = data_directory(context.options.postgres.version);
     rescue::add(stanza, data, repositories, declaration);

@@ -190,7 +190,9 @@ pub async fn prove_now(host: &dyn Host) -> Result<Proof, ComponentError> {
 pub async fn last_proof(host: &dyn Host) -> Result<Option<Proof>, ComponentError> {
     let Some(content) = host.read(REPORT_PATH.into()).await? else { return Ok(None) };
     let proof = serde_json::from_slice(&content);
-    proof.map(Some).map_err(|error| failure(format!("{REPORT_PATH}: {error}")))
+    proof.map(Some).map_err(|error| {
+        failure(format!("{REPORT_PATH} is damaged: {error}; delete it, and test again"))
+    })
 }
 
 /// Returns why backups may be unusable: the last restore test failed, or there has been none for

@@ -135,8 +135,12 @@ pub(super) async fn rescue(host: &dyn Host, order: &Rescue) -> Result<(), Compon
 
 /// Returns the names in a directory in ascending order; none if it does not exist.
 async fn names(host: &dyn Host, dir: &str) -> Result<Vec<String>, ComponentError> {
-    let list = Command::new("sh").args(["-c", r#"[ ! -d "$1" ] || ls "$1""#, "sh", dir]);
-    let output = host.run_ok(&list.user(USER)).await?.stdout_text();
+    if !host.facts(dir.into()).await?.is_some_and(|facts| facts.is_directory) {
+        return Ok(Vec::new());
+    }
+
+    // Not as root, because PostgreSQL's account can put a link there.
+    let output = host.run_ok(&Command::new("ls").arg(dir).user(USER)).await?.stdout_text();
     let mut names: Vec<String> = output.lines().map(str::to_owned).collect();
     names.sort_unstable();
     Ok(names)

@@ -45,12 +45,6 @@ pub const UNIT: &str = "ennead-restore.service";
 const REPORT_PATH: &str = "/var/lib/ennead/restore.json";
 const PATRONI_UNIT: &str = "patroni.service";
 
-/// The fact that holds the requested time of an unfinished restore, once the restored database has
-/// replaced the old one.
-pub const RESTORED_TO: &str = "restored_to";
-/// The fact that holds the requested time of a restore while the old database is still in place.
-pub const RESTORING_TO: &str = "restoring_to";
-
 /// How long the last WAL may take to arrive in a repository.
 const ARCHIVED: Duration = Duration::from_mins(3);
 /// How long a node's database may take to stop or start.
@@ -107,7 +101,7 @@ pub struct Restore {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Report {
     /// What was requested, as [`goal`] returns it.
-    to: String,
+    pub(super) to: String,
     /// The time of the last transaction in the restored database, as PostgreSQL writes it, or an
     /// error. `None` until the restore has ended.
     pub newest: Option<Result<String, String>>,
@@ -146,14 +140,9 @@ pub(super) async fn start_database(host: &dyn Host) -> Result<bool, ComponentErr
 pub async fn report(host: &dyn Host) -> Result<Option<Report>, ComponentError> {
     let Some(content) = host.read(REPORT_PATH.into()).await? else { return Ok(None) };
     let report = serde_json::from_slice(&content);
-    report.map(Some).map_err(|error| failure(format!("{REPORT_PATH}: {error}")))
-}
-
-/// Returns the name and value of the fact from which the planner learns about a node's restore.
-pub(super) async fn observe(host: &dyn Host) -> Result<Option<(String, String)>, ComponentError> {
-    let Some(report) = report(host).await? else { return Ok(None) };
-    let name = if report.old.is_some() { RESTORED_TO } else { RESTORING_TO };
-    Ok(Some((name.to_owned(), report.to)))
+    report.map(Some).map_err(|error| {
+        failure(format!("{REPORT_PATH} is damaged: {error}; delete it to start the restore again"))
+    })
 }
 
 /// Archives the running primary's last WAL, so that the database can be restored to any time until

@@ -27,13 +27,11 @@ use crate::postgres::query;
 const STATE_PATH: &str = "/run/ennead-archive.json";
 /// Which transactions had ended after the last probe.
 const SNAPSHOT_PATH: &str = "/run/ennead-archive.snapshot";
-/// `templates/dropped-samples` passes this file on.
-pub(super) const METRICS_PATH: &str = "/run/ennead-archive.prom";
 const SERVICE_PATH: &str = "/etc/systemd/system/ennead-archive-watch.service";
 const TIMER_PATH: &str = "/etc/systemd/system/ennead-archive-watch.timer";
 
 /// A probe that has not arrived after this time is late. The alert has the same number.
-const LATE: SignedDuration = SignedDuration::from_mins(10);
+pub(super) const LATE: SignedDuration = SignedDuration::from_mins(10);
 /// How many probes are remembered for a repository: those of a day.
 const PROBES_MAX: usize = 720;
 
@@ -94,8 +92,10 @@ pub(super) fn add(stanza: &str, repositories: &[Repository<'_>], to: &mut Declar
 /// the primary keeps a record.
 pub(super) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), ComponentError> {
     rescue::retry(host).await?;
+    // During an upgrade, the collector of 0.3.0 would report its last content as ever older.
+    host.remove("/run/ennead-archive.prom".into()).await?;
     let Some((probe, mut snapshot)) = position(host).await? else {
-        for path in [METRICS_PATH, STATE_PATH, SNAPSHOT_PATH] {
+        for path in [STATE_PATH, SNAPSHOT_PATH] {
             host.remove(path.into()).await?;
         }
         return Ok(());
@@ -129,14 +129,9 @@ pub(super) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), Componen
         snapshot = position(host).await?.map(|(_, after)| after).unwrap_or_default();
     }
 
-    let series = oldest(&waiting).map(|(name, since)| {
-        let since = since.as_second();
-        format!("ennead_backup_missing_since_seconds{{repository=\"{name}\"}} {since}\n")
-    });
-    let metrics = series.collect::<Vec<_>>().concat();
     let state = serde_json::to_string(&waiting).map_err(|error| failure(error.to_string()))?;
 
-    for (path, text) in [(STATE_PATH, state), (METRICS_PATH, metrics), (SNAPSHOT_PATH, snapshot)] {
+    for (path, text) in [(STATE_PATH, state), (SNAPSHOT_PATH, snapshot)] {
         let (path, content, root) = (path.into(), text.into(), || "root".to_owned());
         host.write(&FileWrite { path, content, owner: root(), group: root(), mode: 0o644 }).await?;
     }
@@ -163,15 +158,11 @@ fn oldest(waiting: &Waiting) -> impl Iterator<Item = (&String, Timestamp)> {
     waiting.iter().filter_map(|(name, probes)| Some((name, probes.first()?.at)))
 }
 
-/// Names the repositories that lack what was committed long before `now`; `None` if none does.
-pub(super) async fn late(
+/// Returns, by repository, the time of the oldest probe that has not been seen there.
+pub(super) async fn missing_since(
     host: &dyn Host,
-    now: Timestamp,
-) -> Result<Option<String>, ComponentError> {
-    let waiting = read(host).await?;
-    let late = oldest(&waiting).filter(|(_, since)| now.duration_since(*since) > LATE);
-    let late: Vec<String> = late.map(|(name, since)| format!("{name} since {since:.0}")).collect();
-    Ok((!late.is_empty()).then(|| late.join(", and in ")))
+) -> Result<BTreeMap<String, Timestamp>, ComponentError> {
+    Ok(oldest(&read(host).await?).map(|(name, since)| (name.clone(), since)).collect())
 }
 
 #[cfg(test)]
@@ -216,8 +207,7 @@ mod tests {
         assert_eq!(missing(&host, SECOND, (7, PROMOTED)).await, 2, "of another timeline");
         assert_eq!(missing(&host, SECOND, (7, FIRST)).await, 2);
 
-        assert_eq!(late(&host, now() - LATE).await.unwrap(), None);
-        assert!(late(&host, now() + LATE * 2).await.unwrap().unwrap().starts_with("r1 since "));
+        assert!(missing_since(&host).await.unwrap().contains_key("r1"));
         assert_eq!(missing(&host, SECOND, (7, SECOND)).await, 0);
     }
 
@@ -241,7 +231,6 @@ mod tests {
         host.clear_answer("psql");
         host.set_answer("psql", output(0, "", ""));
         watch(&host, &order()).await.unwrap();
-        assert_eq!(late(&host, now() + LATE * 2).await.unwrap(), None);
-        assert_eq!(host.text(METRICS_PATH), None);
+        assert!(missing_since(&host).await.unwrap().is_empty());
     }
 }

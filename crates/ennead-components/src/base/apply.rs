@@ -1,15 +1,14 @@
 //! Updates Debian packages, and reboots the node if an update requires it.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::{Command, Host};
 
 use super::action::Action;
+use super::observe::observe;
 use super::plan::UPDATES_PATH;
 use crate::ComponentAction as _;
-use crate::component::{ComponentError, Facts, Observed};
-use crate::stall;
+use crate::component::ComponentError;
 
 /// How long `apt` may be silent while it installs updates.
 const SILENCE_MAX: Duration = Duration::from_mins(15);
@@ -29,57 +28,13 @@ pub(super) async fn apply(
     match Action::parse(verb, arguments)? {
         Action::InstallUpdates(_) => install(host).await,
         Action::RebootIfNeeded(_) => {
-            let needs_reboot = pending(host).await?.contains_key("reboot");
+            let needs_reboot = observe(host).await?.reboot.is_some();
             if needs_reboot {
                 host.run_ok(&Command::new("sh").args(["-c", REBOOT])).await?;
             }
             Ok(needs_reboot)
         }
     }
-}
-
-pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let mut facts = pending(host).await?;
-    facts.extend(stall::standing_still(host).await.map(|what| (STALLED.to_owned(), what)));
-    Ok(Observed { facts, ..Observed::default() })
-}
-
-/// The fact that describes a long job which stands still.
-const STALLED: &str = "stalled";
-
-pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
-    let warning = |what: &String| {
-        format!(
-            "{node}: {what}; check the disks and the network. `ennead ssh {node} -- systemctl \
-             status PROCESS` shows its job"
-        )
-    };
-    Vec::from_iter(facts.get(STALLED).map(warning))
-}
-
-/// What a node reports about its updates.
-#[derive(Debug, Default)]
-pub struct Updates {
-    /// How many packages can be updated, or `unknown`; `None` if they were never counted.
-    pub count: Option<String>,
-    /// Why it needs a reboot.
-    pub reboot: Option<String>,
-}
-
-impl Updates {
-    pub fn of(base: &ennead_model::Observation) -> Self {
-        Self {
-            count: base.facts.get("updates").cloned(),
-            reboot: base.facts.get("reboot").cloned(),
-        }
-    }
-}
-
-/// Returns how many `updates` are pending, and why a `reboot` is needed.
-async fn pending(host: &dyn Host) -> Result<BTreeMap<String, String>, ComponentError> {
-    let output = host.run_ok(&Command::new(UPDATES_PATH)).await?.stdout_text();
-    let facts = output.lines().filter_map(|line| line.split_once(' '));
-    Ok(facts.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
 
 /// Returns the command that checks Debian's mirrors for updates.

@@ -14,7 +14,6 @@ use crate::action::{
 use crate::kubernetes::deploy_keys;
 use crate::leaf::{CA_PATH, internal_name};
 use crate::render::render;
-use crate::stall::NOTE_PATHS;
 use crate::{ALL, Context, Declaration, Peers, haproxy, runs_on};
 
 const HEALTH_DEADLINE_S: u32 = 30;
@@ -71,13 +70,6 @@ struct Apt<'a> {
 #[template(path = "base/templates/updates", escape = "none")]
 struct Updates<'a> {
     count: &'a str,
-}
-
-#[derive(Template)]
-#[template(path = "base/templates/samples", escape = "none")]
-struct Samples<'a> {
-    count: &'a str,
-    stalled: &'a str,
 }
 
 #[derive(Template)]
@@ -184,10 +176,9 @@ fn authorized_keys(options: &Options) -> String {
 pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
     let mut ports = vec![tcp(SSH_PORT, Peers::Operator, "SSH")];
     ports.extend(haproxy::route_ports(context, node));
-    let samples = render(&Samples { count: COUNT_PATH, stalled: &NOTE_PATHS.join(" ") });
     let alerts = include_str!("alerts.yml").to_owned();
     let (memory_mib, disk_gib) = (SYSTEM_MIB, SYSTEM_GIB);
-    Declaration { ports, memory_mib, disk_gib, samples, alerts, ..Declaration::default() }
+    Declaration { ports, memory_mib, disk_gib, alerts, ..Declaration::default() }
 }
 
 /// Every node's names, then the names that components give to their instances.
@@ -248,28 +239,5 @@ mod tests {
         let up = check("up").await;
         assert!(up.success(), "{}", up.stderr_tail());
         assert!(check("down").await.stderr_tail().contains("10.9.0.1 is not on this node"));
-    }
-
-    /// `alerts_test.yml` shows that the rule fires for a recent time in this metric.
-    #[cfg(target_os = "linux")]
-    #[tokio::test]
-    async fn the_newest_note_of_a_stall_becomes_the_metric_of_its_alert() {
-        let directory = tempfile::tempdir().unwrap();
-        let collect = render(&Samples { count: "count", stalled: "a b" });
-        let metric = "ennead_job_stalled_seconds";
-        for (notes, expected) in [
-            (":", None),
-            ("touch -d @1800000060 b", Some(1_800_000_060)),
-            ("touch -d @1800000000 a", Some(1_800_000_060)),
-            ("touch -d @1800000120 a", Some(1_800_000_120)),
-        ] {
-            let script = format!("cd '{}'; {notes}\n{collect}", directory.path().display());
-            let run = Command::new("sh").args(["-euc", &script]);
-            let output = LocalHost::new("here").run_ok(&run).await.unwrap().stdout_text();
-
-            let samples: Vec<&str> = output.lines().filter(|it| !it.starts_with('#')).collect();
-            assert_eq!(samples, Vec::from_iter(expected.map(|time| format!("{metric} {time}"))));
-        }
-        assert!(include_str!("alerts.yml").contains(&format!("time() - {metric} <")));
     }
 }

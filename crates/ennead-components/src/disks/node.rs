@@ -4,7 +4,10 @@ use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::Facts;
+use crate::status::InstanceStatus;
+
+/// Usage of the volume in percent from which `status` warns.
+const VOLUME_WARNING: u64 = 85;
 
 /// The file with the [`Settings`], as JSON.
 pub const SETTINGS_PATH: &str = "/etc/ennead/disks.json";
@@ -38,7 +41,25 @@ pub struct Helper {
 
 /// What `ennead node disks observe` prints.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Seen {
-    pub facts: Facts,
+#[serde(default)]
+pub struct Status {
+    /// How many directories the node has moved; none after a first attempt that failed.
+    pub folders: usize,
+    /// Those of them that are encrypted.
+    pub encrypted: Vec<String>,
+    pub volume_used_percent: Option<u64>,
     pub drift: Vec<String>,
+}
+
+impl InstanceStatus for Status {
+    fn drift(&self) -> Vec<String> {
+        self.drift.clone()
+    }
+
+    fn warnings(&self, node: &str) -> Vec<String> {
+        let Some(used @ VOLUME_WARNING..) = self.volume_used_percent else { return Vec::new() };
+        vec![format!(
+            "the additional disk of {node} is {used} % full; raise `disk_gb`, then run `ennead up`"
+        )]
+    }
 }

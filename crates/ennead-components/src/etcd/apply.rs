@@ -6,6 +6,9 @@ use camino::Utf8Path;
 use ennead_host::clock::wait_until;
 use ennead_host::host::FileWrite;
 use ennead_host::{Command, Host};
+use futures::future::join_all;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::action::{Action, Voters};
 use super::members::{JoinMode, Member, MemberList};
@@ -68,7 +71,7 @@ async fn members(
 async fn join(cluster: &Cluster, host: &dyn Host, voters: &Voters) -> Result<bool, ComponentError> {
     let data = Utf8Path::new(cluster.data_directory).join("member");
     let has_data = host.facts(&data).await?.is_some();
-    let list = if any_endpoint_listens(host, &voters.endpoints).await? {
+    let list = if any_endpoint_listens(&voters.endpoints).await {
         members(cluster, host, &voters.endpoints).await.ok()
     } else {
         None
@@ -96,16 +99,13 @@ async fn join(cluster: &Cluster, host: &dyn Host, voters: &Voters) -> Result<boo
 
 /// Returns whether any of the endpoints accepts a connection within a second. `etcdctl` would keep
 /// waiting if all of them refuse, which is normal before a new cluster is formed.
-async fn any_endpoint_listens(
-    host: &dyn Host,
-    endpoints: &[String],
-) -> Result<bool, ComponentError> {
-    let probe = "for endpoint; do \
-               (timeout 1 bash -c \"exec 3<>/dev/tcp/$endpoint\" && echo yes) 2>/dev/null & \
-               done; wait";
-    let sockets = endpoints.iter().map(|url| url.trim_start_matches("https://").replace(':', "/"));
-    let output = host.run(&Command::new("bash").args(["-c", probe, "bash"]).args(sockets)).await?;
-    Ok(output.stdout_text().contains("yes"))
+async fn any_endpoint_listens(endpoints: &[String]) -> bool {
+    let mut attempts = Vec::new();
+    for url in endpoints {
+        let socket = url.trim_start_matches("https://").to_owned();
+        attempts.push(timeout(Duration::from_secs(1), TcpStream::connect(socket)));
+    }
+    join_all(attempts).await.iter().any(|attempt| matches!(attempt, Ok(Ok(_))))
 }
 
 /// Ensures that the environment file exists, because the unit fails without it. Once the data

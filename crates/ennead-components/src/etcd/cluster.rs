@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use ennead_model::{ComponentName, Node, NodeName, components};
 
-use super::{Options, apply, check, observe, plan, space};
+use super::{Options, apply, check, observe, plan};
 use crate::component::{Declare, place_on};
 use crate::leaf::{ETCD_CLIENTS, Purpose};
+use crate::status::{observed, warnings};
 use crate::{Component, Context, Usage};
 
 /// What the certificates of both clusters have in common.
@@ -72,7 +73,7 @@ pub static KUBERNETES: Cluster = Cluster {
 pub static COMPONENT: Component = Component {
     place: |options, nodes| DATABASE.place(options, nodes),
     check: |context| check::check(&DATABASE, context),
-    observe: |host| Box::pin(observe::observe(&DATABASE, host)),
+    observe: |host| observed(observe::observe(&DATABASE, host)),
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(&DATABASE, host, verb, arguments))),
     ..member(DATABASE.name, &|context, node| plan::declare(&DATABASE, context, node))
 };
@@ -80,7 +81,7 @@ pub static COMPONENT: Component = Component {
 pub static KUBERNETES_COMPONENT: Component = Component {
     place: |options, nodes| KUBERNETES.place(options, nodes),
     check: |context| check::check(&KUBERNETES, context),
-    observe: |host| Box::pin(observe::observe(&KUBERNETES, host)),
+    observe: |host| observed(observe::observe(&KUBERNETES, host)),
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(&KUBERNETES, host, verb, arguments))),
     without: "applications stop until `ennead deploy`",
     ..member(KUBERNETES.name, &|context, node| plan::declare(&KUBERNETES, context, node))
@@ -92,7 +93,7 @@ const fn member(name: &'static ComponentName, declare: &'static Declare) -> Comp
         has_quorum: true,
         has_leader: true,
         holds_data: true,
-        warnings: space::warnings,
+        warnings: warnings::<observe::MemberStatus>,
         ..Component::new(name, declare)
     }
 }

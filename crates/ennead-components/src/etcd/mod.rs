@@ -15,6 +15,7 @@ pub use action::Action;
 pub(crate) use apply::client;
 pub(crate) use cluster::client_urls;
 pub use cluster::{COMPONENT, Cluster, DATABASE, KUBERNETES, KUBERNETES_COMPONENT};
+pub use observe::MemberStatus;
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

@@ -1,14 +1,53 @@
 //! Observes an etcd member.
 
-use std::collections::BTreeMap;
-
 use ennead_host::Host;
 use ennead_model::Role;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::apply::etcdctl;
 use super::{Cluster, failure, space};
-use crate::component::{ComponentError, Observed};
+use crate::component::ComponentError;
+use crate::status::{InstanceStatus, Metrics};
+
+/// From this share of the quota, `status` warns. The alerts have the same number.
+const WARNING_PERCENT: u64 = 80;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MemberStatus {
+    /// The name of its component.
+    cluster: String,
+    pub version: String,
+    pub(super) role: Option<Role>,
+    /// Whether the cluster refuses writes. etcd 3.5 has no metric for that.
+    is_full: bool,
+    quota_used_percent: Option<u64>,
+}
+
+impl InstanceStatus for MemberStatus {
+    fn role(&self) -> Option<Role> {
+        self.role.clone()
+    }
+
+    /// The order makes room.
+    fn drift(&self) -> Vec<String> {
+        let line = "its store has reached its quota, and refuses writes";
+        Vec::from_iter(self.is_full.then(|| line.to_owned()))
+    }
+
+    fn warnings(&self, node: &str) -> Vec<String> {
+        let Some(percent @ WARNING_PERCENT..) = self.quota_used_percent else { return Vec::new() };
+        vec![format!(
+            "{node}: {name} has used {percent} % of its quota, at which it refuses writes; raise \
+             `quota_mib` in [components.{name}], and run `ennead up`",
+            name = self.cluster
+        )]
+    }
+
+    fn metrics(&self, to: &mut Metrics) {
+        to.add_some("ennead_etcd_full", &[("cluster", &self.cluster)], self.is_full.then_some(1));
+    }
+}
 
 /// One element in the output of `etcdctl endpoint status -w json`.
 #[derive(Debug, Deserialize)]
@@ -55,11 +94,15 @@ pub(super) struct Header {
 pub(super) async fn observe(
     cluster: &Cluster,
     host: &dyn Host,
-) -> Result<Observed, ComponentError> {
+) -> Result<MemberStatus, ComponentError> {
     let status = status(cluster, host).await?;
-    let mut observed = describe(&status);
-    space::observe(cluster, host, &status, &mut observed).await?;
-    Ok(observed)
+    Ok(MemberStatus {
+        cluster: cluster.name.to_string(),
+        role: Some(role_of(&status)),
+        is_full: status.leader != 0 && space::is_full(cluster, host, &status).await?,
+        quota_used_percent: space::used_percent(cluster, host, &status).await?,
+        version: status.version,
+    })
 }
 
 /// Asks the node's own member.
@@ -75,8 +118,8 @@ fn parse_status(json: &[u8]) -> Result<Status, ComponentError> {
     Ok(answer.ok_or_else(|| failure("`endpoint status` is empty".to_owned()))?.status)
 }
 
-fn describe(status: &Status) -> Observed {
-    let role = if status.is_learner {
+fn role_of(status: &Status) -> Role {
+    if status.is_learner {
         Role::Learner
     } else if status.leader == 0 {
         Role::NoLeader
@@ -84,11 +127,6 @@ fn describe(status: &Status) -> Observed {
         Role::Leader
     } else {
         Role::Follower
-    };
-    Observed {
-        role: Some(role),
-        facts: BTreeMap::from([("version".to_owned(), status.version.clone())]),
-        ..Observed::default()
     }
 }
 
@@ -105,7 +143,7 @@ mod tests {
             )
         };
 
-        let role = |json: String| describe(&parse_status(json.as_bytes()).unwrap()).role.unwrap();
+        let role = |json: String| role_of(&parse_status(json.as_bytes()).unwrap());
         assert_eq!(role(status(7, "")), Role::Leader);
         assert_eq!(role(status(8, "")), Role::Follower);
         assert_eq!(role(status(0, "")), Role::NoLeader);

@@ -6,7 +6,7 @@ use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::action::{Action, Voters};
-use super::{Cluster, Options, space};
+use super::{Cluster, Options};
 use crate::action::{directory, file, metrics, metrics_port, peers, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::render::render;
@@ -105,7 +105,6 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
             metrics_port(cluster.metrics_port()),
         ],
         metrics: vec![Endpoint { is_local: true, ..metrics(cluster.name, cluster.metrics_port()) }],
-        samples: space::samples(cluster),
         alerts: cluster.alerts.to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
         health: Some(health(cluster, node)),

@@ -10,10 +10,8 @@ use serde::Deserialize;
 use super::apply::{PAUSE, etcdctl};
 use super::observe::{Status, status};
 use super::{Cluster, failure};
-use crate::component::{ComponentError, Facts, Observed};
+use crate::component::ComponentError;
 
-/// From this share of the quota, `status` warns. The alerts have the same number.
-const WARNING_PERCENT: u64 = 80;
 /// A store with this share of the quota is about to raise the alarm.
 const FULL_PERCENT: u64 = 95;
 /// How long a member may take to answer after its start.
@@ -22,8 +20,6 @@ const START: Duration = Duration::from_secs(90);
 const REWRITE: Duration = Duration::from_mins(10);
 /// Timeout in seconds for all of [`make_room`].
 pub(super) const MAKE_ROOM_S: u32 = 1320;
-/// The fact that holds a warning.
-const FILLING: &str = "filling";
 /// The type of the alarm for a full store. Source: `AlarmType` in etcd's `rpc.proto`.
 const NOSPACE: u32 = 1;
 
@@ -42,7 +38,7 @@ struct Alarm {
 
 /// Returns whether the cluster refuses writes because a member has reached its quota. Listing the
 /// alarms needs a majority and makes all members write, so it happens only if there are any.
-async fn is_full(
+pub(super) async fn is_full(
     cluster: &Cluster,
     host: &dyn Host,
     status: &Status,
@@ -57,49 +53,16 @@ async fn is_full(
     Ok(list.alarms.iter().any(|alarm| alarm.kind == NOSPACE))
 }
 
-/// Returns the lines of a script that report the alarm, for which etcd 3.5 has no metric.
-pub(super) fn samples(cluster: &Cluster) -> String {
-    let ask = etcdctl(cluster, &cluster.local_url()).args(["endpoint", "status"]);
-    let list = etcdctl(cluster, &cluster.local_url()).args(["alarm", "list"]);
-    format!(
-        "    if {ask} 2> /dev/null | grep -q '\"errors\"' &&\n        \
-         {list} 2> /dev/null | grep -q '\"alarm\":{NOSPACE}[,}}]'; then\n        \
-         echo 'ennead_etcd_full{{cluster=\"{}\"}} 1'\n    fi",
-        cluster.name
-    )
-}
-
-/// Adds the alarm as drift, so that `up` sends the order, which makes room. Before the alarm, adds
-/// a warning.
-pub(super) async fn observe(
+/// Returns how much of its quota the member's store takes.
+pub(super) async fn used_percent(
     cluster: &Cluster,
     host: &dyn Host,
     status: &Status,
-    observed: &mut Observed,
-) -> Result<(), ComponentError> {
-    if status.leader != 0 && is_full(cluster, host, status).await? {
-        observed.drift.push("its store has reached its quota, and refuses writes".to_owned());
-        return Ok(());
-    }
-
+) -> Result<Option<u64>, ComponentError> {
     let settings = host.read(cluster.environment_path().as_str().into()).await?.unwrap_or_default();
     let settings = String::from_utf8_lossy(&settings);
     let quota = settings.lines().find_map(|line| line.strip_prefix("ETCD_QUOTA_BACKEND_BYTES="));
-    let percent = quota.and_then(|quota| (status.bytes * 100).checked_div(quota.parse().ok()?));
-
-    if let Some(percent) = percent.filter(|percent| *percent >= WARNING_PERCENT) {
-        let warning = format!(
-            "{name} has used {percent} % of its quota, at which it refuses writes; raise \
-             `quota_mib` in [components.{name}], and run `ennead up`",
-            name = cluster.name
-        );
-        observed.facts.insert(FILLING.to_owned(), warning);
-    }
-    Ok(())
-}
-
-pub(super) fn warnings(node: &str, facts: &Facts) -> Vec<String> {
-    Vec::from_iter(facts.get(FILLING).map(|warning| format!("{node}: {warning}")))
+    Ok(quota.and_then(|quota| (status.bytes * 100).checked_div(quota.parse().ok()?)))
 }
 
 /// If this member's store is full, drops its history, shrinks its file and clears the alarm.
@@ -154,30 +117,31 @@ pub(super) async fn make_room(
 mod tests {
     use ennead_host::FakeHost;
 
-    use super::*;
-    use crate::etcd::KUBERNETES_COMPONENT;
+    use crate::InstanceStatus as _;
+    use crate::etcd::KUBERNETES;
+    use crate::etcd::observe::{MemberStatus, observe};
 
-    async fn observed(status: &str, alarm: u32) -> Observed {
+    async fn observed(status: &str, alarm: u32) -> MemberStatus {
         let answer = format!(r#"[{{"Status":{{"leader":7,{status}}}}}]"#);
         let alarms = format!(r#"{{"alarms":[{{"memberID":7,"alarm":{alarm}}}]}}"#);
         let host = FakeHost::new("n1").answer("etcdctl", 0, &answer).answer("etcdctl", 0, &alarms);
         let host = host.file("/etc/default/kubernetes-etcd", "ETCD_QUOTA_BACKEND_BYTES=1000\n");
-        KUBERNETES_COMPONENT.observe(&host).await.unwrap()
+        observe(&KUBERNETES, &host).await.unwrap()
     }
 
     #[tokio::test]
     async fn a_store_warns_before_it_is_full_and_has_drifted_then() {
         let roomy = observed(r#""dbSize":790"#, 0).await;
-        assert!(roomy.drift.is_empty() && warnings("n1", &roomy.facts).is_empty());
+        assert!(roomy.drift().is_empty() && roomy.warnings("n1").is_empty());
 
         let filling = observed(r#""dbSize":850"#, 0).await;
-        assert!(filling.drift.is_empty());
-        assert!(warnings("n1", &filling.facts)[0].contains("kubernetes-etcd has used 85 %"));
+        assert!(filling.drift().is_empty());
+        assert!(filling.warnings("n1")[0].contains("kubernetes-etcd has used 85 %"));
 
         let full = observed(r#""dbSize":10,"errors":["any text"]"#, 1).await;
-        assert!(full.drift[0].contains("quota"));
+        assert!(full.drift()[0].contains("quota"));
 
         let corrupt = observed(r#""dbSize":10,"errors":["any text"]"#, 2).await;
-        assert!(corrupt.drift.is_empty());
+        assert!(corrupt.drift().is_empty());
     }
 }

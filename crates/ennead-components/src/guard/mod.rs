@@ -6,12 +6,14 @@ mod observe;
 mod plan;
 mod spec;
 
+pub use observe::Status;
 pub use plan::{VOLUMES_PATH, hold};
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};
 
 use crate::Component;
+use crate::status::{observed, warnings};
 
 pub(crate) const NAME: &ComponentName = components::GUARD;
 
@@ -34,7 +36,7 @@ pub static COMPONENT: Component = Component {
             }
         }
     },
-    observe: |host| Box::pin(observe::observe(host)),
-    warnings: observe::warnings,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<Status>,
     ..Component::new(NAME, &plan::declare)
 };

@@ -1,50 +1,35 @@
 //! Observes a guard.
 
-use camino::Utf8Path;
 use ennead_host::Host;
 use ennead_model::Role;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
 use super::NAME;
-use crate::component::{ComponentError, Facts, Observed};
+use crate::component::ComponentError;
+use crate::status::{InstanceStatus, parse};
 
 const STATUS_PATH: &str = "/run/ennead/guard.json";
 
-pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let read = host.read(Utf8Path::new(STATUS_PATH)).await?;
-    let text = read.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
-    let status: Value = serde_json::from_str(&text).map_err(|error| ComponentError::Answer {
-        component: NAME,
-        what: format!("{STATUS_PATH}: {error}"),
-    })?;
-    Ok(summary(&status))
+/// A part of the daemon's status file.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Status {
+    pub leads: bool,
+    /// Why it would not fence a dead primary. Only the leader reports that.
+    pub held_back: Option<String>,
 }
 
-fn summary(status: &Value) -> Observed {
-    let leads = status["leads"] == Value::Bool(true);
-    let role = if leads { Role::Leader } else { Role::Watcher };
-    let held_back = status["held_back"].as_str();
-    let facts = held_back.map(|why| ("held_back".to_owned(), why.to_owned()));
-    Observed { role: Some(role), facts: facts.into_iter().collect(), ..Observed::default() }
+pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
+    parse(NAME, STATUS_PATH, &host.read(STATUS_PATH.into()).await?.unwrap_or_default())
 }
 
-pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
-    let why = facts.get("held_back").filter(|why| !why.is_empty());
-    Vec::from_iter(why.map(|why| format!("the guard would not fence a dead primary: {why}")))
-}
+impl InstanceStatus for Status {
+    fn role(&self) -> Option<Role> {
+        Some(if self.leads { Role::Leader } else { Role::Watcher })
+    }
 
-#[cfg(test)]
-mod tests {
-    use ennead_model::Role;
-
-    #[test]
-    fn the_role_follows_from_the_status() {
-        let summary = |json| super::summary(&json);
-        let leader =
-            summary(serde_json::json!({ "leads": true, "held_back": "Patroni is paused" }));
-        assert_eq!(leader.facts["held_back"], "Patroni is paused");
-        assert_eq!(leader.role, Some(Role::Leader));
-
-        assert_eq!(summary(serde_json::json!({})).role, Some(Role::Watcher));
+    fn warnings(&self, _node: &str) -> Vec<String> {
+        let why = self.held_back.iter().filter(|why| !why.is_empty());
+        why.map(|why| format!("the guard would not fence a dead primary: {why}")).collect()
     }
 }

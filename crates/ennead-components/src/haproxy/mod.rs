@@ -1,6 +1,7 @@
 //! The load balancer in front of the database and of applications. See `README.md`.
 
 mod api_keys;
+mod availability;
 mod check;
 pub(crate) mod gate;
 mod hosts;
@@ -12,6 +13,7 @@ mod public;
 mod spec;
 mod web;
 
+pub use availability::{PROBE_PASSWORD_PATH, PROBED_PATH, probed_routes};
 pub use limits::Limits;
 pub use observe::serves;
 pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};

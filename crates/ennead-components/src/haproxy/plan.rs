@@ -3,7 +3,7 @@
 use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
-use super::{NAME, SOCKET, STEER_READS, public};
+use super::{NAME, SOCKET, STEER_READS, availability, public};
 use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -154,6 +154,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
 
     public::add(&mut declaration, context, node);
+    availability::add(&mut declaration, context, node);
     declaration
 }
 

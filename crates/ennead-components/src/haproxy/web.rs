@@ -10,6 +10,7 @@ use ennead_model::{
 };
 
 use super::api_keys::{KEYS_PATH, OPAQUE_PATH, OpaqueKeys};
+use super::availability::Probe;
 use super::{Limits, NAME, Options, hosts};
 use crate::access::members;
 use crate::action::{file, peers, tcp};
@@ -80,6 +81,7 @@ struct RouteConfig<'a> {
     metrics: Option<String>,
     /// Whether only people on the VPN can reach it.
     internal: bool,
+    probe: Option<Probe>,
 }
 
 struct Server {
@@ -237,6 +239,7 @@ fn route_config<'a>(context: &'a Context<'_>, node: &Node, route: &'a Route) -> 
         opaque_keys: OpaqueKeys::of(route),
         metrics,
         internal: app.is_some_and(|app| app.internal),
+        probe: Probe::of(context.fleet, route),
     }
 }
 

@@ -43,6 +43,13 @@ pub static COMPONENT: Component = Component {
         let names = nodes.values().filter(has_peer_elsewhere).map(|node| node.name.clone());
         place_on(NAME, &names.collect(), nodes);
     },
+    constants: |context, node, to| {
+        for component in WITH_PRIMARY {
+            if node.components.contains(component) && context.fleet.is_away(component, node) {
+                to.add(&format!("ennead_{component}_away_from_home"), &[], 1);
+            }
+        }
+    },
     ..Component::new(NAME, &plan::declare)
 };
 

@@ -1,4 +1,4 @@
-//! The timers of instances in the home site, and a metric for the other instances.
+//! The timers of instances in the home site.
 
 use askama::Template;
 use ennead_model::{ComponentName, Node, OnChange};
@@ -18,15 +18,11 @@ struct Service<'a> {
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let fleet = context.fleet;
     let mut declaration = Declaration::default();
-    let mut samples = Vec::new();
 
     for component in WITH_PRIMARY.into_iter().filter(|it| node.components.contains(*it)) {
         let name = format!("ennead-{component}-home");
         let timer = format!("{name}.timer");
 
-        if fleet.is_away(component, node) {
-            samples.push(format!("    echo 'ennead_{component}_away_from_home 1'"));
-        }
         if !fleet.is_at_home(component, node) {
             declaration.units.push(unit_off(&timer));
             continue;
@@ -48,5 +44,5 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         declaration.units.push(unit(&timer, OnChange::Restart, &[timer_path.into()]));
     }
 
-    Declaration { samples: samples.join("\n"), ..declaration }
+    declaration
 }

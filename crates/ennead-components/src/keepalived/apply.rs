@@ -9,8 +9,9 @@ use ennead_model::Role;
 
 use super::NAME;
 use super::action::Action;
-use super::observe::observe;
+use super::observe::read;
 use crate::ComponentAction as _;
+use crate::InstanceStatus as _;
 use crate::component::ComponentError;
 use crate::haproxy::PUBLIC_UNIT;
 
@@ -70,14 +71,14 @@ pub(super) async fn apply(
     match Action::parse(verb, arguments)? {
         Action::HandOverAddress(_) => {
             let give_up = Command::new("touch").arg(OUT_OF_USE);
-            if observe(host).await?.role == Some(Role::Master) {
+            if read(host).await?.role() == Some(Role::Master) {
                 drain(host, &give_up).await?;
             } else {
                 host.run_ok(&give_up).await?;
             }
 
             let moved = wait_until(MOVE_MAX, PAUSE, || async {
-                match observe(host).await.map_err(|error| error.to_string())?.role {
+                match read(host).await.map_err(|error| error.to_string())?.role() {
                     Some(Role::Master) => {
                         Err("no other load balancer takes the address".to_owned())
                     }

@@ -9,20 +9,22 @@ mod pods;
 
 pub use crate::NoOptions as Options;
 pub use action::Action;
-pub use plan::NAMES_PATH;
+pub use plan::{ENTRIES_PATH, NAMES_PATH};
 
 use ennead_model::{ComponentName, Notice, components};
 
 use crate::Component;
 use crate::notice::when;
+use crate::status::{observed, warnings};
 
 const NAME: &ComponentName = components::KEEPALIVED;
 
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::FIREWALL, components::ETCD, components::HAPROXY],
     check: check::check,
-    observe: |host| Box::pin(observe::observe(host)),
-    warnings: observe::warnings,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<observe::Status>,
+    lasting_metrics: &["ennead_public_certificate_"],
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     // The address stays while ennead's own daemon restarts, but may move if Keepalived does.
     notices: Some(|_, changes| {

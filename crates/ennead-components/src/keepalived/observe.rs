@@ -1,38 +1,57 @@
-//! Observes whether this node is its site's master, and which public certificates could not be
-//! ordered.
+//! Observes whether this node is its site's master, and the public certificates.
 
 use std::collections::BTreeMap;
 
-use camino::Utf8Path;
-use ennead_host::Host;
+use ennead_host::{Command, Host};
 use ennead_model::Role;
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
-use crate::component::{ComponentError, Facts, Observed};
+use super::NAME;
+use super::plan::STATUS;
+use crate::component::ComponentError;
+use crate::status::{InstanceStatus, Metrics, parse};
 
 /// The daemon's status file.
 const STATUS_PATH: &str = "/run/ennead/entry.json";
 
-pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let bytes = host.read(Utf8Path::new(STATUS_PATH)).await?.unwrap_or_default();
-    let status: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-    let role = status["is_master"]
-        .as_bool()
-        .map(|is_master| if is_master { Role::Master } else { Role::Backup });
-
-    let failed = status["failed_orders"].as_object().into_iter().flatten();
-    let failed: Vec<String> =
-        failed.map(|(name, why)| format!("{name}: {}", why.as_str().unwrap_or_default())).collect();
-    let mut facts = BTreeMap::new();
-    if !failed.is_empty() {
-        facts.insert("without_certificate".to_owned(), failed.join("; "));
-    }
-
-    Ok(Observed { role, facts, ..Observed::default() })
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Status {
+    /// Whether the daemon runs, and none of its tasks keeps failing.
+    works: bool,
+    /// `None` until the daemon has started.
+    is_master: Option<bool>,
+    /// The remaining fraction of the lifetime of each name's certificate.
+    life_left: BTreeMap<String, f64>,
+    /// Why the certificates of these names could not be ordered.
+    failed_orders: BTreeMap<String, String>,
 }
 
-pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
-    Vec::from_iter(
-        facts.get("without_certificate").map(|why| format!("no new public certificate for {why}")),
-    )
+/// Returns what the daemon wrote last.
+pub(super) async fn read(host: &dyn Host) -> Result<Status, ComponentError> {
+    let Some(json) = host.read(STATUS_PATH.into()).await? else { return Ok(Status::default()) };
+    parse(NAME, STATUS_PATH, &json)
+}
+
+pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
+    let works = host.run(&Command::from_argv(&STATUS.map(str::to_owned))).await?.success();
+    Ok(Status { works, ..read(host).await? })
+}
+
+impl InstanceStatus for Status {
+    fn role(&self) -> Option<Role> {
+        Some(if self.is_master? { Role::Master } else { Role::Backup })
+    }
+
+    fn warnings(&self, _node: &str) -> Vec<String> {
+        let failed = self.failed_orders.iter();
+        failed.map(|(name, why)| format!("no new public certificate for {name}: {why}")).collect()
+    }
+
+    fn metrics(&self, to: &mut Metrics) {
+        to.add("ennead_entry_works", &[], u8::from(self.works));
+        for (name, left) in &self.life_left {
+            to.add("ennead_public_certificate_life_left", &[("name", name)], left);
+        }
+    }
 }

@@ -25,11 +25,13 @@ const TOKEN_PATH: &str = "/etc/ennead/entry/cloud-token";
 /// The names that need a public certificate, as a JSON list. The daemon notices changes itself, so
 /// that it goes on watching the floating IPs when applications come and go.
 pub const NAMES_PATH: &str = "/etc/ennead/entry/names.json";
+/// The DNS name and the addresses of each entry, as JSON, for the recorder of availability.
+pub const ENTRIES_PATH: &str = "/etc/ennead/entries.json";
 const UNIT_NAME: &str = "ennead-entry.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-entry.service";
 const HEALTH_DEADLINE_S: u32 = 30;
 /// The command that succeeds if the daemon works. It prints metrics.
-const STATUS: [&str; 4] = ["/usr/local/bin/ennead", "node", "entry", "--status"];
+pub(super) const STATUS: [&str; 4] = ["/usr/local/bin/ennead", "node", "entry", "--status"];
 /// Priority of the first load balancer of a site, in the order of their names. Each further one
 /// gets one less.
 const PRIORITY_MAX: usize = 200;
@@ -84,12 +86,6 @@ struct Check<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "keepalived/templates/samples", escape = "none")]
-struct Samples<'a> {
-    status: &'a str,
-}
-
-#[derive(Template)]
 #[template(path = "keepalived/templates/entry.toml", escape = "none")]
 struct Config<'a> {
     node: &'a str,
@@ -131,6 +127,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         certificates: vec![leaf(context, node, &CLIENT)],
         files: vec![
             file(CONFIG_PATH, render(&config(context, node, &others))),
+            file(ENTRIES_PATH, entries_json(context, node)),
             token_file(node, TOKEN_PATH),
             file(UNIT_PATH, include_str!("templates/ennead-entry.service")),
         ],
@@ -143,7 +140,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         )],
         health: Some(succeeds(&STATUS)),
         health_deadline_s: HEALTH_DEADLINE_S,
-        samples: render(&Samples { status: &STATUS.join(" ") }),
         alerts: include_str!("alerts.yml").to_owned(),
         ..Declaration::default()
     };
@@ -201,6 +197,16 @@ fn addresses(context: &Context<'_>, node: &Node) -> Vec<Address> {
         }
     };
     haproxy::entries(context.fleet, node).map(address).collect()
+}
+
+fn entries_json(context: &Context<'_>, node: &Node) -> String {
+    let mut entries = Vec::new();
+    for entry in haproxy::entries(context.fleet, node) {
+        let address = |site| Ref::new(RefKind::FloatingIp, format!("{}/{site}", entry.name));
+        let addresses: Vec<_> = entry.sites.iter().map(|site| address(site).to_string()).collect();
+        entries.push((entry.dns.as_ref().map(|dns| &dns.name), addresses));
+    }
+    format!("{}\n", serde_json::json!(entries))
 }
 
 /// Adds Keepalived, which elects the site's master.

@@ -37,6 +37,9 @@ pub static COMPONENT: Component = Component {
     offers: &|context, node| {
         plan::declare(context, node, context.options.kubelet.pods_memory_mib.unwrap_or(0), 0)
     },
+    constants: |context, node, to| {
+        to.add("ennead_disk_reserve_bytes", &[], disk::reserve_mib(context, node) << 20);
+    },
     without: "all applications pause",
     // Pods keep running, but their network, DNS or readiness may pause.
     notices: Some(|_, changes| {

@@ -11,9 +11,6 @@ use super::plan::unit_path;
 use crate::Options;
 use crate::artifact::{self, Artifact, K3S, KUBE};
 
-/// The fact of a control plane or a worker that has its version, for example `1.36`.
-pub const FACT: &str = "kubernetes";
-
 /// The second number of a version: 36 for Kubernetes 1.36.3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Minor(pub u32);
@@ -53,7 +50,7 @@ pub fn wanted(options: &Options) -> Minor {
 
 /// Returns the version that a control plane or a worker has reported.
 pub fn reported(instance: &Observation) -> Option<Minor> {
-    Minor::parse(instance.facts.get(FACT)?)
+    Minor::parse(instance.installed.as_ref()?)
 }
 
 /// Returns a component's version on this node; `None` if it is no part of Kubernetes, or has no

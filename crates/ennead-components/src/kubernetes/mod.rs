@@ -12,6 +12,7 @@ mod init;
 pub(crate) mod k3s;
 mod keys;
 pub mod minor;
+mod objects;
 mod observe;
 pub(crate) mod placement;
 mod plan;
@@ -27,13 +28,14 @@ pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
 pub(crate) use access::{Login, program};
 pub use action::Action;
 pub use apply::{drain, uncordon};
-pub use observe::short_of_replicas;
+pub use observe::{Status, short_of_replicas};
 pub use plan::{API_PORT, NODE_PORTS, SECRET};
 pub use spec::{Distribution, Options};
 
 use ennead_model::fleet::Prefix;
 use ennead_model::{ComponentName, Node, components};
 
+use crate::status::{observed, warnings};
 use crate::{Component, Context, Declaration};
 
 pub const NAME: &ComponentName = components::KUBERNETES;
@@ -64,8 +66,8 @@ pub static COMPONENT: Component = Component {
          token gives all rights in Kubernetes; only a new platform has another one",
     )],
     phased_secrets: &[plan::SECRET],
-    observe: |host| Box::pin(observe::observe(host)),
-    warnings: observe::warnings,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<Status>,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "applications are neither moved nor updated",
     ..Component::new(NAME, &declare)

@@ -1,97 +1,206 @@
 //! Observes the cluster through its control plane.
 
-use ennead_host::Host;
-use ennead_model::{Inventory, NodeName};
+use std::collections::BTreeMap;
 
-use super::{NAME, kubectl};
-use crate::component::{ComponentError, Facts, Observed};
+use ennead_host::Host;
+use ennead_model::Inventory;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::NAME;
+use super::objects::{self, Object};
+use crate::component::ComponentError;
+use crate::status::{InstanceStatus, Metrics};
 
 /// Maximum number of pods or applications to name. The others are only counted.
 const NAMED_MAX: usize = 10;
 
-/// The fact that names the applications with fewer ready replicas than they should have.
-const SHORT: &str = "short_of_replicas";
-
-/// Kind, namespace and name; a pod's phase and whether each container is ready; a deployment's
-/// wanted and ready replicas.
-const COLUMNS: &str = "custom-columns=:.kind,:.metadata.namespace,:.metadata.name,:.status.phase,\
-                       :.status.containerStatuses[*].ready,:.spec.replicas,:.status.readyReplicas";
-
-pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let get = ["get", "pods,deployments", "--all-namespaces", "--no-headers", "--output", COLUMNS];
-    let objects = host.run_ok(&kubectl().args(get)).await?.stdout_text();
-    let of_kind = |kind| objects.lines().filter_map(move |line| line.strip_prefix(kind));
-
-    let pods = list(of_kind("Pod ").filter_map(unhealthy).collect());
-    let apps = list(of_kind("Deployment ").filter_map(short).collect());
-    let facts = [("unhealthy_pods", pods), (SHORT, apps)].into_iter();
-    let facts = facts.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
-    Ok(Observed { facts, ..Observed::default() })
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Status {
+    /// For example `default/web-1 (Pending)`.
+    pub unhealthy_pods: Vec<String>,
+    /// For example `web (1 of 2 ready)`.
+    pub short_of_replicas: Vec<String>,
+    pub apps: BTreeMap<String, AppStatus>,
 }
 
-/// Returns the applications that lack replicas, for example `web (1 of 2 ready)`, as a control
-/// plane has reported them; `None` if there are none.
-pub fn short_of_replicas(inventory: &Inventory) -> Option<&str> {
-    let reported = |node: &NodeName| inventory.observation(node.as_str(), NAME)?.facts.get(SHORT);
-    inventory.nodes.keys().find_map(reported).map(String::as_str)
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct AppStatus {
+    replicas: Option<u32>,
+    available: Option<u32>,
+    pods: BTreeMap<String, PodStatus>,
+    /// Whether a run has failed since the last good one; `None` without a schedule.
+    run_failed: Option<bool>,
+    /// When each unfinished run began.
+    runs: BTreeMap<String, Timestamp>,
+    /// By event, when a run was due while the one before was still running.
+    skipped: BTreeMap<String, Timestamp>,
 }
 
-/// Joins the first few names and counts the rest; `None` if there are none.
-fn list(all: Vec<String>) -> Option<String> {
-    let more = all.len().saturating_sub(NAMED_MAX);
-    let named = all.into_iter().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
-    match more {
-        _ if named.is_empty() => None,
-        0 => Some(named),
-        more => Some(format!("{named} and {more} more")),
+#[derive(Debug, Serialize, Deserialize)]
+struct PodStatus {
+    restarts: u32,
+    is_evicted: bool,
+    /// Whether that caused its last restart.
+    ran_out_of_memory: bool,
+}
+
+pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
+    let all = objects::list(host, &["pods,deployments,cronjobs,jobs"]).await?;
+    let mut status = Status::default();
+    for object in &all {
+        let Object { kind, metadata, spec, status: state, .. } = object;
+        let (name, ready, wanted) = (&metadata.name, state.ready_replicas, spec.replicas);
+        if kind == "Deployment" && ready < wanted {
+            status.short_of_replicas.push(format!("{name} ({ready} of {wanted} ready)"));
+        }
+        if let Some(why) = why_unhealthy(object).filter(|_| kind == "Pod") {
+            status.unhealthy_pods.push(format!("{}/{name} ({why})", metadata.namespace));
+        }
+        if let Some(app) = object.app() {
+            status.apps.entry(app.clone()).or_default().add(object, &all);
+        }
+    }
+
+    // Starting kubectl is expensive, and only an unfinished run makes others be skipped.
+    if status.apps.values().any(|app| app.run_failed.is_some() && !app.runs.is_empty()) {
+        let skips = ["events", "--field-selector=reason=JobAlreadyActive"];
+        for event in objects::list(host, &skips).await? {
+            let app = status.apps.entry(event.about.name).or_default();
+            app.skipped.extend(event.last_timestamp.map(|time| (event.metadata.name, time)));
+        }
+    }
+    Ok(status)
+}
+
+fn why_unhealthy(pod: &Object) -> Option<&str> {
+    match pod.status.phase.as_str() {
+        "Succeeded" => None,
+        "Running" if pod.status.container_statuses.iter().all(|it| it.ready) => None,
+        "Running" => Some("not ready"),
+        other => Some(other),
     }
 }
 
-/// Returns `NAME (1 of 2 ready)` if the deployment on this line lacks replicas.
-fn short(line: &str) -> Option<String> {
-    let words: Vec<&str> = line.split_whitespace().collect();
-    let [_namespace, name, _, _, wanted, ready] = words.as_slice() else { return None };
-    // Kubernetes leaves out a count of 0.
-    let (wanted, ready): (u32, u32) = (wanted.parse().ok()?, ready.parse().unwrap_or(0));
-    (ready < wanted).then(|| format!("{name} ({ready} of {wanted} ready)"))
+impl AppStatus {
+    fn add(&mut self, object: &Object, all: &[Object]) {
+        let (name, state) = (object.metadata.name.clone(), &object.status);
+        match object.kind.as_str() {
+            "Deployment" => {
+                *self.replicas.get_or_insert(0) += object.spec.replicas;
+                *self.available.get_or_insert(0) += state.available_replicas;
+            }
+            "CronJob" => {
+                let failed = all.iter().filter(|it| it.is_failed_job() && it.app() == Some(&name));
+                let last_failure = failed.filter_map(|job| job.status.start_time).max();
+                self.run_failed = Some(last_failure > state.last_successful_time);
+            }
+            "Job" if state.succeeded == 0 && !object.is_failed_job() => {
+                self.runs.extend(state.start_time.map(|time| (name, time)));
+            }
+            "Pod" => {
+                let containers = &state.container_statuses;
+                let mut ends = containers.iter().flat_map(|it| it.last_state.values());
+                let pod = PodStatus {
+                    restarts: containers.iter().map(|it| it.restart_count).sum(),
+                    is_evicted: state.reason == "Evicted",
+                    ran_out_of_memory: ends.any(|end| end.reason == "OOMKilled"),
+                };
+                self.pods.insert(name, pod);
+            }
+            _ => {}
+        }
+    }
 }
 
-/// Returns `NAMESPACE/NAME (why)` if the pod on this line is unhealthy.
-fn unhealthy(line: &str) -> Option<String> {
-    let mut words = line.split_whitespace();
-    let (namespace, name, phase) = (words.next()?, words.next()?, words.next()?);
-    let ready = words.next().unwrap_or_default();
+impl InstanceStatus for Status {
+    fn warnings(&self, _node: &str) -> Vec<String> {
+        Vec::from_iter(list(&self.unhealthy_pods).map(|pods| format!("unhealthy pods: {pods}")))
+    }
 
-    let why = match phase {
-        "Succeeded" => return None,
-        "Running" if !ready.contains("false") => return None,
-        "Running" => "not ready",
-        other => other,
-    };
-    Some(format!("{namespace}/{name} ({why})"))
+    fn metrics(&self, to: &mut Metrics) {
+        for (name, status) in &self.apps {
+            let app = ("app", name.as_str());
+            to.add_some("ennead_app_replicas", &[app], status.replicas);
+            to.add_some("ennead_app_replicas_available", &[app], status.available);
+            to.add_some("ennead_app_run_failed", &[app], status.run_failed.map(u8::from));
+            for (run, time) in &status.runs {
+                to.add("ennead_app_run_started_seconds", &[app, ("run", run)], time.as_second());
+            }
+            for (name, time) in &status.skipped {
+                to.add("ennead_app_run_skipped_seconds", &[app, ("event", name)], time.as_second());
+            }
+            for (name, pod) in &status.pods {
+                let labels = &[app, ("pod", name)];
+                to.add("ennead_app_restarts_total", labels, pod.restarts);
+                to.add_some("ennead_app_evicted", labels, pod.is_evicted.then_some(1));
+                to.add_some("ennead_app_out_of_memory", labels, pod.ran_out_of_memory.then_some(1));
+            }
+        }
+    }
 }
 
-pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
-    Vec::from_iter(facts.get("unhealthy_pods").map(|pods| format!("unhealthy pods: {pods}")))
+/// Returns the applications that are known to lack replicas, for example `web (1 of 2 ready)`.
+pub fn short_of_replicas(inventory: &Inventory) -> Option<String> {
+    let mut all = inventory.nodes.keys().filter_map(|it| inventory.observation(it.as_str(), NAME));
+    all.find_map(|instance| list(&Status::of(instance).known()?.short_of_replicas))
+}
+
+/// Joins the first few names and counts the rest; `None` if there are none.
+fn list(all: &[String]) -> Option<String> {
+    match all.split_at(all.len().min(NAMED_MAX)) {
+        ([], _) => None,
+        (named, []) => Some(named.join(", ")),
+        (named, rest) => Some(format!("{} and {} more", named.join(", "), rest.len())),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use ennead_host::FakeHost;
+    use serde_json::{Value, json};
+
     use super::*;
 
-    #[test]
-    fn a_pod_is_unhealthy_until_all_its_containers_are_ready_or_it_is_done() {
-        assert_eq!(unhealthy("shop  web-1  Running   true,true"), None);
-        assert_eq!(unhealthy("shop  job-1  Succeeded false"), None);
-        assert_eq!(unhealthy("shop web-2 Running true,false").unwrap(), "shop/web-2 (not ready)");
-        assert_eq!(unhealthy("shop web-3 Pending <none>").unwrap(), "shop/web-3 (Pending)");
+    fn object(kind: &str, name: &str, status: &Value) -> Value {
+        let labels = json!({ "app": name.split('-').next() });
+        let metadata = json!({ "namespace": "default", "name": name, "labels": labels });
+        json!({ "kind": kind, "metadata": metadata, "spec": { "replicas": 2 }, "status": status })
     }
 
-    #[test]
-    fn an_application_is_short_until_as_many_replicas_are_ready_as_it_wants() {
-        assert_eq!(short("shop web <none> <none> 2 3"), None);
-        assert_eq!(short("shop web <none> <none> 0 <none>"), None);
-        assert_eq!(short("shop web <none> <none> 2 1").unwrap(), "web (1 of 2 ready)");
-        assert_eq!(short("shop web <none> <none> 2 <none>").unwrap(), "web (0 of 2 ready)");
+    #[tokio::test]
+    async fn one_list_gives_the_warnings_and_the_metrics() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let killed = json!([{ "restartCount": 3, "lastState": { "terminated": { "reason": "OOMKilled" } } }]);
+        let items = [
+            object("Deployment", "web", &json!({ "readyReplicas": 1, "availableReplicas": 1 })),
+            object("Pod", "web-1", &json!({ "phase": "Running", "containerStatuses": killed })),
+            object("CronJob", "mail", &json!({ "lastSuccessfulTime": at(1) })),
+            object(
+                "Job",
+                "mail-2",
+                &json!({ "startTime": at(2), "conditions": [{ "type": "Failed" }] }),
+            ),
+            object("Job", "mail-3", &json!({ "startTime": at(3) })),
+        ];
+        let event = json!({ "involvedObject": { "name": "mail" }, "lastTimestamp": at(4) });
+        let host = FakeHost::new("n1").answer("sh", 0, &json!({ "items": items }).to_string());
+        let host = host.answer("sh", 0, &json!({ "items": [event] }).to_string());
+
+        let (status, mut metrics) = (observe(&host).await.unwrap(), Metrics::default());
+        status.metrics(&mut metrics);
+
+        assert_eq!(status.short_of_replicas, ["web (1 of 2 ready)"]);
+        assert_eq!(status.warnings("n1"), ["unhealthy pods: default/web-1 (not ready)"]);
+        let expected = r#"ennead_app_out_of_memory{app="web",pod="web-1"} 1
+ennead_app_replicas_available{app="web"} 1
+ennead_app_replicas{app="web"} 2
+ennead_app_restarts_total{app="web",pod="web-1"} 3
+ennead_app_run_failed{app="mail"} 1
+ennead_app_run_skipped_seconds{app="mail",event=""} 4
+ennead_app_run_started_seconds{app="mail",run="mail-3"} 3
+"#;
+        assert_eq!(metrics.to_string(), expected);
     }
 }

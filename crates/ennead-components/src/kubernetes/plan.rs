@@ -40,9 +40,6 @@ pub(super) const ADMISSION_PATH: &str = "/etc/kubernetes/admission.yaml";
 /// How clients authenticate to the API.
 pub(super) const AUTHENTICATION_PATH: &str = "/etc/kubernetes/authentication.yaml";
 
-/// A template for `kubectl` that turns the state of applications into metrics.
-const APPS_METRICS_PATH: &str = "/etc/kubernetes/apps-metrics.tmpl";
-
 /// How many seconds an API server may take to answer after its start. Measured on a busy
 /// machine: 6.
 const HEALTH_DEADLINE_S: u32 = 90;
@@ -110,13 +107,6 @@ struct Scheduler<'a> {
 #[template(path = "kubernetes/templates/scheduler.yaml", escape = "none")]
 struct SchedulerConfig<'a> {
     login: &'a str,
-}
-
-#[derive(Template)]
-#[template(path = "kubernetes/templates/samples", escape = "none")]
-struct Samples<'a> {
-    kubectl: String,
-    apps: &'a str,
 }
 
 /// Returns the scheduler's settings. `login` is the path of its kubeconfig.
@@ -192,7 +182,6 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             file(ACCESS_PATH, include_str!("templates/access.yaml")),
             file(ADMISSION_PATH, super::container::admission_policies()),
             file(AUTHENTICATION_PATH, include_str!("templates/authentication.yaml")),
-            file(APPS_METRICS_PATH, include_str!("templates/apps-metrics.tmpl")),
         ],
         finish: vec![Action::Access.to_node_action(), Action::Forget(workers).to_node_action()],
         ports: vec![
@@ -210,7 +199,6 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             labels: vec![("__scrape_interval__".to_owned(), "1m".to_owned())],
             ..metrics(SERVER.name, API_PORT)
         }],
-        samples: apps_metrics(),
         alerts: include_str!("alerts.yml").to_owned(),
         health: Some(https_ok_as(&SERVER, format!("https://{}:{API_PORT}/readyz", node.address))),
         health_deadline_s: HEALTH_DEADLINE_S,
@@ -218,12 +206,6 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
         memory_mib: MEMORY_MIB,
         ..Declaration::default()
     }
-}
-
-/// Returns the shell commands that print the metrics of applications.
-fn apps_metrics() -> String {
-    let kubectl = format!("{} kubectl --kubeconfig={ADMIN_PATH}", program());
-    render(&Samples { kubectl, apps: APPS_METRICS_PATH })
 }
 
 fn login(node: &Node, path: &str, purpose: Purpose<'_>) -> NodeAction {

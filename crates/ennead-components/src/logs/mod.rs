@@ -1,5 +1,6 @@
 //! The logs of all nodes in one place. See `README.md`.
 
+mod observe;
 mod plan;
 mod search;
 mod spec;
@@ -10,6 +11,7 @@ pub use spec::Options;
 use ennead_model::{ComponentName, components};
 
 use crate::Component;
+use crate::status::{observed, warnings};
 
 pub const NAME: &ComponentName = components::LOGS;
 /// The default port of systemd's tools for sending journals.
@@ -20,6 +22,8 @@ pub static COMPONENT: Component = Component {
     check: |context| {
         context.warn_if_single(NAME, "only one node stores the logs: if it is lost, so are they")
     },
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<observe::Status>,
     without: "past logs are lost",
     ..Component::new(NAME, &plan::declare)
 };

@@ -1,9 +1,10 @@
 //! What a log store needs on a node.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
+use ennead_model::{Condition, Node, NodeAction, NodeName, OnChange, Ref, RefKind, components};
 
-use super::search::{SOCKET, curl};
+use super::observe::NODES_PATH;
+use super::search::SOCKET;
 use super::{NAME, PORT};
 use crate::action::{
     directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit, unit_off,
@@ -85,14 +86,6 @@ struct Config<'a> {
     store_port: u16,
 }
 
-/// Shell commands that print how many lines of each node arrived in the last half hour, as metrics.
-#[derive(Template)]
-#[template(path = "logs/templates/samples", escape = "none")]
-struct Samples<'a> {
-    nodes: Vec<&'a Node>,
-    count: String,
-}
-
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let max_gib = context.options.logs.disk_gib;
     let certificate = Certificate { key_path: KEY_PATH.into(), ..leaf(context, node, &SERVER) };
@@ -135,7 +128,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: MEMORY_MIB,
         disk_gib: max_gib,
-        samples: samples(context),
         alerts: include_str!("alerts.yml").to_owned(),
         ..Declaration::default()
     }
@@ -167,7 +159,9 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         store_port: STORE_PORT,
     };
 
+    let nodes: Vec<&str> = context.fleet.nodes.keys().map(NodeName::as_str).collect();
     vec![
+        file(NODES_PATH, nodes.join("\n") + "\n"),
         secret_file(PASSWORD_PATH, format!("{password}\n"), "root", USER),
         file(STORE_PATH, render(&store)),
         secret_file(CONFIG_PATH, render(&config), "root", "root"),
@@ -182,10 +176,4 @@ fn healthy(node: &Node) -> Condition {
         *key = KEY_PATH.into();
     }
     condition
-}
-
-fn samples(context: &Context<'_>) -> String {
-    let query = "_time:30m | stats by (_HOSTNAME) count() lines | fields _HOSTNAME, lines";
-    let count = format!("{} --data format=csv --data-urlencode 'query={query}'", curl().join(" "));
-    render(&Samples { nodes: context.fleet.nodes.values().collect(), count })
 }

@@ -32,6 +32,13 @@ groups:
         annotations:
           summary: "{{ $labels.component }} on {{ $labels.instance }} is not healthy"
           runbook: "`ennead status` says why; `ennead up` repairs it"
+      - alert: ComponentUnknown
+        expr: ennead_component_unknown == 1
+        for: 150s
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.component }} on {{ $labels.instance }} cannot be checked, so its problems may go unnoticed"
+          runbook: "`ennead status` says why"
       - alert: ComponentFlaps
         # Each recovery resets the wait of the rule above.
         expr: resets(ennead_component_healthy[30m]) > 2

@@ -86,3 +86,11 @@ tests:
       - expr: ALERTS{alertname="ComponentFlaps"}
         eval_time: 12m
         exp_samples: [{ labels: 'ALERTS{alertname="ComponentFlaps", alertstate="firing", component="etcd", instance="n1", severity="warning"}', value: 1 }]
+  - interval: 2m
+    input_series:
+      - { series: 'ennead_component_unknown{instance="n1", component="backup"}', values: "0 1x5" }
+      - { series: 'ennead_component_unknown{instance="n2", component="backup"}', values: "0 0 0 1 0" }
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 7m
+        exp_samples: [{ labels: 'ALERTS{alertname="ComponentUnknown", alertstate="firing", component="backup", instance="n1", severity="warning"}', value: 1 }]

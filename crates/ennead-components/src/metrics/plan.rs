@@ -5,16 +5,22 @@ use camino::Utf8PathBuf;
 use ennead_model::{Condition, Node, NodeAction, OnChange};
 
 use super::exporter;
-use crate::action::{
-    METRICS_CLIENTS, directory, file, https_ok_as, metrics, metrics_port, script, unit,
-};
+use crate::action::{METRICS_CLIENTS, directory, file, https_ok_as, metrics, metrics_port, unit};
 use crate::haproxy::gate;
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::monitoring::{DIR, SERVER, USER, WEB_PATH};
 use crate::render::render;
+use crate::status::Metrics;
 use crate::{Context, Declaration, Port, components_of};
 
-const COLLECT_PATH: &str = "/etc/ennead/metrics/collect";
+const CONSTANTS_PATH: &str = "/var/lib/ennead-metrics/spec.prom";
+/// What collected the metrics in 0.3.0.
+const OBSOLETE: [&str; 4] = [
+    "/etc/ennead/metrics/collect",
+    "/etc/kubernetes/apps-metrics.tmpl",
+    "/etc/kubelet/reserve.prom",
+    "/var/lib/ennead-metrics/certificates",
+];
 const ARGUMENTS_PATH: &str = "/etc/default/prometheus-node-exporter";
 const EXPORTER_UNIT: &str = "prometheus-node-exporter.service";
 const COLLECT_SERVICE_PATH: &str = "/etc/systemd/system/ennead-metrics.service";
@@ -53,17 +59,9 @@ struct Web<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "metrics/templates/collect", escape = "none")]
-struct Collect<'a> {
-    certificates: Vec<Utf8PathBuf>,
-    /// Scripts of components that print metrics.
-    samples: Vec<&'a str>,
-}
-
-#[derive(Template)]
 #[template(path = "metrics/templates/ennead-metrics.service", escape = "none")]
-struct CollectService<'a> {
-    collect: &'a str,
+struct CollectService {
+    certificates: Vec<Utf8PathBuf>,
 }
 
 /// The part of the declaration that does not depend on other components.
@@ -92,14 +90,16 @@ pub(crate) fn restart_always(declaration: &mut Declaration, unit: &str) {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
-    let others: Vec<Declaration> =
-        components_of(context, node).iter().map(|it| it.offers(context, node)).collect();
+    let components = components_of(context, node);
+    let others: Vec<Declaration> = components.iter().map(|it| it.offers(context, node)).collect();
 
     let mut certificates = vec![CA_PATH.into()];
     certificates
         .extend(others.iter().flat_map(|it| &it.certificates).map(|it| it.cert_path.clone()));
-    let samples = others.iter().map(|it| it.samples.as_str()).filter(|it| !it.is_empty());
-    let collect = render(&Collect { certificates, samples: samples.collect() });
+    let mut constants = Metrics::default();
+    for component in components {
+        (component.constants)(context, node, &mut constants);
+    }
 
     let arguments = Arguments {
         address: node.address.to_string(),
@@ -121,8 +121,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(WEB_PATH, render(&web)),
             file(ARGUMENTS_PATH, render(&arguments)),
-            script(COLLECT_PATH, collect),
-            file(COLLECT_SERVICE_PATH, render(&CollectService { collect: COLLECT_PATH })),
+            file(CONSTANTS_PATH, constants.to_string()),
+            file(COLLECT_SERVICE_PATH, render(&CollectService { certificates })),
             file(COLLECT_TIMER_PATH, include_str!("templates/ennead-metrics.timer")),
         ],
         units: vec![
@@ -136,13 +136,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             unit(
                 "ennead-metrics.timer",
                 OnChange::Restart,
-                &[COLLECT_PATH.into(), COLLECT_TIMER_PATH.into()],
+                &[COLLECT_SERVICE_PATH.into(), COLLECT_TIMER_PATH.into()],
             ),
         ],
         health_deadline_s: HEALTH_DEADLINE_S,
         ..offers()
     };
     restart_always(&mut declaration, EXPORTER_UNIT);
+    declaration.files.extend(OBSOLETE.map(|path| NodeAction::Absent { path: path.into() }));
 
     let mut healthy = vec![
         https_ok_as(&SERVER, format!("https://{}:{PORT}/", node.address)),

@@ -2,11 +2,14 @@
 
 mod plan;
 
+use ennead_host::{Command, Host};
 use ennead_model::{ComponentName, Node, components};
+use serde::{Deserialize, Serialize};
 
 pub use crate::NoOptions as Options;
-use crate::component::place_on;
+use crate::component::{ComponentError, place_on};
 use crate::leaf::internal_name;
+use crate::status::{InstanceStatus, Metrics, observed, warnings};
 use crate::{Component, Context, notice, postgres};
 
 pub const NAME: &ComponentName = components::POOLER;
@@ -20,6 +23,7 @@ pub(crate) const READ_SESSIONS_PORT: u16 = 5433;
 /// `database_tls = false`. They lead through a TLS tunnel.
 pub(crate) const PLAIN_PORT: u16 = 5434;
 pub(crate) const PLAIN_READ_PORT: u16 = 5435;
+const CONSOLE_PATH: &str = "/etc/ennead-pooler/console";
 
 /// Returns the name under which pods reach the pooler of their own node.
 pub fn host(context: &Context<'_>) -> String {
@@ -35,5 +39,28 @@ pub static COMPONENT: Component = Component {
         place_on(NAME, &nodes.values().filter(needs).map(|it| it.name.clone()).collect(), nodes);
     },
     topics: |context, _| notice::databases(&postgres::Shares::of(context).named),
+    observe: |host| observed(observe(host)),
+    warnings: warnings::<Status>,
     ..Component::new(NAME, &plan::declare)
 };
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Status {
+    /// How many clients wait for a connection to the database.
+    waiting_clients: u64,
+}
+
+async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
+    let show = Command::new(CONSOLE_PATH).arg("SHOW POOLS").user(crate::pooling::USER);
+    let pools = host.run_ok(&show).await?.stdout_text();
+    // The fourth column is `cl_waiting`.
+    let waiting = pools.lines().filter_map(|pool| pool.split('|').nth(3)?.parse::<u64>().ok());
+    Ok(Status { waiting_clients: waiting.sum() })
+}
+
+impl InstanceStatus for Status {
+    fn metrics(&self, to: &mut Metrics) {
+        to.add("ennead_pooler_waiting_clients", &[], self.waiting_clients);
+    }
+}

@@ -15,7 +15,7 @@ use crate::render::render;
 use crate::{Context, Declaration, PODS_ADDRESS, Peers, Priority, SecretRequest, Usage, pgbouncer};
 
 const CONFIG_PATH: &str = "/etc/ennead-pooler/pgbouncer.ini";
-const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
+pub(super) const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
 const ROUTE_PATH: &str = "/etc/ennead-pooler/route.cfg";
 const CUT_PATH: &str = "/etc/ennead-pooler/cut-sessions.lua";
 const HAND_OVER_PATH: &str = "/etc/ennead-pooler/hand-over.lua";
@@ -103,7 +103,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         file(HAND_OVER_PATH, include_str!("templates/hand-over.lua")),
         file(STEER_PATH, STEER_READS),
         file(ROUTE_PATH, render(&route)),
-        script("/etc/ennead-pooler/console", console),
+        script(super::CONSOLE_PATH, console),
         script("/etc/ennead-pooler/hold", render(&Hold)),
         system(".service", include_str!("templates/pooler.service")),
         system("-route.service", include_str!("templates/route.service")),
@@ -170,7 +170,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(HOLD_PORT, peers(&[components::POSTGRES]), "holds clients during a switchover")
                 .accepts(&[postgres::PATRONI.name]),
         ],
-        samples: include_str!("templates/samples").to_owned(),
         alerts: include_str!("alerts.yml").to_owned(),
         health: Some(Condition::All {
             of: vec![

@@ -27,6 +27,8 @@ pub enum Action {
     RestartPending(Restart),
     /// Makes a replica the primary, if this instance is the primary.
     HandOverPrimary(HandOver),
+    /// Asks once for a switchover, and does not wait for the former primary. For drills.
+    SwitchOver(HandOver),
     /// Makes this replica the primary, although it may lack the last writes.
     Promote(Subject),
     /// Checks whether the primary can return to the home site, and then runs `TakeOver`.
@@ -37,8 +39,6 @@ pub enum Action {
     DiscardUnstartedCopy(String),
     /// Examines the databases, for `status` and the metrics.
     Survey,
-    /// Updates the metrics about damaged pages.
-    CountChecksumFailures,
 }
 
 impl ComponentAction for Action {
@@ -47,9 +47,12 @@ impl ComponentAction for Action {
     fn timeout_s(&self) -> u32 {
         match self {
             // The cluster has to be created first.
-            Self::AwaitFounder(_) | Self::Configure(_) | Self::CountChecksumFailures => 90,
+            Self::AwaitFounder(_) | Self::Configure(_) => 90,
             // A replica may have to catch up first.
-            Self::HandOverPrimary(_) | Self::ReturnHome(_) | Self::TakeOver(_) => 120,
+            Self::HandOverPrimary(_)
+            | Self::SwitchOver(_)
+            | Self::ReturnHome(_)
+            | Self::TakeOver(_) => 120,
             Self::RestartPending(_) | Self::Promote(_) | Self::Rejoin(_) => 200,
             // These take longer the more data there is.
             Self::BootstrapDatabase(_)

@@ -108,7 +108,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the sequences and collations of {{ $labels.database }} cannot be checked on {{ $labels.instance }}"
-          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u ennead-survey -n 20` shows why"
+          runbook: "`ennead status` shows why"
       - alert: SlotBehind
         # At the limit, the slot is lost.
         expr: max by (slot) (ennead_slot_bytes > on (instance) group_left ennead_slot_limit_bytes / 5)

@@ -7,13 +7,14 @@ use ennead_database::Password;
 use ennead_database::superuser::Request;
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
+use ennead_model::NodeName;
 use serde_json::{Value, json};
 
 use super::action::{Action, Configure, Database};
 use super::catch_up::{until_near, until_settled};
 use super::client::{patronictl, query, request, script};
 use super::plan::{PATRONI, USER};
-use super::restart::{hand_over, promote, restart_pending};
+use super::restart::{hand_over, promote, restart_pending, switch_over};
 use super::{NAME, SETTLED_ROLE};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
@@ -41,12 +42,15 @@ pub(super) async fn apply(
         Action::Rejoin(member) => super::rejoin::rejoin(host, &member).await,
         Action::RestartPending(wanted) => restart_pending(host, wanted).await,
         Action::HandOverPrimary(wanted) => hand_over(host, &wanted).await,
+        Action::SwitchOver(wanted) => {
+            let to = wanted.to.as_ref().map(NodeName::as_str);
+            switch_over(host, wanted.node.as_str(), to).await?.map(|()| true)
+        }
         Action::Promote(replica) => promote(host, replica.node.as_str()).await,
         Action::ReturnHome(wanted) => super::home::return_home(host, wanted).await,
         Action::TakeOver(wanted) => super::home::take_over(host, wanted).await,
         Action::DiscardUnstartedCopy(data) => super::unstarted::discard(host, &data).await,
         Action::Survey => super::survey::survey(host).await,
-        Action::CountChecksumFailures => super::checksums::count(host).await,
     }
 }
 

@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::{DatabaseName, Finding, Inventory, Pooling, Role};
-use serde::Deserialize;
+use ennead_model::{DatabaseName, Finding, Inventory, Known, Pooling, Role};
+use serde::{Deserialize, Serialize};
 
-use super::NAME;
 use super::shares::{Shares, available, least};
-use crate::Context;
-
-/// The fact of an instance with its [`RunningShare`]s, as a JSON object by database.
-pub(super) const FACT: &str = "shares";
+use super::{NAME, Status};
+use crate::{Context, InstanceStatus as _};
 
 /// A database's connections on a running platform.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningShare {
     /// How many each of its logins may have.
     pub limit: u32,
@@ -26,10 +23,7 @@ pub fn running_shares(inventory: &Inventory) -> Option<BTreeMap<String, RunningS
     let (mut of_primary, mut of_replicas) = (None, Vec::new());
     for node in inventory.nodes.keys() {
         let Some(instance) = inventory.observation(node.as_str(), NAME) else { continue };
-        let text = instance.facts.get(FACT).map_or("", String::as_str);
-        let Ok(shares) = serde_json::from_str::<BTreeMap<String, RunningShare>>(text) else {
-            continue;
-        };
+        let Known::Known(Status { shares, .. }) = Status::of(instance) else { continue };
         if instance.role == Some(Role::Primary) {
             of_primary = Some(shares);
         } else {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::NAME;
 use super::apply::failure;
 use super::client::{patronictl, query};
-use super::drill::{has_switched, switchover};
+use super::restart::switch_over;
 use crate::component::ComponentError;
 use crate::home::Return;
 
@@ -49,13 +49,7 @@ pub(super) async fn take_over(host: &dyn Host, wanted: Return) -> Result<bool, C
     let primary = may_switch(&members, &wanted)
         .ok_or_else(|| failure("a member has just failed".to_owned()))?;
 
-    let output = host.run(&switchover(primary, None)).await?.stdout_text();
-    if has_switched(&output) {
-        return Ok(true);
-    }
-    Err(failure(format!(
-        "Patroni refused the switchover from {primary}; see `journalctl -u patroni` there"
-    )))
+    switch_over(host, primary, None).await?.map(|()| true)
 }
 
 async fn members(host: &dyn Host) -> Result<Vec<Member>, ComponentError> {

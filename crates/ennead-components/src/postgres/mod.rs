@@ -12,6 +12,7 @@ pub mod drill;
 pub mod extensions;
 mod falls;
 mod forecast;
+mod hold;
 mod home;
 mod late;
 mod limits;
@@ -27,6 +28,7 @@ mod settings;
 mod shares;
 mod slots;
 mod spec;
+mod status;
 mod storage;
 mod survey;
 mod tunnel;
@@ -39,11 +41,12 @@ pub use falls::{RunningShare, falling_shares, running_shares};
 pub use late::Late;
 pub(crate) use limits::{COUNTED_PORT, Limits};
 pub(crate) use memory::connections_max;
-pub use observe::{UNKNOWN_ROLE, subscription_error};
+pub use observe::subscription_error;
 pub use plan::{bootstrap, data_directory};
 pub(crate) use shares::Shares;
 pub use shares::shares;
 pub use spec::Options;
+pub use status::Status;
 pub use storage::volumes;
 pub(crate) use tunnel::TUNNEL_PORT;
 pub(crate) use wal_limits::WalLimits;
@@ -53,6 +56,7 @@ pub(crate) use ennead_database::superuser::PLATFORM;
 use ennead_model::{ComponentName, components};
 
 use crate::Component;
+use crate::status::{observed, warnings};
 
 pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, confined_with};
 pub use client::{
@@ -112,8 +116,16 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     has_leader: true,
     holds_data: true,
-    observe: |host| Box::pin(observe::observe(host)),
-    warnings: observe::warnings,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<Status>,
+    lasting_metrics: &[
+        "ennead_checksum_",
+        "ennead_collation_",
+        "ennead_database_xid_",
+        "ennead_sequence_",
+        "ennead_setting_",
+        "ennead_survey_",
+    ],
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     topics: notices::topics,
     notices: Some(notices::of),

@@ -1,37 +1,37 @@
 SELECT row_to_json(seen) FROM (SELECT
-    pg_is_in_recovery() AS in_recovery,
-    (SELECT timeline_id FROM pg_control_checkpoint()) AS timeline,
+    -- A checkpoint may be older than the timeline that is being received.
+    coalesce((SELECT received_tli FROM pg_stat_wal_receiver WHERE in_recovery), (SELECT timeline_id FROM pg_control_checkpoint())) AS timeline,
     current_setting('server_version') AS version,
-    EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') AS streaming,
-    CASE WHEN pg_is_in_recovery() THEN (SELECT received_tli FROM pg_stat_wal_receiver) END AS received_timeline,
-    CASE WHEN pg_is_in_recovery()
-        THEN pg_wal_lsn_diff((SELECT latest_end_lsn FROM pg_stat_wal_receiver), pg_last_wal_replay_lsn())::bigint
-    END AS lag_bytes,
-    pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL AS replays_own_wal,
-    (SELECT string_agg(format('it keeps %s of WAL for %s, which is away; beyond %s, that replica has to copy the database again',
-            pg_size_pretty(pg_current_wal_lsn() - restart_lsn), replace(slot_name, '_', '-'), current_setting('max_slot_wal_keep_size')), '; ')
-        FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active
-            AND CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - restart_lsn > 2 ^ 26 END) AS kept,
-    (SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming') AS replicas,
-    (SELECT string_agg(application_name, ',' ORDER BY application_name)
-        FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')) AS synchronous,
-    (SELECT last_failed_wal FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
+    CASE WHEN in_recovery THEN EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') END AS streaming,
+    (SELECT greatest(latest_end_lsn - pg_last_wal_replay_lsn(), 0)::bigint
+        FROM pg_stat_wal_receiver WHERE in_recovery AND latest_end_lsn IS NOT NULL) AS lag_bytes,
+    in_recovery AND pg_last_wal_receive_lsn() IS NULL AS replays_own_wal,
+    ARRAY(SELECT jsonb_build_object('name', slot_name, 'is_logical', slot_type = 'logical', 'is_active', active,
+            'is_lost', invalidation_reason IS NOT NULL,
+            'bytes', CASE WHEN in_recovery THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn)
+        FROM pg_replication_slots) AS slots,
+    pg_size_bytes(current_setting('max_slot_wal_keep_size')) AS slot_limit_bytes,
+    (SELECT max(greatest(age(datfrozenxid), mxid_age(datminmxid))) FROM pg_database) AS xid_age,
+    -- Only harmless characters of a name are kept. The tables that all databases share have the OID 0.
+    (SELECT jsonb_build_object('copy', extract(epoch FROM (pg_stat_file('PG_VERSION')).change)::bigint,
+            'databases', jsonb_object_agg(datid, jsonb_build_object('failures', coalesce(checksum_failures, 0),
+                'name', regexp_replace(coalesce(datname, 'postgres'), '[^A-Za-z0-9_.-]', '?', 'g'))))
+        FROM pg_stat_database) AS checksums,
+    CASE WHEN NOT in_recovery THEN (SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming') END AS replicas,
+    ARRAY(SELECT application_name FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum') ORDER BY 1) AS synchronous,
+    (SELECT last_failed_wal FROM pg_stat_archiver WHERE NOT in_recovery
         AND last_failed_time > coalesce(last_archived_time, '-infinity')) AS unarchived,
-    (SELECT coalesce(jsonb_agg(ARRAY[subname::text, format('%s follows its source: %s', datname, CASE
-            WHEN is_paused THEN 'it was paused because the disk was nearly full; see docs/guide/move-in.md#disk-space'
-            WHEN heard IS NULL THEN 'it is not connected'
-            WHEN copying > 0 THEN 'tables are being copied'
-            ELSE format('the last message from there is %s s old', extract(epoch FROM now() - heard)::int) END)] ORDER BY datname), '[]')
-        FROM (SELECT datname, s.subname, min(last_msg_send_time) FILTER (WHERE relid IS NULL) AS heard, count(relid) AS copying,
-                bool_or(subowner IN (SELECT oid FROM pg_roles WHERE rolname = 'import-' || datname AND NOT rolcanlogin)) AS is_paused
-            FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid JOIN pg_stat_subscription ON subid = s.oid
-            WHERE subenabled AND NOT pg_is_in_recovery() GROUP BY 1, 2) subscriptions) AS following,
+    ARRAY(SELECT jsonb_build_object('name', s.subname, 'database', datname, 'is_copying', count(relid) > 0,
+            'silent_s', extract(epoch FROM now() - min(last_msg_send_time) FILTER (WHERE relid IS NULL))::int,
+            'is_paused', bool_or(subowner IN (SELECT oid FROM pg_roles WHERE rolname = 'import-' || datname AND NOT rolcanlogin)))
+        FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid JOIN pg_stat_subscription ON subid = s.oid
+        WHERE subenabled AND NOT in_recovery GROUP BY datname, s.subname) AS following,
     -- Not `pg_file_settings`: reading it marks settings as waiting for a restart. `ennead-slots.service` sets the exception.
-    (SELECT string_agg(DISTINCT name[1], ', ')
+    ARRAY(SELECT DISTINCT name[1]
         FROM regexp_matches(encode(pg_read_binary_file('postgresql.auto.conf', 0, 1000000, true), 'escape'), '^ *([A-Za-z0-9_.]+)', 'gn') name
-        WHERE name[1] <> 'synchronized_standby_slots') AS overridden,
+        WHERE name[1] <> 'synchronized_standby_slots' ORDER BY 1) AS overridden,
     -- The logins are those of `shares.sql` in ennead-database, without the one for migrations.
-    (SELECT coalesce(jsonb_object_agg(datname, share), '{}')::text FROM (
+    (SELECT coalesce(jsonb_object_agg(datname, share), '{}') FROM (
         SELECT datname, jsonb_build_object('limit', max(rolconnlimit), 'open', coalesce(max(sessions), 0)) AS share
         FROM pg_database JOIN pg_roles r
             ON starts_with(rolname, datname) AND substr(rolname, length(datname) + 1) ~ '^(|_[0-9a-f]{7})$'
@@ -39,4 +39,5 @@ SELECT row_to_json(seen) FROM (SELECT
         LEFT JOIN (SELECT usesysid, count(*) AS sessions FROM pg_stat_activity WHERE backend_type = 'client backend' GROUP BY 1) used
             ON usesysid = r.oid
         WHERE rolconnlimit > 0 GROUP BY 1) databases) AS shares,
-    (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections) seen
+    (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections
+FROM pg_is_in_recovery() in_recovery) seen

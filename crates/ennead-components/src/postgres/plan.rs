@@ -37,8 +37,6 @@ pub(super) const APP_PASSFILE: &str = "/etc/patroni/app.pgpass";
 const ROLE_CHANGED_PATH: &str = "/etc/patroni/role-changed";
 const DROP_IN_PATH: &str = "/etc/systemd/system/patroni.service.d/ennead.conf";
 const TLS_DIRECTORY: &str = "/etc/patroni/tls";
-/// Runs a command while the workers' poolers hold their clients.
-pub(super) const HOLD_PATH: &str = "/etc/patroni/hold-clients";
 /// The system user that PostgreSQL, Patroni and PgBouncer run as.
 pub(crate) const USER: &str = "postgres";
 
@@ -130,12 +128,6 @@ struct DropIn {
     data_directory: String,
 }
 
-#[derive(Template)]
-#[template(path = "postgres/templates/hold-clients", escape = "none")]
-struct HoldClients {
-    workers: Vec<String>,
-}
-
 /// Returns the memory that the instance may use: its cache, one sort for each connection, and a
 /// vacuum.
 fn memory_mib(context: &Context<'_>, node: &Node) -> u32 {
@@ -171,10 +163,10 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             role_changed(),
             psql(context),
             script(SUBSCRIPTION_ERROR, include_str!("templates/subscription-error")),
-            script(HOLD_PATH, render(&HoldClients { workers: workers(context) })),
+            // 0.3.0 wrote it.
+            NodeAction::Absent { path: "/etc/patroni/hold-clients".into() },
         ],
         prepare: [keep_old_password()].into_iter().chain(try_settings(context)).collect(),
-        samples: include_str!("templates/samples").to_owned(),
         priorities: vec![("patroni.service".to_owned(), Priority::Query)],
         units: units(),
         finish: vec![
@@ -402,7 +394,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         peers: addresses(NAME),
         prefixes: context.fleet.sites.values().map(|it| it.private_prefix.to_string()).collect(),
         nodes: context.fleet.nodes.values().map(|node| node.address.to_string()).collect(),
-        workers: workers(context),
+        workers: addresses(components::POOLER),
         app: APP,
         pooler: POOLER,
         pooler_map: "pooler",
@@ -418,10 +410,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         maintenance: context.fleet.maintenance.contains(&node.name),
         is_at_home: context.fleet.is_at_home(NAME, node),
     }
-}
-
-fn workers(context: &Context<'_>) -> Vec<String> {
-    context.fleet.running(components::POOLER).map(|node| node.address.to_string()).collect()
 }
 
 fn secret(name: &str) -> String {

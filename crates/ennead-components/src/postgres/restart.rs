@@ -9,12 +9,11 @@ use ennead_host::clock::wait_until;
 use ennead_model::NodeName;
 use serde_json::Value;
 
+use super::SETTLED_ROLE;
 use super::action::{HandOver, Restart};
 use super::apply::{contains, failure};
 use super::client::{patronictl, query};
-use super::drill::{has_switched, patronictl_holding_clients, switchover};
-use super::plan::HOLD_PATH;
-use super::{NAME, SETTLED_ROLE};
+use super::hold::holding_clients;
 use crate::component::ComponentError;
 
 /// How long Patroni may take to hand new settings to PostgreSQL: a few iterations of its loop.
@@ -57,7 +56,7 @@ pub(super) async fn restart_pending(
 
     // A larger value must be active on replicas first, and a smaller one on the primary.
     let mut leads = is_primary(host).await?;
-    if leads && !shrinks(host).await? && switch_over(host, &wanted.member, None).await? {
+    if leads && !shrinks(host).await? && switch_over(host, &wanted.member, None).await?.is_ok() {
         leads = false;
         wait_until_back(host).await?;
         if fetch(host, PENDING).await?.is_empty() {
@@ -65,8 +64,12 @@ pub(super) async fn restart_pending(
         }
     }
 
-    let patronictl = if leads { patronictl_holding_clients() } else { patronictl() };
-    host.run_ok(&patronictl.args(["restart", "--force", &wanted.scope, &wanted.member])).await?;
+    let restart = patronictl().args(["restart", "--force", &wanted.scope, &wanted.member]);
+    if leads {
+        holding_clients(host, host.run_ok(&restart)).await??;
+    } else {
+        host.run_ok(&restart).await?;
+    }
     wait_until_back(host).await?;
     Ok(true)
 }
@@ -90,19 +93,10 @@ pub(super) async fn hand_over(host: &dyn Host, wanted: &HandOver) -> Result<bool
         return Ok(false);
     }
 
-    if host.read(HOLD_PATH.into()).await?.is_none() {
-        let what = "this node lacks files of this version of ennead".to_owned();
-        return Err(ComponentError::Advice {
-            component: NAME,
-            what,
-            hint: "run `ennead up` first",
-        });
-    }
-
     // Patroni refuses while no replica has all WAL.
     let handed_over = wait_until(HAND_OVER_DEADLINE, PAUSE, || async {
-        if switch_over(host, member, to).await.map_err(|error| error.to_string())? || !leads().await
-        {
+        let answer = switch_over(host, member, to).await.map_err(|error| error.to_string())?;
+        if answer.is_ok() || !leads().await {
             return Ok(());
         }
         Err("no replica can become the primary".to_owned())
@@ -132,15 +126,34 @@ pub(super) async fn promote(host: &dyn Host, member: &str) -> Result<bool, Compo
     Ok(true)
 }
 
-/// Hands the primary's role to a healthy replica. Returns false if Patroni refuses, for example
+/// Hands the primary's role to a healthy replica. The inner error is Patroni's refusal, for example
 /// because there is none.
-async fn switch_over(
+///
+/// Without `to`, Patroni chooses. That is faster: a replica that is not the named one sleeps for
+/// 2 s before it follows, and the new primary's commits wait for it (Patroni 4.0, `ha.py`,
+/// `process_unhealthy_cluster`).
+pub(super) async fn switch_over(
     host: &dyn Host,
-    member: &str,
+    from: &str,
     to: Option<&str>,
-) -> Result<bool, ComponentError> {
-    let output = host.run(&switchover(member, to)).await?;
-    Ok(has_switched(&output.stdout_text()))
+) -> Result<Result<(), ComponentError>, ComponentError> {
+    let mut command = patronictl().args(["switchover", "--force", "--leader", from]);
+    if let Some(to) = to {
+        command = command.args(["--candidate", to]);
+    }
+    let output = holding_clients(host, host.run(&command)).await??;
+
+    // Its exit status is 0 even if Patroni refused (Patroni 4.0, `ctl.py`).
+    let answer = output.stdout_text();
+    if answer.contains("Successfully") {
+        return Ok(Ok(()));
+    }
+
+    let why = answer.lines().rfind(|line| line.contains("failed"));
+    let why = why.map_or_else(|| output.stderr_tail(), str::to_owned);
+    Ok(Err(failure(format!(
+        "Patroni refused the switchover from {from}: {why}; see `journalctl -u patroni` there"
+    ))))
 }
 
 async fn wait_until_back(host: &dyn Host) -> Result<(), ComponentError> {

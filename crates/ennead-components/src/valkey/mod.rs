@@ -19,6 +19,7 @@ pub use spec::{EVICTIONS, Options};
 use ennead_model::{ComponentName, components};
 
 use crate::notice::each;
+use crate::status::{observed, warnings};
 use crate::{Component, Context};
 
 pub const NAME: &ComponentName = components::VALKEY;
@@ -45,8 +46,8 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     has_leader: true,
     phased_secrets: &[ADMIN_SECRET, PROBE_SECRET],
-    observe: |host| Box::pin(observe::observe(host)),
-    warnings: observe::warnings,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<observe::Status>,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "the cache pauses and starts empty",
     topics: |context, _| each("cache", caches(context.fleet).iter().map(|it| &it.name)),

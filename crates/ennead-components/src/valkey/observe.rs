@@ -3,55 +3,61 @@
 use ennead_host::Host;
 use ennead_model::{Observation, Role};
 use futures::future::try_join_all;
+use serde::{Deserialize, Serialize};
 
 use super::Cache;
-use super::instance::{Info, Local};
-use crate::component::{ComponentError, Facts, Observed};
+use super::instance::Local;
+use crate::component::ComponentError;
+use crate::status::InstanceStatus;
 
-/// The fact with the caches whose primary is here.
-const PRIMARY_OF: &str = "primary_of";
-/// The fact with those of them that are nearly full.
-const FULL: &str = "full";
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Status {
+    /// How many caches there are.
+    caches: usize,
+    /// The caches whose primary is here.
+    primary_of: Vec<String>,
+    /// Those of them that are nearly full.
+    full: Vec<String>,
+    /// The fewest replicas that one of them has.
+    replicas: Option<usize>,
+}
 
-pub(super) async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
+pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
     let local = Local::new(host).await?;
     let caches = &local.nodes.caches;
     let infos = try_join_all(caches.iter().map(|cache| local.inspect_own(cache))).await?;
 
-    let led = || caches.iter().zip(&infos).filter(|(_, info)| info.is_primary);
-    let names = |pick: fn(&Info) -> bool| {
-        let picked = led().filter(|(_, info)| pick(info)).map(|(cache, _)| cache.name.as_str());
-        picked.collect::<Vec<_>>().join(",")
-    };
-    let replicas = led().map(|(_, info)| info.replicas).min();
-    let facts = [
-        (PRIMARY_OF, names(|_| true)),
-        (FULL, names(|info| info.is_full)),
-        ("replicas", replicas.map(|count| count.to_string()).unwrap_or_default()),
-    ];
-    let facts = facts.into_iter().filter(|(_, value)| !value.is_empty());
-
-    let role = if replicas.is_some() { Role::Primary } else { Role::Replica };
-    Ok(Observed {
-        role: (!caches.is_empty()).then_some(role),
-        facts: facts.map(|(name, value)| (name.to_owned(), value)).collect(),
-        ..Observed::default()
-    })
+    let replicas = infos.iter().filter(|info| info.is_primary).map(|info| info.replicas).min();
+    let mut status = Status { caches: caches.len(), replicas, ..Status::default() };
+    for (cache, info) in caches.iter().zip(infos).filter(|(_, info)| info.is_primary) {
+        status.primary_of.push(cache.name.clone());
+        if info.is_full {
+            status.full.push(cache.name.clone());
+        }
+    }
+    Ok(status)
 }
 
-/// Returns whether the observed node has this cache's primary. The node's role only says that it
-/// has the primary of some cache.
+/// Returns whether the observed node is known to have this cache's primary. The node's role only
+/// says that it has the primary of some cache.
 pub fn leads(observation: &Observation, cache: &Cache) -> bool {
-    let names = observation.facts.get(PRIMARY_OF);
-    names.is_some_and(|names| names.split(',').any(|it| it == cache.name))
+    Status::of(observation).known().is_some_and(|it| it.primary_of.contains(&cache.name))
 }
 
-pub(super) fn warnings(_node: &str, facts: &Facts) -> Vec<String> {
-    let full = |name| {
-        format!(
-            "the cache of {name} is full, so its writes may fail; raise `memory_mib` of \
-             [components.valkey], give it an `eviction` there, or let {name} store less"
-        )
-    };
-    facts.get(FULL).into_iter().flat_map(|names| names.split(',')).map(full).collect()
+impl InstanceStatus for Status {
+    fn role(&self) -> Option<Role> {
+        let role = if self.primary_of.is_empty() { Role::Replica } else { Role::Primary };
+        (self.caches > 0).then_some(role)
+    }
+
+    fn warnings(&self, _node: &str) -> Vec<String> {
+        let full = |name| {
+            format!(
+                "the cache of {name} is full, so its writes may fail; raise `memory_mib` of \
+                 [components.valkey], give it an `eviction` there, or let {name} store less"
+            )
+        };
+        self.full.iter().map(full).collect()
+    }
 }

@@ -3,7 +3,7 @@
 mod messages;
 mod plan;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_host::Host;
 use ennead_model::{Catalogue, ComponentName, Fleet, Node, VolumeName, components, sha256_hex};
@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::messages::{Backup, Kind, Prepare, Restore, Wait};
 pub use crate::NoOptions as Options;
-use crate::component::{ComponentError, Facts, Observed, place_on};
+use crate::component::{ComponentError, place_on};
+use crate::status::{InstanceStatus, Metrics, observed, parse, warnings};
 use crate::wal_archive::repository_nodes;
 use crate::{Component, backup};
 
@@ -40,8 +41,9 @@ const UNKNOWN_DISK_GB: u64 = 160;
 
 pub static COMPONENT: Component = Component {
     after: &[components::WIREGUARD, components::DISKS, components::BACKUP],
-    observe: |host| Box::pin(observe(host)),
-    warnings,
+    observe: |host| observed(observe(host)),
+    warnings: warnings::<Status>,
+    lasting_metrics: &["ennead_volume_repository_"],
     ..Component::new(NAME, &plan::declare)
 };
 
@@ -192,21 +194,52 @@ pub(crate) fn room_gb(fleet: &Fleet, node: &Node) -> u64 {
     volume.map(|it| it.size_gb.into()).or_else(disk_gb).unwrap_or(UNKNOWN_DISK_GB) / 3
 }
 
-async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let mut facts = Facts::new();
-    for task in [Task::Copy, Task::Expire, Task::Prove, Task::Unlock] {
-        let error = task.report(host).await?.and_then(|report| report.errors.into_iter().next());
-        facts.extend(error.map(|error| (task.name().to_owned(), ennead_host::one_line(&error))));
-    }
-    Ok(Observed { facts, ..Observed::default() })
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Status {
+    /// The last report of each task that has run, by its name.
+    reports: BTreeMap<String, Report>,
+    /// When the repositories were set up, in seconds since 1970.
+    set_up_s: Option<i64>,
 }
 
-fn warnings(node: &str, facts: &Facts) -> Vec<String> {
-    let warning = |(task, error)| {
-        format!(
-            "{node} could not {task} the backups of {error}; see `journalctl -u \
-             ennead-volume-repository@{task}` there"
-        )
-    };
-    facts.iter().map(warning).collect()
+async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
+    let mut reports = BTreeMap::new();
+    for task in Task::ALL {
+        let path = format!("{DIRECTORY}/{}", task.report_name());
+        if let Some(json) = host.read(path.as_str().into()).await? {
+            reports.insert(task.name().to_owned(), parse(NAME, &path, &json)?);
+        }
+    }
+    let set_up_s = host.facts(SETTINGS_PATH.into()).await?.map(|file| file.modified_s);
+    Ok(Status { reports, set_up_s })
+}
+
+impl InstanceStatus for Status {
+    fn warnings(&self, node: &str) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (task, report) in &self.reports {
+            let Some(error) = report.errors.first() else { continue };
+            warnings.push(format!(
+                "{node} could not {task} the backups of {}; see `journalctl -u \
+                 ennead-volume-repository@{task}` there",
+                ennead_host::one_line(error)
+            ));
+        }
+        warnings
+    }
+
+    fn metrics(&self, to: &mut Metrics) {
+        for task in Task::ALL.map(Task::name) {
+            let (labels, report) = (&[("task", task)], self.reports.get(task));
+            to.add_some(
+                "ennead_volume_repository_failed",
+                labels,
+                report.map(|it| it.errors.len()),
+            );
+            // A task that has never run is late by the time since it was set up.
+            let end = report.map(|it| it.at.as_second()).or(self.set_up_s);
+            to.add_some("ennead_volume_repository_end_seconds", labels, end);
+        }
+    }
 }

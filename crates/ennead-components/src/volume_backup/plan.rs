@@ -110,7 +110,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         health: Some(answers(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: MEMORY_MIB,
-        samples: "    /usr/local/bin/ennead node volumes repository-metrics || true".to_owned(),
         alerts: include_str!("alerts.yml").to_owned(),
         ..Declaration::default()
     };

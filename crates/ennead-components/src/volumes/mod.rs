@@ -5,7 +5,8 @@ mod node;
 mod plan;
 
 use ennead_host::{Command, Host};
-use ennead_model::{ComponentName, Fleet, Node, Notice, Site, components};
+use ennead_model::{ComponentName, Fleet, Node, Notice, Site, VolumeName, components};
+use serde::{Deserialize, Serialize};
 
 pub use node::{
     KEY_PATH, PORT, SETTINGS_PATH, Settings, State, Status, UNSYNCED_S, VolumeSettings, WAIT_PATH,
@@ -15,9 +16,10 @@ pub use node::{
 use crate::Component;
 pub use crate::NoOptions as Options;
 use crate::cloud_token::holds_token;
-use crate::component::{ComponentError, Facts, Observed, place_on};
+use crate::component::{ComponentError, place_on};
 use crate::limits::limited;
 use crate::notice::{each, when};
+use crate::status::{InstanceStatus, Metrics, observed, parse, warnings};
 
 pub const NAME: &ComponentName = components::VOLUMES;
 /// Usage of a volume in percent from which `status` warns.
@@ -36,8 +38,9 @@ pub static COMPONENT: Component = Component {
          files on it, also later ones, and the key to that volume's backups; remove them from the \
          Hetzner project. To get a new key, copy the files to a platform with new secrets",
     )],
-    observe: |host| Box::pin(observe(host)),
-    warnings,
+    observe: |host| observed(observe(host)),
+    warnings: warnings::<WorkerStatus>,
+    lasting_metrics: &["ennead_volume_backup_", "ennead_volume_used_", "ennead_volume_write_"],
     topics: |context, _| each("volume", context.fleet.app_volumes().into_keys()),
     // Volumes stay mounted while the daemon restarts. If one goes, its applications stop.
     notices: Some(|_, changes| when(!changes.removed.is_empty(), Notice::Interruption)),
@@ -83,17 +86,53 @@ pub fn limited_command(verb: &str) -> Command {
 /// The worker does not answer, or does not have the component.
 pub async fn statuses(host: &dyn Host) -> Result<Vec<Status>, ComponentError> {
     let output = host.run_ok(&command("status")).await?;
-    serde_json::from_slice(&output.stdout)
-        .map_err(|error| ComponentError::Answer { component: NAME, what: error.to_string() })
+    parse(NAME, "the status of the volumes", &output.stdout)
 }
 
-async fn observe(host: &dyn Host) -> Result<Observed, ComponentError> {
-    let mut facts = Facts::new();
-    for status in statuses(host).await? {
-        facts.insert(status.name.to_string(), status.state.to_string());
-        facts.extend(problem(&status).map(|it| (format!("{}.problem", status.name), it)));
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct WorkerStatus {
+    /// All volumes of the platform.
+    volumes: Vec<VolumeName>,
+    attached: Vec<Status>,
+    has_backups: bool,
+}
+
+async fn observe(host: &dyn Host) -> Result<WorkerStatus, ComponentError> {
+    let json = host.read(SETTINGS_PATH.into()).await?.unwrap_or_default();
+    let settings: Settings = parse(NAME, SETTINGS_PATH, &json)?;
+    Ok(WorkerStatus {
+        volumes: settings.volumes.into_keys().collect(),
+        attached: statuses(host).await?,
+        has_backups: !settings.repositories.is_empty(),
+    })
+}
+
+impl InstanceStatus for WorkerStatus {
+    fn warnings(&self, node: &str) -> Vec<String> {
+        self.attached.iter().filter_map(problem).map(|it| format!("{node}: {it}")).collect()
     }
-    Ok(Observed { facts, ..Observed::default() })
+
+    fn metrics(&self, to: &mut Metrics) {
+        for name in &self.volumes {
+            let labels = &[("volume", name.as_str())];
+            let attached = self.attached.iter().find(|it| it.name == *name);
+            if let Some(Status { write_error: Some((time, _)), .. }) = attached {
+                to.add("ennead_volume_write_error_seconds", labels, time.as_second());
+            }
+
+            let mounted = attached.filter(|it| it.state == State::Mounted);
+            to.add("ennead_volume_mounted", labels, u8::from(mounted.is_some()));
+            let Some(status) = mounted else { continue };
+            let used = status.used_percent().map(|percent| format!("{percent}e-2"));
+            to.add_some("ennead_volume_used_ratio", labels, used);
+            to.add_some("ennead_volume_unflushed_seconds", labels, status.unflushed_s);
+            if self.has_backups {
+                let covered = status.covered.unwrap_or_default().as_second();
+                to.add("ennead_volume_backup_end_seconds", labels, covered);
+            }
+        }
+    }
 }
 
 /// Returns what is wrong with a volume, and what to do.
@@ -129,9 +168,4 @@ fn problem(status: &Status) -> Option<String> {
         },
     };
     Some(format!("the volume {name} {problem}"))
-}
-
-fn warnings(node: &str, facts: &Facts) -> Vec<String> {
-    let problems = facts.iter().filter(|(name, _)| name.ends_with(".problem"));
-    problems.map(|(_, problem)| format!("{node}: {problem}")).collect()
 }

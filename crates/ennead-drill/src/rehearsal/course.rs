@@ -337,7 +337,7 @@ fn versions(fleet: &Fleet, inventory: &Inventory) -> BTreeMap<String, String> {
         add("ennead on the nodes", &facts.ennead);
         add("operating system", &facts.os);
         for (component, instance) in &facts.components {
-            if let Some(version) = instance.facts.get("version") {
+            if let Some(version) = instance.status.known().and_then(|it| it["version"].as_str()) {
                 add(component.as_str(), version);
             }
         }

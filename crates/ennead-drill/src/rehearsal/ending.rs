@@ -215,7 +215,7 @@ fn why_not_rejoined(fleet: &Fleet, target: &NodeName, inventory: &Inventory) -> 
 
     let role = inventory.observation(target.as_str(), components::POSTGRES).map(|postgres| {
         let role = postgres.role.as_ref().map_or("of unknown role", Role::as_str);
-        let streaming = postgres.facts.get("streaming").map_or("unknown", String::as_str);
+        let streaming = crate::steady::is_streaming(inventory, target);
         format!("{target} is {role}, streaming: {streaming}")
     });
     role.unwrap_or_else(|| format!("{target} has not reported its role yet"))

@@ -6,6 +6,7 @@ use ennead_model::{
     Fleet, Health, Inventory, Known, Node, NodeFacts, NodeName, Observation, Role, Site, SiteName,
     TierName,
 };
+use serde_json::json;
 
 pub(crate) fn name(text: &str) -> NodeName {
     NodeName::new(text).unwrap()
@@ -55,26 +56,17 @@ pub(crate) fn healthy(primary: &str) -> Inventory {
     for node in fleet().nodes.into_values() {
         let mut components = BTreeMap::new();
         for component in node.components {
-            let mut instance = Observation {
-                applied: None,
-                outline: None,
-                drift: Vec::new(),
-                health: Known::Known(Health::Healthy),
-                role: None,
-                facts: BTreeMap::new(),
-            };
+            let mut instance =
+                Observation::new(Known::Known(Health::Healthy), Known::Known(json!({})));
             if component.as_str() == "postgres" {
                 let is_primary = node.name.as_str() == primary;
                 instance.role = Some(if is_primary { Role::Primary } else { Role::Replica });
                 let others = ["db-1", "db-2", "db-3"].into_iter().filter(|it| *it != primary);
-                let others = others.collect::<Vec<_>>().join(",");
-                let facts: &[(&str, &str)] = if is_primary {
-                    &[("replicas", "2"), ("synchronous", &others)]
+                instance.status = Known::Known(if is_primary {
+                    json!({ "replicas": 2, "synchronous": others.collect::<Vec<_>>() })
                 } else {
-                    &[("streaming", "true")]
-                };
-                let facts = facts.iter().map(|(key, value)| ((*key).into(), (*value).into()));
-                instance.facts = facts.collect();
+                    json!({ "streaming": true })
+                });
             }
             components.insert(component, instance);
         }

@@ -66,7 +66,7 @@ impl World {
             && let Some(Known::Known(facts)) = inventory.nodes.get_mut(node)
         {
             let mut guard = facts.components["base"].clone();
-            guard.facts.insert("held_back".to_owned(), "etcd is late".to_owned());
+            guard.status = Known::Known(serde_json::json!({ "held_back": "etcd is late" }));
             facts.components.insert("guard".parse().unwrap(), guard);
         }
         self.observed.push(what);

@@ -7,6 +7,7 @@ mod audit;
 mod error;
 mod host;
 mod pool;
+mod previous;
 mod program;
 mod reach;
 

@@ -23,9 +23,9 @@ use super::error::NodeError;
 use super::program::{Directories, Program};
 use super::reach::{self, Reached, from_host};
 
-/// Timeout for an observation. The node spends at most six seconds on each component; the rest is
+/// Timeout for an observation. The node spends at most 20 seconds on each component; the rest is
 /// for connecting to a busy machine.
-const OBSERVE: Duration = Duration::from_secs(20);
+const OBSERVE: Duration = Duration::from_secs(30);
 
 /// Timeout for a node's connection tests, which take about two seconds for up to 500 ports.
 const REACH: Duration = Duration::from_secs(10);
@@ -324,7 +324,11 @@ impl NodePool {
     pub async fn observe_scope(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
         let call = async {
             let request = serde_json::json!(scope).to_string();
-            let mut facts: NodeFacts = self.call(node, "observe", request, OBSERVE).await?;
+            let answer = self.call(node, "observe", request, OBSERVE).await?;
+            let mut facts = super::previous::node_facts(answer).map_err(|error| {
+                let command = "ennead node observe".to_owned();
+                NodeError::Answer { node: node.clone(), command, what: error.to_string() }
+            })?;
             facts.has_other_binary = !facts.ennead.contains(&self.program().await?.digest16());
             Ok::<_, NodeError>(facts)
         };

@@ -24,7 +24,7 @@ const ABSENT: i32 = 44;
 
 /// Reads, writes and removes files, and creates directories.
 const FILES: &str = include_str!("files.sh");
-const FACTS: &str = r#"[ -e "$1" ] || exit 44; exec stat -L -c '%F|%U|%G|%a|%s' -- "$1""#;
+const FACTS: &str = r#"[ -e "$1" ] || exit 44; exec stat -L -c '%F|%U|%G|%a|%s|%Y' -- "$1""#;
 
 /// How many new connections one command may need, if other programs fill them first.
 const CONNECTIONS_MAX: u32 = 3;
@@ -363,13 +363,14 @@ impl Host for SshHost {
 
 fn parse_facts(output: &str) -> Option<FileFacts> {
     let parts: Vec<&str> = output.split('|').collect();
-    let [kind, owner, group, mode, len] = parts.as_slice() else { return None };
+    let [kind, owner, group, mode, len, modified] = parts.as_slice() else { return None };
     Some(FileFacts {
         is_directory: *kind == "directory",
         owner: (*owner).to_owned(),
         group: (*group).to_owned(),
         mode: u32::from_str_radix(mode, 8).ok()?,
         len: len.parse().ok()?,
+        modified_s: modified.parse().ok()?,
     })
 }
 

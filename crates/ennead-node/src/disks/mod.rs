@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::COPY_DEADLINE_S;
-use ennead_components::disks::{PROBLEM_PATH, SETTINGS_PATH, Seen, Settings};
+use ennead_components::disks::{PROBLEM_PATH, SETTINGS_PATH, Settings, Status};
 use ennead_host::clock::pause_for;
 use ennead_host::{Command, Host, HostError, files};
 
@@ -93,7 +93,7 @@ pub fn are_moved(host: &dyn Host, dirs: &[Utf8PathBuf]) -> Result<bool, DisksErr
 }
 
 /// Returns the component's facts and drift.
-pub async fn observe(host: &dyn Host) -> Result<Seen, DisksError> {
+pub async fn observe(host: &dyn Host) -> Result<Status, DisksError> {
     Ok(Disks::load(host)?.observe().await?)
 }
 
@@ -196,17 +196,15 @@ impl<'a> Disks<'a> {
         Ok(())
     }
 
-    async fn observe(&self) -> Result<Seen, Problem> {
+    async fn observe(&self) -> Result<Status, Problem> {
         let backings = self.backings()?;
         let encrypted = backings.iter().filter(|(_, backing)| backing.is_encrypted());
-        let encrypted: Vec<&str> = encrypted.map(|(dir, _)| dir.as_str()).collect();
-
-        let mut observed = Seen::default();
-        observed.facts.insert("encrypted".to_owned(), encrypted.join(" "));
-        observed.facts.insert("folders".to_owned(), backings.len().to_string());
-        if let Some(percent) = volume::used_percent()? {
-            observed.facts.insert("volume_used_percent".to_owned(), percent.to_string());
-        }
+        let mut observed = Status {
+            folders: backings.len(),
+            encrypted: encrypted.map(|(dir, _)| dir.to_string()).collect(),
+            volume_used_percent: volume::used_percent()?,
+            drift: Vec::new(),
+        };
 
         let mut unsealed = BTreeSet::new();
         for dir in self.encrypted_dirs()?.iter().filter(|dir| dir.is_unlocked()) {

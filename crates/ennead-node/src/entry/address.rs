@@ -7,8 +7,9 @@
 use std::net::{Ipv4Addr, UdpSocket};
 use std::time::Duration;
 
+use camino::Utf8PathBuf;
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_host::{Command, Host as _, LocalHost};
+use ennead_host::{Command, Host as _, LocalHost, files};
 use futures::future::join_all;
 
 use super::cloud::Cloud;
@@ -173,12 +174,13 @@ async fn holder(
 ) -> Result<Holder, String> {
     let server = cloud.holder(address.id).await?;
     if server == Some(config.server) {
+        note_way(address.ip, Some(address.ip));
         return Ok(Holder::Own);
     }
 
-    let Some(peer) = config.peers.iter().find(|peer| Some(peer.server) == server) else {
-        return Ok(Holder::Silent(checks));
-    };
+    let peer = config.peers.iter().find(|peer| Some(peer.server) == server);
+    note_way(address.ip, peer.map(|peer| peer.public));
+    let Some(peer) = peer else { return Ok(Holder::Silent(checks)) };
 
     Ok(match tokio::join!(answers(peer.private), answers(peer.public)) {
         (true, _) => Holder::Other,
@@ -193,7 +195,28 @@ async fn take(config: &Config, cloud: &Cloud, address: &Address) -> Result<(), S
         let took_ms = watch.elapsed().as_millis();
         tracing::info!(ip = %address.ip, took_ms, "took the address");
     }
+    note_way(address.ip, Some(address.ip));
     Ok(())
+}
+
+/// Returns where this node must connect to reach the server that users of a floating IP reach;
+/// `None` if it knows of none. Packets to its own site's address would never leave this node.
+pub(crate) fn way_to(address: Ipv4Addr) -> Option<Ipv4Addr> {
+    if !is_here(address) {
+        return Some(address);
+    }
+    files::read_text(&way_path(address)).ok()??.parse().ok()
+}
+
+fn note_way(address: Ipv4Addr, way: Option<Ipv4Addr>) {
+    let text = way.map(|it| it.to_string()).unwrap_or_default();
+    if let Err(error) = files::write(&way_path(address), text) {
+        tracing::warn!(%error, "the probes of availability do not learn who has the address");
+    }
+}
+
+fn way_path(address: Ipv4Addr) -> Utf8PathBuf {
+    format!("/run/ennead-way-to-{address}").into()
 }
 
 #[cfg(test)]

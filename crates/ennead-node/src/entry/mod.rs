@@ -27,6 +27,7 @@ mod records;
 mod sites;
 mod status;
 
+pub(crate) use address::way_to;
 pub use status::{STATUS_FILE, Status, StatusError};
 
 use std::net::Ipv4Addr;

@@ -88,14 +88,6 @@ impl Status {
         let reasons: Vec<&str> = lasting.collect();
         if reasons.is_empty() { Ok(()) } else { Err(StatusError::Troubled(reasons.join("; "))) }
     }
-
-    /// Returns the remaining lifetimes of the certificates as metrics.
-    pub fn metrics(&self) -> String {
-        let line = |(name, left): (&String, &f64)| {
-            format!("ennead_public_certificate_life_left{{name=\"{name}\"}} {left:.4}\n")
-        };
-        self.life_left.iter().map(line).collect()
-    }
 }
 
 /// The status, as the daemon's tasks update it.

@@ -1,21 +1,22 @@
 //! Observes a node's current state. Changes nothing, and runs slow queries concurrently. A
-//! component's health or role is unknown if there is no answer within [`LIMIT`].
+//! component's health or status is unknown if there is no answer within [`LIMIT`].
 
 mod daemons;
 mod drift;
 mod machine;
+pub(crate) mod metrics;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ennead_components::component::Observed;
+use ennead_components::Component;
 use ennead_components::kubernetes::minor;
-use ennead_components::postgres::UNKNOWN_ROLE;
-use ennead_host::Host;
-use ennead_host::clock::wait_sparingly;
+use ennead_components::status::{Metrics, Observed};
+use ennead_host::clock::{patiently, pause_for, wait_sparingly};
+use ennead_host::{Host, one_line, with_causes};
 use ennead_model::inventory::Scope;
-use ennead_model::{ComponentName, Health, Known, NodeFacts, Observation, components};
-use futures::future::join_all;
+use ennead_model::{Health, Known, NodeFacts, Observation, components};
+use futures::future::{FutureExt as _, join_all};
 
 use crate::action::Units;
 use crate::condition::test_cached;
@@ -23,9 +24,11 @@ use crate::problem::Problem;
 use crate::record::Record;
 use crate::state::StateDirectory;
 
-/// Timeout for observing the health or role of a component. It usually takes tenths of a second,
-/// but longer on a busy node.
-const LIMIT: Duration = Duration::from_secs(6);
+/// Timeout for observing the health or status of a component. It usually takes tenths of a second,
+/// but many seconds on a busy node.
+const LIMIT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 20 });
+/// Timeout for the status of a component that has failed its health check. Repairs wait for it.
+const UNHEALTHY_LIMIT: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 6 });
 
 /// How long the last units of a boot may take to start, after the components are healthy.
 const SETTLE_MAX: Duration = Duration::from_secs(20);
@@ -39,7 +42,7 @@ pub async fn observe(
     state: &StateDirectory,
     scope: &Scope,
 ) -> Result<NodeFacts, String> {
-    gather(host, state, scope).await.map_err(|problem| problem.error)
+    gather(host, state, scope).await.map(|(facts, _)| facts).map_err(|problem| problem.error)
 }
 
 /// Fails if anything has drifted from the recorded orders, and stays so for [`SETTLE_MAX`].
@@ -79,12 +82,13 @@ async fn gather(
     host: &dyn Host,
     state: &StateDirectory,
     scope: &Scope,
-) -> Result<NodeFacts, Problem> {
+) -> Result<(NodeFacts, Metrics), Problem> {
     let records = records(host, state, scope).await?;
     // Queried once for both drift and health, because each query is expensive for systemd.
     let units = drift::units(host, &records).await?;
 
-    let checks = records.iter().map(|(name, record)| observe_component(host, name, record, &units));
+    let present = || ennead_components::ALL.iter().filter(|it| records.contains_key(it.name));
+    let checks = present().map(|it| observe_component(host, it, &records[it.name], &units));
     let (generation, machine, drift, observed) = tokio::join!(
         state.generation(host),
         machine::facts(host),
@@ -93,11 +97,13 @@ async fn gather(
     );
 
     let (machine, mut drift) = (machine?, drift?);
-    let components = records.keys().cloned().zip(observed).map(|(name, mut observation)| {
-        observation.drift.extend(drift.remove(&name).unwrap_or_default());
-        (name, observation)
-    });
-    Ok(NodeFacts {
+    let (mut components, mut all_metrics) = (BTreeMap::new(), Metrics::default());
+    for (component, (mut observation, metrics)) in present().zip(observed) {
+        observation.drift.extend(drift.remove(component.name).unwrap_or_default());
+        components.insert(component.name.clone(), observation);
+        all_metrics.merge(metrics);
+    }
+    let facts = NodeFacts {
         generation: generation?,
         ennead: machine.ennead,
         has_other_binary: false,
@@ -106,52 +112,73 @@ async fn gather(
         memory_bytes: machine.memory_bytes,
         disk_free_bytes: machine.disk_free_bytes,
         disk_bytes: machine.disk_bytes,
-        components: components.collect(),
-    })
+        components,
+    };
+    Ok((facts, all_metrics))
 }
 
 async fn observe_component(
     host: &dyn Host,
-    name: &ComponentName,
+    component: &Component,
     record: &Record,
     units: &Units,
-) -> Observation {
-    let (health, observed) = tokio::join!(health(host, record, units), role(host, name));
-    // Under load, a health check can fail because of its own timeout. A slow database must not be
-    // reported as stopped, because that invites a promotion.
-    let health = match (health, &observed) {
-        (Known::Known(Health::Unhealthy { why }), None) if name == components::POSTGRES => {
-            Known::unknown(format!("it did not answer within {} s; {why}", LIMIT.as_secs()))
+) -> (Observation, Metrics) {
+    let health = health(host, record, units).boxed().shared();
+    let ask = async {
+        match component.observe(host).await {
+            // The instance serves, so the observer may only have met a restart or a short timeout.
+            Err(_) if health.clone().await == Known::Known(Health::Healthy) => {
+                component.observe(host).await
+            }
+            answer => answer,
+        }
+    };
+    let expire = async {
+        let (longest, shortest) = (pause_for(LIMIT), pause_for(UNHEALTHY_LIMIT));
+        let soon = async { tokio::join!(health.clone(), shortest).0 };
+        tokio::select! {
+            () = longest => LIMIT,
+            Known::Known(Health::Unhealthy { .. }) = soon => UNHEALTHY_LIMIT,
+        }
+    };
+    let answer = tokio::select! {
+        biased;
+        answer = ask => Ok(answer),
+        limit = expire => Err(format!("it did not answer within {} s", limit.as_secs())),
+    };
+
+    let health = match (health.await, &answer) {
+        // Under load, a health check can fail because of its own timeout. A slow database must not
+        // be reported as stopped, because that invites a promotion.
+        (Known::Known(Health::Unhealthy { why }), Err(late))
+            if component.name == components::POSTGRES =>
+        {
+            Known::unknown(format!("{late}; {why}"))
         }
         (health, _) => health,
     };
+    let (status, observed) = match answer {
+        Ok(Ok(mut observed)) => (Known::Known(observed.status.take()), observed),
+        Ok(Err(error)) => (Known::unknown(one_line(&with_causes(&error))), Observed::default()),
+        Err(late) => (Known::unknown(late), Observed::default()),
+    };
 
-    let has_failed = observed.as_ref().is_some_and(|it| it.facts.is_empty());
-    let observed = observed.unwrap_or_default();
-    let mut facts = observed.facts;
-    if name == components::POSTGRES && has_failed && health == Known::Known(Health::Healthy) {
-        facts.insert(UNKNOWN_ROLE.to_owned(), true.to_string());
-    }
-    // Apart from the other facts, which are lost if the component does not answer.
-    let minor = minor::installed(host, name).await;
-    facts.extend(minor.map(|it| (minor::FACT.to_owned(), it.to_string())));
-    for (key, why) in &record.out_of_reach {
-        facts.insert(format!("sysctl {key}"), why.clone());
-    }
-    Observation {
+    let observation = Observation {
         applied: record.applied.clone(),
         outline: record.outline.clone(),
         drift: observed.drift,
-        health,
         role: observed.role,
-        facts,
-    }
+        installed: minor::installed(host, component.name).await.map(|it| it.to_string()),
+        ..Observation::new(health, status)
+    };
+    (observation, observed.metrics)
 }
 
 async fn health(host: &dyn Host, record: &Record, units: &Units) -> Known<Health> {
     // A component without a health condition counts as healthy.
     let Some(condition) = &record.health else { return Known::Known(Health::Healthy) };
-    match tokio::time::timeout(LIMIT, test_cached(host, condition, units)).await {
+    // On a busy node, a check that is slow has not failed.
+    match tokio::time::timeout(LIMIT, patiently(test_cached(host, condition, units))).await {
         Ok(tested) if tested.holds => Known::Known(Health::Healthy),
         Ok(tested) => Known::Known(Health::Unhealthy { why: tested.seen }),
         Err(_) => {
@@ -162,18 +189,6 @@ async fn health(host: &dyn Host, record: &Record, units: &Units) -> Known<Health
             ))
         }
     }
-}
-
-/// Returns `None` if the component answers too late.
-async fn role(host: &dyn Host, name: &ComponentName) -> Option<Observed> {
-    let Some(component) = ennead_components::find(name.as_str()) else {
-        return Some(Observed::default());
-    };
-    let observed = tokio::time::timeout(LIMIT, component.observe(host)).await.ok()?;
-    Some(observed.unwrap_or_else(|error| {
-        tracing::debug!(component = %name, %error, "its role is unknown");
-        Observed::default()
-    }))
 }
 
 #[cfg(test)]

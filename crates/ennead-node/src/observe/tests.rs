@@ -1,8 +1,9 @@
 //! Observations of a node: drift, health and roles. Observing changes nothing.
 
-use ennead_host::FakeHost;
+use camino::Utf8Path;
 use ennead_host::fake::output;
-use ennead_model::{Condition, Digest, NodeAction, NodeName, NodeOrder, OnChange};
+use ennead_host::{Command, FakeHost, FileFacts, FileWrite, HostError, Output};
+use ennead_model::{ComponentName, Condition, Digest, NodeAction, NodeName, NodeOrder, OnChange};
 
 use super::*;
 
@@ -122,13 +123,92 @@ async fn a_node_without_orders_has_no_components() {
     assert_eq!(host.lines().len(), 1);
 }
 
-#[tokio::test]
-async fn a_healthy_database_whose_query_fails_is_noted() {
-    let host = machine();
-    let state = StateDirectory::without_locks("/var/lib/ennead");
-    let order = NodeOrder { component: components::POSTGRES.clone(), ..order() };
-    assert_eq!(crate::apply(&order, &host, &state).await.failed(), None);
+/// A node that has every component, and on which all that observers ask for fails or hangs.
+struct Sick {
+    node: FakeHost,
+    hangs: bool,
+}
 
-    let facts = observe(&host, &state, &Scope::ALL).await.unwrap();
-    assert!(facts.components["postgres"].facts.contains_key(UNKNOWN_ROLE));
+impl Sick {
+    async fn fail<T>(&self) -> Result<T, HostError> {
+        if self.hangs {
+            std::future::pending::<()>().await;
+        }
+        let (host, command, stderr) = ("n1".into(), "it".into(), "disk on fire".into());
+        Err(HostError::Status { host, command, status: 1, stderr })
+    }
+}
+
+#[async_trait::async_trait]
+impl Host for Sick {
+    fn name(&self) -> &'static str {
+        "n1"
+    }
+
+    async fn run(&self, command: &Command) -> Result<Output, HostError> {
+        if command.program == "df" { self.node.run(command).await } else { self.fail().await }
+    }
+
+    async fn read(&self, path: &Utf8Path) -> Result<Option<Vec<u8>>, HostError> {
+        let of_node = ["/var/lib/ennead", "/proc", "/etc/os-release", "/etc/systemd"];
+        if of_node.iter().any(|it| path.starts_with(it)) {
+            self.node.read(path).await
+        } else {
+            self.fail().await
+        }
+    }
+
+    async fn facts(&self, _: &Utf8Path) -> Result<Option<FileFacts>, HostError> {
+        self.fail().await
+    }
+
+    async fn write(&self, _: &FileWrite) -> Result<(), HostError> {
+        panic!("an observer writes")
+    }
+
+    async fn make_directory(
+        &self,
+        _: &Utf8Path,
+        _: &str,
+        _: &str,
+        _: u32,
+    ) -> Result<(), HostError> {
+        panic!("an observer writes")
+    }
+
+    async fn remove(&self, _: &Utf8Path) -> Result<bool, HostError> {
+        panic!("an observer writes")
+    }
+}
+
+#[tokio::test]
+async fn every_observer_that_fails_or_hangs_is_unknown_and_silences_no_alert() {
+    let state = StateDirectory::without_locks("/var/lib/ennead");
+    let mut host = Sick { node: machine(), hangs: false };
+    for component in ennead_components::ALL {
+        let component = component.name.clone();
+        let order = NodeOrder { component, actions: Vec::new(), health: None, ..order() };
+        assert_eq!(crate::apply(&order, &host.node, &state).await.failed(), None);
+    }
+
+    let earlier = "ennead_backup_gap 1\nennead_app_replicas_available 2\n";
+    for (hangs, reason) in [(false, "disk on fire"), (true, "did not answer within")] {
+        host.hangs = hangs;
+        let facts = observe(&host, &state, &Scope::ALL).await.unwrap();
+        let metrics = metrics::of_components(&host, &state, earlier).await.unwrap().to_string();
+
+        for component in ennead_components::ALL {
+            let (name, instance) = (component.name, &facts.components[component.name]);
+            let has_observer =
+                !component.observe(&machine()).await.is_ok_and(|it| it.status.is_null());
+            let is_named = instance.verdict().why_unknown().is_some_and(|it| it.contains(reason));
+            assert_eq!(is_named, has_observer, "{name}: {instance:?}");
+            assert_eq!((component.warnings)("n1", instance).known().is_none(), has_observer);
+            for (metric, value) in [("unknown", has_observer), ("healthy", !has_observer)] {
+                let line = format!("{metric}{{component=\"{name}\"}} {}", u8::from(value));
+                assert!(metrics.contains(&line), "no {line} in {metrics}");
+            }
+        }
+        assert!(metrics.contains("ennead_backup_gap 1") && !metrics.contains("ennead_app_"));
+    }
 }

@@ -20,7 +20,6 @@ mod unchanged;
 mod volume;
 mod waiting;
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use ennead_components::volume_backup::Prepare;
@@ -33,7 +32,7 @@ pub use self::backup::{back_up, backups, thaw};
 use self::cluster::Cluster;
 pub use self::daemon::run;
 pub use self::flush::flush;
-pub use self::repository::{repository_metrics, run_task};
+pub use self::repository::run_task;
 pub use self::restore::restore;
 use self::volume::Volume;
 use crate::disks::read_json;
@@ -91,39 +90,6 @@ pub fn check() -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Returns metrics in the text format of Prometheus.
-pub fn metrics() -> Result<String> {
-    let settings = settings()?;
-    let statuses = statuses()?;
-    let mut text = String::new();
-
-    for name in settings.volumes.keys() {
-        let attached = statuses.iter().find(|it| it.name == *name);
-        let write_error = attached.and_then(|it| it.write_error.as_ref());
-        let status = attached.filter(|it| it.state == State::Mounted);
-        let used = status.and_then(Status::used_percent);
-        let backed_up = if settings.repositories.is_empty() {
-            None
-        } else {
-            status.map(|status| status.covered.map_or(0, jiff::Timestamp::as_second))
-        };
-
-        for (metric, value) in [
-            ("mounted", Some(u8::from(status.is_some()).to_string())),
-            ("used_ratio", used.map(|percent| format!("{percent}e-2"))),
-            ("backup_end_seconds", backed_up.map(|seconds| seconds.to_string())),
-            ("unflushed_seconds", status.and_then(|it| it.unflushed_s).map(|it| it.to_string())),
-            ("write_error_seconds", write_error.map(|(time, _)| time.as_second().to_string())),
-        ] {
-            if let Some(value) = value {
-                // Writing to a String cannot fail.
-                let _ = writeln!(text, "ennead_volume_{metric}{{volume=\"{name}\"}} {value}");
-            }
-        }
-    }
-    Ok(text)
 }
 
 /// Makes an attached volume usable: encrypts a new one, and stores the key to its backups on it.

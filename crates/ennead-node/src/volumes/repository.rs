@@ -1,8 +1,5 @@
 //! Maintains the repositories on a node that keeps backups. This runs without privileges.
 
-use std::fmt::Write as _;
-use std::os::unix::fs::MetadataExt as _;
-
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use camino::Utf8Path;
@@ -20,7 +17,7 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use super::restic::{self, Listing, Repository};
 use super::waiting::{LONG, Waiting};
 use super::{
-    Result, VolumeError, earlier, host, locks, missing, read_json, read_secret, snapshot, trial,
+    Result, VolumeError, earlier, locks, missing, read_json, read_secret, snapshot, trial,
 };
 
 /// Snapshots that one command removes. More may not fit in its arguments.
@@ -61,30 +58,6 @@ pub async fn run_task(task: Task) -> Result<()> {
         Some(error) => Err(VolumeError(error.clone())),
         None => Ok(()),
     }
-}
-
-/// Returns metrics about the last run of each task, in the text format of Prometheus.
-pub async fn repository_metrics() -> Result<String> {
-    let mut text = String::new();
-    for task in Task::ALL {
-        let report = task.report(&host()).await.map_err(|error| VolumeError(error.to_string()))?;
-        // A task that has never run is late by the time since it was set up.
-        let set_up = || Some(Utf8Path::new(SETTINGS_PATH).metadata().ok()?.mtime());
-        let end = report.as_ref().map(|report| report.at.as_second()).or_else(set_up);
-
-        for (metric, value) in [
-            ("failed", report.map(|report| report.errors.len().to_string())),
-            ("end_seconds", end.map(|seconds| seconds.to_string())),
-        ] {
-            if let Some(value) = value {
-                let task = task.name();
-                // Writing to a String cannot fail.
-                let _ =
-                    writeln!(text, "ennead_volume_repository_{metric}{{task=\"{task}\"}} {value}");
-            }
-        }
-    }
-    Ok(text)
 }
 
 /// Returns the repositories that a key opens: on the disk, and then in the bucket.

@@ -72,7 +72,7 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
     let loses_postgres =
         |node: &&Node| leaving.contains(&(components::POSTGRES, node.name.clone()));
     for node in fleet.nodes.values().filter(loses_postgres) {
-        if steps.leads(components::POSTGRES, node) {
+        if steps.may_lead(components::POSTGRES, node) {
             steps.hand_over_primary(node);
         }
     }
@@ -84,7 +84,11 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
         let mut nodes: Vec<&Node> = fleet.nodes.values().filter(leaves).collect();
         // Unhealthy instances, which `fleet` leaves out, go first, and the leader last.
         nodes.sort_by_key(|node| {
-            (fleet.running(name).any(|it| it == *node), steps.leads(name, node))
+            (
+                fleet.running(name).any(|it| it == *node),
+                steps.may_lead(name, node),
+                steps.leads(name, node),
+            )
         });
 
         let mut gone = BTreeSet::new();

@@ -38,6 +38,8 @@ pub(super) struct Need {
     /// Whether it is its cluster's leader or primary. That is changed last, so that the cluster
     /// fails over only once.
     pub(super) leads: bool,
+    /// The same, or its role is unknown.
+    pub(super) may_lead: bool,
     /// Whether health is the only reason: sending the order again changes nothing that works.
     pub(super) only_health: bool,
     /// What sending the order can do to the instance.
@@ -68,7 +70,7 @@ impl Need {
         // On a half-retired node, the remaining components would be set up as if the removed ones
         // had never been there.
         let is_half_gone = label == Some(RETIREMENT) && has_a_role(self.component.name);
-        let is_serving = self.leads || self.standing == Standing::Working;
+        let is_serving = self.may_lead || self.standing == Standing::Working;
         let is_still_needed = node.is_some() || (is_serving && !is_half_gone);
         let has_lost_cert = self.order.references().unwrap_or_default().iter().any(is_lost);
         is_still_needed && !has_lost_cert
@@ -148,8 +150,7 @@ pub(super) fn plan_nodes(
             part.quorate.insert(component.name);
         }
 
-        let mut roles = observations(input, component.name).filter_map(|it| it.role.as_ref());
-        if component.has_leader && !roles.any(Role::leads) {
+        if component.has_leader && !observations(input, component.name).any(Observation::may_lead) {
             part.leaderless.insert(component.name);
         }
     }
@@ -237,12 +238,14 @@ fn plan_node(
             if risk == Risk::None { Vec::new() } else { notices(component, context, node, known) };
 
         let leads = observed.role().is_some_and(Role::leads);
+        let may_lead = matches!(observed, Observed::Instance(it) if it.may_lead());
         let only_health = observed.is_as_ordered(&order);
         part.needs.push(Need {
             component,
             order,
             standing,
             leads,
+            may_lead,
             only_health,
             risk,
             notices,

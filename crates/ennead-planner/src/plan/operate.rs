@@ -19,8 +19,8 @@
 //! Maintenance has two plans: steps 1 and 2, and later step 5. It does not wait for the others, but
 //! is refused while a partner of the node is missing. In between, the node cannot become primary.
 
-use ennead_components::base::{self, Updates};
 use ennead_components::{ALL, Component, Subject, postgres};
+use ennead_components::{InstanceStatus as _, base};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, Fleet, Inventory, Node, NodeAction, NodeName, Observation,
     Plan, Step, components,
@@ -187,7 +187,11 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
 
     // An interrupted node comes first, and the primary's last, so that there is one switchover.
     nodes.sort_by_key(|(node, _)| {
-        (!operation.has_begun(inventory, node), steps.leads(components::POSTGRES, node))
+        (
+            !operation.has_begun(inventory, node),
+            steps.may_lead(components::POSTGRES, node),
+            steps.leads(components::POSTGRES, node),
+        )
     });
 
     let health = HealthChecks::of(&steps.context);
@@ -196,6 +200,7 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
         // An interrupted node may still be booting.
         if !operation.has_begun(inventory, node) {
             steps.refuse_drift(node);
+            steps.require_status(components::BASE, node);
         }
 
         steps.take_out(node, operation.label(), None, health.others_are_healthy(node));
@@ -236,11 +241,12 @@ fn restart(steps: &mut Steps<'_>, node: &Node, operation: Operation, gates: Gate
 }
 
 fn why_update(inventory: &Inventory, node: &Node) -> Option<String> {
-    let pending = Updates::of(inventory.observation(node.name.as_str(), components::BASE)?);
-    match pending.count.as_deref() {
+    let instance = inventory.observation(node.name.as_str(), components::BASE)?;
+    let pending = base::Status::of(instance).into_known().unwrap_or_default();
+    match pending.updates {
         None => Some("it is not known whether updates are available".to_owned()),
-        Some("0") => pending.reboot.map(|why| format!("it needs a reboot: {why}")),
-        Some("1") => Some("1 update is available".to_owned()),
+        Some(0) => pending.reboot.map(|why| format!("it needs a reboot: {why}")),
+        Some(1) => Some("1 update is available".to_owned()),
         Some(updates) => Some(format!("{updates} updates are available")),
     }
 }

@@ -120,7 +120,7 @@ impl Arrangement<'_> {
 
     /// Working instances change one after another, the leader last. The others wait for nothing.
     fn in_turn(&self, mut needs: Vec<&Need>) -> Vec<Step> {
-        needs.sort_by_key(|need| need.leads);
+        needs.sort_by_key(|need| (need.may_lead, need.leads));
 
         let (mut steps, mut previous) = (Vec::new(), Vec::new());
         for need in needs {
@@ -167,7 +167,7 @@ impl Arrangement<'_> {
         }
 
         let mut chain: Vec<&Need> = needs.iter().filter(|need| !is_broken(need)).copied().collect();
-        chain.sort_by_key(|need| (need.standing != Standing::Absent, need.leads));
+        chain.sort_by_key(|need| (need.standing != Standing::Absent, need.may_lead, need.leads));
         let absent = chain.iter().filter(|need| need.standing == Standing::Absent);
         let mut pending: BTreeSet<&NodeName> = absent.map(|need| &need.order.node).collect();
 

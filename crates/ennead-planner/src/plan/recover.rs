@@ -6,10 +6,12 @@
 //! each.
 
 use ennead_components::backup::repository::Target;
-use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO, Restore, UNIT, goal};
+use ennead_components::backup::restore::{Restore, UNIT, goal};
 use ennead_components::backup::{Store, repositories};
 use ennead_components::postgres::{HandOver, Late};
-use ennead_components::{ALL, ComponentAction as _, Context, Subject, backup, etcd, postgres};
+use ennead_components::{
+    ALL, ComponentAction as _, Context, InstanceStatus as _, Subject, backup, etcd, postgres,
+};
 use ennead_model::{
     Blocked, CloudAction, ComponentName, Condition, Gate, Node, NodeName, Plan, Role, ServerFacts,
     Step, StepAction, components,
@@ -30,6 +32,13 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     let mut steps = Steps::new(input, &fleet);
     let databases = databases(&mut steps);
     let goal = goal(target);
+    // Any of them may have an interrupted restore, which must not begin again.
+    for node in &databases {
+        steps.require_status(components::BACKUP, node);
+    }
+    if !steps.blocked.is_empty() {
+        return steps.plan();
+    }
 
     let Some(Leader { node: leader, is_restored, leads }) =
         choose_leader(&steps, &databases, &goal)
@@ -38,6 +47,13 @@ pub fn restore_plan(input: &PlanInput<'_>, target: Option<Target>) -> Plan {
     };
 
     let others: Vec<&Node> = databases.into_iter().filter(|it| it.name != leader.name).collect();
+    for node in &others {
+        // If it is the primary, it has continued with the old data.
+        if is_restored && !leads && steps.may_lead(components::POSTGRES, node) {
+            steps.require_status(components::POSTGRES, node);
+            return steps.plan();
+        }
+    }
     let restore = Restore::of(&steps.context, target);
 
     steps.why = format!("the database goes back to {goal}");
@@ -95,12 +111,11 @@ fn choose_leader<'a>(steps: &Steps<'_>, databases: &[&'a Node], goal: &str) -> O
 
     let mut candidates = Vec::new();
     for &node in databases {
-        let facts =
-            inventory.observation(node.name.as_str(), components::BACKUP).map(|it| &it.facts);
-        let has_replaced =
-            facts.and_then(|facts| facts.get(RESTORED_TO)).is_some_and(|to| to == goal);
-        let is_restoring =
-            facts.and_then(|facts| facts.get(RESTORING_TO)).is_some_and(|to| to == goal);
+        let instance = inventory.observation(node.name.as_str(), components::BACKUP);
+        let status =
+            instance.and_then(|it| backup::Status::of(it).into_known()).unwrap_or_default();
+        let has_replaced = status.restored_to.as_deref() == Some(goal);
+        let is_restoring = status.restoring_to.as_deref() == Some(goal);
         let leads = steps.leads(components::POSTGRES, node);
         // If another node is the primary, it may have continued with the old data.
         let is_restored = has_replaced && (leads || !has_primary);
@@ -214,6 +229,13 @@ pub fn recover_etcd_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     let has_leader = |node: &Node| matches!(role(node), Some(Role::Leader | Role::Follower));
     if fleet.running(components::ETCD).any(has_leader) {
         return steps.plan();
+    }
+
+    for member in fleet.running(components::ETCD) {
+        if steps.may_lead(components::ETCD, member) {
+            steps.require_status(components::ETCD, member);
+            return steps.plan();
+        }
     }
 
     let Some(node) = survivor(&mut steps, components::ETCD, node) else { return steps.plan() };

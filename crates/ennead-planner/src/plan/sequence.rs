@@ -175,6 +175,24 @@ impl<'a> Steps<'a> {
         role.is_some_and(Role::leads)
     }
 
+    /// Like [`Steps::leads`], but also holds for an instance that has not said whether it does.
+    pub(super) fn may_lead(&self, component: &ComponentName, node: &Node) -> bool {
+        let instance = self.input.inventory.observation(node.name.as_str(), component);
+        instance.is_some_and(Observation::may_lead)
+    }
+
+    /// Blocks the plan if a node answers, but does not know the status of its instance.
+    pub(super) fn require_status(&mut self, component: &ComponentName, node: &Node) {
+        let instance = self.input.inventory.observation(node.name.as_str(), component);
+        if let Some(why) = instance.and_then(|it| it.status.why_unknown()) {
+            self.blocked.push(Blocked::new(
+                format!("{component} on {}", node.name),
+                format!("the next step depends on its status, which is unknown: {why}"),
+                "try again; if it stays unknown, repair it, or switch its server off",
+            ));
+        }
+    }
+
     /// Returns whether other steps should wait for an instance. They skip one that does not work
     /// and whose node is about to be removed.
     pub(super) fn counts(&self, component: &ComponentName, node: &NodeName) -> bool {

@@ -1,5 +1,7 @@
 //! Tests what `up` does, and what it leaves alone, after a step has failed on one node.
 
+mod unknown;
+
 use ennead_model::{ComponentName, Digest, NodeName, Observation, components};
 use ennead_planner::plan::{left_undone, render_plan};
 

@@ -12,8 +12,8 @@ use ennead_model::{App, DatabaseName, NodeName, Ref, RefKind};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui::{self, Tone};
 
-pub use self::project::Project;
 pub use self::project::grants::{WiderGrants, access_findings, report_access, wider_grants};
+pub use self::project::{Project, migrate};
 use super::database::{ask, exists, identifier, owner, primary};
 use crate::session::Session;
 

@@ -45,7 +45,16 @@ pub(crate) enum AgentCommand {
     Confirm,
     /// Print this node's state
     Observe,
-    /// Print which components are healthy, as metrics for Prometheus
+    /// Write the health and status of all components, as metrics for Prometheus
+    #[command(hide = true)]
+    Metrics {
+        /// The certificates whose ends to add
+        certificates: Vec<camino::Utf8PathBuf>,
+        /// Print the metrics of this component instead
+        #[arg(long, value_name = "COMPONENT")]
+        of: Option<String>,
+    },
+    /// Print which components are healthy, for the collector of ennead 0.3.0
     Health,
     /// Test the condition on standard input
     Test,
@@ -84,6 +93,14 @@ pub(crate) enum AgentCommand {
     Reach,
     /// Manage the database of a migration, as requested on standard input
     Migration,
+    /// Apply the migration of a Supabase project on standard input, in the sandbox of its owner
+    MigrateProject {
+        /// The options with which psql connects
+        #[arg(last = true)]
+        login: Vec<String>,
+    },
+    /// Print how much the processes that standard input describes have worked
+    Processes,
     /// Cancel an application's migration if queries queue up behind it
     WatchMigration {
         /// Application
@@ -132,6 +149,8 @@ pub(crate) enum AgentCommand {
     Realtime,
     /// Send the webhooks of Supabase's database, in a pod
     Webhooks,
+    /// Record when applications and the database answer
+    Availability,
     /// Run the test client of a drill
     Probe,
     /// Maintain the floating IP, DNS record and certificate of the entry (ingress)
@@ -139,7 +158,7 @@ pub(crate) enum AgentCommand {
         /// Configuration file
         #[arg(long, value_name = "FILE", default_value = "/etc/ennead/entry.toml")]
         config: Utf8PathBuf,
-        /// Print whether the daemon on this node works, and metrics of certificates
+        /// Print whether the daemon on this node works
         #[arg(long, conflicts_with = "config")]
         status: bool,
         /// Replace the ACME account, so that all public certificates are ordered again
@@ -170,6 +189,8 @@ impl AgentCommand {
             self,
             Self::Guard { .. }
                 | Self::Entry { .. }
+                | Self::Availability
+                | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Restore
                 | Self::Realtime
@@ -188,7 +209,10 @@ impl AgentCommand {
             self,
             Self::Guard { .. }
                 | Self::Entry { .. }
+                | Self::Availability
+                | Self::Metrics { .. }
                 | Self::Pools { .. }
+                | Self::Processes
                 | Self::Observe
                 | Self::Health
                 | Self::Volumes(NodeVolumesCommand::Flush)
@@ -207,8 +231,6 @@ pub(crate) enum NodeVolumesCommand {
     Status,
     /// Fail while the mounts differ from the spec
     Check,
-    /// Print the metrics of the volumes
-    Metrics,
     /// Make the volume in the request on standard input usable
     Prepare,
     /// Wait until volumes are mounted
@@ -228,8 +250,6 @@ pub(crate) enum NodeVolumesCommand {
         #[arg(value_parser = task())]
         task: Task,
     },
-    /// Print the metrics of the repositories
-    RepositoryMetrics,
 }
 
 fn task() -> impl TypedValueParser<Value = Task> {

@@ -4,13 +4,15 @@ use std::io::Read as _;
 use std::process::ExitCode;
 
 use camino::Utf8Path;
+use ennead_components::processes::Processes;
 use ennead_database::superuser::Request;
 use ennead_deploy::deploy_keys::gateway::{self, Answer};
 use ennead_deploy::migration::watcher::run as watch;
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{commands, disks, entry, pools, probe, restore, volumes};
+use ennead_node::{availability, commands, disks, entry, pools, probe, restore, volumes};
+use ennead_platform::supabase::migrate;
 use ennead_transfer::restore::load;
 use ennead_transfer::{Event, job};
 use secrecy::ExposeSecret as _;
@@ -37,6 +39,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Health => {
             ui::line(commands::health().await.or_exit(Exit::Internal)?.trim_end());
         }
+        AgentCommand::Metrics { certificates, of } => metrics(certificates, of.as_deref()).await?,
         AgentCommand::Test => commands::test().await.or_exit(Exit::Internal)?,
         AgentCommand::Act { component, verb, arguments } => act(component, verb, arguments).await?,
         AgentCommand::Audit(NodeAuditCommand::Read) => {
@@ -49,18 +52,16 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
         AgentCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
         AgentCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
+        AgentCommand::MigrateProject { login } => migrate_project(login).await?,
+        AgentCommand::Processes => ui::json(&read_input::<Processes>()?.read()),
         AgentCommand::WatchMigration { app, lock_timeout_s } => watch(app, *lock_timeout_s).await?,
-        AgentCommand::Database { socket_directory } => {
-            let request: Request = read_input()?;
-            ui::line(
-                request.execute(socket_directory).await.or_exit(Exit::ApplyFailed)?.to_string(),
-            );
-        }
+        AgentCommand::Database { socket_directory } => ask_database(socket_directory).await?,
         AgentCommand::Relay { socket } => relay(socket).await.or_exit(Exit::ApplyFailed)?,
         AgentCommand::Pools { database, console, certificate, key } => {
             let certificate = certificate.as_deref().zip(key.as_deref());
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
+        AgentCommand::Availability => availability::run().await.or_exit(Exit::Internal)?,
         AgentCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {
@@ -96,6 +97,28 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+async fn metrics(
+    certificates: &[camino::Utf8PathBuf],
+    of: Option<&str>,
+) -> Result<(), CommandError> {
+    let Some(component) = of else {
+        return commands::metrics(certificates).await.or_exit(Exit::Internal);
+    };
+    ui::line(commands::metrics_of(component).await.or_exit(Exit::Internal)?.trim_end());
+    Ok(())
+}
+
+async fn ask_database(socket_directory: &str) -> Result<(), CommandError> {
+    let request: Request = read_input()?;
+    ui::line(request.execute(socket_directory).await.or_exit(Exit::ApplyFailed)?.to_string());
+    Ok(())
+}
+
+async fn migrate_project(login: &[String]) -> Result<(), CommandError> {
+    ui::json(&migrate::run(&read_input()?, login).await);
+    Ok(())
 }
 
 async fn run_entry(config: &Utf8Path, replace_account: bool) -> Result<(), CommandError> {
@@ -174,13 +197,11 @@ async fn run_disks(command: &NodeDisksCommand) -> Result<Exit, CommandError> {
 }
 
 async fn run_volumes(command: &NodeVolumesCommand) -> Result<(), CommandError> {
-    let print = |text: String| text.lines().for_each(ui::line);
     let done = match command {
         NodeVolumesCommand::Run => volumes::run().await,
         NodeVolumesCommand::Flush => volumes::flush().await,
         NodeVolumesCommand::Status => volumes::statuses().map(|all| ui::json(&all)),
         NodeVolumesCommand::Check => volumes::check(),
-        NodeVolumesCommand::Metrics => volumes::metrics().map(print),
         NodeVolumesCommand::Prepare => volumes::prepare(&read_input()?).await,
         NodeVolumesCommand::Mount { volumes } => volumes::mount(volumes).await,
         NodeVolumesCommand::Release { volumes } => volumes::release(volumes).await,
@@ -191,7 +212,6 @@ async fn run_volumes(command: &NodeVolumesCommand) -> Result<(), CommandError> {
         }
         NodeVolumesCommand::Restore => volumes::restore(&read_input()?).await,
         NodeVolumesCommand::Repository { task } => volumes::run_task(*task).await,
-        NodeVolumesCommand::RepositoryMetrics => volumes::repository_metrics().await.map(print),
     };
     done.or_exit(Exit::ApplyFailed)
 }
@@ -245,7 +265,6 @@ async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {
 fn entry_status() -> Result<(), CommandError> {
     let status = entry::Status::read(Utf8Path::new(entry::STATUS_FILE), now());
     let status = status.or_exit(Exit::Internal)?;
-    ui::line(status.metrics().trim_end());
     status.require_health().or_exit(Exit::Internal)
 }
 

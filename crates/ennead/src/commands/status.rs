@@ -259,8 +259,7 @@ fn print_warnings(status: &Status) {
     warnings.extend(status.unfinished_lockout.clone());
     for node in &status.nodes {
         for instance in &node.components {
-            let Some(component) = ennead_components::find(&instance.name) else { continue };
-            warnings.extend((component.warnings)(&node.name, &instance.facts));
+            warnings.extend(instance.warnings.iter().cloned());
         }
     }
 

@@ -456,25 +456,32 @@ async fn running_costs(session: &Session) -> Option<String> {
     })
 }
 
-/// Gives applications time to start the replicas that the run has moved or restarted, and returns
-/// the latest inventory.
+/// Gives applications time to start the replicas that the run has moved or restarted, and
+/// observers time to answer. Returns the latest inventory.
 async fn wait_for_replicas(
     session: &Session,
     inventory: Inventory,
     cancel: &CancellationToken,
 ) -> Inventory {
-    if short_of_replicas(&inventory).is_none() {
-        return inventory;
-    }
+    let Some(what) = awaited(&inventory) else { return inventory };
 
     let nodes: Vec<&Node> = session.spec().fleet.nodes.values().collect();
-    let judge = |now: &Inventory| match short_of_replicas(now) {
-        Some(apps) => Err(apps.to_owned()),
+    let judge = |now: &Inventory| match awaited(now) {
+        Some(what) => Err(what.to_owned()),
         None => Ok(now.clone()),
     };
     let waiting = Box::pin(observe_until(session, &nodes, REPLICAS_MAX, RECHECK_PAUSE, judge));
-    let waited = tell_while("waiting for replicas to become ready", waiting);
+    let waited = tell_while(what, waiting);
     cancel.run_until_cancelled(waited).await.and_then(Result::ok).unwrap_or(inventory)
+}
+
+fn awaited(inventory: &Inventory) -> Option<&'static str> {
+    for node in inventory.nodes.values().filter_map(|it| it.known()) {
+        if node.components.values().any(|it| it.is_healthy() && it.status.known().is_none()) {
+            return Some("waiting for all components to report their status");
+        }
+    }
+    short_of_replicas(inventory).map(|_| "waiting for replicas to become ready")
 }
 
 /// Observes and plans. If the only reason to send orders is that instances seem unhealthy, it

@@ -101,22 +101,21 @@ pub(super) fn databases(status: &Status) -> Vec<Database> {
         else {
             continue;
         };
-        let fact = |name| db.facts.get(name).map(String::as_str);
-        let replication = match (fact("replicas"), fact("streaming"), fact("lag_bytes")) {
+        let own: ennead_components::postgres::Status =
+            serde_json::from_value(db.facts.clone().into()).unwrap_or_default();
+        let replication = match (own.replicas, own.streaming, own.lag_bytes) {
             (Some(replicas), ..) => format!("{replicas} replicas follow"),
-            (None, Some("true"), Some("0") | None) => "up to date".to_owned(),
-            (None, Some("true"), Some(lag)) => {
-                format!("{} KiB behind", lag.parse::<u64>().unwrap_or_default().div_ceil(1024))
-            }
-            (None, Some(_), _) => "does not follow".to_owned(),
-            (None, None, _) => "unknown".to_owned(),
+            (None, Some(true), Some(0)) => "up to date".to_owned(),
+            (None, Some(true), Some(lag)) => format!("{} KiB behind", lag.div_ceil(1024)),
+            (None, Some(false), _) => "does not follow".to_owned(),
+            (None, ..) => "unknown".to_owned(),
         };
 
         databases.push(Database {
             server: node.name.clone(),
             role: db.role.as_ref().map_or("unknown", Role::as_str).to_owned(),
             replication,
-            connections: fact("connections").unwrap_or("-").to_owned(),
+            connections: own.connections.map_or("-".to_owned(), |count| count.to_string()),
         });
     }
 

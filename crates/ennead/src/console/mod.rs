@@ -29,7 +29,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::ui;
+use crate::{availability, ui};
 
 /// Pause between two checks whether a page is open.
 const POLL_PAUSE: Duration = Duration::from_millis(200);
@@ -87,9 +87,20 @@ async fn observe(
             () = servers::keep_looking(&session, shown) => return,
             () = metrics::keep_asking(&session, shown) => return,
             () = data::keep_asking(&session, shown) => return,
+            () = keep_reading_availability(&session, shown) => return,
             () = boards::keep_answering(&session, &mut questions) => return,
         };
         session = changed;
+    }
+}
+
+/// Keeps the "Availability" page up to date. Never returns.
+async fn keep_reading_availability(session: &Session, shown: &Shown) {
+    loop {
+        wait_for_visitors(shown).await;
+        let sections = availability::sections(session, None).await;
+        change(shown, |model| model.availability = sections.into());
+        clock::pause_for(Duration::from_mins(1)).await;
     }
 }
 

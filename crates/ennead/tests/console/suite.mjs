@@ -26,4 +26,8 @@ await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).press(
 await page.getByText(`${app} runs its previous version again.`).waitFor(minutes(5));
 await look("the applications");
 
+await open("Availability");
+await page.getByRole("row", { name: "Database, writes this month" }).waitFor(minutes(2));
+await look("the availability");
+
 await finish();

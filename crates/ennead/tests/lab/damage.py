@@ -23,7 +23,7 @@ def sql(text, database="shop", role="shop", check=True):
 def metrics(name):
     """Returns the series of a metric, as the node exporter gets them."""
     run("ennead", "node", "act", "postgres", "survey", user="root")
-    lines = run("sh", "-eu", "/srv/samples", user="root").stdout.splitlines()
+    lines = run("ennead", "node", "metrics", "--of", "postgres", user="root").stdout.splitlines()
     for line in lines:
         assert re.fullmatch(r'ennead_\w+(\{(\w+="[\w.?-]+",?)+\})? [\d.-]+', line), line
     pairs = [line.split(" ") for line in lines if line.startswith(f"ennead_{name}{{")]
@@ -85,8 +85,6 @@ class Tests(unittest.TestCase):
         sql("ALTER SYSTEM SET archive_command = '/bin/true'; ALTER SYSTEM SET work_mem = '1GB'", role="postgres")
 
         self.assertEqual(set(metrics("setting_overridden")), {"archive_command", "work_mem"})
-        with open("/srv/observe.sql") as query:
-            self.assertEqual(json.loads(sql(query.read(), "postgres", "postgres"))["overridden"], "archive_command, work_mem")
 
     def test_a_changed_collation_counts_until_it_is_repaired(self):
         sql('CREATE TABLE words (a text UNIQUE, b text COLLATE "de-x-icu" UNIQUE)')

@@ -149,7 +149,7 @@ def prepare():
     subprocess.run(["ip", "link", "set", "lo", "mtu", "1500"], check=True)
 
     config = Path("/etc/haproxy/public.cfg")
-    text = re.sub(r".*10\.1\.0\.99.*\n", "", config.read_text()).replace(":8080", ":8081 no-check")
+    text = re.sub(r".*10\.1\.0\.99.*\n| no-check track \S+", "", config.read_text()).replace(":8080", ":8081 no-check")
     # The limits must do it, and a slow machine must not matter: no timeout ends a connection.
     config.write_text(re.sub(r"(timeout (client|connect|http-request|http-keep-alive)) .*", r"\1 10m", text))
     wait = Path("/etc/haproxy/wait.lua")

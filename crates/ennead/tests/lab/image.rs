@@ -66,11 +66,7 @@ fn no_function_of_an_owner_runs_with_more_rights() {
 
 #[test]
 fn damage_is_found_and_repaired() {
-    let files = [
-        "../ennead-components/src/postgres/templates/samples",
-        "../ennead-components/src/postgres/observe.sql",
-    ];
-    run_in_image("damage.py", &files);
+    run_in_image("damage.py", &[]);
 }
 
 #[test]
@@ -146,7 +142,7 @@ fn only_a_pod_that_asks_logs_in_without_tls_and_its_worker_encrypts() {
 #[test]
 fn logical_readers_and_their_slots_outlast_failures() {
     let files = [
-        "../ennead-components/src/postgres/templates/samples",
+        "../ennead-components/src/postgres/observe.sql",
         "../ennead-components/src/postgres/templates/roles.sql",
         "../ennead-components/src/postgres/templates/end-readers",
     ];
@@ -204,7 +200,6 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     let files = [
         "../ennead-platform/src/supabase/project/has-tables.sql",
         "../ennead-platform/src/supabase/project/history.sql",
-        "../ennead-platform/src/supabase/project/migrate.sh",
         "../ennead-platform/src/supabase/sign-out.sql",
         "tests/lab/migrations",
         adapted.to_str().unwrap(),

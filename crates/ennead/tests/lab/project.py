@@ -20,10 +20,14 @@ def wait_for(query):
 
 
 def migrate(version, text, lost_bytes=0, original=None):
-    original = original or text
-    sizes = [str(len(original.encode())), str(len(text.encode()) + lost_bytes)]
+    """Returns how it has ended, and the error."""
+    order = json.dumps(dict(file=f"{version}_a_b.sql", original=original or text, adapted=text))
     login = ["-U", "as-supabase", "-d", "supabase"]
-    return run("bash", "/srv/migrate.sh", f"{version}_a_b.sql", *sizes, *login, stdin=original + text, check=False)
+    done = run("ennead", "node", "migrate-project", "--", *login, stdin=order[:len(order) - lost_bytes], check=False)
+    if done.returncode:
+        return done.returncode, done.stderr
+    answer = json.loads(done.stdout)
+    return answer.get("Err", answer).popitem()
 
 
 def recorded(version):
@@ -44,8 +48,8 @@ def setUpModule():
         original, adapted = (Path("/srv", directory, name).read_text() for directory in ["migrations", "adapted"])
         send_requests(name)
         version = name.split("_")[0]
-        error = migrate(version, adapted, original=original).stderr
-        assert (error, recorded(version)) == ("", f"a_b|{original.strip()}"), f"{name}: {error}"
+        _, error = migrate(version, adapted, original=original)
+        assert (error, recorded(version)) == (None, f"a_b|{original.strip()}"), f"{name}: {error}"
     assert sql("\\i /srv/has-tables.sql") == "t"
     send_requests("roles")
     deploy()
@@ -79,7 +83,7 @@ class Migrations(unittest.TestCase):
 
     def test_one_is_recorded_with_its_text(self):
         text = "SET search_path = ''; SELECT 'é\\ `id`', net.http_get(NULL) WHERE false -- the end"
-        self.assertEqual(migrate(1, text).stderr, "")
+        self.assertEqual(migrate(1, text), ("Ok", None))
         self.assertEqual(recorded(1), f"a_b|{text}")
 
     def test_one_that_fails_leaves_nothing(self):
@@ -89,17 +93,17 @@ class Migrations(unittest.TestCase):
             ("\\! touch /tmp/ran", 0, "restricted"),
             ("SELECT `touch /tmp/ran` \\g |touch /tmp/ran", 0, "restricted"),
             ("\\unrestrict key", 0, "wrong key"),
-            ("", 1, "incomplete"),
+            ("", 1, "not a request"),
         ]:
-            done = migrate(2, f"CREATE TABLE two ();\n{text}", lost_bytes)
-            self.assertIn(error, done.stderr)
-            self.assertEqual((done.returncode, recorded(2), sql("SELECT to_regclass('two')")), (1, "", ""))
+            end, why = migrate(2, f"CREATE TABLE two ();\n{text}", lost_bytes)
+            self.assertIn(error, why)
+            self.assertEqual((end, recorded(2), sql("SELECT to_regclass('two')")), (2 if lost_bytes else "RolledBack", "", ""))
         self.assertFalse(os.path.exists("/tmp/ran"))
 
     def test_an_index_is_built_concurrently_but_nothing_runs_twice(self):
-        self.assertEqual(migrate(3, "CREATE TABLE three (n int); CREATE INDEX CONCURRENTLY ON three (n);").stderr, "")
-        done = migrate(4, "INSERT INTO three VALUES (1); COMMIT; BEGIN; CREATE INDEX CONCURRENTLY ON three (n);")
-        self.assertEqual((done.returncode, recorded(4), sql("SELECT count(*) FROM three")), (75, "", "1"))
+        self.assertEqual(migrate(3, "CREATE TABLE three (n int); CREATE INDEX CONCURRENTLY ON three (n);"), ("Ok", None))
+        end, _ = migrate(4, "INSERT INTO three VALUES (1); COMMIT; BEGIN; CREATE INDEX CONCURRENTLY ON three (n);")
+        self.assertEqual((end, recorded(4), sql("SELECT count(*) FROM three")), ("Unknown", "", "1"))
 
     def test_queries_get_past_one_that_waits_for_a_lock(self):
         sql("CREATE TABLE five ()")
@@ -128,14 +132,14 @@ class Migrations(unittest.TestCase):
 
     def test_what_follows_a_rollback_does_not_run_twice(self):
         sql("CREATE TABLE seven (n int); INSERT INTO seven VALUES (5)")
-        done = migrate(7, "ROLLBACK; UPDATE seven SET n = n * 100; BEGIN; CREATE INDEX CONCURRENTLY ON seven (n);")
-        self.assertEqual((sql("TABLE seven"), done.returncode, recorded(7)), ("500", 75, ""))
+        end, _ = migrate(7, "ROLLBACK; UPDATE seven SET n = n * 100; BEGIN; CREATE INDEX CONCURRENTLY ON seven (n);")
+        self.assertEqual((sql("TABLE seven"), end, recorded(7)), ("500", "Unknown", ""))
 
     def test_one_whose_outcome_cannot_be_asked_does_not_count_as_rolled_back(self):
         self.addCleanup(sql, 'ALTER ROLE "as-supabase" LOGIN', role="postgres")
         sql("""CREATE FUNCTION lock_out() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'ALTER ROLE "as-supabase" NOLOGIN';
             GRANT EXECUTE ON FUNCTION lock_out TO PUBLIC""", role="postgres")
-        self.assertEqual(migrate(8, "SELECT public.lock_out(); COMMIT; SELECT 1 / 0;").returncode, 75)
+        self.assertEqual(migrate(8, "SELECT public.lock_out(); COMMIT; SELECT 1 / 0;")[0], "Unknown")
 
 
 class Privileges(unittest.TestCase):

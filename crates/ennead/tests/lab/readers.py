@@ -194,7 +194,7 @@ class Tests(unittest.TestCase):
         for member in MEMBERS:
             # The former primary is still starting.
             wait_until(f"{member} reports the slot", lambda: re.search(
-                r'ennead_slot_bytes\{slot="feed"\} \d', run("sh", "/srv/samples", user="root", **place(member))))
+                r'"name": "feed", "bytes": \d', run("psql", "-XqAtf", "/srv/observe.sql", check=False, **place(member))))
         self.reader()
         sql(primary(), "SELECT pg_create_logical_replication_slot('undeclared', 'pgoutput')")
 

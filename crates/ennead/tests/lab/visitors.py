@@ -182,6 +182,18 @@ def metrics_are_hidden():
             assert read(connection)[0] == (404 if path in hidden else 503), path[-30:]
 
 
+def the_rest_api_gets_only_small_bodies():
+    def status(size, *options):
+        curl = ["curl", "-sk", "--noproxy", "*", "--interface", WORKER, "-o", "/dev/null", "-w", "%{http_code}", *options]
+        curl += ["-H", "Host: api.example.com", "-H", "apikey: @{supabase-key:anon}", f"https://{BALANCER}/rest/v1/notes"]
+        return int(subprocess.run(curl, input=bytes(size), capture_output=True).stdout)
+
+    # Without a replica, 503 means that the load balancer let the request pass. `-T -` sends no length.
+    for version in ["--http1.1", "--http2"]:
+        got = [status(size, version, *how) for how in [["--data-binary", "@-"], ["-T", "-"]] for size in [1000, 3 << 20]]
+        assert [status(0, version), *got] == [503, 503, 413, 503, 411], (version, got)
+
+
 def schemes():
     assert ask(PROXY, headers=["X-Forwarded-Proto: http"])[1]["location"] == "https://app.example.com/api/echo"
     assert ask(PROXY, headers=["X-Forwarded-Proto: http"], port=80)[0] == 301
@@ -364,6 +376,7 @@ if __name__ == "__main__":
     addresses(log)
     long_fields_leave_their_line_in_the_log(log)
     metrics_are_hidden()
+    the_rest_api_gets_only_small_bodies()
     schemes()
     challenges()
     host_names()

@@ -191,7 +191,7 @@ class Tests(unittest.TestCase):
         self.addCleanup(kill, daemon)
         run("sh", "-ec", "sync -f .; printf new > created; printf new > part; mv part renamed; printf new 1<> database", cwd=DATA)
         wait_for_flush()
-        self.assertRegex(ennead("metrics").stdout, r'unflushed_seconds{volume="notes"} \d')
+        self.assertRegex(run("ennead", "node", "metrics", "--of", "volumes").stdout, r'unflushed_seconds{volume="notes"} \d')
 
         daemon.send_signal(signal.SIGSTOP)
         os.waitpid(daemon.pid, os.WUNTRACED)
@@ -207,7 +207,7 @@ class Tests(unittest.TestCase):
         self.assertEqual(run("grep", "-r", "-H", "", ".", cwd=DATA).stdout.count(":new"), 3)
         self.assertEqual(run("cat", f"{DATA}/late", check=False).stdout, "")
         self.assertIn("Input/output error", json.loads(ennead("status").stdout)[0]["write_error"][1])
-        self.assertIn("write_error_seconds", ennead("metrics").stdout)
+        self.assertIn("write_error_seconds", run("ennead", "node", "metrics", "--of", "volumes").stdout)
 
     def test_the_frozen_pass_leaves_unchanged_files_out_and_restores_to_its_moment(self):
         for directory in ["flat", "cold [*]", "moved/deep", "gone", "replaced"]:
@@ -343,7 +343,7 @@ class Tests(unittest.TestCase):
         run("mount", "-o", "remount,size=128M", "/srv")
         task("prove")
         self.assertEqual(os.listdir("/srv"), [])
-        end = re.search(r'end_seconds{task="prove"} (\d+)', ennead("repository-metrics").stdout)
+        end = re.search(r'end_seconds{task="prove"} (\d+)', run("ennead", "node", "metrics", "--of", "volume-backup").stdout)
         self.assertLess(time.time() - int(end[1]), 3600)
 
 

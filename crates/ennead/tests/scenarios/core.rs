@@ -1,5 +1,6 @@
 //! The scenario of every `./test`: the life of a small platform, from `up` to `down`.
 
+use super::availability::expect_a_record;
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::recover::wait_for_a_backup;
@@ -64,12 +65,19 @@ pub(super) fn checks() -> Checks {
         assert_eq!(lab.on_ok("core-3", BUSY_ENTRY), "1\n0\n");
     });
 
+    checks.after(
+        &deployed,
+        "an observer that fails is named, and silences no metric",
+        fail_an_observer,
+    );
+
     checks.around_drill(
         "the guard fences a primary without power, and no write is lost",
         "power-loss --rto-limit 300",
         expect_a_fence,
     );
 
+    checks.after(&deployed, "the report has a record of availability", expect_a_record);
     checks.after(&deployed, "a restore brings a dropped table back", restore);
 
     checks.run("`down` deletes everything", |lab| {
@@ -81,6 +89,31 @@ pub(super) fn checks() -> Checks {
     });
 
     checks
+}
+
+fn fail_an_observer(lab: &TestLab) {
+    let collect = "systemctl restart ennead-metrics && cat /var/lib/ennead-metrics/*.prom";
+    let report = "/var/lib/pgbackrest/proof.json";
+    lab.on_ok("core-4", collect);
+
+    let metrics = lab.on_ok("core-4", &format!("echo damaged > {report}; {collect}"));
+    let status = lab.place.ennead(&["status"]).out;
+    lab.on_ok("core-4", &format!("rm {report}"));
+
+    for text in ["unknown: backup on core-4", report, "NOT healthy"] {
+        assert!(status.contains(text), "no {text:?} in {status}");
+    }
+    for series in [
+        r#"ennead_component_unknown{component="backup"} 1"#,
+        r#"ennead_app_replicas{app="visits"}"#,
+        r#"ennead_logs_lines{node="core-1"}"#,
+        "ennead_backup_end_seconds",
+        "ennead_certificate_end_seconds",
+        "ennead_disk_reserve_bytes",
+        "ennead_pooler_waiting_clients",
+    ] {
+        assert!(metrics.contains(series), "no {series} in {metrics}");
+    }
 }
 
 pub(super) fn deploy(lab: &TestLab) {

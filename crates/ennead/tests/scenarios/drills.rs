@@ -5,6 +5,7 @@
 
 use serde_json::Value;
 
+use super::availability::{switch_all_off, switch_the_site_with_prometheus_off};
 use super::checks::Checks;
 use super::core::{deploy, expect_a_fence};
 use super::home::{AWAY, are_at_home, begin};
@@ -39,6 +40,9 @@ pub(super) fn checks() -> Checks {
         },
     );
     checks.drill("faults follow each other", "soak --for 1m --seed 345 --app visits");
+
+    checks.run("availability: all servers off for five minutes", switch_all_off);
+    checks.run("availability: the site with Prometheus off", switch_the_site_with_prometheus_off);
 
     checks
 }

@@ -15,6 +15,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod availability;
 mod backups;
 mod bucket;
 mod changes;

@@ -72,9 +72,10 @@ pub(super) fn checks() -> Checks {
         lab.place.ennead(&["audit", "report"]).expect_code(0);
         let page = lab.place.get("report.html");
         for part in [
-            "<td>Load balancers, entry public",
-            "<td>Application visits",
-            "of the period are recorded",
+            "<td>Database, writes</td><td>this year",
+            "<td>Application visits</td><td>this month",
+            "<tr><td>visits</td>",
+            "Application visits: unknown before",
             "<td>deploy visits",
             "<td>update",
             "/var/lib/postgresql",

@@ -47,7 +47,12 @@ pub(super) fn checks() -> Checks {
     checks.drill("the drill of a switchover fails no write", "switchover --rto-limit 300");
 
     checks.run("a pooler that is never released goes on by itself", |lab| {
-        lab.on_ok("core-1", "systemd-run --unit stuck /etc/patroni/hold-clients sleep 600");
+        // This `patronictl` freezes the action that has started it.
+        let stuck = r#"set -e; mkdir -p /opt/stuck; cd /opt/stuck
+            printf '#!/bin/sh\nkill -STOP $PPID\n' > patronictl; chmod +x patronictl
+            systemd-run --unit stuck --setenv "PATH=/opt/stuck:$PATH" \
+                /usr/local/bin/ennead node act postgres switch-over '{"node":"core-1"}'"#;
+        lab.on_ok("core-1", stuck);
         wait_until("the pooler holds its clients", || {
             lab.on_ok(WORKER, &format!("{CONSOLE} 'SHOW STATE'")).contains("paused|yes")
         });

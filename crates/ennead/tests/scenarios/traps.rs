@@ -80,7 +80,7 @@ pub(super) fn export_and_import(lab: &TestLab, database: &str) {
 }
 
 pub(super) fn run_the_hourly_checks(lab: &TestLab) {
-    let survey = "systemctl start ennead-survey && cat /run/ennead-survey.prom";
+    let survey = "systemctl start ennead-survey && ennead node metrics --of postgres";
     let metrics = lab.on_ok(&lab.primary(), survey);
     assert!(metrics.contains("bait_id_seq"), "{metrics}");
     expect_no_strike(lab, &["status"]);

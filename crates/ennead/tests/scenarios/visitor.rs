@@ -8,17 +8,19 @@ use super::core::{sql, visit_at};
 use super::lab::{TestLab, wait_until};
 use crate::support::command_output;
 
+/// Stops a visitor's thread, also if the check panics.
+pub(super) struct Stop<'a>(pub(super) &'a AtomicBool);
+
+impl Drop for Stop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
 /// Makes a change while a visitor writes through each site in turn, without retries. Fails if an
 /// acknowledged row is lost, or if a site does not write afterwards. Pauses depend on this machine,
 /// so they are only printed.
 pub(super) fn while_writing(lab: &TestLab, change: impl FnOnce()) {
-    struct Stop<'a>(&'a AtomicBool);
-    impl Drop for Stop<'_> {
-        fn drop(&mut self) {
-            self.0.store(true, Ordering::Relaxed);
-        }
-    }
-
     let (addresses, stop) = (lab.addresses(), AtomicBool::new(false));
     let write_at = |address: &str| {
         let (mut acknowledged, mut failed, mut longest) = (Vec::new(), 0, Duration::ZERO);

@@ -25,6 +25,10 @@ inhibit_rules:
   - source_matchers: [alertname = ServiceDown]
     target_matchers: [alertname = ServiceSilent]
     equal: [instance, job]
+  # What is unknown is not healthy either: one alert is enough.
+  - source_matchers: [alertname = ComponentUnknown]
+    target_matchers: [alertname = ComponentUnhealthy]
+    equal: [instance, component]
   # The service that expects the heartbeat raises the alarm instead.
   - source_matchers: [alertname = AlertsUndelivered]
     target_matchers: [alertname = Heartbeat]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::kubernetes::minor;
+use ennead_components::{InstanceStatus as _, base};
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{
     ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeAction,
@@ -247,26 +247,25 @@ impl State {
                 Health::Unhealthy { why: "its condition does not hold".to_owned() }
             };
 
-            let mut facts = BTreeMap::new();
-            facts.extend(instance.other_minor.map(|it| (minor::FACT.to_owned(), it.to_string())));
-            if name == components::BASE {
-                let updates = machine.is_some_and(|it| it.updates);
-                facts.insert("updates".to_owned(), (if updates { "3" } else { "0" }).to_owned());
-                if machine.is_some_and(|it| it.needs_reboot) {
-                    facts.insert("reboot".to_owned(), "a newer kernel is installed".to_owned());
+            let status = match machine {
+                Some(machine) if name == components::BASE => {
+                    let updates = Some(if machine.updates { 3 } else { 0 });
+                    let reboot = machine.needs_reboot.then(|| "a newer kernel is installed".into());
+                    base::Status { updates, reboot, ..base::Status::default() }.to_known()
                 }
-            }
-            if name == components::BACKUP {
-                facts.extend(machine.and_then(|it| it.restored.as_ref()).map(Restored::fact));
-            }
+                Some(machine) if name == components::BACKUP => {
+                    machine.restored.as_ref().map(Restored::status).unwrap_or_default().to_known()
+                }
+                _ => Known::Known(serde_json::Value::Null),
+            };
 
             let observation = Observation {
                 applied: instance.applied.clone(),
                 outline: instance.outline.clone(),
                 drift: instance.drift.clone(),
-                health: Known::Known(health),
                 role: self.role(name, node),
-                facts,
+                installed: instance.other_minor.map(|it| it.to_string()),
+                ..Observation::new(Known::Known(health), status)
             };
             (name.clone(), observation)
         });

@@ -1,7 +1,7 @@
 //! Simulates the restore of databases.
 
 use ennead_components::backup::Action;
-use ennead_components::backup::restore::{RESTORED_TO, RESTORING_TO};
+use ennead_components::backup::Status;
 use ennead_model::{NodeName, components};
 
 use super::State;
@@ -16,9 +16,10 @@ pub(super) struct Restored {
 
 impl Restored {
     /// Returns what the node reports about it.
-    pub(super) fn fact(&self) -> (String, String) {
-        let name = if self.is_in_place { RESTORED_TO } else { RESTORING_TO };
-        (name.to_owned(), self.to.clone())
+    pub(super) fn status(&self) -> Status {
+        let to = Some(self.to.clone());
+        let (restored_to, restoring_to) = if self.is_in_place { (to, None) } else { (None, to) };
+        Status { restoring_to, restored_to, ..Status::default() }
     }
 }
 

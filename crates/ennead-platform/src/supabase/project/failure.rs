@@ -3,15 +3,24 @@
 use ennead_host::{Output, one_line};
 use ennead_spec::Migration;
 use ennead_terminal::error::CommandError;
+use ennead_terminal::exit_code::Exit;
+use serde::{Deserialize, Serialize};
 
-/// The exit statuses of `migrate.sh` that prove that nothing of the migration is committed.
-const ROLLED_BACK: i32 = 1;
-const STAYS_LOCKED: i32 = 73;
+/// Why a migration is not applied, with the errors of `psql`.
+#[derive(Serialize, Deserialize)]
+pub enum Failure {
+    /// Nothing of it is committed.
+    RolledBack(String),
+    /// The same, because a table stays locked.
+    StaysLocked,
+    /// A part of it may be committed.
+    Unknown(String),
+}
 
-/// The hint for those.
+/// The hint if nothing of the migration is committed.
 const NOT_APPLIED: &str =
     "the migrations before it are applied; the next deploy continues with this one";
-/// The hint for any other exit status.
+/// The hint for any other failure.
 pub(super) const PARTLY_APPLIED: &str = "the migration may be partly applied, and the next deploy \
                                          will rerun it unless \
                                          `supabase_migrations.schema_migrations` lists it: first \
@@ -30,11 +39,28 @@ pub(super) fn before(migration: &Migration, why: &str) -> CommandError {
         .hint(NOT_APPLIED)
 }
 
-/// Returns the error for the output of `migrate.sh`.
-pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
+/// Reads the node's answer.
+pub(super) fn read(output: &Output) -> Result<(), Failure> {
+    match serde_json::from_slice(&output.stdout) {
+        Ok(answer) => answer,
+        // The order has arrived incomplete.
+        Err(_) if output.status == Exit::Usage as i32 => {
+            Err(Failure::RolledBack(output.stderr_tail()))
+        }
+        Err(_) => Err(Failure::Unknown(output.stderr_tail())),
+    }
+}
+
+/// Returns the error for a migration that has failed.
+pub(super) fn explain(migration: &Migration, failure: &Failure) -> CommandError {
+    let (stderr, last_hint) = match failure {
+        Failure::RolledBack(stderr) => (stderr.as_str(), NOT_APPLIED),
+        Failure::StaysLocked => ("", NOT_APPLIED),
+        Failure::Unknown(stderr) => (stderr.as_str(), PARTLY_APPLIED),
+    };
+
     // Further lines quote the statement, and the value of such a setting may be a secret.
     let shown = if migration.app_settings().is_empty() { 12 } else { 1 };
-    let stderr = String::from_utf8_lossy(&output.stderr);
     let stderr = stderr.lines().filter(|line| !line.starts_with("LOCATION:")).take(shown);
     let stderr = one_line(&stderr.collect::<Vec<_>>().join("\n"));
 
@@ -43,7 +69,7 @@ pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
         CommandError::failed(message)
     };
     let error = match parse(&stderr) {
-        _ if output.status == STAYS_LOCKED => {
+        _ if matches!(failure, Failure::StaysLocked) => {
             failed("", "it was cancelled while it waited for a lock")
                 .hint("a long transaction uses the table; try again when it has ended")
         }
@@ -57,11 +83,12 @@ pub(super) fn explain(migration: &Migration, output: &Output) -> CommandError {
         }
     };
 
-    error.hint(if matches!(output.status, ROLLED_BACK | STAYS_LOCKED) {
-        NOT_APPLIED
-    } else {
-        PARTLY_APPLIED
-    })
+    error.hint(last_hint)
+}
+
+/// Returns whether a statement of the migration has failed with this code.
+pub(super) fn has_code(stderr: &str, wanted: &str) -> bool {
+    stderr.lines().filter_map(parse).any(|(_, code, _)| code == wanted)
 }
 
 /// Returns the last line of the failed statement, the error's code, and its message. psql's own
@@ -122,8 +149,7 @@ mod tests {
 
         let fail_at = |line: usize| {
             let log = format!("psql:migration:{line}: ERROR:  42501: denied\nLOCATION:  acl.c:5\n");
-            let error =
-                explain(&migration, &Output { status: 1, stdout: Vec::new(), stderr: log.into() });
+            let error = explain(&migration, &Failure::RolledBack(log));
             assert_eq!(error.message, format!("the migration 1_a.sql:{line} failed: denied"));
             format!("{error:?}")
         };

@@ -3,6 +3,7 @@
 mod extensions;
 mod failure;
 pub(super) mod grants;
+pub mod migrate;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -239,18 +240,18 @@ impl Owner<'_> {
         let applying = format!("supabase: applying {}", migration.file);
         say_with_time(&applying);
 
-        let (original, adapted) = (&migration.text, migration.adapted());
-        let script = Command::new("bash")
-            .args(["-c", include_str!("migrate.sh"), "bash", &migration.file])
-            .args([original.len().to_string(), adapted.len().to_string()])
+        let (file, original) = (migration.file.clone(), migration.text.clone());
+        let order = migrate::Order { file, original, adapted: migration.adapted() };
+        let script = Command::new("/usr/local/bin/ennead")
+            .args(["node", "migrate-project", "--"])
             .args(["--host", SOCKET_DIRECTORY, "--dbname", DATABASE]);
-        let script = log_in(script, Some(&self.role)).stdin(format!("{original}{adapted}"));
+        let script = log_in(script, Some(&self.role)).stdin(json!(order).to_string());
 
         let script = script.deadline(MIGRATION_MAX);
         let ran = tell_while(&applying, self.session.pool().run(self.primary, &script)).await;
         let output =
             ran.or_exit(Exit::ApplyFailed).map_err(|it| it.hint(failure::PARTLY_APPLIED))?;
-        if output.success() { Ok(()) } else { Err(failure::explain(migration, &output)) }
+        failure::read(&output).map_err(|it| failure::explain(migration, &it))
     }
 
     /// Creates the buckets of `config.toml`, or gives them its settings.

@@ -1,15 +1,16 @@
 //! `ennead audit report`: one page for a manager or an auditor, from what the platform has
 //! recorded.
 
-mod availability;
+mod requests;
 
 use std::collections::BTreeMap;
 
 use ennead_audit::{Ending, Run, Verdict};
 use ennead_components::backup::prove::Outcome;
+use ennead_components::{InstanceStatus as _, disks};
 use ennead_console::report::{Report, Section};
 use ennead_host::{clock, files};
-use ennead_model::{Inventory, components};
+use ennead_model::{Inventory, Known, components};
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, backups};
@@ -20,7 +21,7 @@ use crate::cli::audit::ReportArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::people::{Way, Ways};
-use crate::ui;
+use crate::{availability, ui};
 
 pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
@@ -46,8 +47,11 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
         let drills = "Failures that were caused on purpose. The directory `evidence` has their measurements.";
         let updates = "Updates of the operating system, and replaced servers.";
         let deploys = "New versions of applications, and rollbacks.";
+        let [totals, outages] = availability::sections(&session, Some(args.since.into())).await;
         Ok::<_, CommandError>(vec![
-            availability::section(&session, seconds).await,
+            totals,
+            outages,
+            requests::section(&session, seconds).await,
             changes("Drills", drills, recent(), &["drill"]),
             restore_tests(&session).await,
             changes("Restores", "Restores that operators started.", recent(), &["restore"]),
@@ -152,11 +156,11 @@ async fn access(global: &Global, session: &Session) -> Result<Section, CommandEr
 fn encryption(session: &Session, inventory: &Inventory) -> Section {
     let about = "As each server reports it now. Backups and the secrets file are always encrypted. Images and metrics are not.";
     let row = |node: &ennead_model::NodeName| {
-        let dirs = inventory
-            .observation(node.as_str(), components::DISKS)
-            .and_then(|it| it.facts.get("encrypted"));
-        let text = match dirs.filter(|it| !it.is_empty()) {
-            Some(dirs) => dirs.replace(' ', ", "),
+        let instance = inventory.observation(node.as_str(), components::DISKS);
+        let text = match instance.map(disks::Status::of) {
+            Some(Known::Known(status)) if status.encrypted.is_empty() => "none".to_owned(),
+            Some(Known::Known(status)) => status.encrypted.join(", "),
+            Some(Known::Unknown { why }) => format!("unknown: {why}"),
             None if inventory.answers(node) => "none".to_owned(),
             None => "unknown: it does not answer".to_owned(),
         };

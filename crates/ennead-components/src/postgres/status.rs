@@ -1,0 +1,172 @@
+//! The status of a PostgreSQL instance, with its warnings and metrics.
+
+use std::collections::BTreeMap;
+
+use ennead_database::superuser::{Risks, Surveyed};
+use ennead_model::Role;
+use serde::{Deserialize, Serialize};
+
+use super::catch_up::{NEAR, describe};
+use super::checksums::Failures;
+use super::{RunningShare, survey};
+use crate::status::{InstanceStatus, Metrics};
+
+/// From this many bytes of WAL for a replica that is away, `status` warns.
+const KEPT_WARNING: i64 = 64 << 20;
+
+/// Mostly the row of `observe.sql`. A replica that cannot be queried yet has only `copy` or
+/// `lag_bytes`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Status {
+    pub version: Option<String>,
+    pub timeline: Option<u32>,
+    pub connections: Option<u32>,
+    /// The connections of each database.
+    pub shares: BTreeMap<String, RunningShare>,
+    /// The names of the settings from `ALTER SYSTEM`. Their values may be secret.
+    pub overridden: Vec<String>,
+    /// A line for each setting that waits for a restart.
+    pub pending: Vec<String>,
+    /// The age of the oldest transaction ID that is not frozen.
+    pub xid_age: Option<u64>,
+    pub slots: Vec<Slot>,
+    /// How much WAL a slot may keep.
+    pub slot_limit_bytes: Option<i64>,
+    pub checksums: Failures,
+    /// The result of the last hourly survey.
+    pub survey: Vec<Surveyed<Risks>>,
+
+    /// How many replicas stream from it; `None` unless it is the primary.
+    pub replicas: Option<usize>,
+    /// The replicas that may confirm a commit.
+    pub synchronous: Vec<String>,
+    /// The WAL segment that could not be archived, if the last attempt failed.
+    pub unarchived: Option<String>,
+    pub following: Vec<Subscription>,
+
+    /// Whether it streams from the primary; `None` unless it is a replica.
+    pub streaming: Option<bool>,
+    pub lag_bytes: Option<u64>,
+    /// Whether it is a replica that has not asked the primary for WAL yet.
+    pub replays_own_wal: bool,
+    /// Describes how far it is in copying the database.
+    pub copy: Option<String>,
+}
+
+/// A replication slot.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Slot {
+    name: String,
+    is_logical: bool,
+    is_active: bool,
+    is_lost: bool,
+    /// How much WAL it keeps.
+    bytes: Option<i64>,
+}
+
+/// How a database follows the source of its import.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Subscription {
+    pub(super) name: String,
+    database: String,
+    is_paused: bool,
+    is_copying: bool,
+    /// The age of the source's last message; `None` while it is not connected.
+    silent_s: Option<i64>,
+    pub(super) error: Option<String>,
+}
+
+const PAUSED: &str = "it was paused because the disk was nearly full";
+
+impl Subscription {
+    fn describe(&self) -> String {
+        let state = match self.silent_s {
+            _ if self.is_paused => format!("{PAUSED}; see docs/guide/move-in.md#disk-space"),
+            None => "it is not connected".to_owned(),
+            _ if self.is_copying => "tables are being copied".to_owned(),
+            Some(seconds) => format!("the last message from there is {seconds} s old"),
+        };
+        let error = self.error.as_ref().map(|error| format!("; it fails: {error}"));
+        format!("{} follows its source: {state}{}", self.database, error.unwrap_or_default())
+    }
+}
+
+impl InstanceStatus for Status {
+    fn role(&self) -> Option<Role> {
+        if self.replicas.is_some() {
+            Some(Role::Primary)
+        } else {
+            self.streaming.map(|_| Role::Replica)
+        }
+    }
+
+    fn drift(&self) -> Vec<String> {
+        self.pending.clone()
+    }
+
+    fn warnings(&self, node: &str) -> Vec<String> {
+        let mut own = Vec::from_iter(self.copy.clone());
+        own.extend(self.lag_bytes.filter(|lag| *lag > NEAR).map(describe));
+        for slot in self.slots.iter().filter(|_| self.role() == Some(Role::Primary)) {
+            let (name, bytes) = (&slot.name, slot.bytes.unwrap_or(0));
+            if slot.is_logical && slot.is_lost {
+                own.push(format!("the slot {name} is lost; its reader must copy the data again"));
+            } else if !slot.is_logical && !slot.is_active && bytes > KEPT_WARNING {
+                own.push(format!(
+                    "it keeps {} MiB of WAL for {}, which is away; beyond {} MiB, that replica has \
+                     to copy the database again",
+                    bytes >> 20,
+                    name.replace('_', "-"),
+                    self.slot_limit_bytes.unwrap_or(0) >> 20
+                ));
+            }
+        }
+        for database in self.checksums.databases.values() {
+            own.push(format!(
+                "{} has damaged pages; see docs/guide/database.md#repair-damage",
+                database.name
+            ));
+        }
+        if !self.overridden.is_empty() {
+            own.push(format!(
+                "ALTER SYSTEM overrides {}; in `ennead ssh {node}`, run `runuser -u postgres -- \
+                 psql -c 'ALTER SYSTEM RESET NAME' -c 'SELECT pg_reload_conf()'`, and use \
+                 `settings` in [components.postgres] instead",
+                self.overridden.join(", ")
+            ));
+        }
+
+        let mut warnings = survey::warnings(&self.survey);
+        warnings.extend(own.iter().map(|text| format!("postgres on {node}: {text}")));
+        warnings.extend(self.following.iter().map(Subscription::describe));
+        if self.unarchived.is_some() {
+            warnings.push(format!(
+                "the newest WAL on {node} does not reach the backups; `ennead ssh {node} -- tail \
+                 /var/log/pgbackrest/*` may show why"
+            ));
+        }
+        warnings
+    }
+
+    fn metrics(&self, to: &mut Metrics) {
+        to.add_some("ennead_database_xid_age", &[], self.xid_age);
+        to.add_some("ennead_slot_limit_bytes", &[], self.slot_limit_bytes);
+        for slot in self.slots.iter().filter(|slot| slot.is_logical) {
+            to.add_some("ennead_slot_bytes", &[("slot", &slot.name)], slot.bytes);
+            to.add_some("ennead_slot_lost", &[("slot", &slot.name)], slot.is_lost.then_some(1));
+        }
+        for Subscription { database, is_paused, error, .. } in &self.following {
+            if let Some(error) = is_paused.then_some(PAUSED).or(error.as_deref()) {
+                to.add("ennead_subscription_fails", &[("database", database), ("error", error)], 1);
+            }
+        }
+        for setting in &self.overridden {
+            to.add("ennead_setting_overridden", &[("setting", setting)], 1);
+        }
+        for database in self.checksums.databases.values() {
+            to.add("ennead_checksum_failures", &[("database", &database.name)], database.failures);
+        }
+        survey::metrics(&self.survey, to);
+    }
+}

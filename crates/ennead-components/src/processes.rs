@@ -1,0 +1,83 @@
+//! Finds the processes of a job in `/proc`, and reads how much they have worked.
+
+use std::os::unix::fs::MetadataExt as _;
+
+use camino::Utf8Path;
+use ennead_host::files;
+use serde::{Deserialize, Serialize};
+
+/// The unit of CPU time in `/proc`. Source: `proc_pid_stat`(5).
+const TICKS_PER_SECOND: u64 = 100;
+
+/// Which processes belong to a job.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Processes {
+    /// Those with this `NAME=VALUE` in their environment.
+    Marked(String),
+    /// Those that replay and save WAL in this data directory.
+    Replaying(String),
+    /// Those that serve sessions on the socket of this data directory.
+    Sessions(String),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Process {
+    pub(crate) id: u32,
+    pub(crate) parent: u32,
+    pub(crate) name: String,
+    /// The sum of its counters, in which a second of CPU time counts like a MiB. Work on
+    /// directories, such as that of `rm`, shows only as CPU time.
+    pub(crate) work: u64,
+}
+
+impl Processes {
+    /// Reads them on this machine; `None` if one cannot be read, as it may be the one that works.
+    pub fn read(&self) -> Option<Vec<Process>> {
+        let names = files::list("/proc".into()).ok()?;
+        let ids = names.iter().filter_map(|name| name.parse().ok());
+        ids.filter(|id| self.include(*id)).map(Process::read).collect()
+    }
+
+    fn include(&self, id: u32) -> bool {
+        match self {
+            Self::Marked(mark) => {
+                read(id, "environ").is_some_and(|all| all.split('\0').any(|it| it == mark))
+            }
+            Self::Replaying(directory) => is_postgres(id, directory, &["startup", "checkpointer"]),
+            Self::Sessions(directory) => is_postgres(id, directory, &["[local]"]),
+        }
+    }
+}
+
+impl Process {
+    fn read(id: u32) -> Option<Self> {
+        // A process can choose its name, which may contain parentheses. Field 3 follows it.
+        let stat = read(id, "stat")?;
+        let (name, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
+        let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let field = |number: usize| fields.split(' ').nth(number - 3)?.parse::<u64>().ok();
+        let (parent, seconds) = (field(4)?, (field(14)? + field(15)?) / TICKS_PER_SECOND);
+
+        let io = read(id, "io")?;
+        let counters = io.split_whitespace().filter_map(|word| word.parse::<u64>().ok());
+        let work = counters.fold(seconds << 20, u64::wrapping_add);
+        Some(Self { id, parent: parent.try_into().ok()?, name, work })
+    }
+}
+
+/// Returns whether a process of PostgreSQL works in a directory, with one of `words` in its title.
+fn is_postgres(id: u32, directory: &str, words: &[&str]) -> bool {
+    // In a sandbox, the same directory can have another path.
+    let inode = |path: &str| Utf8Path::new(path).metadata().ok().map(|it| (it.dev(), it.ino()));
+    let title = read(id, "cmdline").unwrap_or_default();
+
+    title.starts_with("postgres: ")
+        && words.iter().any(|word| title.contains(word))
+        && inode(directory).is_some_and(|it| inode(&format!("/proc/{id}/cwd")) == Some(it))
+}
+
+/// Returns `None` if the process has ended, or this account may not look at it.
+fn read(id: u32, file: &str) -> Option<String> {
+    let content = files::read(Utf8Path::new(&format!("/proc/{id}/{file}"))).ok()??;
+    Some(String::from_utf8_lossy(&content).into_owned())
+}

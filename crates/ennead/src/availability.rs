@@ -1,0 +1,174 @@
+//! What users had, from the records of all load balancers, for the console and `audit report`.
+
+use std::cmp::Reverse;
+
+use ennead_components::haproxy::probed_routes;
+use ennead_console::report::Section;
+use ennead_host::{Command, clock};
+use ennead_model::availability::{DELAY_S, DIRECTORY, History, Record};
+use ennead_model::{NodeName, components};
+use ennead_platform::session::Session;
+use futures::future::join_all;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+const DAY_S: i64 = 86_400;
+/// A record that begins this much later than another is named. One `up` starts all sooner.
+const LATE_S: i64 = 600;
+/// Prints the node's time, and then its record.
+const READ: &str = r#"date +%s; [ ! -d "$0" ] || find "$0" -name '*.json' -exec cat {} +"#;
+const TOTALS: &str = "Every load balancer asks each application through each public address, and \
+    writes to the database. Time is down if none of them recorded an answer. What is left is for \
+    the whole period, in UTC.";
+const OUTAGES: &str = "The newest first. If one of two addresses in DNS answered, half of an \
+    outage's length counts as down.";
+
+/// A period's name, its start, and its whole length in days.
+type Period = (&'static str, i64, i64);
+
+/// Returns the totals and the outages: of this month, this year, and the last `days` if given.
+pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 2] {
+    let header = &["What", "Period", "Availability", "Down", "Left of 99.99 %"];
+    let mut totals = Section::new("Availability", TOTALS, header);
+    let (record, now) = collect(session, &mut totals.gaps).await;
+
+    let mut periods = month_and_year(now).to_vec();
+    periods.extend(days.map(|days| ("this report", now - days * DAY_S, days)));
+    let earliest = periods.iter().map(|(_, from, _)| *from).min().unwrap_or(now);
+
+    let mut all = Vec::new();
+    for route in probed_routes(&session.spec().fleet).iter().map(Some).chain([None]) {
+        let name = route.map_or("Database, writes".to_owned(), |it| format!("Application {it}"));
+        let since = |from| match route {
+            Some(route) => record.of_route(route, from, now),
+            None => record.of_writes(from, now),
+        };
+        let Some(whole) = since(earliest) else {
+            totals.gaps.push(format!("{name}: unknown, because no answer has been recorded."));
+            continue;
+        };
+
+        if whole.from > earliest {
+            totals.gaps.push(format!("{name}: unknown before {}.", second(whole.from)));
+        }
+        for period in &periods {
+            totals.rows.extend(since(period.1).map(|history| row(&name, *period, &history, now)));
+        }
+        all.extend(whole.outages.into_iter().map(|outage| (name.clone(), outage)));
+    }
+
+    let mut outages = Section::new("Outages", OUTAGES, &["What", "Start", "Length", "Down"]);
+    if !totals.rows.is_empty() {
+        outages.if_empty = "There was none in the recorded time.";
+    }
+    all.sort_by_key(|(_, outage)| Reverse(outage.from));
+    for (name, outage) in all {
+        let open = if outage.until == now { " so far" } else { "" };
+        let lasted = length((outage.until - outage.from) * 1000) + open;
+        outages.rows.push(vec![name, second(outage.from), lasted, length(outage.lost_ms)]);
+    }
+    [totals, outages]
+}
+
+/// Returns all records as one, and the time until which they should reach. Names what is missing.
+async fn collect(session: &Session, gaps: &mut Vec<String>) -> (Record, i64) {
+    let nodes: Vec<_> =
+        session.spec().fleet.running(components::HAPROXY).map(|it| &it.name).collect();
+    let answers = join_all(nodes.iter().map(|node| read(session, node))).await;
+
+    let (mut all, mut clocks) = (Record::default(), Vec::new());
+    for (record, time) in answers.iter().flatten() {
+        all.merge(record);
+        clocks.push(*time);
+    }
+    let first = all.ran.start().unwrap_or_default();
+
+    for (node, answer) in nodes.iter().zip(answers) {
+        let problem = match answer.map(|(it, time)| (it.ran.start().zip(it.ran.end()), time)) {
+            Err(why) => format!("cannot be read ({why})"),
+            Ok((None, _)) => "is empty: `ennead up` starts it".to_owned(),
+            Ok((Some((_, end)), time)) if end < time - DELAY_S => {
+                format!("ends at {}: see `journalctl -u ennead-availability` there", second(end))
+            }
+            Ok((Some((start, _)), _)) if start.saturating_sub(first) > LATE_S => {
+                format!("begins only at {}", second(start))
+            }
+            Ok(_) => continue,
+        };
+        gaps.push(format!("The record of {node} {problem}. No answer is assumed in its place."));
+    }
+
+    // If this machine's clock were ahead of the nodes', the difference would look like an outage.
+    clocks.sort_unstable();
+    let now = clocks.get(clocks.len() / 2).copied().unwrap_or_else(|| clock::now().as_second());
+    (all, now - DELAY_S)
+}
+
+/// Returns a node's record and its time.
+async fn read(session: &Session, node: &NodeName) -> Result<(Record, i64), String> {
+    let command = Command::new("sh").args(["-c", READ, DIRECTORY]);
+    let text = session.run_on(node, command).await.map_err(|error| error.message)?;
+    let mut lines = text.lines();
+    let time = lines.next().and_then(|it| it.parse::<u32>().ok()).ok_or("`date` gave no time")?;
+
+    let mut record = Record::default();
+    for line in lines {
+        let day = serde_json::from_str(line);
+        record.merge(&day.map_err(|error| format!("a file in {DIRECTORY} is damaged: {error}"))?);
+    }
+    Ok((record, time.into()))
+}
+
+fn month_and_year(now: i64) -> [Period; 2] {
+    let today = Timestamp::from_second(now).unwrap_or_default().to_zoned(TimeZone::UTC);
+    let start = |day: i64| (now / DAY_S - (day - 1)) * DAY_S;
+    [
+        ("this month", start(today.day().into()), today.days_in_month().into()),
+        ("this year", start(today.day_of_year().into()), today.days_in_year().into()),
+    ]
+}
+
+fn row(name: &str, (period, start, days): Period, history: &History, now: i64) -> Vec<String> {
+    let lost_ms: i64 = history.outages.iter().map(|it| it.lost_ms).sum();
+    let known_ms = (now - history.from) * 1000;
+    // In thousandths of a percent, and rounded down.
+    let share = (known_ms - lost_ms) * 100_000 / known_ms;
+    let percent = format!("{}.{:03} %", share / 1000, share % 1000);
+
+    // Unknown time earns no allowance.
+    let left_ms = (start + days * DAY_S - history.from) * 1000 / 10_000 - lost_ms;
+    let left =
+        if left_ms < 0 { format!("missed by {}", length(-left_ms)) } else { length(left_ms) };
+    vec![name.to_owned(), period.to_owned(), percent, length(lost_ms), left]
+}
+
+fn second(time: i64) -> String {
+    Timestamp::from_second(time).unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+}
+
+/// Keeps the seconds, because a month allows only about 260 of them.
+fn length(ms: i64) -> String {
+    match (ms + 500) / 1000 {
+        all @ ..60 => format!("{all} s"),
+        all @ 60..3600 => format!("{} min {} s", all / 60, all % 60),
+        all => format!("{} h {} min {} s", all / 3600, all / 60 % 60, all % 60),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_model::availability::Outage;
+
+    use super::*;
+
+    #[test]
+    fn five_minutes_are_too_much_for_a_month_but_not_for_a_year() {
+        let now = "2027-04-11T12:00:00Z".parse::<Timestamp>().unwrap().as_second();
+        let [month, year] = month_and_year(now).map(|period| {
+            let outages = vec![Outage { from: now - 300, until: now, lost_ms: 300_000 }];
+            row("shop", period, &History { from: period.1, outages }, now).join(", ")
+        });
+        assert_eq!(month, "shop, this month, 99.966 %, 5 min 0 s, missed by 41 s");
+        assert_eq!(year, "shop, this year, 99.996 %, 5 min 0 s, 47 min 34 s");
+    }
+}
