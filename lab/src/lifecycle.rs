@@ -11,7 +11,9 @@ use ennead_host::{Command, Host as _, LocalHost, files};
 use crate::world::cause::Cause;
 use crate::world::names::LabNames;
 use crate::world::place::MARK;
-use crate::world::{WorldError, cgroup, egress, loops, mounts, namespace, network, nspawn};
+use crate::world::{
+    WorldError, cgroup, egress, loops, mounts, namespace, network, nspawn, own_disk,
+};
 
 /// Numbers of a lab's objects on this machine, by kind. Kinds without any are missing.
 pub type Census = BTreeMap<&'static str, usize>;
@@ -77,6 +79,7 @@ async fn remove(names: &LabNames, lab: &str, state: &Utf8Path) -> Result<(), Cau
     let namespaces = namespace::list(&names.namespace_prefix())?;
     if has_dir {
         loops::end_limits(state)?;
+        own_disk::end_stalls(state)?;
     }
     cgroup::kill_all(&names.cgroup()).await?;
 

@@ -71,6 +71,15 @@ pub enum WorldFault {
         #[arg(long, value_enum)]
         side: Side,
     },
+    /// Drop some packets of the public interface, as a flood does
+    Saturate {
+        /// Servers, locations or network zones
+        #[arg(long, required = true, value_delimiter = ',')]
+        servers: Vec<String>,
+        /// Percentage of packets to drop in each direction
+        #[arg(long)]
+        percent: u8,
+    },
     /// Freeze all processes of servers
     Freeze {
         /// Servers, locations or network zones
@@ -95,6 +104,12 @@ pub enum WorldFault {
         #[arg(long, required = true, value_delimiter = ',')]
         servers: Vec<String>,
     },
+    /// Let all writes to the disks of servers hang, until a power cycle
+    StalledDisk {
+        /// Servers, locations or network zones
+        #[arg(long, required = true, value_delimiter = ',')]
+        servers: Vec<String>,
+    },
     /// Slow down the disks of servers
     SlowDisk {
         /// Servers, locations or network zones
@@ -109,7 +124,8 @@ pub enum WorldFault {
 impl WorldFault {
     /// Returns whether [`WorldFault`] has a kind with this name.
     pub fn is_kind(kind: &str) -> bool {
-        let all = "partition loss delay cut freeze dead_host migrate full_disk slow_disk";
+        let all = "partition loss delay cut saturate freeze dead_host migrate full_disk \
+                   stalled_disk slow_disk";
         all.split(' ').any(|known| known == kind)
     }
 
@@ -124,6 +140,7 @@ impl WorldFault {
             Self::Delay { ms, jitter_ms, .. } => {
                 is_amount(*ms, LONGEST_MS) && is_amount(*jitter_ms, LONGEST_MS)
             }
+            Self::Saturate { percent, .. } => *percent <= 100,
             Self::SlowDisk { bytes_per_second, .. } => *bytes_per_second > 0,
             _ => true,
         };
@@ -155,6 +172,8 @@ impl WorldFault {
             | Self::DeadHost { servers }
             | Self::Migrate { servers }
             | Self::FullDisk { servers }
+            | Self::StalledDisk { servers }
+            | Self::Saturate { servers, .. }
             | Self::SlowDisk { servers, .. } => vec![servers],
         }
     }
@@ -190,6 +209,8 @@ impl WorldFault {
                 Harm::Cut { servers: servers.clone(), side: Side::Private },
                 Harm::Freeze { servers },
             ],
+            Self::Saturate { percent, .. } => vec![Harm::Saturate { servers, percent: *percent }],
+            Self::StalledDisk { .. } => vec![Harm::StalledDisk { servers }],
             Self::FullDisk { .. } => vec![Harm::FullDisk { servers }],
             Self::SlowDisk { bytes_per_second, .. } => {
                 vec![Harm::SlowDisk { servers, bytes_per_second: *bytes_per_second }]

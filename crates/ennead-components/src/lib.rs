@@ -18,6 +18,7 @@ pub mod artifact;
 pub mod backup;
 pub mod base;
 pub mod bucket;
+pub mod bypass;
 pub mod cache_proxy;
 mod cloud_token;
 pub mod component;

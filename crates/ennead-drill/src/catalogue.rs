@@ -57,7 +57,8 @@ const SWITCHOVER: Drill = Drill {
 
 const PARTITION: Drill = Drill {
     name: "partition",
-    proves: "sites may lose their connection: clients on the side with etcd's majority can write again, no write that was acknowledged on either side is lost, and the other side rejoins when the connection is back",
+    proves: "sites may lose their connection: clients on the side with etcd's majority can write again when the primary's lease ends, no write that was acknowledged on either side is lost, and the other side rejoins when the connection is back",
+    // Guards do not fence a primary that its own site still reaches.
     rto_limit_s: LEASE_S,
 };
 
@@ -96,6 +97,13 @@ pub const CONTROL_NODE_LOSS: Drill = Drill {
     name: "control-node-loss",
     proves: "any control plane node may lose power: workers use the API of the others",
     rto_limit_s: 5,
+};
+
+/// A server fails in part.
+pub const GRAY_FAILURE: Drill = Drill {
+    name: "gray-failure",
+    proves: "a server may be half dead, with a bad network, a stalled disk or a frozen HAProxy: users are served again before anybody repairs it, and no acknowledged write is lost",
+    rto_limit_s: 60,
 };
 
 /// Versions and workers change while users send requests.
@@ -140,6 +148,7 @@ pub fn list() -> &'static [Drill] {
         SITE_ENTRY_LOSS,
         APP_NODE_LOSS,
         CONTROL_NODE_LOSS,
+        GRAY_FAILURE,
         DEPLOY_UNDER_LOAD,
         UPDATE_UNDER_LOAD,
         LOAD,

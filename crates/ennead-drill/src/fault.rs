@@ -100,6 +100,12 @@ pub enum LabFault {
         /// Names of servers.
         to: Vec<String>,
     },
+    /// Some packets between the two sides are lost.
+    Loss { from: Vec<String>, to: Vec<String>, one_way: bool, percent: u8 },
+    /// The `public` or the `private` interface carries nothing.
+    Cut { servers: Vec<String>, side: &'static str },
+    /// Writes to the servers' disks hang. A power cycle ends the fault.
+    StalledDisk { servers: Vec<String> },
     /// The cloud's API does not answer requests from servers. It still answers the operator.
     Unreachable,
 }
@@ -112,6 +118,11 @@ impl fmt::Display for LabFault {
             Self::Partition { from, to } => {
                 write!(f, "separate {} from {}", from.join(", "), to.join(", "))
             }
+            Self::Loss { to, .. } => write!(f, "drop packets of {}", to.join(", ")),
+            Self::Cut { servers, side } => {
+                write!(f, "cut the {side} side of {}", servers.join(", "))
+            }
+            Self::StalledDisk { servers } => write!(f, "stall the disk of {}", servers.join(", ")),
             Self::Unreachable => f.write_str("block the servers' access to the cloud's API"),
         }
     }

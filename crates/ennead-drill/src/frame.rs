@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_components::{postgres, valkey};
-use ennead_model::{Inventory, Node, Role};
+use ennead_model::{Inventory, Node, Role, components};
 use ennead_platform::leaders::roles;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::{Session, nothing_yet};
 use ennead_platform::status::status_of;
-use ennead_terminal::error::CommandError;
+use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 
-use crate::Drill;
 use crate::waiting::observe_until;
+use crate::{Drill, Platform as _};
 
 /// How long the platform may take to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_mins(5);
@@ -48,6 +48,13 @@ pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> 
     }
     Err(CommandError::new(Exit::DrillFailed, "the spec does not allow drills")
         .hint("if drills may disrupt the platform, set `drills = true` under [platform]"))
+}
+
+/// Guards fence and switch over only a few times in a row. Resets their count, so that a drill
+/// holds up neither its next fault nor a real one.
+pub(crate) async fn reset_guards(session: &Session) -> Result<(), CommandError> {
+    let Some(node) = session.spec().fleet.running(components::GUARD).next() else { return Ok(()) };
+    session.forget_acts(&node.name).await.or_exit(Exit::DrillFailed)
 }
 
 /// Waits until the whole platform is healthy.

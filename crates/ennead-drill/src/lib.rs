@@ -40,8 +40,8 @@ pub mod waiting;
 pub mod watch;
 
 pub use catalogue::{
-    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS, LOAD,
-    SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
+    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, GRAY_FAILURE,
+    LB_LOSS, LOAD, SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
 };
 pub use checker::{Measured, check_history};
 pub use error::DrillError;

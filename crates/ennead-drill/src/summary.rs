@@ -1,7 +1,7 @@
 //! The result of a drill that sends requests, in words.
 
 use crate::Drill;
-use crate::traffic::client::Impact;
+use crate::traffic::impact::Impact;
 
 /// Whether a drill has passed, and what it has measured.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub type Show = fn(&Summary);
 impl Summary {
     /// Describes what a drill's client has noticed.
     pub(crate) fn of(impact: &Impact, drill: &Drill, passed: bool) -> Self {
-        let Impact { errors, failed, sent, error } = impact;
+        let Impact { errors, failed, sent, error, .. } = impact;
         let seconds = errors.as_secs_f64();
 
         let mut details =

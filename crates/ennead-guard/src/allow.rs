@@ -34,6 +34,8 @@ pub struct ClusterSnapshot {
     pub recent_fences: u32,
     /// The record of an unfinished fence.
     pub intent: Option<Intent>,
+    /// Whether the primary's disk [stalls](crate::stall). Then its probes count as unanswered.
+    pub is_stalled: bool,
 }
 
 /// Patroni's `sync` key.
@@ -72,6 +74,10 @@ pub struct Checks<'a> {
     pub holder_since_ms: Option<u64>,
     /// Nodes that answer this guard.
     pub reached: &'a BTreeSet<NodeName>,
+    /// Whether a witness of the death shares the node's private network.
+    pub has_near_witness: bool,
+    /// Whether the cloud has just shown the server as off. Then the alarm cannot be false.
+    pub is_off: bool,
 }
 
 /// A reason not to fence.
@@ -104,6 +110,8 @@ pub enum Refusal {
         /// Number of fences in the last ten minutes.
         acts: u32,
     },
+    /// The node is silent only in tunnels, which a flood of its public link could cause.
+    NoNearWitness,
     /// The node has not been primary for long enough.
     PrimaryTooNew {
         /// How long it has been primary.
@@ -135,6 +143,9 @@ impl fmt::Display for Refusal {
             ),
             Self::TooManyActs { acts } => {
                 write!(f, "the guards fenced {acts} times in the last ten minutes: find out why")
+            }
+            Self::NoNearWitness => {
+                write!(f, "no guard in its own site finds it silent, and it is not off")
             }
             Self::PrimaryTooNew { for_ms } => {
                 write!(f, "it has been primary for only {for_ms} ms")
@@ -181,7 +192,10 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
         reasons.push(Refusal::NoReplica { ready, needed });
     }
 
-    if seen.recent_fences >= timing.acts_max {
+    if !checks.has_near_witness && !seen.is_stalled && !checks.is_off {
+        reasons.push(Refusal::NoNearWitness);
+    }
+    if seen.recent_fences >= timing.acts_max && !checks.is_off {
         reasons.push(Refusal::TooManyActs { acts: seen.recent_fences });
     }
 

@@ -33,6 +33,9 @@ pub struct Config {
     pub databases: BTreeMap<NodeName, Database>,
     /// All nodes that run a guard, with their sites.
     pub vantages: BTreeMap<NodeName, SiteName>,
+    /// Their private addresses, for heartbeats. The configuration of version 0.3.0 has none.
+    #[serde(default)]
+    pub addresses: BTreeMap<NodeName, Ipv4Addr>,
     /// Nodes whose load balancers mark the servers on a dead node as down.
     #[serde(default)]
     pub balancers: BTreeSet<NodeName>,

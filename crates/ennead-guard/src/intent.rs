@@ -81,6 +81,8 @@ pub enum Writing {
     /// Adds the action's id, or writes the same record again before a power-off is retried. Written
     /// only if the record still belongs to this attempt.
     Note,
+    /// Like `Note`, and removes the key that counts this attempt: the server was off already.
+    Uncount,
 }
 
 #[cfg(test)]

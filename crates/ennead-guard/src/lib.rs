@@ -13,10 +13,12 @@ pub mod detect;
 pub mod engine;
 pub mod evidence;
 pub mod fence;
+pub mod heartbeat;
 pub mod intent;
 pub mod message;
 pub mod react;
 pub mod rescue;
+pub mod stall;
 pub mod votes;
 pub mod words;
 

@@ -123,8 +123,10 @@ pub enum ApiAnswer {
     /// The cloud accepted the request.
     Accepted(ActionId),
     /// Like [`Self::Accepted`], but the server was already off: an earlier guard or somebody else
-    /// had switched it off. Also used if the cloud did not report the server's state.
+    /// had switched it off.
     WasOff(ActionId),
+    /// Like [`Self::Accepted`], but the cloud did not report the server's state before.
+    MaybeOff(ActionId),
     /// The server no longer exists.
     Gone,
     /// The server certainly will not be switched: the cloud refused, could not be reached, or was

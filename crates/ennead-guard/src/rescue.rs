@@ -3,11 +3,12 @@
 //!
 //! Each step follows from the cloud's current state, so any guard can continue the work of another.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_model::{NodeName, VolumeGroup, VolumeName};
 
 use crate::message::ServerStatus;
+use crate::votes::WITNESSES_MIN;
 use crate::words::ServerId;
 
 /// A worker, as the cloud and the guards see it.
@@ -20,7 +21,7 @@ pub struct Worker {
     pub is_in_use: bool,
     /// Whether its daemon for volumes answers this guard.
     pub answers: bool,
-    /// Whether every running guard finds it silent, and at least two guards run.
+    /// Whether the guards agree that it is: see [`is_dead`].
     pub is_dead: bool,
     /// Whether a guard has asked for its power-off, and it has not answered since.
     pub is_fenced: bool,
@@ -45,6 +46,18 @@ pub enum Step {
     Attach(VolumeName, NodeName),
     /// Switch on a worker that was fenced.
     PowerOn(NodeName),
+}
+
+/// Returns whether a worker is dead, from the names of the guards that find it `silent`, of those
+/// that are `watching` it now, and of the nodes that are `near`: in its own private network.
+///
+/// Other sites reach it through its public link, where a flood could silence it.
+pub fn is_dead(
+    silent: &BTreeSet<String>,
+    watching: &BTreeSet<String>,
+    near: &BTreeSet<String>,
+) -> bool {
+    silent.len() >= WITNESSES_MIN && watching.is_subset(silent) && !near.is_disjoint(silent)
 }
 
 /// Returns the next step; `None` if all is well, or nothing can be done.
@@ -177,6 +190,26 @@ mod tests {
         }
 
         assert!(world.volumes.values().all(|volume| volume.server == Some(ServerId(2))));
+    }
+
+    #[test]
+    fn silence_through_the_public_link_alone_is_not_death() {
+        let names = |text: &str| text.split(' ').map(str::to_owned).collect::<BTreeSet<_>>();
+        for (silent, watching, expected) in [
+            ("near far1", "near far1", true),
+            ("far1 far2", "far1 far2", false),
+            ("near far1", "near far1 far2", false),
+            ("near", "near", false),
+        ] {
+            assert_eq!(is_dead(&names(silent), &names(watching), &names("near")), expected);
+        }
+    }
+
+    #[test]
+    fn a_worker_that_is_off_needs_no_fence() {
+        let mut world = World::new();
+        world.worker("w1").status = ServerStatus::Off;
+        assert!(matches!(world.next(), Some(Step::Detach(..))));
     }
 
     #[test]

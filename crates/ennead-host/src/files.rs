@@ -72,6 +72,16 @@ pub async fn contains(path: &Utf8Path, needle: &[u8]) -> Result<bool, HostError>
     search.await.map_err(failed(THIS_MACHINE, "read", path))
 }
 
+/// Writes a byte through to the disk of a directory. The file has no name, so nothing stays.
+#[cfg(target_os = "linux")]
+pub fn test_write(directory: &Utf8Path) -> std::io::Result<()> {
+    use rustix::fs::{Mode, OFlags};
+    let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
+    let file = rustix::fs::open(directory.as_str(), flags, Mode::empty())?;
+    rustix::io::write(&file, b"\n")?;
+    Ok(rustix::fs::fdatasync(&file)?)
+}
+
 /// Creates `name` as a hard link to a file.
 pub fn link(path: &Utf8Path, name: &Utf8Path) -> Result<(), HostError> {
     std::fs::hard_link(path, name).map_err(failed(THIS_MACHINE, "create the link", name))

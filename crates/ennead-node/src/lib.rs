@@ -22,6 +22,8 @@ pub mod audit;
 #[cfg(target_os = "linux")]
 pub mod availability;
 #[cfg(target_os = "linux")]
+pub mod bypass;
+#[cfg(target_os = "linux")]
 mod changes;
 #[cfg(target_os = "linux")]
 pub mod commands;

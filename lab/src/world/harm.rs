@@ -54,6 +54,13 @@ pub enum Harm {
         /// The interfaces.
         side: Side,
     },
+    /// The public interfaces lose packets, whoever is at the other end.
+    Saturate {
+        /// The servers.
+        servers: Vec<u64>,
+        /// Percentage of lost packets in each direction, 0 to 100.
+        percent: u8,
+    },
     /// All processes of the servers are frozen. Their addresses still answer pings. A power cycle
     /// ends the fault for that server.
     Freeze {
@@ -62,6 +69,11 @@ pub enum Harm {
     },
     /// The servers' disks are completely full.
     FullDisk {
+        /// The servers.
+        servers: Vec<u64>,
+    },
+    /// Writes to the servers' disks hang. A power cycle ends the fault for that server.
+    StalledDisk {
         /// The servers.
         servers: Vec<u64>,
     },

@@ -15,6 +15,7 @@ use rustix::mount::MountFlags;
 
 use super::cause::Cause;
 use super::place::ServerPlace;
+use super::power_cut::FileSystem;
 use super::{loops, mounts, run, volume};
 
 /// Timeout for creating, checking or growing a file system. All of them take seconds at most.
@@ -107,6 +108,25 @@ pub(crate) async fn grow(place: &ServerPlace, size_gb: u64) -> Result<(), Cause>
     // resize2fs requires a check first. Status 1 means that errors were corrected.
     run_tool(Command::new("e2fsck").args(["-f", "-p", file.as_str()]), &[0, 1]).await?;
     run_tool(Command::new("resize2fs").arg(file.as_str()), &[0]).await
+}
+
+/// Lets all writes to a mounted disk hang, also those of the lab itself.
+pub(crate) async fn stall(place: &ServerPlace) -> Result<(), Cause> {
+    let file_system = FileSystem::open(&place.own_mount(), &place.own_disk())?;
+    let frozen = tokio::task::spawn_blocking(move || file_system.freeze()).await;
+    frozen.map_err(|error| Cause::of(&error))?
+}
+
+/// Ends the stalls of all disks below a directory.
+pub(crate) fn end_stalls(dir: &Utf8Path) -> Result<(), Cause> {
+    for device in loops::below(dir)? {
+        let place = ServerPlace { dir: device.file.with_file_name("") };
+        // This fails for a volume, and for a disk that is not mounted. Neither is stalled.
+        if let Ok(file_system) = FileSystem::open(&place.own_mount(), &device.file) {
+            file_system.thaw();
+        }
+    }
+    Ok(())
 }
 
 /// Fills a mounted disk completely.

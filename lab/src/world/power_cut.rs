@@ -1,7 +1,7 @@
-//! Makes a server's file systems lose what was not synced, as a power cut does.
+//! Makes a server's file systems lose what was not synced, as a power cut does, or stalls them.
 //!
-//! The ioctl that does this stops a whole file system permanently. On the wrong file system, it
-//! would stop this machine. So it is only used on an open directory that is known to be on the
+//! The ioctls that do this stop a whole file system. On the wrong file system, they
+//! would stop this machine. So they are only used on an open directory that is known to be on the
 //! expected loop device.
 
 use camino::{Utf8Path, Utf8PathBuf};
@@ -19,6 +19,9 @@ const SHUTDOWN: Opcode = opcode::read::<u32>(b'X', 125);
 
 /// `EXT4_GOING_FLAGS_NOLOGFLUSH`: write neither the journal nor the data. XFS has the same number.
 const WITHOUT_FLUSH: u32 = 2;
+
+/// `FIFREEZE`. Source: Linux, `uapi/linux/fs.h`.
+const FREEZE: Opcode = opcode::read_write::<i32>(b'X', 119);
 
 /// `FITHAW`. Source: Linux, `uapi/linux/fs.h`.
 const THAW: Opcode = opcode::read_write::<i32>(b'X', 120);
@@ -69,6 +72,21 @@ impl FileSystem {
         Ok(table.lines().find_map(open))
     }
 
+    /// Syncs the file system, and lets every later write wait.
+    #[expect(unsafe_code, reason = "no library wraps this ioctl")]
+    pub(crate) fn freeze(&self) -> Result<(), Cause> {
+        // SAFETY: the request ignores its argument.
+        let frozen = unsafe { rustix::ioctl::ioctl(&self.directory, NoArg::<FREEZE>::new()) };
+        frozen.map_err(|error| Cause(format!("freeze the file system in {}: {error}", self.image)))
+    }
+
+    /// Lets writes go on. Processes that wait for a frozen file system cannot be killed.
+    #[expect(unsafe_code, reason = "no library wraps this ioctl")]
+    pub(crate) fn thaw(&self) {
+        // Thawing fails if it is not frozen. SAFETY: the request ignores its argument.
+        let _ = unsafe { rustix::ioctl::ioctl(&self.directory, NoArg::<THAW>::new()) };
+    }
+
     /// Stops all writing to the file. The next mount finds what a power cut would have left.
     #[expect(unsafe_code, reason = "no library wraps this ioctl")]
     pub(crate) fn lose_power(self) -> Result<(), Cause> {
@@ -76,9 +94,7 @@ impl FileSystem {
         let stopped = unsafe {
             rustix::ioctl::ioctl(&self.directory, Setter::<SHUTDOWN, u32>::new(WITHOUT_FLUSH))
         };
-        // Processes that wait for a frozen file system cannot be killed. Thawing fails if it is not
-        // frozen. SAFETY: the request ignores its argument.
-        let _ = unsafe { rustix::ioctl::ioctl(&self.directory, NoArg::<THAW>::new()) };
+        self.thaw();
 
         stopped.map_err(|error| Cause(format!("stop the file system in {}: {error}", self.image)))
     }

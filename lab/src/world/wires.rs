@@ -80,8 +80,8 @@ impl Plan<'_> {
     /// Computes the rules.
     pub(crate) fn wires(&self) -> Wires {
         let treated = self.treatments();
-        let cut = self.cut();
-        if treated.is_empty() && cut.is_empty() {
+        let (enter, leave) = (self.drops("iifname"), self.drops("oifname"));
+        if treated.is_empty() && enter.is_empty() {
             let (bases, chains) = (Vec::new(), Vec::new());
             return Wires { rules: Ruleset { table: TABLE, bases, chains }, holds: Vec::new() };
         }
@@ -104,20 +104,8 @@ impl Plan<'_> {
             vec![format!("iifname . oifname vmap {{ {} }}", pairs.join(", "))]
         };
 
-        let names: Vec<String> =
-            cut.iter().map(|server| format!("\"{}\"", router_link(*server))).collect();
-        let drop = |word: &str| {
-            if names.is_empty() {
-                return Vec::new();
-            }
-            vec![format!("{word} {{ {} }} drop", names.join(", "))]
-        };
-
-        let bases = vec![
-            ("forward", FORWARD, forward),
-            ("enter", ENTER, drop("iifname")),
-            ("leave", LEAVE, drop("oifname")),
-        ];
+        let bases =
+            vec![("forward", FORWARD, forward), ("enter", ENTER, enter), ("leave", LEAVE, leave)];
         Wires { rules: Ruleset { table: TABLE, bases, chains }, holds }
     }
 
@@ -160,12 +148,22 @@ impl Plan<'_> {
         all
     }
 
-    fn cut(&self) -> BTreeSet<u64> {
-        let cuts = self.harm.iter().filter_map(|harm| match harm {
-            Harm::Cut { servers, side } if *side == self.side => Some(servers),
-            _ => None,
-        });
-        cuts.flatten().copied().collect()
+    /// Returns the rules for cut and saturated interfaces. `link` selects the direction.
+    fn drops(&self, link: &str) -> Vec<String> {
+        let rule = |harm: &Harm| {
+            let (servers, chance) = match harm {
+                Harm::Cut { servers, side } if *side == self.side => (servers, String::new()),
+                // From 1 to 100, because nft refuses a bound above the largest number.
+                Harm::Saturate { servers, percent } if self.side == Side::Public => {
+                    (servers, format!("numgen random mod 100 offset 1 <= {percent} "))
+                }
+                _ => return None,
+            };
+            let names: Vec<String> =
+                servers.iter().map(|server| format!("\"{}\"", router_link(*server))).collect();
+            (!names.is_empty()).then(|| format!("{link} {{ {} }} {chance}drop", names.join(", ")))
+        };
+        self.harm.iter().filter_map(rule).collect()
     }
 }
 

@@ -176,6 +176,38 @@ async fn a_full_disk_affects_one_server_only_and_ends_completely() {
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stalled_disk_holds_writes_but_no_power_cut() {
+    TestLab::run("test-stall", 219, |lab| async move {
+        let world = own_disks(&lab).await;
+        let one = lab.seed(1, "ash", "us-east").await;
+        boot(&lab, &world, &one).await;
+        let stalled = [Harm::StalledDisk { servers: vec![1] }];
+        let hangs = async || {
+            let write = Box::pin(lab.ssh_ok(&one, WRITE));
+            tokio::time::timeout(std::time::Duration::from_secs(3), write).await.is_err()
+        };
+
+        world.set_harm(&stalled).await.unwrap();
+        assert!(hangs().await);
+        world.set_harm(&[]).await.unwrap();
+        lab.ssh_ok(&one, WRITE).await;
+
+        world.set_harm(&stalled).await.unwrap();
+        assert!(hangs().await);
+        world.power_off(1).await.unwrap();
+        world.start(1).await.unwrap();
+        lab.wait_for_ssh(1).await;
+        lab.ssh_ok(&one, WRITE).await;
+
+        // A write hangs when the lab is removed.
+        world.set_harm(&[]).await.unwrap();
+        world.set_harm(&stalled).await.unwrap();
+        assert!(hangs().await);
+    })
+    .await;
+}
+
 /// Returns the duration of a script in milliseconds.
 async fn duration_ms(lab: &TestLab, seed: &ServerSeed, script: &str) -> u64 {
     let script =

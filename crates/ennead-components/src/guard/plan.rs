@@ -58,7 +58,7 @@ struct Config<'a> {
     address: Ipv4Addr,
     leaders: Vec<&'a str>,
     databases: Vec<Database<'a>>,
-    vantages: Vec<(&'a str, &'a str)>,
+    vantages: Vec<&'a Node>,
     balancers: Vec<&'a str>,
     workers: Vec<Worker<'a>>,
     socket: Option<&'a str>,
@@ -101,6 +101,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         )],
         ports: vec![udp(options.echo_port, peers(&[NAME]), "echo requests of other guards")],
         health: Some(succeeds(&["/usr/local/bin/ennead", "node", "guard", "--status"])),
+        alerts: include_str!("alerts.yml").to_owned(),
         health_deadline_s: HEALTH_DEADLINE_S,
         disruption: Disruption::InTurn,
         ..Declaration::default()
@@ -128,7 +129,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         site: database.site.as_str(),
         address: database.address,
     });
-    let vantages = fleet.running(NAME).map(|guard| (guard.name.as_str(), guard.site.as_str()));
     let leaders = fleet.running(NAME).filter(|guard| holds_token(guard));
 
     Config {
@@ -139,7 +139,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         address: node.address,
         leaders: leaders.map(|guard| guard.name.as_str()).collect(),
         databases: databases.collect(),
-        vantages: vantages.collect(),
+        vantages: fleet.running(NAME).collect(),
         balancers: fleet
             .running(components::HAPROXY)
             .map(|balancer| balancer.name.as_str())

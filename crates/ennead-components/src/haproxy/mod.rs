@@ -20,8 +20,8 @@ pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
 pub(crate) use public::PUBLIC_UNIT;
 pub use spec::Options;
 pub use web::{
-    NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, THUMBPRINT_PATH, backends, entries, public_names,
-    route_ports,
+    NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, REPORT_MAP, THUMBPRINT_PATH, backends, entries,
+    public_names, route_ports,
 };
 pub(crate) use web::{PODS_PATH, PUBLIC_STATUS_PORT};
 

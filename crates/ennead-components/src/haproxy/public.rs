@@ -1,14 +1,16 @@
 //! The HAProxy that faces the internet. It shares no process, account or key with the database's.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange};
+use ennead_model::{Condition, Node, NodeAction, OnChange, components};
 
 use super::{Limits, api_keys, web};
 use crate::action::{directory, file, metrics, metrics_port, succeeds, sysctl, unit, unit_off};
+use crate::bypass::{self, Settings, Worker};
 use crate::render::render;
 use crate::{Context, Declaration, Disruption, Endpoint, Priority, supabase};
 
 pub(crate) const PUBLIC_UNIT: &str = "haproxy-public.service";
+const BYPASS_UNIT: &str = "ennead-bypass-requests.service";
 const UNIT_PATH: &str = "/etc/systemd/system/haproxy-public.service";
 const CONFIG_PATH: &str = "/etc/haproxy/public.cfg";
 const PAGES_PER_MIB: u64 = 256;
@@ -21,8 +23,21 @@ struct Service {
     limits: Limits,
 }
 
+fn add_bypass(to: &mut Declaration, context: &Context<'_>, node: &Node) {
+    let workers = context.fleet.running(components::KUBELET);
+    let workers: Vec<_> = workers.map(|it| Worker::seen_from(node, it, None)).collect();
+    if workers.is_empty() || web::entries(context.fleet, node).next().is_none() {
+        to.units.push(unit_off(BYPASS_UNIT));
+        return;
+    }
+
+    let settings = Settings { address: node.address, workers, login: None };
+    bypass::add(to, BYPASS_UNIT, "/etc/haproxy", &settings);
+}
+
 /// Adds the public HAProxy if users connect to the node, and stops it otherwise.
 pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
+    add_bypass(to, context, node);
     if web::entries(context.fleet, node).next().is_none() {
         to.units.push(unit_off(PUBLIC_UNIT));
         let keys = [web::KEY_PATH, api_keys::KEYS_PATH, api_keys::OPAQUE_PATH];

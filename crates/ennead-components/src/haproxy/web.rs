@@ -34,6 +34,8 @@ pub const PUBLIC_PATH: &str = "/etc/haproxy/certificates";
 /// A map with one entry: the thumbprint of the platform's ACME account. `ennead node entry` writes
 /// it.
 pub const THUMBPRINT_PATH: &str = "/etc/haproxy/thumbprint.map";
+/// The map with the report of `ennead node entry`. It exists only in HAProxy's memory.
+pub const REPORT_MAP: &str = "/etc/haproxy/report.map";
 /// The addresses from which the platform's pods connect, one per line. `keepalived` writes them:
 /// they are known only while all workers have a server, and a deploy must not depend on that.
 pub(crate) const PODS_PATH: &str = "/etc/haproxy/pods.acl";

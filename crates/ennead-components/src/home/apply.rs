@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_host::{Command, Host};
+use ennead_host::{Command, Host, clock};
 use serde::{Deserialize, Serialize};
 
 use crate::component::ComponentError;
@@ -15,6 +15,9 @@ pub const HOLDER_PATH: &str = "/run/ennead-change";
 /// The file with the Unix time before which no primary returns to this node. It is locked during a
 /// return.
 pub const STAY_PATH: &str = "/var/lib/ennead-stay";
+const GUARD_STATUS_PATH: &str = "/run/ennead/guard.json";
+/// An older status was left behind by a guard that no longer runs.
+const GUARD_STATUS_MAX_S: i64 = 60;
 const TAKE_OVER_MAX: Duration = Duration::from_mins(2);
 
 /// Runs the action `take-over`, unless a drill or another change is in progress.
@@ -31,6 +34,17 @@ exec /usr/local/bin/ennead node act "$component" take-over "$6""#;
 pub fn stay(time: Duration) -> Command {
     let script = r#"exec 8>> "$1"; flock -w 25 8; echo $(($(date +%s) + $2)) > "$1"; sync "$1""#;
     Command::new("sh").args(["-c", script, "sh", STAY_PATH, &time.as_secs().to_string()])
+}
+
+/// Returns whether this node's guard finds a bad network. Any node's counts, because the primary
+/// may go to another one than this, and a switchover needs the replicas.
+async fn is_any_network_bad(host: &dyn Host) -> Result<bool, ComponentError> {
+    let bytes = host.read(GUARD_STATUS_PATH.into()).await?.unwrap_or_default();
+    let status: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
+
+    let written = status["at"].as_str().and_then(|text| text.parse().ok());
+    let age_s = written.map(|at| clock::now().duration_since(at).as_secs());
+    Ok(age_s.is_some_and(|it| it <= GUARD_STATUS_MAX_S) && status["bad_network"][0].is_string())
 }
 
 /// Arguments of the actions `return-home` and `take-over`.
@@ -53,6 +67,7 @@ impl Return {
         component: &str,
         is_possible: bool,
     ) -> Result<bool, ComponentError> {
+        let is_possible = is_possible && !is_any_network_bad(host).await?;
         let mark = format!("/run/ennead-{component}-may-return");
         let was_possible = host.read(mark.as_str().into()).await?.is_some();
         if is_possible != was_possible {

@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot take over the public address"
           runbook: "`ennead status` says why; `ennead up` repairs what it can"
+      - alert: LoadBalancerCutOff
+        # No `for`: the daemon reports only a fault that has lasted.
+        expr: ennead_entry_fit == 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve users well, because one of its networks fails"
+          runbook: "`ennead status` says what it cannot reach; if that lasts, replace the server"
       - alert: PublicCertificateEnds
         # Renewed when a third is left. Of 90 days, these are the last 22.
         expr: min by (name) (ennead_public_certificate_life_left) < 0.25

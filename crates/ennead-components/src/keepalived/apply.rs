@@ -16,7 +16,7 @@ use crate::component::ComponentError;
 use crate::haproxy::PUBLIC_UNIT;
 
 /// While this file exists, the node does not take the address. A reboot removes it.
-pub(super) const OUT_OF_USE: &str = "/run/ennead-out-of-use";
+pub const OUT_OF_USE: &str = "/run/ennead-out-of-use";
 /// How long another load balancer may take to become the master.
 const MOVE_MAX: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(250);

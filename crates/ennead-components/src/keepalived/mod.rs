@@ -9,7 +9,8 @@ mod pods;
 
 pub use crate::NoOptions as Options;
 pub use action::Action;
-pub use plan::{ENTRIES_PATH, NAMES_PATH};
+pub use apply::OUT_OF_USE;
+pub use plan::{ENTRIES_PATH, NAMES_PATH, YIELDS_PATH};
 
 use ennead_model::{ComponentName, Notice, components};
 

@@ -21,6 +21,9 @@ pub(super) struct Status {
     works: bool,
     /// `None` until the daemon has started.
     is_master: Option<bool>,
+    /// Why this node cannot serve users well.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fault: Option<String>,
     /// The remaining fraction of the lifetime of each name's certificate.
     life_left: BTreeMap<String, f64>,
     /// Why the certificates of these names could not be ordered.
@@ -43,13 +46,17 @@ impl InstanceStatus for Status {
         Some(if self.is_master? { Role::Master } else { Role::Backup })
     }
 
-    fn warnings(&self, _node: &str) -> Vec<String> {
+    fn warnings(&self, node: &str) -> Vec<String> {
         let failed = self.failed_orders.iter();
-        failed.map(|(name, why)| format!("no new public certificate for {name}: {why}")).collect()
+        let failed =
+            failed.map(|(name, why)| format!("no new public certificate for {name}: {why}"));
+        let unfit = |why| format!("{node} cannot serve users well: {why}; check its networks");
+        self.fault.iter().map(unfit).chain(failed).collect()
     }
 
     fn metrics(&self, to: &mut Metrics) {
         to.add("ennead_entry_works", &[], u8::from(self.works));
+        to.add("ennead_entry_fit", &[], u8::from(self.fault.is_none()));
         for (name, left) in &self.life_left {
             to.add("ennead_public_certificate_life_left", &[("name", name)], left);
         }

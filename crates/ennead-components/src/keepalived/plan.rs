@@ -27,6 +27,8 @@ const TOKEN_PATH: &str = "/etc/ennead/entry/cloud-token";
 pub const NAMES_PATH: &str = "/etc/ennead/entry/names.json";
 /// The DNS name and the addresses of each entry, as JSON, for the recorder of availability.
 pub const ENTRIES_PATH: &str = "/etc/ennead/entries.json";
+/// The Unix time until which the daemon keeps this node out of the election.
+pub const YIELDS_PATH: &str = "/run/ennead-yields-until";
 const UNIT_NAME: &str = "ennead-entry.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-entry.service";
 const HEALTH_DEADLINE_S: u32 = 30;

@@ -16,6 +16,7 @@ use crate::action::{
     unit_off,
 };
 use crate::artifact::KUBE;
+use crate::bypass::{self, Settings, Worker};
 use crate::kubernetes::k3s::JOIN_PORT;
 use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -209,7 +210,7 @@ pub(super) fn declare(
         units.push(unit_off("haproxy.service"));
     }
 
-    let declaration = Declaration {
+    let mut declaration = Declaration {
         // containerd's records have the environment of each container.
         data: ["/var/log/pods", "/var/lib/containerd/io.containerd.metadata.v1.bolt"]
             .map(str::to_owned)
@@ -262,7 +263,19 @@ pub(super) fn declare(
         ..Declaration::default()
     };
 
+    add_bypass(&mut declaration, context, node);
     if is_k3s { k3s::add(node, declaration) } else { declaration }
+}
+
+fn add_bypass(to: &mut Declaration, context: &Context<'_>, node: &Node) {
+    let others = context.fleet.running(NAME).filter(|other| other.name != node.name);
+    let settings = Settings {
+        address: node.address,
+        workers: others.map(|it| Worker::seen_from(node, it, Some(subnet(it)))).collect(),
+        login: Some([PROXY.cert_path(), PROXY.key_path()]),
+    };
+    to.packages.push("conntrack".to_owned());
+    bypass::add(to, "ennead-bypass-calls.service", DIR, &settings);
 }
 
 fn ports() -> Vec<Port> {

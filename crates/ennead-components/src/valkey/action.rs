@@ -16,6 +16,8 @@ pub enum Action {
     HandOver(String),
     /// Hands over every cache.
     Leave,
+    /// Hands over every cache, and keeps its instance running as a replica.
+    StepDown,
     /// Writes Sentinel's initial settings.
     Watch,
     /// Stops the instances of caches that were removed.

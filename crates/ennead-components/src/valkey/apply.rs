@@ -27,7 +27,8 @@ pub(super) async fn apply(
     arguments: &serde_json::Value,
 ) -> Result<bool, ComponentError> {
     let action = Action::parse(verb, arguments)?;
-    let needs_nothing = matches!(action, Action::Test | Action::HandOver(_) | Action::Leave);
+    let needs_nothing =
+        matches!(action, Action::Test | Action::HandOver(_) | Action::Leave | Action::StepDown);
     if needs_nothing && host.read(NODES_PATH.into()).await?.is_none() {
         // The component has left.
         return Ok(false);
@@ -50,6 +51,7 @@ pub(super) async fn apply(
         Action::Leave => {
             any(caches, async |cache| Ok(local.hand_over(cache, own).await?.is_some())).await
         }
+        Action::StepDown => any(caches, async |cache| local.step_down(cache).await).await,
         Action::Watch => local.watch().await,
         Action::StopUnused => local.stop_unused().await,
         Action::LoadUsers => any(caches, async |cache| local.load_users(cache).await).await,
@@ -188,18 +190,51 @@ impl Local<'_> {
         let group = cache.group();
         let late = |why| failure(format!("no replica of {group} took over: {why}"));
 
-        let pause = HAND_OVER_DEADLINE.as_millis().to_string();
-        self.run(client(old, cache.port).args(["CLIENT", "PAUSE", &pause, "WRITE"])).await?;
-        self.wait_for_replicas(cache, old, HAND_OVER_DEADLINE / 2).await?;
-
-        let failover = sentinel(self.nodes.own).args(["SENTINEL", "FAILOVER", &group]);
-        self.require(failover, &format!("Sentinel refused the failover of {group}")).await?;
+        self.begin_failover(cache, old).await?;
 
         let leads = || async {
             let others = self.inspect_except(cache, old).await;
             self.leader(&others).ok_or("none is primary yet".to_owned())
         };
         Ok(Some(wait_until(HAND_OVER_DEADLINE, PAUSE, leads).await.map_err(late)?))
+    }
+
+    /// Pauses writes, and asks this node's Sentinel for a failover once the replicas have them all.
+    async fn begin_failover(&self, cache: &Cache, old: Ipv4Addr) -> Result<(), ComponentError> {
+        let group = cache.group();
+        let pause = HAND_OVER_DEADLINE.as_millis().to_string();
+        self.run(client(old, cache.port).args(["CLIENT", "PAUSE", &pause, "WRITE"])).await?;
+        self.wait_for_replicas(cache, old, HAND_OVER_DEADLINE / 2).await?;
+
+        let failover = sentinel(self.nodes.own).args(["SENTINEL", "FAILOVER", &group]);
+        self.require(failover, &format!("Sentinel refused the failover of {group}")).await
+    }
+
+    /// Hands over from a node with a bad network. Its Sentinel may reach only one replica, which
+    /// then takes no writes until this instance follows it. So this does not wait for the others.
+    async fn step_down(&self, cache: &Cache) -> Result<bool, ComponentError> {
+        let (own, group) = (self.nodes.own, cache.group());
+        let successor = || async {
+            let ask = sentinel(own).args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &group]);
+            let answer = self.run(ask).await.map_err(|error| error.to_string())?;
+            let primary = answer.lines().next().and_then(|it| it.parse::<Ipv4Addr>().ok());
+            primary.filter(|it| *it != own).ok_or("none is primary yet".to_owned())
+        };
+
+        // The Sentinels may have been faster.
+        let info = self.inspect_own(cache).await?;
+        if !info.is_primary || info.replicas == 0 || successor().await.is_ok() {
+            return Ok(false);
+        }
+
+        self.begin_failover(cache, own).await?;
+        // The pause must outlast the next wait: later writes would be lost.
+        let pause = (HAND_OVER_DEADLINE * 3 / 2).as_millis().to_string();
+        self.run(client(own, cache.port).args(["CLIENT", "PAUSE", &pause, "WRITE"])).await?;
+
+        let late = |why| failure(format!("no replica of {group} took over: {why}"));
+        let new = wait_until(HAND_OVER_DEADLINE, PAUSE, successor).await.map_err(late)?;
+        self.demote(cache, own, new).await.map(|()| true)
     }
 
     /// Waits until the replicas have all of the primary's current data.
@@ -232,12 +267,21 @@ impl Local<'_> {
         let Some(old) = self.primary_away(cache, wanted).await else { return Ok(false) };
         let Some(new) = self.hand_over(cache, old).await? else { return Ok(false) };
 
-        // Sentinel would do this too, but only after the pause has ended.
+        self.demote(cache, old, new).await.map(|()| true)
+    }
+
+    /// Makes the old primary follow. Sentinel would do this too, but only after the pause.
+    async fn demote(
+        &self,
+        cache: &Cache,
+        old: Ipv4Addr,
+        new: Ipv4Addr,
+    ) -> Result<(), ComponentError> {
         let old = || client(old, cache.port);
         self.run(old().args(["REPLICAOF", &new.to_string(), &cache.port.to_string()])).await?;
         self.run(old().args(["CLIENT", "KILL", "TYPE", "normal"])).await?;
         self.run(old().args(["CLIENT", "UNPAUSE"])).await?;
-        Ok(true)
+        Ok(())
     }
 
     /// Checks that each instance is a primary or a connected replica, and that Sentinel answers.

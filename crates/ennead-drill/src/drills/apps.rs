@@ -2,7 +2,6 @@
 //! requests.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_deploy::cluster::{Cluster, Failure};
@@ -20,8 +19,9 @@ use ennead_terminal::exit_code::Exit;
 
 use crate::frame::{audited, healthy, require_permission};
 use crate::traffic::addresses::Addresses;
-use crate::traffic::client::{Client, Impact, SERVED_MAX};
-use crate::traffic::users::{CHANGES, OUTAGE, Page, Users, can_browse};
+use crate::traffic::client::{Client, SERVED_MAX};
+use crate::traffic::impact::Impact;
+use crate::traffic::users::{CHANGES, Page, Users, VISITS, can_browse};
 use crate::{Drill, Show, Summary};
 
 /// First pause between two checks of the pods while their times are measured. It grows to 0.4 s.
@@ -61,8 +61,8 @@ pub async fn run(
         wait_for_spread(&session, app).await?;
     }
 
-    let address = session.public_address().await?;
-    let rehearsal = Box::pin(rehearse(&session, global, drill, app, address, scenario, show));
+    let addresses = Addresses::new(&session.public_addresses().await?);
+    let rehearsal = Box::pin(rehearse(&session, global, drill, app, &addresses, scenario, show));
     audited(&session, drill, rehearsal).await
 }
 
@@ -90,7 +90,7 @@ pub(super) fn app_with_users<'s>(
 
 /// Waits until an application's replicas are spread over several workers. After the loss of a
 /// worker, they may all be on one for a while.
-async fn wait_for_spread(session: &Session, app: &App) -> Result<(), CommandError> {
+pub(super) async fn wait_for_spread(session: &Session, app: &App) -> Result<(), CommandError> {
     if app.replicas < 2 || session.spec().fleet.running(components::KUBELET).count() < 2 {
         return Ok(());
     }
@@ -117,14 +117,13 @@ async fn rehearse(
     global: &Global,
     drill: &Drill,
     app: &App,
-    address: Ipv4Addr,
+    addresses: &Addresses,
     scenario: Scenario,
     show: Show,
 ) -> Result<bool, CommandError> {
     let client = Client::start();
-    let addresses = Addresses::new(&[address]);
-    let pace = if scenario == Scenario::NodeLoss { OUTAGE } else { CHANGES };
-    let users = Users::meet(Page::of(app), &addresses, pace, SERVED_MAX).await?;
+    let pace = if scenario == Scenario::NodeLoss { VISITS } else { CHANGES };
+    let users = Users::meet(Page::of(app), addresses, pace, SERVED_MAX).await?;
 
     let disruption = async {
         let cluster = Cluster::open(session).await?;
@@ -141,19 +140,23 @@ async fn rehearse(
 
     let measured = tokio::select! {
         ended = disruption => ended?,
-        error = users.browse(&client) => return Err(error),
+        error = users.visit(session, &client) => return Err(error),
     };
 
     let Some((impact, moved)) = measured else {
         let impact = client.impact();
-        let passed = impact.is_within(drill);
-        show(&Summary::of(&impact, drill, passed));
+        // Planned work must not fail clients that never try again either.
+        let passed = impact.is_within(drill) && impact.failed_at_first == 0;
+        let mut summary = Summary::of(&impact, drill, passed);
+        summary.details.push(impact.of_visitors());
+        show(&summary);
         return Ok(passed);
     };
 
     let limit = Duration::from_secs(drill.rto_limit_s.into());
-    let passed = impact.is_within(drill) && moved <= limit;
+    let passed = impact.is_within(drill) && moved.max(impact.longest_wait) <= limit;
     let mut summary = Summary::of(&impact, drill, passed);
+    summary.details.push(impact.of_visitors());
     let (moved, limit) = (moved.as_secs_f64(), limit.as_secs());
     summary
         .details

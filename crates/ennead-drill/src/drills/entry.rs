@@ -17,7 +17,8 @@ use ennead_terminal::exit_code::Exit;
 use crate::frame::{audited, healthy, require_permission};
 use crate::plan::survives;
 use crate::traffic::addresses::{Addresses, resolve};
-use crate::traffic::client::{Client, Impact, SERVED_MAX};
+use crate::traffic::client::{Client, SERVED_MAX};
+use crate::traffic::impact::Impact;
 use crate::traffic::users::{OUTAGE, Page, Users};
 use crate::{Drill, SITE_ENTRY_LOSS, Show, Summary};
 

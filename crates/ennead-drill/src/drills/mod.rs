@@ -5,6 +5,8 @@ pub mod cache;
 pub mod control;
 pub mod database;
 pub mod entry;
+pub mod gray;
 pub mod load;
 pub mod soak;
 pub mod update;
+mod writer;

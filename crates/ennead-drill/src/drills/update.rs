@@ -14,7 +14,7 @@ use ennead_terminal::exit_code::Exit;
 
 use super::apps::app_with_users;
 use crate::frame::{audited, healthy, require_permission};
-use crate::traffic::addresses::Addresses;
+use crate::traffic::addresses::{Addresses, resolve};
 use crate::traffic::client::{Client, SERVED_MAX};
 use crate::traffic::users::{CHANGES, Page, Users};
 use crate::{Show, Summary, UPDATE_UNDER_LOAD};
@@ -67,14 +67,12 @@ async fn rehearse(
     gaps_max: usize,
     show: Show,
 ) -> Result<bool, CommandError> {
-    let (client, addresses) = (Client::start(), Addresses::new(&[address]));
-    let users = Users::meet(Page::of(app), &addresses, CHANGES, SERVED_MAX).await?;
-    let resolver = async {
-        match entry.steering_dns() {
-            Some(dns) => addresses.follow(session, dns).await,
-            None => std::future::pending().await,
-        }
+    let first = match entry.steering_dns() {
+        Some(dns) => resolve(session, dns).await?,
+        None => vec![address],
     };
+    let (client, addresses) = (Client::start(), Addresses::new(&first));
+    let users = Users::meet(Page::of(app), &addresses, CHANGES, SERVED_MAX).await?;
 
     let disruption = async {
         client.served_since(Duration::ZERO).await?;
@@ -83,13 +81,14 @@ async fn rehearse(
     };
     tokio::select! {
         ended = disruption => ended?,
-        error = users.browse(&client) => return Err(error),
-        error = resolver => return Err(error),
+        error = users.visit(session, &client) => return Err(error),
     }
 
     let gaps = client.gaps(MOVE_MAX);
     let passed = gaps.is_some_and(|gaps| gaps <= gaps_max);
-    let mut summary = Summary::of(&client.impact(), &UPDATE_UNDER_LOAD, passed);
+    let impact = client.impact();
+    let mut summary = Summary::of(&impact, &UPDATE_UNDER_LOAD, passed);
+    summary.details.push(impact.of_visitors());
     if gaps_max > 0 {
         summary.details.push(format!("DNS cannot lead users away from {address}, so connections may fail for a moment each time it moves"
         ));

@@ -270,7 +270,7 @@ impl Platform for FakePlatform {
                 servers.contains(&primary)
             }
             LabFault::Partition { from, .. } => from.contains(&primary),
-            LabFault::Unreachable => false,
+            _ => false,
         };
         if hits_primary {
             self.lose_primary(&world, "db-2");

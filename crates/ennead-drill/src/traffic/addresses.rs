@@ -4,8 +4,8 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_host::clock::pause_for;
-use ennead_model::EntryDns;
 use ennead_model::entry::DNS_DELAY_S;
+use ennead_model::{Entry, EntryDns};
 use ennead_platform::session::Session;
 use ennead_terminal::error::CommandError;
 use tokio::sync::watch;
@@ -19,21 +19,29 @@ impl Addresses {
         Self(watch::Sender::new(addresses.to_vec()))
     }
 
-    /// Returns the address whose turn it is; `None` if there are none.
-    pub(super) fn at(&self, turn: usize) -> Option<Ipv4Addr> {
-        let all = self.0.borrow();
-        all.get(turn.checked_rem(all.len())?).copied()
+    /// Returns all addresses, beginning with the one whose turn it is.
+    pub(super) fn at(&self, turn: usize) -> Vec<Ipv4Addr> {
+        let mut all = self.0.borrow().clone();
+        let first = turn.checked_rem(all.len()).unwrap_or(0);
+        all.rotate_left(first);
+        all
     }
 
-    /// Follows a name like a resolver whose name server lags behind, and which caches each answer
-    /// for the whole TTL. Returns only if the cloud fails.
-    pub(crate) async fn follow(&self, session: &Session, dns: &EntryDns) -> CommandError {
+    /// Follows the entry's name like a resolver whose name server lags behind, and which caches
+    /// each answer for the whole TTL. Never returns.
+    pub(super) async fn follow<T>(&self, session: &Session) -> T {
+        let entry = session.spec().fleet.entries.values().next();
+        let Some(dns) = entry.and_then(Entry::steering_dns) else {
+            return std::future::pending().await;
+        };
+
         loop {
-            match resolve(session, dns).await {
-                Ok(addresses) => self.0.send_replace(addresses),
-                Err(error) => return error,
-            };
             pause_for(Duration::from_secs((DNS_DELAY_S + dns.ttl_s).into())).await;
+            // An error must not end the drill in the middle of a fault.
+            match resolve(session, dns).await {
+                Ok(addresses) => drop(self.0.send_replace(addresses)),
+                Err(error) => tracing::warn!("cannot resolve {}: {}", dns.name, error.message),
+            }
         }
     }
 }

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use ennead_components::haproxy::NO_APPLICATION;
-use ennead_terminal::error::chain;
 use reqwest::{RequestBuilder, StatusCode};
 
 /// What a request got.
@@ -16,15 +15,15 @@ pub(crate) enum Answer {
 
 impl Answer {
     /// Sends a request. Fails if its connection is refused, breaks or times out.
-    pub(crate) async fn to(request: RequestBuilder) -> Result<Self, String> {
-        let response = request.send().await.map_err(|error| chain(&error))?;
+    pub(crate) async fn to(request: RequestBuilder) -> reqwest::Result<Self> {
+        let response = request.send().await?;
         let status = response.status();
 
         // No other body is read, because an application's may never end.
         let has_its_length = response.content_length() == Some(NO_APPLICATION.len() as u64);
         if status == StatusCode::NOT_FOUND
             && has_its_length
-            && response.bytes().await.map_err(|error| chain(&error))? == NO_APPLICATION
+            && response.bytes().await? == NO_APPLICATION
         {
             return Ok(Self::NoRoute);
         }

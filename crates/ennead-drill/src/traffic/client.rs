@@ -11,23 +11,14 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use futures::future::{join_all, try_join_all};
 
+use super::impact::{Impact, Request, require_served};
+use crate::Platform as _;
 use crate::frame::stopped;
-use crate::{Drill, Platform as _};
 
 /// How long requests may fail before the drill gives up.
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(2);
-/// How long requests must succeed before the service counts as recovered, because some faults show
-/// late.
-const STEADY: Duration = Duration::from_secs(5);
 /// How often results are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-
-/// A finished request.
-struct Request {
-    begun: Duration,
-    error: Option<String>,
-    is_unanswered: bool,
-}
 
 /// Why a request failed.
 pub(crate) enum Failure {
@@ -36,13 +27,7 @@ pub(crate) enum Failure {
     Other(String),
 }
 
-impl From<String> for Failure {
-    fn from(why: String) -> Self {
-        Self::Other(why)
-    }
-}
-
-/// Requests and their results, timed from the start of the client.
+/// Requests in their order, with their results, timed from the start of the client.
 #[derive(Clone)]
 pub struct Client {
     pub clock: Stopwatch,
@@ -55,21 +40,34 @@ impl Client {
         Self { clock: Stopwatch::start(), requests: Arc::default() }
     }
 
-    /// Sends a request and records its result.
-    pub(crate) async fn send(&self, request: impl Future<Output = Result<(), impl Into<Failure>>>) {
-        let begun = self.clock.elapsed();
-        let (error, is_unanswered) = match request.await.map_err(Into::into) {
-            Ok(()) => (None, false),
-            Err(Failure::Unanswered(why)) => (Some(why), true),
-            Err(Failure::Other(why)) => (Some(why), false),
+    /// Sends a request and records its result, which is whether it needed another address.
+    pub(crate) async fn send(
+        &self,
+        slow: Option<Duration>,
+        request: impl Future<Output = Result<bool, Failure>>,
+    ) {
+        let index = {
+            let mut requests = self.requests();
+            requests.push(Request { begun: self.clock.elapsed(), slow, ..Request::default() });
+            requests.len() - 1
         };
-        self.requests().push(Request { begun, error, is_unanswered });
+        let result = request.await;
+
+        let mut requests = self.requests();
+        let sent = &mut requests[index];
+        sent.ended = Some(self.clock.elapsed());
+        sent.is_rejected = matches!(result, Err(Failure::Other(_)));
+        match result {
+            Ok(is_repeated) => sent.is_repeated = is_repeated,
+            Err(Failure::Unanswered(why) | Failure::Other(why)) => sent.error = Some(why),
+        }
     }
 
     /// Repeats a request, one at a time. Never returns.
     pub(crate) async fn repeat<T>(&self, request: impl AsyncFn() -> Result<(), String>) -> T {
         loop {
-            self.send(request()).await;
+            let once = async { request().await.map(|()| false).map_err(Failure::Other) };
+            self.send(None, once).await;
             pause_for(LOOK_EVERY).await;
         }
     }
@@ -78,20 +76,10 @@ impl Client {
         self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until requests have succeeded for [`STEADY`], counted from `moment` or from the last
-    /// failed request, whichever is later.
+    /// Waits until requests have succeeded for a while, counted from `moment` or from the last
+    /// failed or slow request, whichever is later, and until no earlier one hangs.
     pub(crate) async fn served_since(&self, moment: Duration) -> Result<(), CommandError> {
-        let look = || async {
-            let requests = self.requests();
-            let failed = requests.iter().filter(|it| it.error.is_some());
-            let last = failed.max_by_key(|it| it.begun);
-            let since = last.map_or(moment, |it| it.begun.max(moment)) + STEADY;
-            if requests.iter().any(|it| it.begun >= since) {
-                return Ok(());
-            }
-            Err(last.and_then(|it| it.error.clone()).unwrap_or_else(|| "no answer yet".to_owned()))
-        };
-
+        let look = || async { require_served(&self.requests(), moment, self.clock.elapsed()) };
         let waiting = wait_until(SERVED_MAX, LOOK_EVERY, look);
         tell_while("waiting until requests succeed", waiting).await.or_exit(Exit::DrillFailed)
     }
@@ -132,7 +120,7 @@ impl Client {
     /// Returns for each second since a moment how many requests succeeded and how many failed.
     pub fn seconds(&self, since: Duration) -> Vec<(u64, u64)> {
         let mut seconds = Vec::new();
-        for request in self.requests().iter() {
+        for request in self.requests().iter().filter(|it| it.ended.is_some()) {
             let Some(after) = request.begun.checked_sub(since) else { continue };
             let second = usize::try_from(after.as_secs()).unwrap_or_default();
 
@@ -147,13 +135,13 @@ impl Client {
         seconds
     }
 
-    /// Returns how many gaps of at most this length cover all failed requests. `None` if a request
-    /// was answered with an error.
+    /// Returns how many gaps of at most this length cover all failed, slow and repeated requests.
+    /// `None` if a request was answered with an error.
     pub(crate) fn gaps(&self, length: Duration) -> Option<usize> {
-        let requests = self.requests();
-        let failed = requests.iter().filter(|it| it.error.is_some());
+        let (requests, now) = (self.requests(), self.clock.elapsed());
+        let failed = requests.iter().filter(|it| it.has_suffered(now) || it.is_repeated);
         let mut starts: Vec<Duration> = failed
-            .map(|request| request.is_unanswered.then_some(request.begun))
+            .map(|request| (!request.is_rejected).then_some(request.begun))
             .collect::<Option<_>>()?;
 
         starts.sort();
@@ -163,36 +151,7 @@ impl Client {
 
     /// Returns the impact so far.
     pub(crate) fn impact(&self) -> Impact {
-        let requests = self.requests();
-        let failed = || requests.iter().filter(|it| it.error.is_some());
-        let first = failed().min_by_key(|it| it.begun);
-        let last = failed().map(|it| it.begun).max();
-        let errors = first.zip(last).map_or(Duration::ZERO, |(first, last)| {
-            // A failed request counts until the next one begins.
-            let next = requests.iter().map(|it| it.begun).filter(|begun| *begun > last).min();
-            next.unwrap_or_else(|| self.clock.elapsed()).saturating_sub(first.begun)
-        });
-
-        let error = first.and_then(|it| it.error.clone());
-        Impact { errors, failed: failed().count(), sent: requests.len(), error }
-    }
-}
-
-/// The impact of a fault on the client.
-pub(crate) struct Impact {
-    /// The time from the first failed request to the first one after the last failure; zero if none
-    /// failed.
-    pub(crate) errors: Duration,
-    pub(crate) failed: usize,
-    pub(crate) sent: usize,
-    /// The first error.
-    pub(crate) error: Option<String>,
-}
-
-impl Impact {
-    /// Returns whether errors ended within the drill's limit.
-    pub(crate) fn is_within(&self, drill: &Drill) -> bool {
-        self.errors <= Duration::from_secs(drill.rto_limit_s.into())
+        Impact::of(&self.requests(), self.clock.elapsed())
     }
 }
 
@@ -203,9 +162,10 @@ mod tests {
     #[test]
     fn a_gap_is_short_and_has_no_answer_with_an_error() {
         let client = Client::start();
-        let fail = |second, is_unanswered| {
+        let fail = |second, is_unanswered: bool| {
             let (begun, error) = (Duration::from_secs(second), Some(String::new()));
-            client.requests().push(Request { begun, error, is_unanswered });
+            let is_rejected = !is_unanswered;
+            client.requests().push(Request { begun, error, is_rejected, ..Request::default() });
             client.gaps(Duration::from_secs(10))
         };
         assert_eq!([fail(8, true), fail(1, true), fail(15, true)], [Some(1), Some(1), Some(2)]);

@@ -37,6 +37,7 @@ pub struct Answers {
     pub rate: f64,
     pub p50_ms: f64,
     pub p99_ms: f64,
+    pub longest_ms: f64,
 }
 
 impl Load<'_> {
@@ -108,6 +109,7 @@ fn read(log: &str, sent: u32, ramp_s: f64, seconds: f64) -> Answers {
         rate: f64::from(count(times.len())) * 60.0 / seconds,
         p50_ms: percentile(50),
         p99_ms: percentile(99),
+        longest_ms: rows.iter().map(|(.., took_us)| took_us / 1000.0).fold(0.0, f64::max),
     }
 }
 

@@ -4,5 +4,6 @@ pub mod addresses;
 mod answer;
 pub mod client;
 pub mod cost;
+pub mod impact;
 pub mod load;
 pub mod users;

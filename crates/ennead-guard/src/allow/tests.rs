@@ -20,6 +20,7 @@ fn seen() -> ClusterSnapshot {
         maintenance: false,
         recent_fences: 0,
         intent: None,
+        is_stalled: false,
     }
 }
 
@@ -54,6 +55,8 @@ fn with(change: impl FnOnce(&mut Case)) -> Vec<Refusal> {
         seen: case.seen.as_ref(),
         holder_since_ms: case.since_ms,
         reached: &case.reached,
+        has_near_witness: true,
+        is_off: false,
     };
     refusals(&name("p"), &checks)
 }
@@ -175,4 +178,21 @@ fn tenure_starts_again_with_each_lease() {
     assert_eq!(read(1_000, 1), Some(1_000));
     assert_eq!(read(2_000, 1), Some(1_000));
     assert_eq!(read(3_000, 2), Some(3_000));
+}
+
+#[test]
+fn only_a_hanging_write_with_a_still_wal_and_sound_replicas_is_a_stall() {
+    let is_stall = |positions: [Option<u64>; 2], disks: &[&str]| {
+        let (mut wal, disks) = (crate::stall::Wal::default(), disks.iter().map(|it| name(it)));
+        let disks = disks.collect();
+        assert!(!wal.is_primary_stalled(NOW_MS, positions[0], &seen(), &disks));
+        wal.is_primary_stalled(NOW_MS + 30_000, positions[1], &seen(), &disks)
+    };
+    assert!(is_stall([Some(7), Some(7)], &["p"]));
+    assert!(is_stall([Some(7), Some(7)], &["p", "worker"]));
+    assert!(!is_stall([Some(7), Some(8)], &["p"]), "heavy load");
+    assert!(!is_stall([Some(7), Some(7)], &[]), "a lock");
+    assert!(!is_stall([Some(7), Some(7)], &["r"]), "a replica's disk");
+    assert!(!is_stall([Some(7), Some(7)], &["p", "r"]), "all disks");
+    assert!(!is_stall([None, None], &["p"]), "no replica");
 }

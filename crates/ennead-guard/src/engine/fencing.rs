@@ -127,22 +127,25 @@ impl Guard {
                 let proof = permitted.gone(pending.asked_ms);
                 self.confirmed(proof, intent, now_ms, out);
             }
-            ApiAnswer::Accepted(action) | ApiAnswer::WasOff(action) => {
+            ApiAnswer::Accepted(action)
+            | ApiAnswer::WasOff(action)
+            | ApiAnswer::MaybeOff(action) => {
                 // An earlier power-off by a guard does not mean that somebody else switched the
                 // server off.
                 if intent.action.is_none() {
-                    intent.was_off = matches!(answer, ApiAnswer::WasOff(_));
+                    intent.was_off = !matches!(answer, ApiAnswer::Accepted(_));
                 }
 
                 let node = permitted.node().clone();
                 out.push(record(node, What::PowerOffAccepted(action)));
                 intent.action = Some(action);
 
+                let was_off = matches!(answer, ApiAnswer::WasOff(_));
                 let note = self.ask(now_ms);
                 out.push(Command::WriteIntent {
                     request: note.request,
                     intent: intent.clone(),
-                    writing: Writing::Note,
+                    writing: if was_off { Writing::Uncount } else { Writing::Note },
                 });
 
                 let question = self.ask(now_ms);
@@ -201,6 +204,11 @@ impl Guard {
         status: Option<ServerStatus>,
         out: &mut Vec<Command>,
     ) {
+        if let Some(asked_ms) = self.state.off_poll.answered(request) {
+            let is_off = matches!(status, Some(ServerStatus::Off | ServerStatus::Gone));
+            self.state.seen_off = is_off.then_some((server, asked_ms));
+            return;
+        }
         if matches!(&self.state.phase, Phase::Restoring(_)) {
             return self.restored_seen(now_ms, request, status, out);
         }

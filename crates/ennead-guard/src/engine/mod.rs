@@ -26,7 +26,7 @@ use crate::message::{Command, Event};
 use crate::react::Reaction;
 use crate::timing::Timing;
 use crate::votes::VoteBook;
-use crate::words::{Domain, LeaseId, Request, Term, Watched};
+use crate::words::{Domain, LeaseId, Request, ServerId, Term, Watched};
 
 mod ask;
 mod fencing;
@@ -90,6 +90,9 @@ pub(crate) struct State {
     leadership: Option<Leadership>,
     phase: Phase,
     noted: Option<Evidence>,
+    off_poll: Poll,
+    /// The server that this poll found off, and when it asked.
+    seen_off: Option<(ServerId, u64)>,
 }
 
 /// The last vote written.

@@ -171,7 +171,9 @@ impl Guard {
 
         work.ordered = None;
         work.last = match answer {
-            ApiAnswer::Accepted(action) | ApiAnswer::WasOff(action) => {
+            ApiAnswer::Accepted(action)
+            | ApiAnswer::WasOff(action)
+            | ApiAnswer::MaybeOff(action) => {
                 format!("the cloud is switching it on (action {action})")
             }
             ApiAnswer::Gone => "gone".to_owned(),

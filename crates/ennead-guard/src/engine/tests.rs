@@ -58,6 +58,7 @@ impl Bench {
             maintenance: false,
             recent_fences: 0,
             intent: None,
+            is_stalled: false,
         };
 
         let mut bench = Self {
@@ -117,13 +118,14 @@ impl Bench {
                 Event::ClusterRead { request, seen: Some(Box::new(self.seen.clone())) }
             }
             Command::WriteIntent { request, intent, writing } => {
-                let is_note = writing == Writing::Note;
+                let is_note = !matches!(writing, Writing::Act { .. });
                 let is_later = self.seen.intent.as_ref().is_none_or(|open| open.id < intent.id);
                 if !is_note && !is_later {
                     return Some(Event::IntentWritten { request, written: Written::No });
                 }
 
                 self.seen.recent_fences += u32::from(!is_note);
+                self.seen.recent_fences -= u32::from(writing == Writing::Uncount);
                 self.send(if is_note { "note" } else { "record" });
                 self.seen.intent = Some(intent);
                 Event::IntentWritten { request, written: Written::Yes }
@@ -331,4 +333,40 @@ fn a_guard_that_leads_again_in_the_same_term_continues_from_its_own_record() {
     let sent = bench.sent();
     assert!(sent.starts_with(&["record", "power off", "record", "power off"]), "{sent:?}");
     assert!(sent.contains(&"revoke 7"), "{sent:?}");
+}
+
+#[test]
+fn only_a_server_that_was_shown_as_off_is_free_of_the_limit() {
+    let action = ActionId(5);
+    for (before, status, answer, is_fenced, after) in [
+        (0, ServerStatus::Off, ApiAnswer::Accepted(action), true, 1),
+        (0, ServerStatus::Off, ApiAnswer::MaybeOff(action), true, 1),
+        (0, ServerStatus::Off, ApiAnswer::WasOff(action), true, 0),
+        (2, ServerStatus::Off, ApiAnswer::WasOff(action), true, 2),
+        (2, ServerStatus::Running, ApiAnswer::Accepted(action), false, 2),
+    ] {
+        let mut bench = Bench::new();
+        (bench.seen.recent_fences, bench.status, bench.alive) = (before, status, false);
+        bench.power_off = Some(answer);
+        bench.run(5_000);
+
+        let result = (bench.sent().contains(&"power off"), bench.seen.recent_fences);
+        assert_eq!(result, (is_fenced, after), "{before}, {:?}", bench.power_off);
+    }
+}
+
+#[test]
+fn silence_in_the_tunnels_alone_switches_no_running_server_off() {
+    for (status, is_stalled, is_fenced) in [
+        (ServerStatus::Running, false, false),
+        (ServerStatus::Running, true, true),
+        (ServerStatus::Off, false, true),
+    ] {
+        let mut bench = Bench::new();
+        let third = Domain::Site(SiteName::new("north").unwrap());
+        Arc::make_mut(&mut bench.guard.settings).vantages.insert(name("g"), third);
+        (bench.status, bench.seen.is_stalled, bench.alive) = (status, is_stalled, false);
+        bench.run(5_000);
+        assert_eq!(bench.sent().contains(&"power off"), is_fenced, "{status:?}, {is_stalled}");
+    }
 }

@@ -12,8 +12,8 @@ use crate::evidence::{Evidence, What};
 use crate::fence::{Permitted, Suspected};
 use crate::intent::{Intent, IntentId, Writing};
 use crate::message::Command;
-use crate::votes::{Ballot, Decision, Vote, is_dead};
-use crate::words::{ActionId, Request, Term, Watched};
+use crate::votes::{Ballot, Death, Decision, Vote, is_dead};
+use crate::words::{ActionId, Domain, Request, ServerId, Term, Watched};
 
 impl Guard {
     /// Sends every request that is due.
@@ -173,21 +173,57 @@ impl Guard {
             }
         };
 
-        match self.permit(Suspected::new(death, watched.server), now_ms) {
+        match self.permit(death, &watched, now_ms) {
             Ok(permitted) => {
                 self.begin(permitted, now_ms, out);
                 true
             }
             Err(refusals) => {
+                self.ask_whether_off(&refusals, watched.server, now_ms, out);
                 self.note(node, What::Refused(refusals), out);
                 false
             }
         }
     }
 
-    fn permit(&self, suspected: Suspected, now_ms: u64) -> Result<Permitted, Vec<Refusal>> {
+    /// Asks the cloud for the server, if all refusals only protect a running one from false alarms.
+    /// This ends with the primary's lease. A stalled primary keeps its lease, but is known to run.
+    fn ask_whether_off(
+        &mut self,
+        refusals: &[Refusal],
+        server: ServerId,
+        now_ms: u64,
+        out: &mut Vec<Command>,
+    ) {
+        let timing = &self.settings.timing;
+        if refusals
+            .iter()
+            .all(|it| matches!(it, Refusal::TooManyActs { .. } | Refusal::NoNearWitness))
+            && self.state.seen.as_ref().is_some_and(|seen| !seen.is_stalled)
+            && self.state.off_poll.is_due(now_ms, timing.restore_poll_ms, timing.api_ms)
+        {
+            let pending = self.ask(now_ms);
+            self.state.off_poll = Poll::asked(pending);
+            out.push(Command::AskServer { request: pending.request, server });
+        }
+    }
+
+    fn permit(
+        &self,
+        death: Death,
+        watched: &Watched,
+        now_ms: u64,
+    ) -> Result<Permitted, Vec<Refusal>> {
+        let Settings { vantages, timing, .. } = &*self.settings;
+        // Servers are domains only if all are in one site.
+        let has_near_witness = matches!(watched.domain, Domain::Server(_))
+            || death.witnesses().iter().any(|it| vantages.get(it) == Some(&watched.domain));
+        let is_off = self.state.seen_off.is_some_and(|(server, at_ms)| {
+            server == watched.server && now_ms.saturating_sub(at_ms) <= timing.sighting_max_age_ms
+        });
+
         let reached = self.reached(now_ms);
-        suspected.permit(&Checks {
+        Suspected::new(death, watched.server).permit(&Checks {
             now_ms,
             timing: &self.settings.timing,
             own: &self.settings.own,
@@ -195,6 +231,8 @@ impl Guard {
             seen: self.state.seen.as_ref(),
             holder_since_ms: self.state.tenure.since_ms(),
             reached: &reached,
+            has_near_witness,
+            is_off,
         })
     }
 
@@ -216,6 +254,8 @@ impl Guard {
                 seen: self.state.seen.as_ref(),
                 holder_since_ms: self.state.tenure.since_ms(),
                 reached: &self.reached(now_ms),
+                has_near_witness: true,
+                is_off: false,
             },
         );
 

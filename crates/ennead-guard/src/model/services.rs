@@ -59,7 +59,11 @@ impl World {
             }
             Command::Record { evidence } => self.note(&evidence.what),
             Command::AskPowerOff { .. } => {
-                self.power_offs += 1;
+                // The limit does not hold back the fence of a server that was seen off.
+                let was_off = !self.target.has_power || self.was_switched_on;
+                if !was_off || self.power_offs < timing().acts_max {
+                    self.power_offs += 1;
+                }
                 if !in_majority {
                     self.violate("the minority sends a power-off");
                 }
@@ -111,6 +115,7 @@ impl World {
             maintenance: self.maintenance,
             recent_fences: self.acts,
             intent: self.intent.clone(),
+            is_stalled: false,
         }
     }
 
@@ -175,13 +180,13 @@ impl World {
                                 .is_none_or(|open| open.node == intent.node && open.id < intent.id);
                             free && acts == self.acts
                         }
-                        Writing::Note => {
+                        Writing::Note | Writing::Uncount => {
                             self.intent.as_ref().is_some_and(|open| open.id == intent.id)
                         }
                     };
 
                 if fits {
-                    self.acts += u32::from(writing != Writing::Note);
+                    self.acts += u32::from(matches!(writing, Writing::Act { .. }));
                     self.intent = Some(intent);
                 }
                 Event::IntentWritten { request, written: yes(fits) }

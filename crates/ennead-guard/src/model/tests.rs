@@ -17,7 +17,7 @@ fn invariants_hold(beginning: Beginning, faults: u8) -> Explored {
 
 #[test]
 fn without_further_faults_the_dead_primary_is_fenced_and_brought_back() {
-    for beginning in [Beginning::Hangs, Beginning::Isolated, Beginning::SiteCut] {
+    for beginning in [Beginning::Hangs, Beginning::Isolated] {
         let happened = invariants_hold(beginning, 0).happened;
         assert!(happened.revoked && happened.marked_down, "{beginning:?}: {happened:?}");
     }
@@ -25,9 +25,10 @@ fn without_further_faults_the_dead_primary_is_fenced_and_brought_back() {
 
 #[test]
 fn a_guard_in_the_minority_and_a_living_primary_are_left_alone() {
-    let result = run(Beginning::GuardCut, 0);
-    assert_eq!(result.violation, None);
-    assert!(!result.happened.revoked && !result.happened.marked_down, "{:?}", result.happened);
+    for beginning in [Beginning::GuardCut, Beginning::SiteCut] {
+        let happened = invariants_hold(beginning, 0).happened;
+        assert!(!happened.revoked && !happened.marked_down, "{beginning:?}: {happened:?}");
+    }
 }
 
 #[test]

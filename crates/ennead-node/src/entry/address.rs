@@ -14,8 +14,10 @@ use futures::future::join_all;
 
 use super::cloud::Cloud;
 use super::config::{Address, Config};
-use super::records::answers;
+use super::fitness::Fitness;
+use super::probe::answers;
 use super::status::Board;
+use super::watch::Watch;
 use crate::problem::chain;
 
 /// Interval between checks whether this node is master. It is short compared with an election.
@@ -41,19 +43,19 @@ enum Holder {
     Own,
     /// Another load balancer, which answers.
     Other,
-    /// Another load balancer that answers only from outside, because the private network is cut.
-    CutOff,
-    /// No load balancer, or one that does not answer, with the number of consecutive checks that
-    /// found this.
+    /// Another load balancer that is a master too, because the private network is cut.
+    Rival,
+    /// No load balancer, or one that does not answer or has given up, with the number of
+    /// consecutive checks that found this.
     Silent(u32),
 }
 
 /// Returns whether this node should take an address.
 fn should_take(is_master: bool, holder: Holder) -> bool {
     match holder {
-        // A load balancer that is cut off also becomes master. The two would keep taking the
-        // address from each other.
-        Holder::Own | Holder::CutOff => false,
+        // Two masters would keep taking the address from each other. The one that is cut off
+        // yields by itself.
+        Holder::Own | Holder::Rival => false,
         // The address follows the master, because only the master's death is noticed at once.
         Holder::Other => is_master,
         // The master takes it, if there is one.
@@ -62,23 +64,29 @@ fn should_take(is_master: bool, holder: Holder) -> bool {
 }
 
 /// Keeps the addresses on a working load balancer. Never returns.
-pub(super) async fn keep(config: &Config, board: &Board) {
-    let mut was_master = false;
+pub(super) async fn keep(config: &Config, watch: &Watch<'_>, board: &Board) {
+    let (mut was_master, mut was_unopposed) = (false, false);
+    let mut in_role = Stopwatch::start();
     let mut silent = vec![0; config.addresses.len()];
     let (mut last_check, mut interval) = (Stopwatch::start(), Duration::ZERO);
 
     loop {
-        let is_master = config.master_address.is_none_or(is_here) && is_in_network(config);
+        let is_master = is_elected(config) && !watch.judge().yields();
         if is_master != was_master {
             tracing::info!(node = %config.node, is_master, "Keepalived changed this node's role");
             board.change(|status| status.is_master = is_master);
+            in_role = Stopwatch::start();
         }
 
-        let is_promoted = is_master && !was_master;
-        was_master = is_master;
+        let mut reports = config.peers.iter().filter_map(|peer| watch.report_of(peer));
+        let is_unopposed =
+            is_master && !reports.any(|(it, age)| it.opposes(age, in_role.elapsed()));
+        let is_promoted = is_unopposed && !was_unopposed;
+        (was_master, was_unopposed) = (is_master, is_unopposed);
 
         if is_promoted || last_check.elapsed() >= interval {
-            let round = check_addresses(config, is_master, is_promoted, &mut silent);
+            let master_since = is_master.then_some(in_role);
+            let round = check_addresses(config, watch, master_since, is_promoted, &mut silent);
             let result = board.round("the floating IP", CHECK_MAX, round).await;
             interval = match (is_master, result) {
                 (true, Some(())) => MASTER_EVERY,
@@ -92,6 +100,11 @@ pub(super) async fn keep(config: &Config, board: &Board) {
     }
 }
 
+/// Returns whether this node is Keepalived's master, or its site's only load balancer.
+pub(super) fn is_elected(config: &Config) -> bool {
+    config.master_address.is_none_or(is_here) && is_in_network(config)
+}
+
 /// Returns whether this node has an address, in which case a packet to that address also has it as
 /// its source. (A successful `bind` would prove nothing, because nodes allow binding to any
 /// address.)
@@ -102,7 +115,7 @@ fn is_here(address: Ipv4Addr) -> bool {
 /// Returns whether packets to the site's other load balancers go to the private network. Without
 /// that network, Keepalived hears no peer and becomes master, although this node reaches no
 /// backend.
-fn is_in_network(config: &Config) -> bool {
+pub(super) fn is_in_network(config: &Config) -> bool {
     config.peers.iter().all(|peer| source_for(peer.private).is_some_and(|ip| ip.is_private()))
 }
 
@@ -124,7 +137,8 @@ fn source_for(address: Ipv4Addr) -> Option<Ipv4Addr> {
 /// Checks all addresses concurrently, so that a problem with one does not delay the others.
 async fn check_addresses(
     config: &Config,
-    is_master: bool,
+    watch: &Watch<'_>,
+    master_since: Option<Stopwatch>,
     is_promoted: bool,
     silent: &mut [u32],
 ) -> Result<(), String> {
@@ -132,13 +146,17 @@ async fn check_addresses(
     let checks = config.addresses.iter().zip(&*silent).map(async |(address, silent)| {
         configure(config, address.ip).await?;
 
-        // A new master takes the address without checking first, to save time.
+        // A new master without a rival takes the address without checking first, to save time.
         let holder = if is_promoted {
             Holder::Other
         } else {
-            holder(config, &cloud, address, silent + 1).await?
+            let server = cloud.holder(address.id).await?;
+            let master_for = master_since.map_or(Duration::MAX, |it| it.elapsed());
+            holder(config, watch, address, server, master_for).unwrap_or(Holder::Silent(silent + 1))
         };
 
+        // The cloud may have taken long to answer.
+        let is_master = master_since.is_some() && is_elected(config) && !watch.judge().yields();
         // Keepalived has already checked the master's HAProxy.
         if should_take(is_master, holder) && (is_master || answers(Ipv4Addr::LOCALHOST).await) {
             take(config, &cloud, address).await?;
@@ -166,27 +184,30 @@ async fn configure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
     LocalHost::new("this node").run_ok(&command).await.map(drop).map_err(|error| chain(&error))
 }
 
-async fn holder(
+/// Classifies the server that has an address; `None` if it does not answer or has given up.
+fn holder(
     config: &Config,
-    cloud: &Cloud,
+    watch: &Watch<'_>,
     address: &Address,
-    checks: u32,
-) -> Result<Holder, String> {
-    let server = cloud.holder(address.id).await?;
+    server: Option<u64>,
+    master_for: Duration,
+) -> Option<Holder> {
     if server == Some(config.server) {
         note_way(address.ip, Some(address.ip));
-        return Ok(Holder::Own);
+        return Some(Holder::Own);
     }
 
     let peer = config.peers.iter().find(|peer| Some(peer.server) == server);
     note_way(address.ip, peer.map(|peer| peer.public));
-    let Some(peer) = peer else { return Ok(Holder::Silent(checks)) };
 
-    Ok(match tokio::join!(answers(peer.private), answers(peer.public)) {
-        (true, _) => Holder::Other,
-        (false, true) => Holder::CutOff,
-        (false, false) => Holder::Silent(checks),
-    })
+    let Some((report, age)) = watch.report_of(peer?) else {
+        // A node that hears nobody must not keep taking the address from one that serves.
+        return (watch.judge().fitness == Fitness::Isolated).then_some(Holder::Rival);
+    };
+    if report.opposes(age, master_for) {
+        return Some(Holder::Rival);
+    }
+    (!report.fitness.yields_to(watch.judge().fitness)).then_some(Holder::Other)
 }
 
 async fn take(config: &Config, cloud: &Cloud, address: &Address) -> Result<(), String> {
@@ -228,7 +249,7 @@ mod tests {
         let taken = |holder| (should_take(true, holder), should_take(false, holder));
         assert_eq!(taken(Holder::Own), (false, false));
         assert_eq!(taken(Holder::Other), (true, false));
-        assert_eq!(taken(Holder::CutOff), (false, false), "both may be masters");
+        assert_eq!(taken(Holder::Rival), (false, false), "both may be masters");
         assert_eq!(taken(Holder::Silent(1)), (true, false));
         assert_eq!(taken(Holder::Silent(2)), (true, true), "even if Keepalived elects no master");
     }

@@ -3,6 +3,8 @@
 //!
 //! ```text
 //! address.rs      Keepalived's master holds the site's floating IPs        each site
+//! watch.rs        yields or closes if it cannot serve; fitness.rs decides  each load balancer
+//! probe.rs        tells the others, and asks them
 //! leader.rs       one load balancer leads                                  whole platform
 //! records.rs      the leader keeps lost sites out of DNS; sites.rs decides
 //! cloud.rs        moves floating IPs, with a token or through proxy.rs     each load balancer
@@ -20,12 +22,15 @@ mod certificate;
 mod challenge;
 mod cloud;
 mod config;
+mod fitness;
 mod leader;
 mod name_servers;
+mod probe;
 mod proxy;
 mod records;
 mod sites;
 mod status;
+mod watch;
 
 pub(crate) use address::way_to;
 pub use status::{STATUS_FILE, Status, StatusError};
@@ -48,6 +53,7 @@ use config::{Config, EtcdConfig};
 use leader::Election;
 use records::Records;
 use status::Board;
+use watch::Watch;
 
 /// Interval between checks of the sites, and between renewals of the leadership.
 const LEAD_EVERY: Duration = Duration::from_secs(5);
@@ -92,11 +98,13 @@ pub enum EntryError {
 pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
     let (config, etcd) = load(path)?;
     let (board, leads) = (Board::new(), AtomicBool::new(false));
+    let watch = Watch::new(&config);
     tokio::join!(
-        address::keep(&config, &board),
+        Box::pin(watch.run(&etcd, &board)),
+        address::keep(&config, &watch, &board),
         proxy::serve(&config),
-        lead(&config, Arc::clone(&etcd), &leads, &board),
-        keep_certificate(&config, etcd, &leads, &board),
+        lead(&config, &watch, Arc::clone(&etcd), &leads, &board),
+        keep_certificate(&config, Arc::clone(&etcd), &leads, &board),
         board.publish(Utf8Path::new(STATUS_FILE)),
     );
     Ok(())
@@ -142,7 +150,13 @@ fn tls_files(etcd: &EtcdConfig) -> Result<TlsFiles, String> {
 
 /// Stands for election and, while this node leads, maintains the DNS records. Returns at once if
 /// the node has no token for the cloud; otherwise it never returns.
-async fn lead(config: &Config, etcd: Arc<Etcd>, leads: &AtomicBool, board: &Board) {
+async fn lead(
+    config: &Config,
+    watch: &Watch<'_>,
+    etcd: Arc<Etcd>,
+    leads: &AtomicBool,
+    board: &Board,
+) {
     if !config.proxies.is_empty() {
         return;
     }
@@ -152,7 +166,8 @@ async fn lead(config: &Config, etcd: Arc<Etcd>, leads: &AtomicBool, board: &Boar
     loop {
         let elected = async {
             // A load balancer that cannot serve users must not decide about others.
-            let round = if records::answers(Ipv4Addr::LOCALHOST).await {
+            let is_fit = watch.judge().fitness.fault().is_none();
+            let round = if is_fit && probe::answers(Ipv4Addr::LOCALHOST).await {
                 election.round().await
             } else {
                 election.resign().await.map(|()| false)

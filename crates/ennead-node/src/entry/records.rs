@@ -3,22 +3,17 @@
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
-use std::time::Duration;
 
 use ennead_hcloud::client::Change;
 use ennead_hcloud::types::{FloatingIp, ResourceRecord, Zone};
 use ennead_hcloud::{Client, CloudError};
 use ennead_model::entry::relative;
 use ennead_model::inventory::LABEL_MAINTENANCE;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 use super::config::{Config, Record};
+use super::probe::probe;
 use super::sites::Sites;
 
-/// Timeout for a response from a site.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// Number of checks between two reads of the records if nothing has changed: one minute.
 const READ_EVERY: u32 = 12;
 
@@ -40,7 +35,7 @@ impl Records {
             // A site cannot check itself from outside. HAProxy works on this node, or the node
             // would not lead.
             let is_own = own.contains(&address);
-            async move { (address, is_own || answers(address).await) }
+            async move { (address, is_own || probe(address).await.is_some_and(|it| !it.is_closed)) }
         });
 
         for (address, answered) in futures::future::join_all(checks).await {
@@ -106,18 +101,4 @@ async fn held_out_of_use(
 pub(super) fn zone_of<'z, 'n>(zones: &'z [Zone], name: &'n str) -> Option<(&'z Zone, &'n str)> {
     let matching = zones.iter().filter_map(|zone| Some((zone, relative(name, &zone.name)?)));
     matching.max_by_key(|(zone, _)| zone.name.len())
-}
-
-/// Returns whether HAProxy at this address answers an HTTP request.
-pub(super) async fn answers(address: Ipv4Addr) -> bool {
-    let probe = async {
-        let mut stream = TcpStream::connect((address, 80)).await?;
-        // The path for the platform's own probes, which are not logged.
-        stream.write_all(b"HEAD /.well-known/ennead HTTP/1.0\r\n\r\n").await?;
-        let mut start = [0; 5];
-        stream.read_exact(&mut start).await?;
-        Ok::<_, std::io::Error>(start == *b"HTTP/")
-    };
-
-    matches!(timeout(ANSWER_MAX, probe).await, Ok(Ok(true)))
 }

@@ -33,6 +33,8 @@ pub struct Status {
     /// Whether this node should hold the site's floating IPs: it is Keepalived's master, or no
     /// other load balancer can hold them.
     pub(super) is_master: bool,
+    /// Why this node cannot serve users well.
+    pub(super) fault: Option<String>,
     /// Tasks that fail, and since when.
     #[serde(default)]
     pub(super) failures: BTreeMap<String, Failure>,
@@ -99,6 +101,7 @@ impl Board {
         Self(Mutex::new(Status {
             at: now(),
             is_master: false,
+            fault: None,
             failures: BTreeMap::new(),
             life_left: BTreeMap::new(),
             failed_orders: BTreeMap::new(),

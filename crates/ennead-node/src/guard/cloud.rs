@@ -139,8 +139,8 @@ impl Cloud {
             };
 
             let Some(time) = spare() else { return late() };
-            let was_off = match self.check(server, time.saturating_sub(CHECK_MARGIN)).await {
-                ControlFlow::Continue(was_off) => was_off,
+            let status = match self.check(server, time.saturating_sub(CHECK_MARGIN)).await {
+                ControlFlow::Continue(status) => status,
                 ControlFlow::Break(answer) => return answer,
             };
             if spare().is_none() {
@@ -148,7 +148,11 @@ impl Cloud {
             }
 
             let error = match client.power_off(server.0).await {
-                Ok(action) if was_off => return ApiAnswer::WasOff(ActionId(action.id)),
+                Ok(action) if status == Some(ServerStatus::Off) => {
+                    return ApiAnswer::WasOff(ActionId(action.id));
+                }
+                // An operator may have switched the server off, and the guard must not undo that.
+                Ok(action) if status.is_none() => return ApiAnswer::MaybeOff(ActionId(action.id)),
                 Err(error) if !error.may_have_happened() => error,
                 answered => return answer(answered),
             };
@@ -166,8 +170,12 @@ impl Cloud {
     }
 
     /// Checks a server before its power-off. Breaks with the final answer, or continues with
-    /// whether the server may have been off already.
-    async fn check(&self, server: ServerId, time: Duration) -> ControlFlow<ApiAnswer, bool> {
+    /// the server's state, if the cloud has shown it.
+    async fn check(
+        &self,
+        server: ServerId,
+        time: Duration,
+    ) -> ControlFlow<ApiAnswer, Option<ServerStatus>> {
         let refuse = |why: &str| ControlFlow::Break(ApiAnswer::Refused(why.to_owned()));
         let status = tokio::time::timeout(time.min(CHECK_MAX), self.server(server)).await;
         let status = status.ok().flatten();
@@ -187,9 +195,7 @@ impl Cloud {
         if self.migrating.is_within(server, AFTER_MIGRATION) {
             return refuse("the cloud is migrating the server");
         }
-        // If the check got no answer, an operator may have switched the server off, and the guard
-        // must not undo that.
-        ControlFlow::Continue(matches!(status, None | Some(ServerStatus::Off)))
+        ControlFlow::Continue(status)
     }
 
     /// Switches a server on.

@@ -40,6 +40,8 @@ pub(crate) struct Reading {
     pub(crate) elected: Option<Elected>,
     /// The revision at which the record of a fence was last written; 0 if there is none.
     pub(crate) intent_revision: u64,
+    /// The highest position in the WAL that a streaming replica reports, in bytes.
+    pub(crate) wal: Option<u64>,
 }
 
 /// The guards' election key.
@@ -87,11 +89,16 @@ pub(crate) fn parse_reading(answer: &TxnAnswer) -> Result<Reading, String> {
         maintenance: !all(MAINTENANCE)?.is_empty(),
         recent_fences,
         intent: intent.map(parse_intent).transpose()?,
+        // The daemon decides that.
+        is_stalled: false,
     };
+    let replicas = all(MEMBERS)?.iter().filter(|kv| streaming(kv).is_some());
+    let position = |kv| json(kv, "a member's key").ok()?["xlog_location"].as_u64();
 
     Ok(Reading {
         revision: answer.header.revision.count(),
         seen,
+        wal: replicas.filter_map(position).max(),
         elected: one(GUARD_ELECTION)?.map(elected),
         intent_revision: intent.map_or(0, |kv| kv.mod_revision.count()),
     })
@@ -242,6 +249,7 @@ mod tests {
         let reading = parse_reading(&answer(&usual())).unwrap();
         let seen = &reading.seen;
         assert_eq!((reading.revision, reading.intent_revision), (9, 0));
+        assert_eq!(reading.wal, Some(67_109_024));
         assert_eq!(reading.elected, Some(Elected { created: 5, lease: LeaseId(80) }));
         let holder = seen.leader.clone().unwrap();
         assert_eq!((holder.member.as_str(), holder.lease), ("n1", LeaseId(77)));

@@ -5,14 +5,17 @@ use std::sync::Arc;
 
 use ennead_guard::detect::Reach;
 use ennead_guard::message::Command;
+use ennead_guard::stall::Wal;
 use ennead_guard::votes::Vote;
 use ennead_guard::{Event, Evidence, Guard, Request};
 use ennead_host::clock::now;
+use ennead_model::NodeName;
 
 use super::cluster::Reading;
 use super::election::{Election, Upkeep};
-use super::status::Status;
+use super::status::{Recent, Status};
 use super::store::Voting;
+use super::switchover::LASTING_MS;
 use super::tasks::{TaskEvent, Tasks};
 
 /// Maximum number of lines of evidence in the status file. Two fences in ten minutes produce about
@@ -31,6 +34,8 @@ pub(crate) struct Daemon {
     evidence: VecDeque<String>,
     /// Why the last read of the cluster failed, if it did.
     problem: Option<String>,
+    wal: Wal,
+    recent: Recent,
 }
 
 /// The votes to write: one at a time, and only the newest one waits.
@@ -54,6 +59,8 @@ impl Daemon {
             voting: Votes::default(),
             evidence: VecDeque::new(),
             problem: None,
+            wal: Wal::default(),
+            recent: Recent::default(),
         }
     }
 
@@ -68,6 +75,9 @@ impl Daemon {
         let now_ms = self.tasks.now_ms();
         let before = self.election.leadership();
         let event = match result {
+            TaskEvent::Guard(Event::Probed { node, sent_ms, .. }) if self.is_stalled(&node) => {
+                Some(Event::Probed { node, sent_ms, reach: Reach::Silent })
+            }
             TaskEvent::Guard(event) => Some(event),
             TaskEvent::Cluster(request, reading) => {
                 Some(self.cluster_read(now_ms, request, reading))
@@ -110,11 +120,26 @@ impl Daemon {
         self.maintain_lease();
     }
 
+    /// Returns whether this is the primary, and counts as dead because of its disk.
+    fn is_stalled(&self, node: &NodeName) -> bool {
+        let Some(Reading { seen, .. }) = &self.latest else { return false };
+        seen.is_stalled && seen.leader.as_ref().is_some_and(|primary| primary.member == *node)
+    }
+
     /// Returns the guard's status.
-    pub(crate) fn status(&self) -> Status {
-        let view = self.guard.view(self.tasks.now_ms());
+    pub(crate) fn status(&mut self) -> Status {
+        let (now_ms, heartbeats) = (self.tasks.now_ms(), self.tasks.heartbeats());
+        let (networks, disks) =
+            (heartbeats.bad_networks(LASTING_MS), heartbeats.stalled_disks(now_ms));
+        let view = self.guard.view(now_ms);
         let status = Status::new(now(), &self.tasks.config.node, view);
-        Status { problem: self.problem.clone(), evidence: self.evidence.clone(), ..status }
+        Status {
+            problem: self.problem.clone(),
+            evidence: self.evidence.clone(),
+            bad_network: heartbeats.bad_networks(0),
+            half_dead: self.recent.update(now_ms, networks, disks),
+            ..status
+        }
     }
 
     /// Returns the guard's own lease, to revoke it at the end.
@@ -197,7 +222,7 @@ impl Daemon {
         request: Request,
         reading: Result<Box<Reading>, String>,
     ) -> Event {
-        let reading = match reading {
+        let mut reading = match reading {
             Ok(reading) => reading,
             Err(why) => {
                 if self.problem.as_ref() != Some(&why) {
@@ -211,6 +236,10 @@ impl Daemon {
         if self.problem.take().is_some() {
             tracing::info!("the cluster can be read again");
         }
+
+        let disks = self.tasks.heartbeats().stalled_disks(now_ms);
+        reading.seen.is_stalled =
+            self.wal.is_primary_stalled(now_ms, reading.wal, &reading.seen, &disks);
 
         let seen = Some(Box::new(reading.seen.clone()));
         self.election.seen(now_ms, reading.revision, reading.elected);

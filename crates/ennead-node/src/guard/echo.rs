@@ -17,13 +17,15 @@ const NONCE: usize = 8;
 /// The last byte of an answer.
 const MARK: u8 = b'!';
 
-/// Answers echo requests until the future is dropped.
+/// Answers echo requests until the future is dropped. `other` gets all other datagrams.
 ///
 /// # Errors
 /// The socket's error.
-pub(crate) async fn answer(socket: &UdpSocket) -> std::io::Result<()> {
-    // One byte more than a request, to detect longer datagrams.
-    let mut bytes = [0_u8; NONCE + 1];
+pub(crate) async fn answer(
+    socket: &UdpSocket,
+    other: impl Fn(SocketAddr, &[u8]),
+) -> std::io::Result<()> {
+    let mut bytes = vec![0_u8; usize::from(u16::MAX)];
     loop {
         let (length, from) = match socket.recv_from(&mut bytes).await {
             Ok(received) => received,
@@ -33,13 +35,12 @@ pub(crate) async fn answer(socket: &UdpSocket) -> std::io::Result<()> {
         };
 
         if length != NONCE {
+            other(from, &bytes[..length]);
             continue;
         }
 
-        if let Some(last) = bytes.last_mut() {
-            *last = MARK;
-        }
-        if let Err(error) = socket.send_to(&bytes, from).await {
+        bytes[NONCE] = MARK;
+        if let Err(error) = socket.send_to(&bytes[..=NONCE], from).await {
             tracing::debug!(%error, %from, "an echo request was not answered");
         }
     }
@@ -110,7 +111,7 @@ mod tests {
     #[tokio::test]
     async fn a_guard_answers() {
         let (socket, port) = bound().await;
-        let task = tokio::spawn(async move { answer(&socket).await });
+        let task = tokio::spawn(async move { answer(&socket, |_, _| ()).await });
         Asker::new(LOOPBACK, port).ask(LOOPBACK).await.unwrap();
         task.abort();
     }
@@ -118,7 +119,7 @@ mod tests {
     #[tokio::test]
     async fn an_answer_is_never_answered() {
         let (socket, port) = bound().await;
-        let task = tokio::spawn(async move { answer(&socket).await });
+        let task = tokio::spawn(async move { answer(&socket, |_, _| ()).await });
         let (other, _) = bound().await;
         for datagram in [&b"12345678!"[..], b"1234567", b"1234567812345678", b"12345678"] {
             other.send_to(datagram, (LOOPBACK, port)).await.unwrap();

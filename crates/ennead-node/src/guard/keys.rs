@@ -21,6 +21,16 @@ impl KeyNames {
         format!("{}leader", self.patroni)
     }
 
+    /// The request for a switchover, which Patroni deletes.
+    pub(crate) fn failover(&self) -> String {
+        format!("{}failover", self.patroni)
+    }
+
+    /// The primary that was asked to hand over, with the revisions of its keys. It has a lease.
+    pub(crate) fn switched(&self) -> String {
+        format!("{}switched", self.guard)
+    }
+
     /// Patroni's sync key.
     pub(crate) fn sync(&self) -> String {
         format!("{}sync", self.patroni)

@@ -1,4 +1,5 @@
-//! Keeps etcd's leader off the primary's server, so that one failure cannot take down both.
+//! Keeps etcd's leader off the primary's server, so that one failure cannot take down both, and off
+//! a node whose network is bad.
 //!
 //! Without a leader, etcd accepts no writes until the next election ends, which takes more than a
 //! second, and no guard can fence during that time. Any member can win an election, and the primary
@@ -39,16 +40,20 @@ async fn check_leader(tasks: &Tasks) -> Result<(), EtcdError> {
         return Ok(());
     }
 
-    let primary = tasks.store.read_lease().await.ok().flatten();
-    if primary.is_none_or(|holder| holder.member != config.node) {
-        return Ok(());
+    let bad = tasks.heartbeats().bad_networks(0);
+    if !bad.contains(&config.node) {
+        // While another node's network is bad, the leader stays: it might go there.
+        let primary = tasks.store.read_lease().await.ok().flatten();
+        if !bad.is_empty() || primary.is_none_or(|holder| holder.member != config.node) {
+            return Ok(());
+        }
     }
 
     for heir in &config.etcd_heirs {
         let Ok(status) = etcd.status(heir).await else { continue };
         if !status.is_learner {
             etcd.hand_over(own, &status.header.member_id).await?;
-            tracing::info!(%heir, "the primary runs here, so another member now leads etcd");
+            tracing::info!(%heir, "another member now leads etcd");
             return Ok(());
         }
     }

@@ -28,11 +28,12 @@
 //!   seconds.
 //!
 //! Keys below `/ennead/guard/SCOPE/`: `leader` and `votes/NODE`, attached to the guard's own lease;
-//! `intent`; `acts/TERM-NUMBER`, each with a lease of ten minutes; `maintenance` and
+//! `intent`; `acts/TERM-NUMBER` and `switched`, each with a lease of ten minutes; `maintenance` and
 //! `maintenance/NODE`, written by people; `maintenance/.restart`, with a lease, while `up` restarts
 //! daemons; `reactions/AT/NAME`, with a lease of a minute; `volumes/...`, for the volumes of
 //! applications.
 
+mod cache;
 pub(crate) mod cloud;
 mod cluster;
 mod daemon;
@@ -41,6 +42,7 @@ mod election;
 pub(crate) mod etcd;
 mod follow;
 pub(crate) mod haproxy;
+mod heartbeats;
 mod keys;
 mod leader;
 mod load;
@@ -50,6 +52,7 @@ mod refuse;
 mod run;
 mod status;
 mod store;
+mod switchover;
 mod tasks;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -60,4 +63,5 @@ mod workers;
 
 pub use load::{GuardError, load};
 pub use run::{forget_acts, hold, run};
+pub(crate) use status::bad_networks;
 pub use status::{STATUS_FILE, read as read_status};

@@ -174,7 +174,8 @@ mod tests {
     async fn an_echo_is_enough() {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let port = socket.local_addr().unwrap().port();
-        let task = tokio::spawn(async move { super::super::echo::answer(&socket).await });
+        let task =
+            tokio::spawn(async move { super::super::echo::answer(&socket, |_, _| ()).await });
         assert_eq!(probe(&prober(port, testing::closed_port(), &[NODE])).await, Reach::Reached);
         task.abort();
     }

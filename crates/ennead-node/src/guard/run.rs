@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_guard::config::Config;
+use ennead_guard::heartbeat::Heartbeats;
 use ennead_guard::react::{Balancers, Kernels, Postgres, Reaction};
 use ennead_guard::words::domains;
 use ennead_guard::{Guard, Settings, Watched};
@@ -28,7 +29,7 @@ use super::load::{GuardError, certificates};
 use super::reach::Prober;
 use super::store::Store;
 use super::tasks::{TaskEvent, Tasks};
-use super::{volumes, workers};
+use super::{heartbeats, switchover, volumes, workers};
 use crate::notify;
 use sd_notify::NotifyState;
 
@@ -65,13 +66,10 @@ pub async fn run(
     let guard = guard(&config);
     let tasks = Arc::new(tasks(config, sender)?);
 
-    let answering = tokio::spawn(async move {
-        while let Err(error) = echo::answer(&echoes).await {
-            tracing::warn!(%error, "echo requests are not answered for a moment");
-            pause_for(STATUS_EVERY).await;
-        }
-    });
+    let answering = tokio::spawn(serve(Arc::clone(&tasks), echoes));
+    let switching = tokio::spawn(switchover::watch(Arc::clone(&tasks)));
     let workers = tokio::spawn(workers::watch(Arc::clone(&tasks)));
+    let cache = tokio::spawn(super::cache::watch(tasks.config.node.clone()));
     let volumes = tokio::spawn(volumes::watch(Arc::clone(&tasks)));
     let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
     let following = tokio::spawn(follow::follow(Arc::clone(&tasks)));
@@ -84,7 +82,7 @@ pub async fn run(
     run_loop(&mut daemon, events, &tasks, status, stop).await;
 
     notify(NotifyState::Stopping);
-    for task in [answering, workers, volumes, leader, following, warming] {
+    for task in [answering, switching, workers, cache, volumes, leader, following, warming] {
         task.abort();
     }
     if let Some(lease) = daemon.lease() {
@@ -152,6 +150,18 @@ async fn run_loop(
     }
 }
 
+/// Answers echoes and exchanges heartbeats. Never returns.
+async fn serve(tasks: Arc<Tasks>, socket: UdpSocket) {
+    let answering = async {
+        let receive = |from, bytes: &[u8]| heartbeats::receive(&tasks, from, bytes);
+        while let Err(error) = echo::answer(&socket, receive).await {
+            tracing::warn!(%error, "echo requests are not answered for a moment");
+            pause_for(STATUS_EVERY).await;
+        }
+    };
+    tokio::join!(answering, heartbeats::send(&tasks, &socket));
+}
+
 async fn listen(config: &Config) -> Result<UdpSocket, GuardError> {
     let address = SocketAddrV4::new(config.address, config.echo_port);
     let bound = UdpSocket::bind(address).await;
@@ -196,7 +206,8 @@ fn tasks(config: Config, sender: mpsc::UnboundedSender<TaskEvent>) -> Result<Tas
     let cloud = Cloud::new(endpoint, token, servers, Duration::from_millis(config.timing.api_ms));
     let prober = Prober::new(&config)
         .map_err(|error| GuardError::Tls { why: crate::problem::chain(&error) })?;
-    Ok(Tasks { config, store, cloud, prober, clock: Stopwatch::start(), sender })
+    let heartbeats = Heartbeats::new(config.node.clone()).into();
+    Ok(Tasks { config, store, cloud, prober, clock: Stopwatch::start(), sender, heartbeats })
 }
 
 fn store(config: &Config) -> Result<Store, GuardError> {

@@ -1,12 +1,13 @@
 //! The guard's status, in a file that is replaced every second.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use camino::Utf8Path;
+use ennead_components::guard::Fault;
 use ennead_guard::View;
 use ennead_guard::allow::Refusal;
 use ennead_guard::detect::Verdict;
-use ennead_host::{HostError, files};
+use ennead_host::{Command, Host as _, HostError, LocalHost, clock, files};
 use ennead_model::NodeName;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ pub const STATUS_FILE: &str = "/run/ennead/guard.json";
 /// Age in seconds after which the file is stale, because the guard hangs or is dead. Ten times the
 /// interval between writes.
 const AGE_MAX_S: i64 = 10;
+
+/// How long a fault is reported after its end, in milliseconds.
+const RECENT_MS: u64 = 300_000;
 
 /// Version of the file's format.
 const FORMAT_VERSION: u32 = 1;
@@ -46,6 +50,48 @@ pub(crate) struct Status {
     pub problem: Option<String>,
     /// Its last lines of evidence, the newest last.
     pub evidence: VecDeque<String>,
+    /// The nodes whose own network is bad now.
+    pub bad_network: BTreeSet<NodeName>,
+    /// The lasting faults of the last five minutes, for alerts.
+    pub half_dead: Vec<(NodeName, Fault)>,
+}
+
+/// When each fault was last seen. A fence may end one before Prometheus has heard of it.
+#[derive(Debug, Default)]
+pub(super) struct Recent(BTreeMap<(NodeName, Fault), u64>);
+
+impl Recent {
+    /// Takes the nodes that have each fault now, and returns all recent faults.
+    pub(super) fn update(
+        &mut self,
+        now_ms: u64,
+        networks: BTreeSet<NodeName>,
+        disks: BTreeSet<NodeName>,
+    ) -> Vec<(NodeName, Fault)> {
+        for (nodes, fault) in [(networks, Fault::Network), (disks, Fault::Disk)] {
+            for node in nodes {
+                if self.0.insert((node.clone(), fault), now_ms).is_none() {
+                    tracing::warn!("{node} {fault}");
+                    tokio::spawn(collect_metrics());
+                }
+            }
+        }
+        self.0.retain(|_, at_ms| now_ms.saturating_sub(*at_ms) < RECENT_MS);
+        self.0.keys().cloned().collect()
+    }
+}
+
+/// Otherwise, the alert would wait up to two minutes for the timer.
+async fn collect_metrics() {
+    let start = Command::new("systemctl").args(["start", "--no-block", "ennead-metrics.service"]);
+    // A platform without monitoring lacks the unit.
+    let _ = LocalHost::new("this node").run(&start).await;
+}
+
+/// Returns the nodes whose own network is bad, as this node's guard sees them, if it has one.
+pub(crate) fn bad_networks() -> BTreeSet<NodeName> {
+    let Ok((text, true)) = read(STATUS_FILE.into(), clock::now()) else { return BTreeSet::new() };
+    serde_json::from_str::<Status>(&text).map(|it| it.bad_network).unwrap_or_default()
 }
 
 impl Status {
@@ -64,6 +110,8 @@ impl Status {
             held_back: one_line(&view.held_back),
             problem: None,
             evidence: VecDeque::new(),
+            bad_network: BTreeSet::new(),
+            half_dead: Vec::new(),
         }
     }
 

@@ -166,7 +166,11 @@ impl Store {
                 };
                 self.begin(compare, put, id).await
             }
-            Writing::Note => self.change_record(id, id.term, put).await,
+            Writing::Note => self.change_record(id, id.term, vec![put]).await,
+            Writing::Uncount => {
+                let uncount = Part::Delete(Keys::One(self.keys.act(id)));
+                self.change_record(id, id.term, vec![put, uncount]).await
+            }
         }
     }
 
@@ -205,11 +209,11 @@ impl Store {
     /// Removes the record of an attempt.
     pub(crate) async fn clear_intent(&self, id: IntentId, term: Term) -> Written {
         let remove = Part::Delete(Keys::One(self.keys.intent()));
-        self.change_record(id, term, remove).await
+        self.change_record(id, term, vec![remove]).await
     }
 
     /// Changes the record if it belongs to this attempt and this guard's term has not ended.
-    async fn change_record(&self, id: IntentId, term: Term, change: Part) -> Written {
+    async fn change_record(&self, id: IntentId, term: Term, then: Vec<Part>) -> Written {
         let key = self.keys.intent();
         let question = Txn::reading(vec![Part::Range(Keys::One(key.clone()))]);
         let answer = match self.etcd.txn(&question).await {
@@ -232,16 +236,19 @@ impl Store {
                 Compare::CreatedAt(self.keys.guard_election(), term.0),
                 Compare::WrittenAt(key, kv.mod_revision.count()),
             ],
-            then: vec![change],
+            then,
             otherwise: Vec::new(),
         };
         written(self.etcd.txn(&txn).await.map(|answer| answer.succeeded))
     }
 
-    /// Resets the count of fences in the last ten minutes, so that the guards may fence again.
+    /// Resets the count of fences in the last ten minutes, and the limit of one switchover.
     pub(crate) async fn forget_acts(&self) -> Result<(), EtcdError> {
-        let remove = Part::Delete(Keys::Prefix(self.keys.acts()));
-        self.etcd.txn(&Txn { then: vec![remove], ..Txn::default() }).await.map(drop)
+        let keys = [Keys::Prefix(self.keys.acts()), Keys::One(self.keys.switched())];
+        self.etcd
+            .txn(&Txn { then: keys.map(Part::Delete).into(), ..Txn::default() })
+            .await
+            .map(drop)
     }
 
     /// Declares maintenance for some seconds, or with 0, ends it.

@@ -1,12 +1,13 @@
 //! Runs each of the guard's commands as a separate task that reports its result.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_components::haproxy::PUBLIC_SOCKET;
 use ennead_guard::config::Config;
 use ennead_guard::fence::ReactionOrder;
+use ennead_guard::heartbeat::Heartbeats;
 use ennead_guard::react::ReactionKind;
 use ennead_guard::{Event, LeaseId, Request};
 use ennead_host::clock::Stopwatch;
@@ -48,9 +49,14 @@ pub(crate) struct Tasks {
     pub(crate) prober: Prober,
     pub(crate) clock: Stopwatch,
     pub(crate) sender: UnboundedSender<TaskEvent>,
+    pub(crate) heartbeats: Mutex<Heartbeats>,
 }
 
 impl Tasks {
+    pub(crate) fn heartbeats(&self) -> MutexGuard<'_, Heartbeats> {
+        self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Returns the time of this process's monotonic clock in milliseconds.
     pub(crate) fn now_ms(&self) -> u64 {
         u64::try_from(self.clock.elapsed().as_millis()).unwrap_or(u64::MAX)

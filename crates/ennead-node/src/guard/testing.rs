@@ -41,6 +41,7 @@ pub(crate) fn config(
         databases: databases.iter().map(database).collect(),
         vantages: guards.iter().chain(&["own"]).map(|node| (name(node), site())).collect(),
         balancers: std::collections::BTreeSet::new(),
+        addresses: BTreeMap::new(),
         balancer_socket: None,
         workers: BTreeMap::new(),
         refuses: false,

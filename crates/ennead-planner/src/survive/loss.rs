@@ -212,10 +212,13 @@ fn stay(layout: &Layout, database: Database, side: Servers) -> Fate {
 
 fn take_over(layout: &Layout, database: Database, side: Servers, candidates: Servers) -> Fate {
     let away = database.set.minus(Servers::one(database.primary)).minus(side);
+    let (primary, guards) = (Servers::one(database.primary), layout.guards.and(side));
+    let has_near_guard =
+        layout.sites.iter().any(|(_, site)| primary.within(*site) && !guards.and(*site).is_empty());
     let circumstances = Circumstances {
         voter: !layout.voters.within(side),
         instance: !away.is_empty(),
-        guarded: layout.guards.and(side).len() >= WITNESSES_MIN,
+        guarded: has_near_guard && guards.len() >= WITNESSES_MIN,
     };
 
     let seconds = times::takeover(&layout.settings, circumstances).most_s();

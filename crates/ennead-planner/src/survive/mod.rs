@@ -11,8 +11,8 @@
 //!
 //! **Assumptions.** Everything is healthy before the first loss and every replica streams. Servers
 //! are lost instantly and do not come back. A partition separates sites, in both directions. etcd
-//! elects a leader within Patroni's `retry_timeout`. If at least two guards are left, the cloud
-//! answers them and switches a dead primary off; otherwise the primary's lease expires.
+//! elects a leader within Patroni's `retry_timeout`. If at least two guards are left, one of them
+//! in the primary's site, the cloud switches a dead primary off; otherwise its lease expires.
 
 mod entries;
 mod layout;

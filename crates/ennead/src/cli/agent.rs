@@ -151,6 +151,11 @@ pub(crate) enum AgentCommand {
     Webhooks,
     /// Record when applications and the database answer
     Availability,
+    /// Keep traffic away from workers that are dead or have a bad network
+    Bypass {
+        /// Configuration file
+        config: String,
+    },
     /// Run the test client of a drill
     Probe,
     /// Maintain the floating IP, DNS record and certificate of the entry (ingress)
@@ -190,6 +195,7 @@ impl AgentCommand {
             Self::Guard { .. }
                 | Self::Entry { .. }
                 | Self::Availability
+                | Self::Bypass { .. }
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Restore
@@ -210,6 +216,7 @@ impl AgentCommand {
             Self::Guard { .. }
                 | Self::Entry { .. }
                 | Self::Availability
+                | Self::Bypass { .. }
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Processes

@@ -7,6 +7,7 @@ use camino::Utf8PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use ennead_drill::drills::database::Asked;
+use ennead_drill::drills::gray::Gray;
 use ennead_drill::{Drill, Fault, Process, Target};
 use ennead_model::{AppName, NodeName, SiteName};
 
@@ -75,6 +76,8 @@ pub(crate) enum DrillCommand {
         #[command(flatten)]
         limit: LimitOption,
     },
+    /// Leave a server half dead until users are served again; lab only
+    GrayFailure(GrayArgs),
     /// Deploy, roll back and drain every worker while users send requests
     DeployUnderLoad {
         /// Application that receives the requests; default: the first with a route
@@ -111,6 +114,26 @@ impl LimitOption {
     pub(crate) fn apply_to(&self, drill: Drill) -> Drill {
         Drill { rto_limit_s: self.rto_limit.unwrap_or(drill.rto_limit_s), ..drill }
     }
+}
+
+/// Arguments of `drill gray-failure`.
+#[derive(Debug, Args)]
+pub(crate) struct GrayArgs {
+    /// Faults to cause, one after the other; default: all
+    #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(Gray::ALL.map(Gray::name)).try_map(|it| gray(&it)))]
+    pub(crate) fault: Vec<Gray>,
+    /// Node that has the faults; default: the one where each hurts most
+    #[arg(long, value_parser = NodeName::from_str)]
+    pub(crate) node: Option<NodeName>,
+    /// Application that receives the requests; default: the first with a route
+    #[arg(long, value_parser = AppName::from_str)]
+    pub(crate) app: Option<AppName>,
+    #[command(flatten)]
+    pub(crate) limit: LimitOption,
+}
+
+fn gray(name: &str) -> Result<Gray, &'static str> {
+    Gray::ALL.into_iter().find(|fault| fault.name() == name).ok_or("there is no such fault")
 }
 
 /// Arguments of `drill soak`.

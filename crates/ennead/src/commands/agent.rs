@@ -11,7 +11,7 @@ use ennead_deploy::migration::watcher::run as watch;
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{availability, commands, disks, entry, pools, probe, restore, volumes};
+use ennead_node::{availability, bypass, commands, disks, entry, pools, probe, restore, volumes};
 use ennead_platform::supabase::migrate;
 use ennead_transfer::restore::load;
 use ennead_transfer::{Event, job};
@@ -62,6 +62,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
         AgentCommand::Availability => availability::run().await.or_exit(Exit::Internal)?,
+        AgentCommand::Bypass { config } => bypass::run(config).await.or_exit(Exit::Internal)?,
         AgentCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {
@@ -125,7 +126,7 @@ async fn run_entry(config: &Utf8Path, replace_account: bool) -> Result<(), Comma
     if replace_account {
         return entry::replace_account(config).await.or_exit(Exit::Internal);
     }
-    entry::run(config).await.or_exit(Exit::Internal)
+    Box::pin(entry::run(config)).await.or_exit(Exit::Internal)
 }
 
 /// Runs one of a component's actions on this node.

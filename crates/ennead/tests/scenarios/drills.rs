@@ -1,7 +1,7 @@
 //! The drills of what the platform must survive, with two sites a continent apart.
 //!
 //! How long an interruption lasts depends on this machine, so the limits here are far above the
-//! drills' own. `core`, `quiet` and `switchover` run the other drills.
+//! drills' own. `core`, `gray`, `quiet`, `switchover` and `volumes` run the other drills.
 
 use serde_json::Value;
 
@@ -24,7 +24,6 @@ pub(super) fn checks() -> Checks {
     checks.run("a primary that an operator has switched off stays off", stay_off);
     checks.drill("the cache's primary is lost", "cache-node-loss --rto-limit 300");
     checks.drill("a load balancer is lost", "lb-loss --site ash --rto-limit 300");
-    checks.drill("a control plane node is lost", "control-node-loss --rto-limit 300");
     checks.drill("a worker is lost", "app-node-loss --app visits --rto-limit 300");
     checks.drill("the far site's entry is lost", "site-entry-loss --site hil --rto-limit 300");
     checks.drill("the far site is lost with the primary", "site-loss --site hil --rto-limit 300");
@@ -39,7 +38,8 @@ pub(super) fn checks() -> Checks {
             assert_eq!(report["runs"][0]["primary_before"], AWAY);
         },
     );
-    checks.drill("faults follow each other", "soak --for 1m --seed 345 --app visits");
+    // This seed freezes a HAProxy, and then cuts power during a backup.
+    checks.drill("faults follow each other", "soak --for 2m --seed 6253 --app visits");
 
     checks.run("availability: all servers off for five minutes", switch_all_off);
     checks.run("availability: the site with Prometheus off", switch_the_site_with_prometheus_off);

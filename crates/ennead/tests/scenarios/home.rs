@@ -29,12 +29,9 @@ memory_mib = 16
 pub(super) const AWAY: &str = "crm-ctrl-hil-1";
 const WORKERS: [&str; 2] = ["crm-app-ash-1", "crm-app-hil-1"];
 
-/// Returns the first check of `home`, `operator` and `drills`.
+/// Returns the first check of `home`, `operator`, `gray` and `drills`.
 pub(super) fn begin() -> Checks {
-    // Three control planes, so that a drill can lose one.
-    let platform = preset("compact").replace("add = [\"kubernetes\"]\n", "");
-    let platform = platform.replace(r#""guard", "valkey"]"#, r#""guard", "valkey", "kubernetes"]"#);
-    let spec = [&platform, APPS, VISITS, "replicas = 4\ncache = true\n"].concat();
+    let spec = [preset("compact"), APPS, VISITS, "replicas = 4\ncache = true\n"].concat();
 
     let mut checks = Checks::on(Platform::with_options("far", &spec, &["--distance", "real"]));
     checks.require("the platform comes up", TestLab::expect_up);

@@ -108,9 +108,9 @@ impl TestLab {
     #[track_caller]
     pub(super) fn drill(&self, arguments: &str) -> Answer {
         let arguments: Vec<&str> = ["drill"].into_iter().chain(arguments.split(' ')).collect();
-        let answer = self.place.ennead(&arguments).expect_code(0);
+        let answer = self.place.ennead(&arguments);
         print!("{}{}", answer.err, answer.out);
-        answer
+        answer.expect_code(0)
     }
 
     /// Runs `up` once, which must end with a healthy platform.

@@ -31,6 +31,7 @@ mod drivers;
 mod examples;
 mod first_run;
 mod fresh_debian;
+mod gray;
 mod harm;
 mod home;
 mod hostile_dumps;
@@ -114,6 +115,7 @@ const SCENARIOS: &[Scenario] = &[
     ("realtime", realtime::checks),
     ("home", home::checks),
     ("operator", operator::checks),
+    ("gray", gray::checks),
     ("drills", drills::checks),
     ("stock-debian", stock_debian::checks),
     ("fresh-debian", fresh_debian::checks),

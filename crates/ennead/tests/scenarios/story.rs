@@ -89,8 +89,7 @@ impl TestLab {
         let (first, second) = ("crm-ctrl-ash-1", "crm-ctrl-ash-2");
         let is_master = |node| self.on_ok(node, "ip address show dev lo").contains(MASTER);
 
-        // After a one-way network split, the first one stays master, but the second one takes the
-        // address.
+        // After a one-way network split, both are masters for a while.
         self.on_ok(second, "systemctl restart keepalived");
         wait_until("the first of two load balancers is master", || is_master(first));
         let split = ["lab", "fault", "partition", "--one-way", "--from", first, "--to", second];

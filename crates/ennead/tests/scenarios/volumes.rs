@@ -60,6 +60,7 @@ pub(super) fn begin() -> Checks {
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
+    checks.drill("a control plane node is lost", "control-node-loss --rto-limit 300");
     checks.require("the base image of Python is built", |_| {
         let built = Command::new(in_repository("scripts/base-images")).arg("python").output();
         assert!(built.as_ref().unwrap().status.success(), "{built:?}");

@@ -42,6 +42,13 @@ impl Inner {
     async fn change_harm(&self, before: &[Harm], after: &[Harm]) -> Result<(), Cause> {
         self.rewire().await?;
 
+        // Stalls end first and begin last, because other faults write to the disk. Ending one takes
+        // no lock: its holder may be waiting for the disk.
+        let (was_stalled, is_stalled) = (stalled(before), stalled(after));
+        for server in was_stalled.difference(&is_stalled) {
+            own_disk::end_stalls(&self.place.server(*server).dir)?;
+        }
+
         let (was, is) = (frozen(before), frozen(after));
         for server in was.symmetric_difference(&is) {
             let _lock = self.lock_server(*server).await;
@@ -70,12 +77,20 @@ impl Inner {
                 self.throttle(*server, is.get(server).copied())?;
             }
         }
+
+        for server in is_stalled.difference(&was_stalled) {
+            let _lock = self.lock_server(*server).await;
+            if self.running(*server)?.is_some() {
+                own_disk::stall(&self.place.server(*server)).await?;
+            }
+        }
         Ok(())
     }
 
     /// Reverts the faults of an earlier daemon, because faults are not stored. Also unmounts the
     /// disks of stopped servers.
     pub(super) async fn heal(&self) -> Result<(), Cause> {
+        own_disk::end_stalls(&self.place.servers())?;
         for server in ids(&self.place.servers())? {
             let group = self.place.names().server_cgroup(server);
             if freezer::is_frozen(&group)? {
@@ -138,13 +153,18 @@ impl Inner {
         Ok(())
     }
 
-    /// Fails if a fault would fill a disk that its server shares with others. Called before
-    /// anything is changed.
+    /// Fails if a fault would fill or stall a disk that its server shares with others. Called
+    /// before anything is changed.
     fn check_possible(&self, all: &[Harm]) -> Result<(), Cause> {
-        for server in full(all) {
+        let (full, stalled) = (full(all), stalled(all));
+        if let Some(server) = full.intersection(&stalled).next() {
+            return Err(Cause(format!("the disk of server {server} cannot be full and stalled")));
+        }
+
+        for &server in full.union(&stalled) {
             if find_server(&self.place, server)?.is_some_and(|record| !record.own_disk) {
                 return Err(Cause(format!(
-                    "server {server} has no disk of its own, so filling it would fill all others; \
+                    "server {server} has no disk of its own, so the fault would hit all others; \
                      servers that are created after `{} up --own-disks` have one",
                     program()
                 )));
@@ -164,6 +184,13 @@ fn frozen(all: &[Harm]) -> BTreeSet<u64> {
 fn full(all: &[Harm]) -> BTreeSet<u64> {
     servers(all, |harm| match harm {
         Harm::FullDisk { servers } => Some(servers),
+        _ => None,
+    })
+}
+
+fn stalled(all: &[Harm]) -> BTreeSet<u64> {
+    servers(all, |harm| match harm {
+        Harm::StalledDisk { servers } => Some(servers),
         _ => None,
     })
 }

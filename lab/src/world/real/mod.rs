@@ -257,6 +257,7 @@ impl Inner {
 
         // The server is powered off even if this fails.
         let lost = self.lose_unsynced_data(record);
+        own_disk::end_stalls(&self.place.server(record.seed.id).dir)?;
         if freezer::is_frozen(&group)? {
             cgroup::kill_all(&group).await?;
         }

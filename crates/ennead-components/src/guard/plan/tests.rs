@@ -23,6 +23,11 @@ fn the_daemon_understands_the_file() {
         site: "east",
         address: [10, 0, 0, 1].into(),
     };
+    let guards: [Node; 2] = ["n1", "n3"].map(|name| {
+        let node = json!({ "name": name, "site": "east", "tier": "data", "server_type": "cx33",
+            "address": "10.0.0.1", "memory_bytes": 1, "cores": 1, "components": [] });
+        serde_json::from_value(node).unwrap()
+    });
     let config = Config {
         node: "n1",
         scope: "shop",
@@ -30,7 +35,7 @@ fn the_daemon_understands_the_file() {
         rest_port: 8008,
         address: [10, 0, 0, 1].into(),
         databases: vec![database("n1"), database("n2")],
-        vantages: vec![("n1", "east"), ("n3", "west")],
+        vantages: guards.iter().collect(),
         balancers: vec!["n1", "n3"],
         workers: Vec::new(),
         leaders: vec!["n1"],
@@ -50,7 +55,7 @@ fn the_daemon_understands_the_file() {
     assert_eq!(parsed.timing, timing);
     assert_eq!(parsed.databases.len(), 2);
     assert_eq!(parsed.databases.values().next().unwrap().server.0, 42);
-    assert_eq!((parsed.vantages.len(), parsed.leaders.len()), (2, 1));
+    assert_eq!((parsed.vantages.len(), parsed.addresses.len(), parsed.leaders.len()), (2, 2, 1));
     assert_eq!(parsed.cloud.endpoint, "https://cloud.example/v1");
     assert!(parsed.balancers.len() == 2 && parsed.balancer_socket.is_some() && parsed.refuses);
 }

@@ -11,23 +11,11 @@ use ennead_terminal::exit_code::Exit;
 
 use super::draw::{Kind, Step};
 use super::{Soak, failed};
-use crate::frame::healthy;
+use crate::drills::gray::Gray;
+use crate::frame::{healthy, reset_guards};
 use crate::steady::primaries;
 use crate::{LabFault, Platform as _, operator};
 
-/// What to draw from. Power fails twice as often as the rest.
-pub(super) const KINDS: [Kind; 10] = [
-    Kind::PowerLoss,
-    Kind::PowerLoss,
-    Kind::Freeze,
-    Kind::Partition,
-    Kind::Maintenance,
-    Kind::Switchover,
-    Kind::Deploy,
-    Kind::Backup,
-    Kind::CutInDeploy,
-    Kind::CutInBackup,
-];
 /// Timeout for a repair. The lab also ends its faults after this time, in case this process dies.
 const REPAIR_MAX: Duration = Duration::from_mins(5);
 /// Power is cut after a step's duration divided by this, so within the first 8 seconds of a
@@ -43,6 +31,7 @@ impl Soak<'_> {
             Kind::Freeze => format!("freezing {nodes} for {seconds} s"),
             Kind::Partition => format!("cutting {nodes} off for {seconds} s"),
             Kind::Maintenance => format!("taking {nodes} out of use for {seconds} s"),
+            Kind::Gray(fault) => format!("{} on {nodes} for {seconds} s or more", fault.name()),
             Kind::Switchover => "moving the primary".to_owned(),
             Kind::Deploy => format!("deploying {}", self.app.name),
             Kind::Backup => "backing up the database".to_owned(),
@@ -79,6 +68,7 @@ impl Soak<'_> {
                 // A guard may have switched it off.
                 self.power_on(node).await.and(held)
             }
+            (Kind::Gray(fault), Some(node)) => Box::pin(self.hold_gray(step, fault, node)).await,
             (Kind::Partition, _) => {
                 let (from, to) = (names(away), names(self.layout.all.minus(away)));
                 self.hold_fault(step, &LabFault::Partition { from, to }).await
@@ -123,6 +113,29 @@ impl Soak<'_> {
         say_with_time(&why);
         healthy(self.session).await?;
         self.ennead(words).await.map_err(failed)
+    }
+
+    /// Nobody would repair such a fault soon, so it stays until users are served.
+    async fn hold_gray(
+        &self,
+        step: Step,
+        fault: Gray,
+        node: &NodeName,
+    ) -> Result<(), CommandError> {
+        if !fault.fits(&self.session.spec().fleet, node) {
+            say_with_time(&format!("skipped: {node} is no load balancer"));
+            return Ok(());
+        }
+
+        reset_guards(self.session).await?;
+        let served = async {
+            self.hold(step).await?;
+            self.users.served_since(self.users.clock.elapsed()).await.map_err(|error| {
+                failed(format!("users suffered until {node} was repaired: {}", error.message))
+            })
+        };
+        let held = Box::pin(self.cancel.run_until_cancelled(served));
+        fault.during(self.session, node, held).await?.unwrap_or(Ok(()))
     }
 
     async fn hold_fault(&self, step: Step, fault: &LabFault) -> Result<(), CommandError> {

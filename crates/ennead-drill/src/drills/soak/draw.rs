@@ -7,6 +7,27 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 
+use crate::drills::gray::Gray;
+
+/// What to draw from. Power fails twice as often as the rest.
+pub(super) const KINDS: [Kind; 16] = [
+    Kind::PowerLoss,
+    Kind::PowerLoss,
+    Kind::Freeze,
+    Kind::Partition,
+    Kind::Maintenance,
+    Kind::Switchover,
+    Kind::Deploy,
+    Kind::Backup,
+    Kind::CutInDeploy,
+    Kind::CutInBackup,
+    Kind::Gray(Gray::PrivateCut),
+    Kind::Gray(Gray::PublicCut),
+    Kind::Gray(Gray::OneWay),
+    Kind::Gray(Gray::Loss),
+    Kind::Gray(Gray::StalledDisk),
+    Kind::Gray(Gray::FrozenHaproxy),
+];
 /// How long a fault lasts, in seconds: from less than a failover to more than the primary's lease.
 const LASTS_S: std::ops::RangeInclusive<u64> = 1..=40;
 
@@ -21,6 +42,7 @@ pub(super) enum Kind {
     Backup,
     CutInDeploy,
     CutInBackup,
+    Gray(Gray),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +91,9 @@ pub(super) fn steps(
         };
 
         let lasts = Duration::from_secs(random.random_range(LASTS_S));
-        Some(Step { kind, away, lasts, hurries: random.random() })
+        // A server counts as half dead only while the others are well.
+        let hurries = random.random::<bool>() && !matches!(kind, Kind::Gray(_));
+        Some(Step { kind, away, lasts, hurries })
     };
     std::iter::repeat_with(draw).flatten()
 }
@@ -87,6 +111,9 @@ mod tests {
         let drawn = |seed| steps(seed, &layout, &kinds, spared).take(200).collect::<Vec<_>>();
 
         assert!(drawn(1) == drawn(1) && drawn(1) != drawn(2));
+        // The scenario `drills` has time for two steps, and relies on these.
+        let first = steps(6253, &layout, &KINDS, spared).take(2).map(|step| step.kind);
+        assert!(first.eq([Kind::Gray(Gray::FrozenHaproxy), Kind::CutInBackup]));
         for away in drawn(1).iter().filter_map(|step| step.away) {
             assert!(lose(&layout, away).keeps(&layout), "{}", layout.list(away));
             assert!(!spared.within(away), "{}", layout.list(away));

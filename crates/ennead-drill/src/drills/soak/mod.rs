@@ -7,28 +7,25 @@ mod draw;
 use std::time::Duration;
 
 use ennead_deploy::routes::require_routes;
-use ennead_host::clock::now;
 use ennead_model::{App, AppName, NodeName, components};
-use ennead_node::probe::ProbeConfig;
 use ennead_planner::survive::{Layout, Servers, lose};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use ennead_platform::survival::layout;
-use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
 use tokio_util::sync::CancellationToken;
 
 use self::draw::{Kind, steps};
-use crate::drills::database::ground;
-use crate::frame::{audited, healthy, require_permission};
+use crate::drills::writer::Writer;
+use crate::frame::{audited, healthy, require_permission, reset_guards};
 use crate::steady::{primaries, probe_node};
 use crate::traffic::addresses::Addresses;
 use crate::traffic::client::{Client, SERVED_MAX};
 use crate::traffic::users::{CHANGES, Page, Users};
 use crate::verdict::{judge, seconds};
-use crate::watch::{Watch, read_back};
-use crate::{Measured, Platform as _, SOAK, Show, Summary, check_history};
+use crate::{SOAK, Show, Summary};
 
 /// How long the last step and its healing may outlast the soak. After that, the writer stops by
 /// itself.
@@ -89,26 +86,19 @@ impl Soak<'_> {
         let addresses = Addresses::new(&self.session.public_addresses().await?);
         let users = Users::meet(Page::of(self.app), &addresses, CHANGES, SERVED_MAX).await?;
 
-        let run = format!("soak-{}", now().as_second());
-        let config = ProbeConfig {
-            duration_s_max: (duration + OVERTIME).as_secs(),
-            ..ground(self.session, String::new())?.probe(&run)
-        };
-        let pipe = self.session.open_probe(&self.writer).await.or_exit(Exit::DrillFailed)?;
-        let watch =
-            Watch::start(pipe, &config, self.users.clock).await.or_exit(Exit::DrillFailed)?;
+        let writer = Writer::start(self.session, &self.writer, duration + OVERTIME).await?;
 
         let ended = tokio::select! {
-            ended = Box::pin(self.walk(seed, duration, &watch)) => ended,
-            error = users.browse(&self.users) => Err(error),
+            ended = Box::pin(self.walk(seed, duration, &writer)) => ended,
+            error = users.visit(self.session, &self.users) => Err(error),
         };
 
         let mut reasons: Vec<String> = ended.err().map(|error| error.message).into_iter().collect();
-        let measured = tell_while("reading all writes back", self.check(watch, &config)).await;
+        let measured = writer.check().await;
         match &measured {
             // A writer that is cut off cannot write. The other drills limit how long writes stop.
             Ok(measured) => reasons.extend(judge(measured, Duration::MAX)),
-            Err(error) => reasons.push(format!("cannot read the writes back: {}", error.message)),
+            Err(why) => reasons.push(why.clone()),
         }
 
         let mut summary = Summary {
@@ -124,33 +114,29 @@ impl Soak<'_> {
                 .push(format!("writes stopped for {} at most", seconds(measured.rto_us)));
         }
 
-        let (served, failed): (Vec<u64>, Vec<u64>) =
-            self.users.seconds(Duration::ZERO).into_iter().unzip();
-        let failed: u64 = failed.iter().sum();
-        summary
-            .details
-            .push(format!("{failed} of {} requests failed", failed + served.iter().sum::<u64>()));
+        let impact = self.users.impact();
+        summary.details.push(format!("{} of {} requests failed", impact.failed, impact.sent));
+        summary.details.push(impact.of_visitors());
         show(&summary);
         Ok(summary.passed)
     }
 
-    async fn check(&self, watch: Watch, config: &ProbeConfig) -> Result<Measured, CommandError> {
-        let history = watch.stop().await;
-        let pipe = self.session.open_probe(&self.writer).await.or_exit(Exit::DrillFailed)?;
-        Ok(check_history(&history, &read_back(pipe, config).await.or_exit(Exit::DrillFailed)?))
-    }
-
     /// Takes steps until the time is over, and waits until the platform has healed.
-    async fn walk(&self, seed: u64, duration: Duration, watch: &Watch) -> Result<(), CommandError> {
+    async fn walk(
+        &self,
+        seed: u64,
+        duration: Duration,
+        writer: &Writer<'_>,
+    ) -> Result<(), CommandError> {
         let (fleet, layout) = (&self.session.spec().fleet, &self.layout);
         let is_possible = |kind: &Kind| match kind {
-            Kind::Freeze | Kind::Partition => self.session.is_lab(),
+            Kind::Freeze | Kind::Partition | Kind::Gray(_) => self.session.is_lab(),
             Kind::Switchover => layout.members.len() > 1,
             Kind::Backup | Kind::CutInBackup => fleet.running(components::BACKUP).next().is_some(),
             Kind::PowerLoss | Kind::Maintenance | Kind::Deploy | Kind::CutInDeploy => true,
         };
-        let kinds: Vec<Kind> = act::KINDS.into_iter().filter(is_possible).collect();
-        self.heal(watch).await?;
+        let kinds: Vec<Kind> = draw::KINDS.into_iter().filter(is_possible).collect();
+        self.heal(writer).await?;
 
         // The servers that have been away since the platform was last seen healthy; `None` if
         // nothing has happened.
@@ -167,7 +153,7 @@ impl Soak<'_> {
                 })
             };
             if !step.hurries || !healing.is_none_or(is_survived) || away.is_none() {
-                self.heal(watch).await?;
+                self.heal(writer).await?;
                 (healing, away) = (None, self.servers_of(step.away).await?);
             }
 
@@ -179,12 +165,8 @@ impl Soak<'_> {
             healing = Some(healing.unwrap_or_default().or(away));
         }
 
-        self.heal(watch).await?;
-        // Guards fence only a few servers in a row. Reset their count, so that a drill does not
-        // hold up a real fence.
-        if let Some(node) = fleet.running(components::GUARD).next() {
-            self.session.forget_acts(&node.name).await.or_exit(Exit::DrillFailed)?;
-        }
+        self.heal(writer).await?;
+        reset_guards(self.session).await?;
         if self.cancel.is_cancelled() { Err(failed("the drill was stopped")) } else { Ok(()) }
     }
 
@@ -203,11 +185,10 @@ impl Soak<'_> {
     }
 
     /// Waits until everything is healthy, and both clients are served.
-    async fn heal(&self, watch: &Watch) -> Result<(), CommandError> {
+    async fn heal(&self, writer: &Writer<'_>) -> Result<(), CommandError> {
         healthy(self.session).await?;
         let served = async {
-            let written = watch.wait_until_written(watch.now_us(), SERVED_MAX).await;
-            written.or_exit(Exit::DrillFailed)?;
+            writer.written().await?;
             let served = self.users.served_since(self.users.clock.elapsed()).await;
             served.map_err(|error| {
                 failed(format!("{} does not answer: {}", self.app.name, error.message))

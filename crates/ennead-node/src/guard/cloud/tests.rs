@@ -89,7 +89,7 @@ async fn a_power_off_is_accepted_refused_or_unknown_and_sent_once() {
     let accepted = Api::new(Some(201), true, json!({ "action": action("running") })).await;
     let answer = fence(&accepted.cloud, SERVER).await;
     // This API does not show the server, so an operator may have switched it off.
-    assert_eq!(answer, ApiAnswer::WasOff(ActionId(9)));
+    assert_eq!(answer, ApiAnswer::MaybeOff(ActionId(9)));
 
     let refusals = [
         (401, "unauthorized"),
@@ -199,7 +199,7 @@ async fn a_request_for_a_locked_server_is_retried() {
 
     let cloud = Cloud::new(endpoint, token, named(&[SERVER]), Duration::from_secs(10));
     let answer = fence(&cloud, SERVER).await;
-    assert_eq!(answer, ApiAnswer::WasOff(ActionId(9)));
+    assert_eq!(answer, ApiAnswer::MaybeOff(ActionId(9)));
 }
 
 #[tokio::test]
@@ -234,7 +234,7 @@ async fn a_check_that_hangs_delays_the_power_off_by_one_attempt() {
     let cloud = Cloud::new(endpoint, api.cloud.token.clone(), named(&[SERVER]), LEFT * 5);
 
     assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::Refused(UNANSWERED.to_owned()));
-    assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::WasOff(ActionId(9)));
+    assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::MaybeOff(ActionId(9)));
 }
 
 #[tokio::test]
@@ -271,7 +271,7 @@ async fn a_token_that_others_can_read_is_not_used() {
     assert_eq!(api.asked(), 0);
 
     mode(0o640);
-    assert!(matches!(fence(&api.cloud, SERVER).await, ApiAnswer::WasOff(_)));
+    assert!(matches!(fence(&api.cloud, SERVER).await, ApiAnswer::MaybeOff(_)));
 
     files::remove(&api.cloud.token).unwrap();
     assert!(matches!(fence(&api.cloud, SERVER).await, ApiAnswer::Refused(_)));

@@ -196,3 +196,32 @@ impl Drop for Frozen {
         nix::sys::signal::kill(self.0, nix::sys::signal::Signal::SIGCONT).unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_flood_that_follows_the_primary_causes_one_switchover() {
+    let server = Server::start().await;
+    let store = server.store("g1");
+    let ask = async |primary: &str| {
+        super::super::switchover::request(&store, &NodeName::new(primary).unwrap()).await.unwrap()
+    };
+    let delete = async |key| {
+        let txn = Txn { then: vec![Part::Delete(Keys::One(key))], ..Txn::default() };
+        store.etcd.txn(&txn).await.unwrap();
+    };
+
+    put(&store, &store.keys.patroni_leader(), "n1", None).await;
+    assert!(!ask("n2").await, "not the primary");
+    assert!(ask("n1").await);
+    assert!(!ask("n1").await, "a request is pending");
+    delete(store.keys.failover()).await;
+    assert!(ask("n1").await, "Patroni has dropped the request");
+
+    for (next, is_asked) in [("n1", true), ("n2", false), ("n1", false), ("n2", false)] {
+        delete(store.keys.failover()).await;
+        delete(store.keys.patroni_leader()).await;
+        put(&store, &store.keys.patroni_leader(), next, None).await;
+        assert_eq!(ask(next).await, is_asked, "{next}");
+    }
+    store.forget_acts().await.unwrap();
+    assert!(ask("n2").await);
+}

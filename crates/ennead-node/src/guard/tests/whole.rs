@@ -101,7 +101,7 @@ impl Platform {
 
     async fn answer_echoes(&mut self, node: Ipv4Addr) {
         let socket = UdpSocket::bind((node, self.echo_port)).await.unwrap();
-        let task = tokio::spawn(async move { echo::answer(&socket).await.unwrap() });
+        let task = tokio::spawn(async move { echo::answer(&socket, |_, _| ()).await.unwrap() });
         self.echoes.insert(node, task);
     }
 

@@ -149,6 +149,12 @@ impl Watch<'_> {
         for name in config.workers.keys() {
             let Some(server) = servers.iter().find(|it| it.name == name.as_str()) else { continue };
             let status = status_of(server);
+            let network = server.private_net.first().map(|it| it.network);
+            let near = servers.iter().filter(|other| {
+                other.location.name == server.location.name
+                    && other.private_net.iter().any(|it| Some(it.network) == network)
+            });
+            let near: BTreeSet<String> = near.map(|it| it.name.clone()).collect();
 
             let (answers, is_silent, may_boot) = {
                 let mut heard = self.heard();
@@ -166,7 +172,7 @@ impl Watch<'_> {
                 status,
                 is_in_use: !server.labels.contains_key(LABEL_MAINTENANCE),
                 answers,
-                is_dead: is_silent && !may_boot && self.is_dead(name).await?,
+                is_dead: is_silent && !may_boot && self.is_dead(name, &near).await?,
                 is_fenced: is_silent && self.was_fenced(name).await?,
             };
             state.workers.insert(name.clone(), worker);
@@ -191,7 +197,9 @@ impl Watch<'_> {
             // The first request may have met a dead connection.
             answer = cloud.power_off(server, &left).await;
         }
-        let (ApiAnswer::Accepted(action) | ApiAnswer::WasOff(action)) = answer else {
+        let (ApiAnswer::Accepted(action) | ApiAnswer::WasOff(action) | ApiAnswer::MaybeOff(action)) =
+            answer
+        else {
             return Err(format!("the cloud did not accept the power-off of {worker}: {answer:?}"));
         };
 

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ennead_guard::LeaseId;
 use ennead_guard::timing::ACTS_WINDOW_MS;
-use ennead_guard::votes::WITNESSES_MIN;
+use ennead_guard::{LeaseId, rescue};
 use ennead_model::NodeName;
 
 use super::Watch;
@@ -33,20 +32,22 @@ impl Watch<'_> {
         store.etcd.txn(&Txn { then, ..Txn::default() }).await.map(drop)
     }
 
-    /// Returns whether every running watcher, and at least [`WITNESSES_MIN`], voted that a worker
-    /// is dead.
-    pub(super) async fn is_dead(&self, worker: &NodeName) -> Result<bool, String> {
-        let keys = &self.tasks.store.keys;
-        let running = self.names_below(keys.votes()).await?;
-        let voted = self.names_below(keys.silent(worker)).await?;
-
-        for watcher in &self.volumes.watchers {
-            let must_vote = watcher != worker && running.contains(watcher.as_str());
-            if must_vote && !voted.contains(watcher.as_str()) {
-                return Ok(false);
-            }
+    /// Returns whether the guards find a worker dead. `near` are the nodes in its private network.
+    pub(super) async fn is_dead(
+        &self,
+        worker: &NodeName,
+        near: &BTreeSet<String>,
+    ) -> Result<bool, String> {
+        // Its own guard is still heard, and a bad network cannot be told from a flood.
+        if crate::guard::bad_networks().contains(worker) {
+            return Ok(false);
         }
-        Ok(voted.len() >= WITNESSES_MIN)
+
+        let keys = &self.tasks.store.keys;
+        let mut watching = self.names_below(keys.votes()).await?;
+        watching.retain(|it| it != worker.as_str() && self.volumes.watchers.contains(it.as_str()));
+        let silent = self.names_below(keys.silent(worker)).await?;
+        Ok(rescue::is_dead(&silent, &watching, near))
     }
 
     async fn names_below(&self, prefix: String) -> Result<BTreeSet<String>, String> {

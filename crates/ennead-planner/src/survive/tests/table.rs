@@ -124,7 +124,7 @@ fn the_platform_survives_the_loss_or_isolation_of_hillsboro() {
     assert!(lose(&layout, hil).keeps(&layout));
 
     let cut = part(&layout, &[hil, layout.all.minus(hil)]);
-    assert_eq!(cut.writes.outcome, Outcome::UpAfter { seconds: 14 });
+    assert_eq!(cut.writes.outcome, Outcome::UpAfter { seconds: 27 });
     assert_eq!(cut.writes.primary.map(|it| layout.name(it)), Some("crm-ctrl-hil-1"));
     assert!(cut.keeps(&layout));
 }

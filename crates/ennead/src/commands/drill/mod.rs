@@ -1,6 +1,7 @@
 //! `ennead drill`: rehearses failures and measures them.
 
 mod database;
+mod gray;
 mod load;
 
 use ennead_drill::drills::apps::{self, Scenario};
@@ -50,6 +51,7 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
             apps::run(global, &DEPLOY_UNDER_LOAD, app.as_ref(), Scenario::Changes, show).await
         }
         DrillCommand::UpdateUnderLoad { app } => update::run(global, app.as_ref(), show).await,
+        DrillCommand::GrayFailure(args) => Box::pin(gray::run(global, args)).await,
         DrillCommand::Load(args) => load::run(global, args).await,
         DrillCommand::Soak(args) => {
             soak::run(global, args.duration, args.seed, args.app.as_ref(), show).await

@@ -1,0 +1,17 @@
+# Rules of Prometheus about half-dead nodes. README.md says what to do for each.
+groups:
+  - name: guard
+    rules:
+      # Without `for`: the guards report only faults that last, and keep them for five minutes.
+      - alert: NetworkBad
+        expr: max by (instance) (label_replace(max by (node) (ennead_guard_bad_network), "instance", "$1", "node", "(.*)"))
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has lost packets while the other nodes reached each other"
+          runbook: "look for a flood in `ennead logs`; without one, `ennead node replace {{ $labels.instance }}` gives it another server"
+      - alert: DiskStalled
+        expr: max by (instance) (label_replace(max by (node) (ennead_guard_stalled_disk), "instance", "$1", "node", "(.*)"))
+        labels: { severity: critical }
+        annotations:
+          summary: "a write to the disk of {{ $labels.instance }} has hung for 20 seconds"
+          runbook: "if it happens again, `ennead node replace {{ $labels.instance }}` gives it another server"

@@ -1,0 +1,56 @@
+//! A client that writes to the database while users visit an application.
+
+use std::time::Duration;
+
+use ennead_host::clock::{Stopwatch, now};
+use ennead_model::NodeName;
+use ennead_node::probe::ProbeConfig;
+use ennead_platform::progress::tell_while;
+use ennead_platform::session::Session;
+use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::exit_code::Exit;
+
+use super::database::ground;
+use crate::traffic::client::SERVED_MAX;
+use crate::watch::{Watch, read_back};
+use crate::{Measured, Platform as _, check_history};
+
+pub(super) struct Writer<'a> {
+    session: &'a Session,
+    node: &'a NodeName,
+    config: ProbeConfig,
+    watch: Watch,
+}
+
+impl<'a> Writer<'a> {
+    /// Starts to write on a node. It stops by itself after `at_most`.
+    pub(super) async fn start(
+        session: &'a Session,
+        node: &'a NodeName,
+        at_most: Duration,
+    ) -> Result<Self, CommandError> {
+        let run = format!("drill-{}", now().as_second());
+        let config = ProbeConfig {
+            duration_s_max: at_most.as_secs(),
+            ..ground(session, String::new())?.probe(&run)
+        };
+        let pipe = session.open_probe(node).await.or_exit(Exit::DrillFailed)?;
+        let watch = Watch::start(pipe, &config, Stopwatch::start()).await;
+        Ok(Self { session, node, config, watch: watch.or_exit(Exit::DrillFailed)? })
+    }
+
+    /// Waits until a new write is acknowledged.
+    pub(super) async fn written(&self) -> Result<(), CommandError> {
+        let written = self.watch.wait_until_written(self.watch.now_us(), SERVED_MAX).await;
+        written.map(drop).or_exit(Exit::DrillFailed)
+    }
+
+    /// Stops, and compares the acknowledged writes with the database.
+    pub(super) async fn check(self) -> Result<Measured, String> {
+        let history = self.watch.stop().await;
+        let pipe = self.session.open_probe(self.node).await.map_err(|error| error.to_string())?;
+        let kept = tell_while("reading all writes back", read_back(pipe, &self.config)).await;
+        let kept = kept.map_err(|error| format!("cannot read the writes back: {error}"))?;
+        Ok(check_history(&history, &kept))
+    }
+}

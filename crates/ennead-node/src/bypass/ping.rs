@@ -1,0 +1,127 @@
+//! Asks a worker's kernel for echoes, which it sends however busy its processes are.
+//!
+//! This counts requests instead of time, and late answers count too. So a pause of this process
+//! makes no worker look silent.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, ipproto, socket_with};
+
+pub(super) const PER_SECOND: u32 = 8;
+/// A worker is silent after this many rounds without an answer: 1.5 s.
+const SILENT_ROUNDS: usize = 12;
+/// Its network is bad if [`LOST_MIN`] answers are missing in this many rounds: a tenth in 10 s.
+const ROUNDS_KEPT: usize = 80;
+const LOST_MIN: usize = 8;
+
+/// A worker's network, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    Well,
+    /// It gets new traffic only if no better worker can serve.
+    Bad,
+    /// Open connections to its applications are closed too.
+    Silent,
+}
+
+#[derive(Default)]
+pub(super) struct Pinger {
+    /// A raw socket: the standard library has no type for those.
+    socket: Option<UdpSocket>,
+    /// The number of answers in each round, newest first.
+    answers: VecDeque<usize>,
+}
+
+impl Pinger {
+    /// Collects the answers, and sends the next request.
+    pub(super) fn round(&mut self, own: Ipv4Addr, worker: Ipv4Addr) -> State {
+        // After a boot, the address or the route may be missing.
+        if self.socket.is_none() {
+            let opened = open(own, worker);
+            self.socket = opened.inspect_err(|error| tracing::debug!(%worker, %error)).ok();
+        }
+        let answers = self.socket.as_ref().map_or(0, exchange);
+        self.note(answers)
+    }
+
+    fn note(&mut self, answers: usize) -> State {
+        // No connection can hang on a worker that has never answered.
+        if answers > 0 || !self.answers.is_empty() {
+            self.answers.push_front(answers);
+            self.answers.truncate(ROUNDS_KEPT);
+        }
+
+        if self.answers.iter().take_while(|it| **it == 0).count() >= SILENT_ROUNDS {
+            State::Silent
+        } else if self.answers.iter().sum::<usize>() + LOST_MIN <= self.answers.len() {
+            State::Bad
+        } else {
+            State::Well
+        }
+    }
+}
+
+/// The socket is connected, so that strangers' packets cannot fill its buffer.
+fn open(own: Ipv4Addr, worker: Ipv4Addr) -> io::Result<UdpSocket> {
+    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+    let socket = socket_with(AddressFamily::INET, SocketType::RAW, flags, Some(ipproto::ICMP))?;
+    bind(&socket, &SocketAddrV4::new(own, 0))?;
+
+    let socket = UdpSocket::from(socket);
+    socket.connect((worker, 0))?;
+    Ok(socket)
+}
+
+/// Returns how many answers have arrived, and sends a request. Source: RFC 792.
+fn exchange(socket: &UdpSocket) -> usize {
+    // The sequence number is the complement of the identifier, so the checksum is constant.
+    let [_, _, high, low] = std::process::id().to_be_bytes();
+    let request = [8, 0, 0xf7, 0xff, high, low, !high, !low];
+
+    // An answer has the type 0, after 20 bytes of IP's header.
+    let mut packet = [0_u8; 28];
+    let is_answer = |_| {
+        socket.recv(&mut packet).ok()?;
+        Some(packet[20] == 0 && packet[24..] == request[4..])
+    };
+    let answers = (0..1000).map_while(is_answer).filter(|it| *it).count();
+
+    // A request that cannot be sent is one without an answer.
+    let _ = socket.send(&request);
+    answers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_unbroken_silence_after_an_answer_is_silence() {
+        for (rounds, expected) in [
+            ("0".repeat(99), State::Well),
+            (format!("1{}", "0".repeat(11)), State::Bad),
+            (format!("1{}", "0".repeat(12)), State::Silent),
+            (format!("1{}", "0".repeat(200)), State::Silent),
+            (format!("1{}1", "0".repeat(200)), State::Bad),
+            (format!("1{}{}", "0".repeat(200), "1".repeat(80)), State::Well),
+            ("11110".repeat(20), State::Bad),
+            ("00005".repeat(20), State::Well),
+        ] {
+            let (mut pinger, mut state) = (Pinger::default(), State::Well);
+            for digit in rounds.bytes() {
+                state = pinger.note(usize::from(digit - b'0'));
+            }
+            assert_eq!(state, expected, "{rounds}");
+        }
+    }
+
+    #[tokio::test]
+    async fn the_kernel_answers_once() {
+        let socket = open(Ipv4Addr::LOCALHOST, Ipv4Addr::LOCALHOST).expect("NOT RUN: needs root");
+        assert_eq!(exchange(&socket), 0);
+        ennead_host::clock::pause_for(std::time::Duration::from_millis(200)).await;
+        assert_eq!(exchange(&socket), 1);
+    }
+}

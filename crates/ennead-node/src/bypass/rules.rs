@@ -1,0 +1,165 @@
+//! Decides where pods' calls go. Only parsed addresses and ports become part of a rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use ennead_components::bypass::TABLE;
+use serde_json::Value;
+
+use super::{State, States, silent};
+
+/// The ready replicas behind each TCP port of a service.
+pub(super) type Services = BTreeMap<SocketAddrV4, BTreeSet<SocketAddrV4>>;
+
+fn each(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn socket(address: &Value, port: &Value) -> Option<SocketAddrV4> {
+    format!("{}:{}", address.as_str()?, port["port"]).parse().ok()
+}
+
+/// Reads Kubernetes' lists of services and of their endpoints.
+pub(super) fn services(services: &Value, slices: &Value) -> Services {
+    // A port without a name has an empty one in a slice.
+    let name = |port: &Value| port["name"].as_str().unwrap_or_default().to_owned();
+    let mut found = Services::new();
+
+    for slice in each(&slices["items"]) {
+        let about = &slice["metadata"];
+        let owner = each(&services["items"]).find(|it| {
+            it["metadata"]["namespace"] == about["namespace"]
+                && it["metadata"]["name"] == about["labels"]["kubernetes.io/service-name"]
+        });
+        let Some(spec) = owner.map(|it| &it["spec"]) else { continue };
+
+        for port in each(&slice["ports"]).filter(|it| it["protocol"] == "TCP") {
+            let outer = each(&spec["ports"]).find(|it| name(it) == name(port));
+            let Some(service) = outer.and_then(|it| socket(&spec["clusterIP"], it)) else {
+                continue;
+            };
+            let ready = each(&slice["endpoints"])
+                .filter(|it| it["conditions"]["ready"].as_bool().unwrap_or(true));
+            let replicas = ready.filter_map(|it| socket(&it["addresses"][0], port));
+            found.entry(service).or_default().extend(replicas);
+        }
+    }
+    found
+}
+
+/// Returns the state of a pod's worker, and whether it is far. This node's own pods are well.
+fn rank(pod: Ipv4Addr, states: &States) -> (State, bool) {
+    let found = states.iter().find(|(worker, _)| worker.pods.is_some_and(|it| it.contains(pod)));
+    found.map_or((State::Well, false), |(worker, state)| (*state, worker.is_far))
+}
+
+/// Returns the best replicas of each service that also has some on a worse worker.
+pub(super) fn detours(services: &Services, states: &States) -> Services {
+    let rank_of = |replica: &SocketAddrV4| rank(*replica.ip(), states);
+    let mut detours = services.clone();
+    detours.retain(|_, replicas| {
+        let Some(best) = replicas.iter().map(rank_of).min() else { return false };
+        let has_worse = replicas.iter().any(|it| rank_of(it).0 > best.0);
+        replicas.retain(|it| rank_of(it) == best);
+        has_worse
+    });
+    detours
+}
+
+/// Returns one transaction of nftables that replaces all rules.
+pub(super) fn script(services: &Services, states: &States) -> String {
+    let mut lines = vec![format!(
+        "table {TABLE} {{}}
+delete table {TABLE}
+table {TABLE} {{
+  chain detour {{ type nat hook prerouting priority -110; }}
+  chain hairpin {{ type nat hook postrouting priority 90; }}
+  chain refuse {{ type filter hook forward priority -10; }}
+}}"
+    )];
+    let mut add = |rule: String| lines.push(format!("add rule {TABLE} {rule}"));
+
+    for (service, replicas) in detours(services, states) {
+        let calls = format!("ip daddr {} tcp dport {}", service.ip(), service.port());
+        for (index, replica) in replicas.iter().enumerate() {
+            let (left, pod) = (replicas.len() - index, replica.ip());
+            add(format!("detour {calls} numgen random mod {left} 0 dnat to {replica}"));
+            // A replica may call its own service.
+            add(format!("hairpin ip saddr {pod} ip daddr {pod} masquerade"));
+        }
+    }
+    for pods in silent(states).filter_map(|worker| worker.pods) {
+        add(format!("refuse ip daddr {pods} meta l4proto tcp reject with tcp reset"));
+    }
+    lines.join("\n") + "\n"
+}
+
+/// Returns a filter for `ss`, if a line of `conntrack` is an open call to a silent worker's pod.
+pub(super) fn hanging(line: &str, states: &States) -> Option<String> {
+    let values: Vec<&str> = line.split(' ').filter_map(|it| Some(it.split_once('=')?.1)).collect();
+    let [from, to, from_port, to_port, ..] = values[..] else { return None };
+    // The caller knows only the service's address. The replica is the source of the answers.
+    let replica = line.rsplit_once("src=")?.1.split(' ').next()?.parse().ok()?;
+
+    let hangs = rank(replica, states).0 == State::Silent && !line.contains("TIME_WAIT");
+    hangs.then(|| format!("( src {from}:{from_port} and dst {to}:{to_port} )"))
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_components::bypass::Worker;
+    use ennead_model::fleet::Prefix;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Worker N has the pods 100.64.N.0/24. The third one is far.
+    fn states(of: [State; 3]) -> States {
+        let worker = |number: u8| Worker {
+            name: format!("w{number}").parse().unwrap(),
+            address: Ipv4Addr::new(10, 0, 0, number),
+            is_far: number == 3,
+            pods: Some(Prefix { address: Ipv4Addr::new(100, 64, number, 0), bits: 24 }),
+        };
+        (1..=3).map(worker).zip(of).collect()
+    }
+
+    #[test]
+    fn calls_go_to_the_nearest_ready_replica_on_the_best_workers() {
+        use State::{Bad, Silent, Well};
+
+        let endpoints = ["1.2", "2.2", "2.9", "3.2"].map(|end| {
+            json!({ "addresses": [format!("100.64.{end}")], "conditions": { "ready": end != "2.9" } })
+        });
+        let list = json!({ "items": [{
+            "metadata": { "name": "shop" },
+            "spec": { "clusterIP": "100.127.0.5", "ports": [{ "port": 80 }] },
+        }] });
+        let slices = json!({ "items": [{
+            "metadata": { "labels": { "kubernetes.io/service-name": "shop" } },
+            "ports": [{ "name": "", "port": 8000, "protocol": "TCP" }], "endpoints": endpoints,
+        }] });
+
+        for (of, expected) in [
+            ([Well, Well, Well], "{}"),
+            ([Bad, Bad, Bad], "{}"),
+            ([Silent, Well, Well], "{100.127.0.5:80: {100.64.2.2:8000}}"),
+            ([Silent, Bad, Well], "{100.127.0.5:80: {100.64.3.2:8000}}"),
+            ([Silent, Bad, Silent], "{100.127.0.5:80: {100.64.2.2:8000}}"),
+        ] {
+            assert_eq!(format!("{:?}", detours(&services(&list, &slices), &states(of))), expected);
+        }
+    }
+
+    #[test]
+    fn only_calls_to_a_silent_worker_are_closed() {
+        let line = "tcp      6 431998 ESTABLISHED src=100.64.9.2 dst=100.127.0.5 sport=33682 \
+                    dport=80 src=100.64.2.2 dst=100.64.9.2 sport=8000 dport=33682 [ASSURED] use=1";
+        let filter = |second| hanging(line, &states([State::Silent, second, State::Well]));
+        assert_eq!(filter(State::Bad), None);
+        assert_eq!(
+            filter(State::Silent).unwrap(),
+            "( src 100.64.9.2:33682 and dst 100.127.0.5:80 )"
+        );
+    }
+}

@@ -1,0 +1,144 @@
+//! Decides how well this load balancer can serve, whether it yields to another one, and whether it
+//! closes. Pure.
+//!
+//! Each load balancer judges only itself. While users reach it, it gives up only for one that says
+//! it can serve. So a fault that hits all changes nothing. Applications never count.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// Rounds for which a fault must last, and then again the advantage of another load balancer: a
+/// fault that hits all is not noticed by all at once.
+const SURE_AFTER: u32 = 3;
+/// Rounds without a fault after which a load balancer is trusted again.
+const TRUSTED_AFTER: u32 = 30;
+/// The same after more than [`RELAPSES_MAX`] faults, as in a flood that follows the address.
+const FORGIVEN_AFTER: u32 = 600;
+const RELAPSES_MAX: u32 = 6;
+
+/// How long an answer counts. It outlasts a lost probe.
+pub(super) const HEARD_FOR: Duration = Duration::from_secs(5);
+/// The same for an answer from before an election. Keepalived takes about as long to miss a master.
+const HEARD_BEFORE_ELECTION_FOR: Duration = Duration::from_millis(1500);
+
+/// How well a load balancer can serve.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Fitness {
+    Good,
+    /// It had a fault a short time ago.
+    Recovering,
+    /// Its network is bad, but it reaches etcd's majority or a primary.
+    Impaired,
+    /// It reaches neither.
+    Isolated,
+    /// It reaches nothing through its public interface.
+    Offline,
+    /// It does not say, or is out of use.
+    #[default]
+    Unknown,
+}
+
+impl Fitness {
+    pub(super) fn serves(self) -> bool {
+        matches!(self, Self::Good | Self::Recovering | Self::Impaired)
+    }
+
+    pub(super) fn yields_to(self, other: Self) -> bool {
+        match self {
+            Self::Impaired => other == Self::Good,
+            Self::Isolated | Self::Offline => other.serves(),
+            Self::Good | Self::Recovering | Self::Unknown => false,
+        }
+    }
+
+    pub(super) fn fault(self) -> Option<&'static str> {
+        match self {
+            Self::Impaired => Some("its network loses packets, or is partly cut"),
+            Self::Isolated => Some("it reaches neither etcd's majority nor a primary"),
+            Self::Offline => Some("it reaches nothing through its public interface"),
+            Self::Good | Self::Recovering | Self::Unknown => None,
+        }
+    }
+}
+
+/// What a load balancer tells the others.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Report {
+    pub(super) fitness: Fitness,
+    /// Whether it is Keepalived's master, and wants to keep the addresses.
+    pub(super) claims: bool,
+    /// Whether it resets its users' connections.
+    pub(super) is_closed: bool,
+}
+
+impl Report {
+    /// Returns whether a report of this age keeps a master from taking the sender's addresses.
+    pub(super) fn opposes(self, age: Duration, master_for: Duration) -> bool {
+        self.claims && age < if age < master_for { HEARD_FOR } else { HEARD_BEFORE_ELECTION_FOR }
+    }
+}
+
+/// A load balancer's opinion of itself. It counts rounds of about a second instead of time, so that
+/// a pause of this process proves nothing.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Judge {
+    pub(super) fitness: Fitness,
+    faulty: u32,
+    sound: u32,
+    relapses: u32,
+    outdone: u32,
+    replaceable: u32,
+}
+
+impl Judge {
+    /// Counts a round, with what this node has `found` about itself and what its `peers` report.
+    pub(super) fn round(&mut self, found: Fitness, peers: &[Fitness], other_site_serves: bool) {
+        count(&mut self.faulty, found.fault().is_some());
+        // A fault that flickers is still one fault.
+        let is_new = self.relapses == 0 || self.sound >= TRUSTED_AFTER;
+        self.relapses += u32::from(self.faulty == SURE_AFTER && is_new);
+        count(&mut self.sound, self.faulty < SURE_AFTER);
+        if self.sound >= FORGIVEN_AFTER {
+            self.relapses = 0;
+        }
+
+        let is_trusted =
+            self.relapses == 0 || (self.relapses <= RELAPSES_MAX && self.sound >= TRUSTED_AFTER);
+        let own = if self.faulty >= SURE_AFTER || found == Fitness::Unknown {
+            found
+        } else if is_trusted {
+            Fitness::Good
+        } else {
+            Fitness::Recovering
+        };
+
+        self.fitness = own;
+        // One that is offline serves nobody, and may hear no peer although they hear it.
+        let is_outdone = own == Fitness::Offline || peers.iter().any(|peer| own.yields_to(*peer));
+        count(&mut self.outdone, is_outdone);
+        count(&mut self.replaceable, own == Fitness::Isolated && other_site_serves);
+    }
+
+    /// Returns whether this node stays out of Keepalived's election.
+    pub(super) fn yields(&self) -> bool {
+        self.outdone >= SURE_AFTER
+    }
+
+    pub(super) fn report(&self, is_elected: bool) -> Report {
+        Report {
+            fitness: self.fitness,
+            claims: is_elected && !self.yields() && self.fitness != Fitness::Unknown,
+            is_closed: self.replaceable >= SURE_AFTER,
+        }
+    }
+}
+
+/// Counts for how many rounds in a row something holds.
+pub(super) fn count(rounds: &mut u32, holds: bool) {
+    *rounds = if holds { rounds.saturating_add(1) } else { 0 };
+}
+
+#[cfg(test)]
+mod tests;

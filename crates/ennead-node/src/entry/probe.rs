@@ -1,0 +1,72 @@
+//! Load balancers exchange their reports in a header of HAProxy's answer to probes. That works over
+//! either network, and a report also proves that the sender's HAProxy answers.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use ennead_components::haproxy::{PUBLIC_SOCKET, REPORT_MAP};
+use ennead_host::clock::now;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::fitness::Report;
+use crate::guard::haproxy::{HaproxyError, ask};
+
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
+const ANSWER_BYTES_MAX: usize = 1024;
+/// HAProxy repeats the last report of a dead daemon. It counts for this many seconds.
+const REPORT_AGE_MAX_S: u64 = 20;
+
+/// Returns whether HAProxy at this address answers an HTTP request.
+pub(super) async fn answers(address: Ipv4Addr) -> bool {
+    probe(address).await.is_some()
+}
+
+/// Returns the report from this address, which may be empty; `None` if HAProxy does not answer.
+pub(super) async fn probe(address: Ipv4Addr) -> Option<Report> {
+    let exchange = async {
+        let mut stream = TcpStream::connect((address, 80)).await?;
+        // The path for the platform's own probes, which are not logged.
+        stream.write_all(b"HEAD /.well-known/ennead HTTP/1.0\r\n\r\n").await?;
+        // The answer fits into one packet.
+        let mut answer = vec![0; ANSWER_BYTES_MAX];
+        let length = stream.read(&mut answer).await?;
+        Ok::<_, std::io::Error>(String::from_utf8_lossy(&answer[..length]).into_owned())
+    };
+
+    let answer = timeout(ANSWER_MAX, exchange).await.ok()?.ok()?;
+    answer.starts_with("HTTP/").then(|| parse(&answer, now().as_second()).unwrap_or_default())
+}
+
+fn parse(answer: &str, now_s: i64) -> Option<Report> {
+    let json = answer.lines().find_map(|line| line.strip_prefix("ennead-report: "))?;
+    let (at_s, report): (i64, Report) = serde_json::from_str(json).ok()?;
+    (at_s.abs_diff(now_s) <= REPORT_AGE_MAX_S).then_some(report)
+}
+
+/// Gives this node's report to its HAProxy.
+pub(super) async fn publish(report: Report) -> Result<(), HaproxyError> {
+    let entry =
+        format!("map {REPORT_MAP} report {}", serde_json::json!([now().as_second(), report]));
+    // After each start or reload, the map is empty.
+    if !ask(PUBLIC_SOCKET.into(), &format!("set {entry}")).await?.trim().is_empty() {
+        ask(PUBLIC_SOCKET.into(), &format!("add {entry}")).await?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_fresh_report_counts() {
+        let report = Report { claims: true, ..Report::default() };
+        let json = serde_json::json!([100, report]);
+        let answer = format!("HTTP/1.1 200 OK\r\nennead-report: {json}\r\n\r\n");
+        assert_eq!(parse(&answer, 101), Some(report));
+        assert_eq!(parse(&answer, 121), None);
+        assert_eq!(parse("HTTP/1.1 200 OK\r\n\r\n", 100), None);
+    }
+}

@@ -1,0 +1,242 @@
+//! Finds out what this load balancer reaches, and carries out what `fitness.rs` decides.
+//!
+//! Each probe has its own loop, so that one that hangs delays nothing. All effects expire unless
+//! they are renewed, so a dead daemon leaves nothing behind.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use camino::Utf8Path;
+use ennead_components::haproxy::SOCKET;
+use ennead_components::keepalived::{OUT_OF_USE, YIELDS_PATH};
+use ennead_host::clock::{Stopwatch, now, pause_for};
+use ennead_host::{Command, Host as _, LocalHost, files};
+use futures::future::join_all;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::address::{is_elected, is_in_network};
+use super::config::{Config, Peer};
+use super::fitness::{Fitness, HEARD_FOR, Judge, Report, count};
+use super::probe::{ANSWER_MAX, probe, publish};
+use super::status::Board;
+use crate::guard::bad_networks;
+use crate::guard::etcd::{Etcd, Keys, Part, Txn};
+use crate::guard::haproxy::ask;
+
+const ROUND_EVERY: Duration = Duration::from_secs(1);
+/// Seconds after which yielding and closing end by themselves.
+const EFFECT_S: i64 = 5;
+/// An answer that takes longer has lost a packet, or waited in a full link.
+const PROMPT_MAX: Duration = Duration::from_secs(1);
+/// Prompt answers in a row that another site must have given before this one closes. A flood that
+/// breaks the tunnels also breaks this series, because both use the same link.
+const STEADY_AFTER: u32 = 10;
+
+/// The last answer from an address.
+#[derive(Debug, Clone, Copy)]
+struct Heard {
+    report: Report,
+    since: Stopwatch,
+    /// Prompt answers in a row which said that the sender serves.
+    steady: u32,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    heard: BTreeMap<Ipv4Addr, Heard>,
+    /// The fault that the probes of etcd and the primary show.
+    inside: Option<Fitness>,
+    is_offline: bool,
+    judge: Judge,
+}
+
+/// What this load balancer knows about itself and the others.
+pub(super) struct Watch<'a> {
+    config: &'a Config,
+    state: Mutex<State>,
+}
+
+impl<'a> Watch<'a> {
+    pub(super) fn new(config: &'a Config) -> Self {
+        // Until a peer has had time to answer, it may be the rightful holder.
+        let assumed = Heard { report: Report::default(), since: Stopwatch::start(), steady: 0 };
+        let heard = config.peers.iter().map(|peer| (peer.public, assumed)).collect();
+        Self { config, state: Mutex::new(State { heard, ..State::default() }) }
+    }
+
+    pub(super) fn judge(&self) -> Judge {
+        self.state().judge
+    }
+
+    /// Returns a peer's last report and its age; `None` if it answers over neither network.
+    pub(super) fn report_of(&self, peer: &Peer) -> Option<(Report, Duration)> {
+        let private = self.heard(peer.private, HEARD_FOR);
+        let both = private.into_iter().chain(self.heard(peer.public, HEARD_FOR));
+        let Heard { mut report, since, .. } = both.min_by_key(|it| it.since.elapsed())?;
+        // Beyond a cut, one that does not say is probably a master too.
+        report.claims |= report.fitness == Fitness::Unknown && private.is_none();
+        Some((report, since.elapsed()))
+    }
+
+    /// Never returns.
+    pub(super) async fn run(&self, etcd: &Etcd, board: &Board) {
+        let Config { peers, records, .. } = self.config;
+        let sites = records.iter().flat_map(|record| record.addresses.iter().copied());
+        let public: BTreeSet<Ipv4Addr> =
+            sites.filter(|ip| !self.is_own(*ip)).chain(peers.iter().map(|it| it.public)).collect();
+        let all = public.iter().copied().chain(peers.iter().map(|it| it.private));
+
+        tokio::join!(
+            join_all(all.map(|address| self.listen(address))),
+            self.look_inside(etcd),
+            self.look_outside(&public),
+            self.act(board),
+        );
+    }
+
+    async fn listen(&self, address: Ipv4Addr) {
+        let mut steady = 0;
+        loop {
+            let asked = Stopwatch::start();
+            let answer = probe(address).await;
+            let serves = answer.is_some_and(|it| it.fitness.serves());
+            count(&mut steady, serves && asked.elapsed() < PROMPT_MAX);
+            if let Some(report) = answer {
+                let heard = Heard { report, since: Stopwatch::start(), steady };
+                self.state().heard.insert(address, heard);
+            }
+            pause_for(ROUND_EVERY.saturating_sub(asked.elapsed())).await;
+        }
+    }
+
+    async fn look_inside(&self, etcd: &Etcd) {
+        // Only a majority can answer a read, whatever the key.
+        let read = Txn::reading(vec![Part::Names(Keys::One("/ennead/entry".to_owned()))]);
+        let answers = |address| self.heard(address, HEARD_FOR).is_some();
+        loop {
+            // The primary may be on this node. Then etcd shows who is on the wrong side of a cut.
+            let is_split =
+                self.config.peers.iter().any(|it| answers(it.public) && !answers(it.private));
+            let fault = if sees_primary().await {
+                is_split.then_some(Fitness::Impaired)
+            } else {
+                Some(Fitness::Isolated)
+            };
+            let is_confirmed = fault.is_some() && etcd.txn(&read).await.is_err();
+            self.state().inside = fault.filter(|_| is_confirmed);
+            pause_for(ROUND_EVERY).await;
+        }
+    }
+
+    async fn look_outside(&self, others: &BTreeSet<Ipv4Addr>) {
+        if others.is_empty() {
+            return;
+        }
+        loop {
+            // If no other load balancer answers, the cloud's API shows whose fault that is.
+            let is_online = others.iter().any(|it| self.heard(*it, ANSWER_MAX).is_some())
+                || connects(&self.config.cloud.endpoint).await;
+            self.state().is_offline = !is_online;
+            pause_for(ROUND_EVERY).await;
+        }
+    }
+
+    async fn act(&self, board: &Board) {
+        let mut last = Report::default();
+        loop {
+            let reports = self.config.peers.iter().filter_map(|peer| self.report_of(peer));
+            let peers: Vec<Fitness> = reports.map(|(report, _)| report.fitness).collect();
+            let (found, replaceable) = (self.found(), self.replaceable());
+            self.state().judge.round(found, &peers, !replaceable.is_empty());
+
+            let judge = self.judge();
+            let report = judge.report(is_elected(self.config));
+            if std::mem::replace(&mut last, report) != report {
+                tracing::info!(?report, "this load balancer's state has changed");
+                board.change(|status| status.fault = report.fitness.fault().map(str::to_owned));
+            }
+
+            let until = if judge.yields() { now().as_second() + EFFECT_S } else { 0 };
+            if let Err(error) = files::write(Utf8Path::new(YIELDS_PATH), format!("{until}\n")) {
+                tracing::warn!(%error, "Keepalived does not learn whether this node can serve");
+            }
+            if report.is_closed {
+                close(&replaceable).await;
+            }
+            // Keepalived and the health check notice a HAProxy that does not answer.
+            let _ = publish(report).await;
+            pause_for(ROUND_EVERY).await;
+        }
+    }
+
+    fn found(&self) -> Fitness {
+        if Utf8Path::new(OUT_OF_USE).exists() {
+            return Fitness::Unknown;
+        }
+        let is_bad = bad_networks().contains(&self.config.node) || !is_in_network(self.config);
+        let otherwise = if is_bad { Fitness::Impaired } else { Fitness::Good };
+        let state = self.state();
+        if state.is_offline { Fitness::Offline } else { state.inside.unwrap_or(otherwise) }
+    }
+
+    /// Returns this site's addresses whose users another site can serve.
+    fn replaceable(&self) -> BTreeSet<Ipv4Addr> {
+        let serves =
+            |ip: &Ipv4Addr| self.heard(*ip, ANSWER_MAX).is_some_and(|it| it.steady >= STEADY_AFTER);
+        let served = self.config.records.iter().filter(|it| it.addresses.iter().any(serves));
+        served.flat_map(|it| it.addresses.iter().copied()).filter(|ip| self.is_own(*ip)).collect()
+    }
+
+    fn is_own(&self, address: Ipv4Addr) -> bool {
+        self.config.addresses.iter().any(|it| it.ip == address)
+    }
+
+    fn heard(&self, address: Ipv4Addr, within: Duration) -> Option<Heard> {
+        self.state().heard.get(&address).copied().filter(|it| it.since.elapsed() < within)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns whether the checks of the database's HAProxy find a primary.
+async fn sees_primary() -> bool {
+    // Lists all backends, because the name `write` would select the frontend.
+    let statistics = ask(SOCKET.into(), "show stat -1 2 -1").await;
+    let is_up = |line: &str| line.starts_with("write,BACKEND,") && line.contains(",UP,");
+    statistics.is_ok_and(|it| it.lines().any(is_up))
+}
+
+/// Returns whether a URL's host accepts a connection. That needs no token, and is no request.
+async fn connects(url: &str) -> bool {
+    let Ok(url) = reqwest::Url::parse(url) else { return false };
+    let Some(target) = url.host_str().zip(url.port_or_known_default()) else { return false };
+    matches!(timeout(ANSWER_MAX, TcpStream::connect(target)).await, Ok(Ok(_)))
+}
+
+/// Resets new and open HTTPS connections. Browsers then try the next address, which they do not
+/// after an error page. Port 80 stays open for probes.
+async fn close(addresses: &BTreeSet<Ipv4Addr>) {
+    let elements = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let script = format!(
+        "table inet ennead-closed {{}}
+delete table inet ennead-closed
+table inet ennead-closed {{
+  set closed {{ type ipv4_addr; timeout {EFFECT_S}s; elements = {{ {elements} }}; }}
+  chain input {{
+    type filter hook input priority filter - 1
+    ip daddr @closed tcp dport 443 reject with tcp reset
+  }}
+}}
+"
+    );
+
+    let command = Command::new("nft").args(["--file", "-"]).stdin(script).deadline(ANSWER_MAX);
+    if let Err(error) = LocalHost::new("this node").run_ok(&command).await {
+        tracing::warn!(%error, "cannot send this site's users to another site");
+    }
+}

@@ -1,0 +1,84 @@
+//! Moves the primary away from a node whose network is bad, by Patroni's own switchover.
+//!
+//! A flood of the public link looks the same, and may follow the primary. So nothing is switched
+//! off, and the primary moves once: the next time needs ten minutes without a bad network on it.
+//!
+//! Source: Patroni 4.0, `ha.py`, `process_manual_failover_from_leader`. The primary checks that a
+//! synchronous replica is ready before it stops, and otherwise only deletes the request.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ennead_guard::timing::ACTS_WINDOW_MS;
+use ennead_host::clock::pause_for;
+use ennead_model::NodeName;
+
+use super::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
+use super::store::Store;
+use super::tasks::Tasks;
+
+/// How often a primary may step down in vain.
+const TRIES_MAX: usize = 3;
+const INTERVAL: Duration = Duration::from_secs(2);
+/// How long a network must have been bad for a switchover or an alert, in milliseconds.
+pub(super) const LASTING_MS: u64 = 10_000;
+
+/// Watches the primary's network. Never returns.
+pub(super) async fn watch(tasks: Arc<Tasks>) {
+    loop {
+        pause_for(INTERVAL).await;
+        let bad = tasks.heartbeats().bad_networks(LASTING_MS);
+        if bad.is_empty() || bad.contains(&tasks.config.node) {
+            continue;
+        }
+
+        let Ok(reading) = tasks.store.read_cluster().await else { continue };
+        let seen = reading.seen;
+        let Some(primary) = seen.leader.map(|holder| holder.member) else { continue };
+        let ready = seen.sync.standbys.intersection(&seen.streaming).count();
+        let has_heir = ready > seen.sync.quorum as usize && !seen.sync.standbys.is_subset(&bad);
+        if !bad.contains(&primary) || !has_heir || seen.paused || seen.maintenance {
+            continue;
+        }
+
+        match request(&tasks.store, &primary).await {
+            Ok(true) => tracing::info!(%primary, "its network is bad: requested a switchover"),
+            Ok(false) => {}
+            Err(error) => tracing::warn!(%primary, %error, "could not request a switchover"),
+        }
+    }
+}
+
+/// Asks the primary to hand over, unless one has done so recently. Returns whether it asked.
+pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, EtcdError> {
+    let (etcd, keys) = (&store.etcd, &store.keys);
+    let read = [keys.patroni_leader(), keys.switched()].map(|key| Part::Range(Keys::One(key)));
+    let answer = etcd.txn(&Txn::reading(read.into())).await?;
+    let (Ok(Some(leader)), Ok(switched)) = (answer.one(0), answer.one(1)) else { return Ok(false) };
+    if leader.value().as_deref() != Some(primary.as_str()) {
+        return Ok(false);
+    }
+
+    // If its questions to the replicas are lost, the primary drops the request, or steps down and
+    // then takes a new key itself. Either way it has not moved, and is asked again.
+    let created = leader.create_revision.count();
+    let earlier = switched.and_then(Kv::value).and_then(|text| serde_json::from_str(&text).ok());
+    let (asked, mut tries) = earlier.unwrap_or((primary.clone(), BTreeSet::new()));
+    tries.insert(created);
+    let may_ask = asked == *primary && tries.len() <= TRIES_MAX;
+    let value = serde_json::json!([asked, tries]).to_string();
+
+    let (lease, _) = etcd.grant(ACTS_WINDOW_MS / 1_000).await?;
+    let mut then = vec![Part::Put { key: keys.switched(), value, lease: Some(lease.0) }];
+    if may_ask {
+        // No candidate: Patroni would promote it even if it lacked commits.
+        let value = serde_json::json!({ "leader": primary }).to_string();
+        then.push(Part::Put { key: keys.failover(), value, lease: None });
+    }
+    let compare = vec![
+        Compare::CreatedAt(keys.patroni_leader(), created),
+        Compare::CreatedAt(keys.failover(), 0),
+    ];
+    Ok(etcd.txn(&Txn { compare, then, otherwise: Vec::new() }).await?.succeeded && may_ask)
+}

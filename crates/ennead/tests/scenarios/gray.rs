@@ -1,0 +1,97 @@
+//! Half-dead servers, with two sites a continent apart. Each drill prints what users saw.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::checks::Checks;
+use super::core::deploy;
+use super::home::begin;
+use super::lab::{TestLab, wait_until};
+use crate::support::command_output;
+
+/// The load balancers of the home site. Both run the database.
+const NEAR: [&str; 2] = ["crm-ctrl-ash-1", "crm-ctrl-ash-2"];
+
+pub(super) fn checks() -> Checks {
+    let mut checks = begin();
+    checks.require("an application is deployed", deploy);
+
+    for (name, arguments) in [
+        ("the holder's HAProxy is frozen", "gray-failure --app visits --fault frozen-haproxy"),
+        ("the primary's private side is cut", "gray-failure --app visits --fault private-cut"),
+        ("the primary's public side is cut", "gray-failure --app visits --fault public-cut"),
+        ("the primary hears no other server", "gray-failure --app visits --fault one-way"),
+        ("the primary loses packets", "gray-failure --app visits --fault loss"),
+        ("the primary's disk stalls", "gray-failure --app visits --fault stalled-disk"),
+    ] {
+        checks.around_drill(name, arguments, |_, drill| {
+            assert!(!drill().out.contains("no alert"), "no alert has named the server");
+        });
+    }
+
+    checks.run("a cut-off spare load balancer takes no address", |lab| {
+        let [holder, spare] = primary_on_holder(lab);
+        lab.drill(&format!("gray-failure --app visits --fault private-cut --node {spare}"));
+        assert_eq!(holder_and_spare(lab)[0], holder);
+    });
+    checks.run("a replica's disk stalls", |lab| {
+        let primary = lab.primary();
+        let replica = NEAR.into_iter().find(|node| *node != primary).unwrap();
+        lab.drill(&format!("gray-failure --app visits --fault stalled-disk --node {replica}"));
+        assert_eq!(lab.primary(), primary);
+    });
+    checks.drill(
+        "the home worker is cut off",
+        "gray-failure --app visits --fault private-cut --node crm-app-ash-1",
+    );
+    checks.run("a saturated public link powers nothing off", saturate);
+
+    checks
+}
+
+/// Returns the home site's load balancers, first the one with the address.
+fn holder_and_spare(lab: &TestLab) -> [&'static str; 2] {
+    let url = format!("{}/floating_ips", lab.place.endpoint());
+    let answer = command_output("curl", &["-s", "--oauth2-bearer", &lab.place.token(), &url]);
+    let answer: Value = serde_json::from_str(&answer).unwrap();
+
+    let [one, other] = NEAR;
+    let (id, ..) = lab.place.servers().into_iter().find(|(_, name, _)| name == one).unwrap();
+    let holds = answer["floating_ips"].as_array().unwrap().iter().any(|ip| ip["server"] == id);
+    if holds { NEAR } else { [other, one] }
+}
+
+/// Like [`holder_and_spare`], and makes the holder the primary.
+fn primary_on_holder(lab: &TestLab) -> [&'static str; 2] {
+    let nodes = holder_and_spare(lab);
+    if lab.primary() != nodes[0] {
+        lab.place.ennead(&["database", "switchover", "--to", nodes[0]]).expect_code(0);
+        wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+    }
+    nodes
+}
+
+fn saturate(lab: &TestLab) {
+    let [primary, _] = primary_on_holder(lab);
+    // Their limit must not be what holds the guards back.
+    lab.on_ok(primary, "ennead node guard --forget-acts");
+    let boots = || -> Vec<String> {
+        let nodes = lab.place.servers().into_iter();
+        nodes.map(|(_, node, _)| lab.on_ok(&node, "cut -d' ' -f22 /proc/1/stat")).collect()
+    };
+    let timeline = || {
+        let sql = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)";
+        u32::from_str_radix(lab.sql_on(&lab.primary(), sql).trim(), 16).unwrap()
+    };
+    let (before, first) = (boots(), timeline());
+
+    let fault = ["lab", "fault", "saturate", "--servers", primary, "--percent", "60"];
+    lab.place.ennead(&fault).expect_code(0);
+    std::thread::sleep(Duration::from_mins(1));
+    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+    assert_eq!(boots(), before, "a server has lost power");
+    assert!(timeline() <= first + 1, "the primary has changed more than once");
+}
