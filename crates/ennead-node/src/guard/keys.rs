@@ -21,7 +21,7 @@ impl KeyNames {
         format!("{}leader", self.patroni)
     }
 
-    /// The request for a switchover, which Patroni deletes.
+    /// The request for a switchover, for Patroni.
     pub(crate) fn failover(&self) -> String {
         format!("{}failover", self.patroni)
     }

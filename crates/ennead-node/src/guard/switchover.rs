@@ -4,7 +4,7 @@
 //! off, and the primary moves once: the next time needs ten minutes without a bad network on it.
 //!
 //! Source: Patroni 4.0, `ha.py`, `process_manual_failover_from_leader`. The primary checks that a
-//! synchronous replica is ready before it stops, and otherwise only deletes the request.
+//! synchronous replica is ready before it stops, and otherwise only drops the request.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,10 +53,14 @@ pub(super) async fn watch(tasks: Arc<Tasks>) {
 /// Asks the primary to hand over, unless one has done so recently. Returns whether it asked.
 pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, EtcdError> {
     let (etcd, keys) = (&store.etcd, &store.keys);
-    let read = [keys.patroni_leader(), keys.switched()].map(|key| Part::Range(Keys::One(key)));
+    let read = [keys.patroni_leader(), keys.switched(), keys.failover()]
+        .map(|key| Part::Range(Keys::One(key)));
     let answer = etcd.txn(&Txn::reading(read.into())).await?;
     let (Ok(Some(leader)), Ok(switched)) = (answer.one(0), answer.one(1)) else { return Ok(false) };
-    if leader.value().as_deref() != Some(primary.as_str()) {
+    // Patroni empties a request that it has handled, and keeps the key.
+    let last = answer.one(2).ok().flatten();
+    let is_pending = last.and_then(Kv::value).is_some_and(|it| it != "{}");
+    if is_pending || leader.value().as_deref() != Some(primary.as_str()) {
         return Ok(false);
     }
 
@@ -78,7 +82,7 @@ pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, E
     }
     let compare = vec![
         Compare::CreatedAt(keys.patroni_leader(), created),
-        Compare::CreatedAt(keys.failover(), 0),
+        Compare::WrittenAt(keys.failover(), last.map_or(0, |it| it.mod_revision.count())),
     ];
     Ok(etcd.txn(&Txn { compare, then, otherwise: Vec::new() }).await?.succeeded && may_ask)
 }

@@ -213,11 +213,11 @@ async fn a_flood_that_follows_the_primary_causes_one_switchover() {
     assert!(!ask("n2").await, "not the primary");
     assert!(ask("n1").await);
     assert!(!ask("n1").await, "a request is pending");
-    delete(store.keys.failover()).await;
+    put(&store, &store.keys.failover(), "{}", None).await;
     assert!(ask("n1").await, "Patroni has dropped the request");
 
     for (next, is_asked) in [("n1", true), ("n2", false), ("n1", false), ("n2", false)] {
-        delete(store.keys.failover()).await;
+        put(&store, &store.keys.failover(), "{}", None).await;
         delete(store.keys.patroni_leader()).await;
         put(&store, &store.keys.patroni_leader(), next, None).await;
         assert_eq!(ask(next).await, is_asked, "{next}");
