@@ -17,7 +17,7 @@ pub struct Section {
     pub about: &'static str,
     pub header: &'static [&'static str],
     pub rows: Vec<Vec<String>>,
-    /// What stands in place of a table without rows.
+    /// The text to show if the table is empty.
     pub if_empty: &'static str,
     /// What is not known, and why.
     pub gaps: Vec<String>,
