@@ -6,15 +6,14 @@
 
 use std::time::Duration;
 
-use camino::{Utf8Path, Utf8PathBuf};
+use camino::Utf8PathBuf;
 use ennead_components::kubernetes::API_PORT;
-use ennead_components::leaf::CA_PATH;
 use ennead_host::{Command, files};
 use serde_json::Value;
 use tokio::sync::watch::{self, Receiver, Sender};
 
 use super::rules::{self, Services};
-use super::{CLOSE, States, are_well, execute, silent, wait_for_change};
+use super::{CLOSE, State, States, are_well, execute, wait_for_change};
 use crate::guard::etcd::TlsFiles;
 use crate::problem::chain;
 
@@ -49,12 +48,8 @@ async fn follow(login: &[Utf8PathBuf; 2], mut changes: Receiver<States>, to: &Se
     }
 }
 
-async fn list([cert, key]: &[Utf8PathBuf; 2]) -> Result<Services, String> {
-    // The files are read each time, because certificates are renewed.
-    let read =
-        |path: &Utf8Path| files::read(path).map(Option::unwrap_or_default).map_err(|it| chain(&it));
-    let tls = TlsFiles { ca: read(CA_PATH.into())?, cert: read(cert)?, key: read(key)? };
-    let http = tls.http(ANSWER_MAX)?;
+async fn list(login: &[Utf8PathBuf; 2]) -> Result<Services, String> {
+    let http = TlsFiles::of_login(login)?.http(ANSWER_MAX)?;
 
     let get = |path: &str| {
         // With this version, the API server answers from its memory.
@@ -68,15 +63,17 @@ async fn list([cert, key]: &[Utf8PathBuf; 2]) -> Result<Services, String> {
 }
 
 async fn enforce(mut changes: Receiver<States>, mut services: Receiver<Services>) {
-    let mut applied = String::new();
+    let mut applied = None;
     loop {
         let states = changes.borrow_and_update().clone();
-        let script = rules::script(&services.borrow_and_update(), &states);
-        if script != applied {
-            applied.clear();
-            let load = Command::new("nft").args(["-f", "-"]).stdin(script.as_str());
-            if execute(load).await.is_some() && close(&states).await.is_some() {
-                applied = script;
+        let detours = rules::detours(&services.borrow_and_update(), &states);
+        let wanted = Some((detours.clone(), states.clone()));
+        if wanted != applied {
+            applied = None;
+            let load =
+                Command::new("nft").args(["-f", "-"]).stdin(rules::script(&detours, &states));
+            if execute(load).await.is_some() && close(&states, &detours).await.is_some() {
+                applied = wanted;
             }
         }
 
@@ -87,14 +84,15 @@ async fn enforce(mut changes: Receiver<States>, mut services: Receiver<Services>
     }
 }
 
-/// Closes the connections of this node's pods to those of silent workers; `None` if that fails.
-async fn close(states: &States) -> Option<()> {
-    if silent(states).next().is_none() {
+/// Closes the connections of this node's pods that may never end; `None` if that fails.
+async fn close(states: &States, detours: &Services) -> Option<()> {
+    if states.iter().all(|(_, state)| *state < State::Blamed) {
         return Some(());
     }
 
     let tracked = execute(Command::new("conntrack").args(["-L", "-p", "tcp"])).await?;
-    let filters: Vec<_> = tracked.lines().filter_map(|it| rules::hanging(it, states)).collect();
+    let filters: Vec<_> =
+        tracked.lines().filter_map(|it| rules::hanging(it, states, detours)).collect();
     for chunk in filters.chunks(FILTERS_MAX) {
         let names = files::list(NAMESPACES.into()).inspect_err(|error| tracing::warn!(%error));
         for name in names.ok()? {

@@ -56,7 +56,8 @@ async fn judge(settings: &Settings, sender: &watch::Sender<States>) {
         sender.send_if_modified(|states| {
             let mut has_changed = false;
             for ((worker, old), pinger) in states.iter_mut().zip(&mut pingers) {
-                let by_guards = if bad.contains(&worker.name) { State::Bad } else { State::Well };
+                let by_guards =
+                    if bad.contains(&worker.name) { State::Blamed } else { State::Well };
                 let state = pinger.round(settings.address, worker.address).max(by_guards);
                 if state != *old {
                     tracing::info!(worker = %worker.name, ?state, "its network has changed");

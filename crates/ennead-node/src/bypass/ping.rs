@@ -22,7 +22,10 @@ pub(super) enum State {
     Well,
     /// It gets new traffic only if no better worker can serve.
     Bad,
-    /// Open connections to its applications are closed too.
+    /// The guards blame its network. It may answer this node and yet reach no database, so open
+    /// connections are closed if a better worker can serve.
+    Blamed,
+    /// All open connections to its applications are closed.
     Silent,
 }
 

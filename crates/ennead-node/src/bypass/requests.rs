@@ -45,8 +45,7 @@ pub(super) async fn steer(mut changes: Receiver<States>) {
             silent(&states).count() == states.len() && last_answer.elapsed() < PATIENCE;
         for address in silent(&states).filter(|_| !is_patient).map(|worker| worker.address) {
             let filter = format!("dst {address} and dport >= :{first} and dport <= :{last}");
-            let close = Command::from_argv(&CLOSE.map(str::to_owned)).arg(filter);
-            if before.contains(&address) || execute(close).await.is_some() {
+            if before.contains(&address) || close(filter).await.is_some() {
                 closed.insert(address);
             }
         }
@@ -61,40 +60,87 @@ async fn drain(states: &States) -> Result<(), HaproxyError> {
         found.map_or(State::Well, |(_, state)| *state)
     };
 
-    for command in commands(&servers, state_of) {
+    for Change { server, address, mode } in changes(&servers, state_of) {
+        let command = format!("set server {server} state {}", mode.word());
         let answer = ask(PUBLIC_SOCKET.into(), &command).await?;
         tracing::info!(command, answer = answer.trim(), "told the load balancer");
+        if mode == Mode::Off {
+            let _ = close(format!("dst {address}")).await;
+        }
     }
     Ok(())
 }
 
-/// Returns the commands after which a server is drained only if a better one of its backend is up.
+async fn close(filter: String) -> Option<String> {
+    execute(Command::from_argv(&CLOSE.map(str::to_owned)).arg(filter)).await
+}
+
+/// Which requests a server of HAProxy gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Mode {
+    Ready,
+    /// Only those of sticky sessions.
+    Drained,
+    Off,
+}
+
+impl Mode {
+    fn word(self) -> &'static str {
+        match self {
+            Self::Ready => "ready",
+            Self::Drained => "drain",
+            Self::Off => "maint",
+        }
+    }
+}
+
+struct Change {
+    /// `BACKEND/NAME`
+    server: String,
+    /// `IP:PORT`
+    address: String,
+    mode: Mode,
+}
+
+/// Returns the changes after which a server is avoided only if a better one of its backend is up.
 /// Source: HAProxy 3.0 management guide, "show servers state".
-fn commands(servers: &str, state_of: impl Fn(&str) -> State) -> Vec<String> {
+fn changes(servers: &str, state_of: impl Fn(&str) -> State) -> Vec<Change> {
     let mut rows = Vec::new();
     for line in servers.lines() {
         let fields: Vec<&str> = line.split(' ').collect();
-        // Servers in maintenance are left alone. Those without checks follow another one.
-        if let [_, backend, _, name, _, operation, admin @ ("0" | "8"), ..] = fields[..]
-            && fields.get(13).is_some_and(|checks| *checks != "0")
+        let [_, backend, _, name, ip, operation, admin, ..] = fields[..] else { continue };
+        let mode = match admin {
+            "0" => Mode::Ready,
+            "8" => Mode::Drained,
+            "1" => Mode::Off,
+            _ => continue,
+        };
+        // Servers without checks follow another one.
+        if let Some(&[checks, .., port]) = fields.get(13..=18)
+            && checks != "0"
         {
-            rows.push((backend, name, operation == "2", admin == "8"));
+            rows.push((backend, name, operation == "2", mode, (ip, port)));
         }
     }
 
-    let mut commands = Vec::new();
-    for &(backend, name, _, is_drained) in &rows {
-        let has_better = rows.iter().any(|&(its_backend, other, is_up, _)| {
+    let mut changes = Vec::new();
+    for &(backend, name, _, old, (ip, port)) in &rows {
+        let has_better = rows.iter().any(|&(its_backend, other, is_up, ..)| {
             its_backend == backend && is_up && state_of(other) < state_of(name)
         });
-        match (has_better, is_drained) {
-            (true, false) => commands.push(format!("set server {backend}/{name} state drain")),
-            // First, so that a backend is never without a server.
-            (false, true) => commands.insert(0, format!("set server {backend}/{name} state ready")),
-            _ => {}
+        let mode = match state_of(name) {
+            _ if !has_better => Mode::Ready,
+            State::Blamed => Mode::Off,
+            _ => Mode::Drained,
+        };
+        if mode != old {
+            let (server, address) = (format!("{backend}/{name}"), format!("{ip}:{port}"));
+            changes.push(Change { server, address, mode });
         }
     }
-    commands
+    // A backend must never be without a server.
+    changes.sort_by_key(|change| change.mode);
+    changes
 }
 
 #[cfg(test)]
@@ -102,22 +148,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bad_worker_is_drained_only_while_a_better_one_serves() {
-        for (bad, first, second, expected) in [
-            ("n1", "2 0", "2 0", "set server a/n1 state drain"),
-            ("n1", "2 8", "2 0", ""),
-            ("n1", "2 8", "0 0", "set server a/n1 state ready"),
-            ("n1 n2", "2 0", "2 0", ""),
-            ("", "2 8", "2 0", "set server a/n1 state ready"),
+    fn a_bad_worker_is_avoided_only_while_a_better_one_serves() {
+        use State::{Bad, Blamed, Well};
+
+        for (states, first, second, expected) in [
+            ([Bad, Well], "2 0", "2 0", Some(Mode::Drained)),
+            ([Bad, Well], "2 8", "2 0", None),
+            ([Bad, Well], "2 8", "0 0", Some(Mode::Ready)),
+            ([Bad, Bad], "2 0", "2 0", None),
+            ([Well, Well], "2 8", "2 0", Some(Mode::Ready)),
+            ([Blamed, Well], "2 8", "2 0", Some(Mode::Off)),
+            ([Blamed, Well], "0 1", "2 0", None),
+            ([Blamed, Well], "0 1", "0 0", Some(Mode::Ready)),
         ] {
             let servers = format!(
-                "1\n2 a 1 n1 10.0.0.1 {first} 1 1 0 15 3 2 6 0\n\
-                 2 a 2 n2 10.0.0.2 {second} 1 1 2 15 3 2 6 0\n\
-                 3 probe 1 n1 10.0.0.1 2 0 1 1 0 1 0 1 0 0\n\
-                 3 probe 2 n2 10.0.0.2 2 0 1 1 0 1 0 1 0 0\n"
+                "1\n2 a 1 n1 10.0.0.1 {first} 1 1 0 15 3 2 6 0 0 0 - 30001 -\n\
+                 2 a 2 n2 10.0.0.2 {second} 1 1 2 15 3 2 6 0 0 0 - 30001 -\n\
+                 3 probe 1 n1 10.0.0.1 2 0 1 1 0 1 0 1 0 0 0 0 - 30001 -\n\
+                 3 probe 2 n2 10.0.0.2 2 0 1 1 0 1 0 1 0 0 0 0 - 30001 -\n"
             );
-            let state_of = |name: &str| if bad.contains(name) { State::Bad } else { State::Well };
-            assert_eq!(commands(&servers, state_of).join(";"), expected);
+            let found = changes(&servers, |name| states[usize::from(name == "n2")]);
+            let found: Vec<_> =
+                found.iter().map(|it| (&*it.server, &*it.address, it.mode)).collect();
+            assert_eq!(found, expected.map(|it| ("a/n1", "10.0.0.1:30001", it)).as_slice());
         }
     }
 }

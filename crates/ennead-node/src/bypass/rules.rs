@@ -67,7 +67,7 @@ pub(super) fn detours(services: &Services, states: &States) -> Services {
 }
 
 /// Returns one transaction of nftables that replaces all rules.
-pub(super) fn script(services: &Services, states: &States) -> String {
+pub(super) fn script(detours: &Services, states: &States) -> String {
     let mut lines = vec![format!(
         "table {TABLE} {{}}
 delete table {TABLE}
@@ -79,7 +79,7 @@ table {TABLE} {{
     )];
     let mut add = |rule: String| lines.push(format!("add rule {TABLE} {rule}"));
 
-    for (service, replicas) in detours(services, states) {
+    for (service, replicas) in detours {
         let calls = format!("ip daddr {} tcp dport {}", service.ip(), service.port());
         for (index, replica) in replicas.iter().enumerate() {
             let (left, pod) = (replicas.len() - index, replica.ip());
@@ -94,14 +94,22 @@ table {TABLE} {{
     lines.join("\n") + "\n"
 }
 
-/// Returns a filter for `ss`, if a line of `conntrack` is an open call to a silent worker's pod.
-pub(super) fn hanging(line: &str, states: &States) -> Option<String> {
+/// Returns a filter for `ss`, if a line of `conntrack` is an open call that may never end.
+pub(super) fn hanging(line: &str, states: &States, detours: &Services) -> Option<String> {
     let values: Vec<&str> = line.split(' ').filter_map(|it| Some(it.split_once('=')?.1)).collect();
     let [from, to, from_port, to_port, ..] = values[..] else { return None };
     // The caller knows only the service's address. The replica is the source of the answers.
     let replica = line.rsplit_once("src=")?.1.split(' ').next()?.parse().ok()?;
 
-    let hangs = rank(replica, states).0 == State::Silent && !line.contains("TIME_WAIT");
+    let hangs = match rank(replica, states).0 {
+        _ if line.contains("TIME_WAIT") => false,
+        State::Silent => true,
+        State::Blamed => {
+            let better = detours.get(&format!("{to}:{to_port}").parse().ok()?)?;
+            better.iter().all(|it| *it.ip() != replica)
+        }
+        State::Well | State::Bad => false,
+    };
     hangs.then(|| format!("( src {from}:{from_port} and dst {to}:{to_port} )"))
 }
 
@@ -152,13 +160,18 @@ mod tests {
     }
 
     #[test]
-    fn only_calls_to_a_silent_worker_are_closed() {
+    fn calls_are_closed_if_a_worker_is_silent_or_blamed_and_replaceable() {
         let line = "tcp      6 431998 ESTABLISHED src=100.64.9.2 dst=100.127.0.5 sport=33682 \
                     dport=80 src=100.64.2.2 dst=100.64.9.2 sport=8000 dport=33682 [ASSURED] use=1";
-        let filter = |second| hanging(line, &states([State::Silent, second, State::Well]));
-        assert_eq!(filter(State::Bad), None);
+        let filter = |second, better: &str| {
+            let detour = ("100.127.0.5:80".parse().unwrap(), [better.parse().unwrap()].into());
+            hanging(line, &states([State::Silent, second, State::Well]), &[detour].into())
+        };
+        assert_eq!(filter(State::Bad, "100.64.3.2:8000"), None);
+        assert_eq!(filter(State::Blamed, "100.64.2.2:8000"), None);
+        assert!(filter(State::Blamed, "100.64.3.2:8000").is_some());
         assert_eq!(
-            filter(State::Silent).unwrap(),
+            filter(State::Silent, "100.64.2.2:8000").unwrap(),
             "( src 100.64.9.2:33682 and dst 100.127.0.5:80 )"
         );
     }
