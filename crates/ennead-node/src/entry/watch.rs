@@ -4,7 +4,7 @@
 //! they are renewed, so a dead daemon leaves nothing behind.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use ennead_components::keepalived::{OUT_OF_USE, YIELDS_PATH};
 use ennead_host::clock::{Stopwatch, now, pause_for};
 use ennead_host::{Command, Host as _, LocalHost, files};
 use futures::future::join_all;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use super::address::{is_elected, is_in_network};
-use super::config::{Config, Peer};
+use super::config::{Config, Peer, Record};
 use super::fitness::{Fitness, HEARD_FOR, Judge, Report, count};
 use super::probe::{ANSWER_MAX, probe, publish};
 use super::status::Board;
@@ -50,6 +50,8 @@ struct State {
     /// The fault that the probes of etcd and the primary show.
     inside: Option<Fitness>,
     is_offline: bool,
+    /// The addresses in whose favour DNS has dropped this site.
+    preferred: BTreeSet<Ipv4Addr>,
     judge: Judge,
 }
 
@@ -93,6 +95,7 @@ impl<'a> Watch<'a> {
             join_all(all.map(|address| self.listen(address))),
             self.look_inside(etcd),
             self.look_outside(&public),
+            self.look_at_dns(),
             self.act(board),
         );
     }
@@ -144,6 +147,29 @@ impl<'a> Watch<'a> {
         }
     }
 
+    /// A site that hears no other one may be the last. But only a site with etcd's majority changes
+    /// DNS, so a record without this site shows that another one serves.
+    async fn look_at_dns(&self) {
+        let mut steady = 0;
+        loop {
+            // A flood of this node's link would break the series.
+            let asked = Stopwatch::start();
+            let is_isolated = self.judge().fitness == Fitness::Isolated;
+            let is_online = is_isolated && connects(&self.config.cloud.endpoint).await;
+            count(&mut steady, is_online && asked.elapsed() < PROMPT_MAX);
+
+            let mut preferred = BTreeSet::new();
+            for record in self.config.records.iter().filter(|_| steady >= STEADY_AFTER) {
+                let named = resolve(record).await;
+                if !named.iter().any(|ip| self.is_own(*ip)) {
+                    preferred.extend(named);
+                }
+            }
+            self.state().preferred = preferred;
+            pause_for(ROUND_EVERY).await;
+        }
+    }
+
     async fn act(&self, board: &Board) {
         let mut last = Report::default();
         loop {
@@ -184,8 +210,10 @@ impl<'a> Watch<'a> {
 
     /// Returns this site's addresses whose users another site can serve.
     fn replaceable(&self) -> BTreeSet<Ipv4Addr> {
-        let serves =
-            |ip: &Ipv4Addr| self.heard(*ip, ANSWER_MAX).is_some_and(|it| it.steady >= STEADY_AFTER);
+        let serves = |ip: &Ipv4Addr| match self.heard(*ip, ANSWER_MAX) {
+            Some(heard) => heard.steady >= STEADY_AFTER,
+            None => self.state().preferred.contains(ip),
+        };
         let served = self.config.records.iter().filter(|it| it.addresses.iter().any(serves));
         served.flat_map(|it| it.addresses.iter().copied()).filter(|ip| self.is_own(*ip)).collect()
     }
@@ -209,6 +237,14 @@ async fn sees_primary() -> bool {
     let statistics = ask(SOCKET.into(), "show stat -1 2 -1").await;
     let is_up = |line: &str| line.starts_with("write,BACKEND,") && line.contains(",UP,");
     statistics.is_ok_and(|it| it.lines().any(is_up))
+}
+
+/// Returns those of a record's addresses that DNS names now; none if it does not answer.
+async fn resolve(record: &Record) -> Vec<Ipv4Addr> {
+    let answer = timeout(ANSWER_MAX, lookup_host((record.name.as_str(), 0))).await;
+    let Ok(Ok(found)) = answer else { return Vec::new() };
+    let found: Vec<IpAddr> = found.map(|it| it.ip()).collect();
+    record.addresses.iter().copied().filter(|ip| found.contains(&IpAddr::V4(*ip))).collect()
 }
 
 /// Returns whether a URL's host accepts a connection. That needs no token, and is no request.

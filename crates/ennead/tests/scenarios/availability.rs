@@ -125,7 +125,7 @@ fn answers(address: &str) -> bool {
     command_output("curl", &curl) == "404 page not found\n"
 }
 
-fn writes(address: &str) -> bool {
+pub(super) fn writes(address: &str) -> bool {
     visit_at(address, 4).ends_with(" visits\n")
 }
 

@@ -1,12 +1,14 @@
 //! Half-dead servers, with two sites a continent apart. Each drill prints what users saw.
 
+use std::net::TcpStream;
 use std::time::Duration;
 
 use serde_json::Value;
 
+use super::availability::writes;
 use super::checks::Checks;
 use super::core::deploy;
-use super::home::begin;
+use super::home::{AWAY, are_at_home, begin};
 use super::lab::{TestLab, wait_until};
 use crate::support::command_output;
 
@@ -25,7 +27,8 @@ pub(super) fn checks() -> Checks {
         ("the primary loses packets", "gray-failure --app visits --fault loss"),
         ("the primary's disk stalls", "gray-failure --app visits --fault stalled-disk"),
     ] {
-        checks.around_drill(name, arguments, |_, drill| {
+        checks.around_drill(name, arguments, |lab, drill| {
+            wait_until("the primaries are at home", || are_at_home(lab));
             assert!(!drill().out.contains("no alert"), "no alert has named the server");
         });
     }
@@ -46,8 +49,33 @@ pub(super) fn checks() -> Checks {
         "gray-failure --app visits --fault private-cut --node crm-app-ash-1",
     );
     checks.run("a saturated public link powers nothing off", saturate);
+    checks.run("a site without tunnels closes", |lab| {
+        let on_both = |script: &str| [AWAY, "crm-app-hil-1"].map(|node| lab.on_ok(node, script));
+        let rule = r#"type filter hook input priority -200; iifname "wg*" drop;"#;
+        let cut = format!("nft 'table inet cut {{ chain input {{ {rule} }}; }}'");
+        expect_to_close(lab, || on_both(&cut), || on_both("nft delete table inet cut"));
+    });
+    checks.run("a site that hears no other one closes", |lab| {
+        let fault = |words: &[&str]| lab.place.ennead(&[&["lab", "fault"], words].concat());
+        let cut = || fault(&["partition", "--from", "hil", "--to", "ash"]).expect_code(0);
+        expect_to_close(lab, cut, || fault(&["clear"]).expect_code(0));
+    });
 
     checks
+}
+
+/// Expects that the far site refuses connections between a fault and its repair.
+fn expect_to_close<T>(lab: &TestLab, cause: impl Fn() -> T, repair: impl Fn() -> T) {
+    let addresses = lab.addresses();
+    let open = || addresses.iter().filter(|it| TcpStream::connect((it.as_str(), 443)).is_ok());
+    wait_until("the primaries are at home", || are_at_home(lab));
+
+    cause();
+    wait_until("one site refuses connections", || open().count() == 1);
+    wait_until("the other one serves", || open().any(|it| writes(it)));
+    repair();
+    wait_until("both sites serve", || addresses.iter().all(|it| writes(it)));
+    wait_until("the platform is healthy", || lab.status()["healthy"] == true);
 }
 
 /// Returns the home site's load balancers, first the one with the address.
