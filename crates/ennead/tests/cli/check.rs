@@ -86,7 +86,8 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
         do $$ begin if false then create role reporting; end if; end $$;";
     place.put("supabase/migrations/1_a.sql", first);
     place.put("supabase/migrations/2_b.sql", "select net.http_get('https://a.supabase.co/')");
-    let third = "select cron.schedule('a', '* * * * *', ''); create extension index_advisor;
+    let third = "select cron.schedule('a', '0 3 */45 * *', ''); create extension index_advisor;
+        select cron.schedule('5 minutes', '') where false;
         alter publication supabase_realtime add tables in schema public;
         alter role anon set statement_timeout = '9s'; alter database postgres set app.key = 'hunter2';
         alter role authenticator set pgrst.jwt_secret = 'hunter2';
@@ -105,6 +106,9 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
         "warning: supabase.project: 1_a.sql has CREATE ROLE",
         "2_b.sql contains a supabase.co address",
         "error: supabase.project: 3_c.sql uses the extension pg_cron, which no migration creates",
+        "error: supabase.project: 3_c.sql has the schedule '0 3 */45 * *', which pg_cron refuses",
+        "write '0 3 1 * *'",
+        "warning: supabase.project: 3_c.sql has the schedule '5 minutes'",
         "error: supabase.project: 3_c.sql publishes ALL TABLES or TABLES IN SCHEMA",
         "error: supabase.project: 3_c.sql changes the setting \"pgrst.jwt_secret\" for the role",
         "warning: supabase.project: 3_c.sql stores app.key",

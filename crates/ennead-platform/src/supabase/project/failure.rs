@@ -33,6 +33,9 @@ const NO_PRIVILEGE: &str = "42501";
 const OTHER_SCHEMA: [&str; 8] =
     ["42P01", "42703", "42883", "42704", "42P07", "42701", "42723", "42710"];
 
+/// The levels of messages that stop nothing. The last one is psql's own.
+const HARMLESS: [&str; 6] = ["DEBUG", "LOG", "INFO", "NOTICE", "WARNING", "warning"];
+
 /// Returns the error for a request that has failed before its migration began.
 pub(super) fn before(migration: &Migration, why: &str) -> CommandError {
     CommandError::failed(format!("the migration {} failed: {why}", migration.file))
@@ -61,7 +64,8 @@ pub(super) fn explain(migration: &Migration, failure: &Failure) -> CommandError 
 
     // Further lines quote the statement, and the value of such a setting may be a secret.
     let shown = if migration.app_settings().is_empty() { 12 } else { 1 };
-    let stderr = stderr.lines().filter(|line| !line.starts_with("LOCATION:")).take(shown);
+    let stderr =
+        from_error(stderr).lines().filter(|line| !line.starts_with("LOCATION:")).take(shown);
     let stderr = one_line(&stderr.collect::<Vec<_>>().join("\n"));
 
     let failed = |place: &str, why: &str| {
@@ -84,6 +88,21 @@ pub(super) fn explain(migration: &Migration, failure: &Failure) -> CommandError 
     };
 
     error.hint(last_hint)
+}
+
+/// Skips the warnings and notices before the error. Each may have any number of lines.
+fn from_error(stderr: &str) -> &str {
+    let mut rest = stderr;
+    for line in stderr.split_inclusive('\n') {
+        let level = line.split(": ").nth(1).unwrap_or_default();
+        if line.starts_with("psql:") && !HARMLESS.contains(&level) {
+            return rest;
+        }
+        rest = &rest[line.len()..];
+    }
+
+    // Other texts come from ennead, or from before the first script.
+    if stderr.starts_with("psql:") { "psql was ended before it reported an error" } else { stderr }
 }
 
 /// Returns whether a statement of the migration has failed with this code.
@@ -157,5 +176,24 @@ mod tests {
         assert!(fail_at(3).contains("`extensions` in [supabase]"));
         assert!(fail_at(5).contains("CURRENT_USER"));
         assert!(!fail_at(6).contains("CURRENT_USER"));
+    }
+
+    #[test]
+    fn warnings_hide_no_error() {
+        let migration =
+            Migration { file: "1_a.sql".to_owned(), text: String::new(), replaces: Vec::new() };
+        let warnings = "psql:migration:3: WARNING:  01000: harmless\nERROR: its second line\n\
+                        psql:migration:3: INFO:  00000: harmless\n";
+
+        for (last, wanted) in [
+            ("psql:migration:4: ERROR:  42P01: missing", "1_a.sql:4 failed: missing"),
+            ("psql:migration:4: error: connection to server was lost", "was lost"),
+            ("psql:after:4: ERROR:  23503: deferred", "deferred"),
+            ("", "before it reported an error"),
+        ] {
+            let error = explain(&migration, &Failure::RolledBack(warnings.repeat(12) + last));
+            assert!(error.message.ends_with(wanted), "{error:?}");
+            assert!(!error.message.contains("harmless"), "{error:?}");
+        }
     }
 }

@@ -6,6 +6,7 @@ mod extensions;
 mod grants;
 mod needs;
 mod read;
+mod schedules;
 mod settings;
 mod unmet;
 

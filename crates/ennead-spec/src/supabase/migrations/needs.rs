@@ -7,6 +7,7 @@ use ennead_database::lexer::{Kind, Token, statements};
 
 use super::adapt::{computed, for_each_statement};
 use super::extensions::{Action, ExtensionStatement, recreated};
+use super::schedules;
 use super::settings::{self, Setting};
 
 /// Extensions that the owner can create, or that exist already, although no spec can name them.
@@ -44,6 +45,8 @@ pub(super) enum Need {
     Storage,
     /// An address in Supabase's cloud.
     CloudAddress,
+    /// A schedule that `pg_cron` refuses.
+    Schedule(String),
 }
 
 /// Returns a migration's needs, and for each whether the migration is certain to fail without it.
@@ -61,7 +64,10 @@ pub(super) fn of(sql: &str) -> BTreeMap<Need, bool> {
             }
         }
 
-        let is_certain = |it: &Need| matches!(it, Need::Storage | Need::Enabled(extensions::CRON));
+        let is_certain = |need: &Need| match need {
+            Need::Schedule(_) => always_calls(&tokens),
+            _ => matches!(need, Need::Storage | Need::Enabled(extensions::CRON)),
+        };
         let used = uses(&tokens).into_iter().filter(is_certain);
         needs.extend(of_statement(&tokens).into_iter().chain(used).map(|need| (need, true)));
     }
@@ -78,6 +84,12 @@ pub(super) fn of(sql: &str) -> BTreeMap<Need, bool> {
     let secrets = names.filter(|name| SECRET_WORDS.iter().any(|word| name.contains(word)));
     needs.extend(secrets.map(|name| (Need::SecretSetting(name), false)));
     needs
+}
+
+/// Returns whether a statement calls its functions without a condition.
+fn always_calls(tokens: &[Token]) -> bool {
+    let is_condition = |it: &Token| ["from", "where", "case"].iter().any(|word| it.is(word));
+    tokens[0].is("select") && !tokens.iter().any(is_condition)
 }
 
 /// Returns a need that is never more than a warning.
@@ -177,6 +189,7 @@ fn uses(tokens: &[Token]) -> Vec<Need> {
     };
     let names = tokens.windows(3).filter(|name| name[1].is(".")).filter_map(of_name);
     let names = names.chain(tokens.windows(2).filter_map(|it| of_extension(&it[0], &it[1])));
+    let names = names.chain(schedules::refused(tokens).into_iter().map(Need::Schedule));
 
     let is_address =
         |token: &Token| token.kind == Kind::Text && token.source().contains(".supabase.co");

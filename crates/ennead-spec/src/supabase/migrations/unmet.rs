@@ -7,7 +7,7 @@ use ennead_components::supabase::{REST, STORAGE};
 use ennead_model::Finding;
 
 use super::needs::{self, Need};
-use super::{ExtensionStep, Migration, Migrations, PROJECT_KEY, settings};
+use super::{ExtensionStep, Migration, Migrations, PROJECT_KEY, schedules, settings};
 use crate::Spec;
 
 impl Migrations {
@@ -99,6 +99,7 @@ impl Need {
                 let elsewhere = "if it must be in `public`, also create it at the top of this file";
                 return (what, format!("{}; {elsewhere}", add(name)));
             }
+            Self::Schedule(schedule) => return explain_schedule(schedule),
             Self::DropOfSeveral => (
                 "drops several extensions at once, which may need a superuser".to_owned(),
                 "write one DROP EXTENSION for each",
@@ -152,4 +153,18 @@ impl Need {
         };
         (what, hint.to_owned())
     }
+}
+
+fn explain_schedule(schedule: &str) -> (String, String) {
+    let hint = match schedules::without_large_steps(schedule) {
+        Some(equal) => format!(
+            "a step cannot exceed its field's greatest value: write '{}', which is when older \
+             versions ran it",
+            equal.escape_debug()
+        ),
+        None => "write five fields, as in '*/5 0-23 * * mon', or at most '59 seconds'".to_owned(),
+    };
+    // With swapped arguments, this is the job's command, which may go on with a secret.
+    let start: String = schedule.chars().take(40).collect();
+    (format!("has the schedule '{}', which pg_cron refuses", start.escape_debug()), hint)
 }
