@@ -27,6 +27,7 @@ class Handler(BaseHTTPRequestHandler):
             self.send_error(404)
             return
         question = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        time.sleep(float(os.environ.get("ANSWER_SECONDS", "0")))
         text = reply(question["messages"])
         asked, answered = sum(len(message["content"]) for message in question["messages"]) // 4, len(text) // 4
         body = json.dumps(

@@ -8,6 +8,6 @@ export default defineConfig({
   plugins: [react()],
   server: { proxy },
   preview: { proxy },
-  // One file for the whole application; browsers keep it.
+  // React and Mantine are in one file; browsers keep it.
   build: { chunkSizeWarningLimit: 1000 },
 });

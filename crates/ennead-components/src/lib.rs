@@ -53,6 +53,7 @@ pub mod processes;
 pub mod prometheus;
 pub mod registry;
 mod render;
+pub mod scripts;
 mod secret;
 pub mod stall;
 pub mod status;

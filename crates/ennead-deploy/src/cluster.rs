@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use ennead_components::haproxy;
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
+use ennead_components::kubernetes::finishing::{Hurry, hurry};
 use ennead_components::kubernetes::shell::{self, IN_CONTAINER, ProbeResult};
 use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
 use ennead_host::clock::{Stopwatch, wait_closely, wait_until};
 use ennead_host::{Command, Host, LocalHost, files, one_line};
-use ennead_model::{AppName, Node, NodeName, components};
+use ennead_model::{App, AppName, Node, NodeName, Pooling, components};
 use ennead_platform::progress::{TELL_EVERY, say_with_time};
 use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -22,7 +23,7 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::activity::Activity;
-use super::objects::{Kind, Objects};
+use super::objects::{Kind, Objects, Pod};
 use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_deployment};
 
 /// Timeout for each replica of a new version to become ready: some applications take minutes to
@@ -211,8 +212,38 @@ impl Cluster {
             if is_stopping { Err("an old replica is stopping".to_owned()) } else { Ok(()) }
         });
         // A timeout is not a failure: the drain time has passed by then.
-        let _ = gone.await;
+        if gone.await.is_err() {
+            let pods = self.get(&[Kind::Pod], &selector).await.unwrap_or_default().pods;
+            let left: Vec<i64> = pods.iter().filter_map(Pod::seconds_to_finish).collect();
+            if let Some(longest) = left.iter().max() {
+                say_with_time(&format!(
+                    "{app}: old replicas that are still finishing: {}, for at most {longest} s",
+                    left.len()
+                ));
+            }
+        }
         Ok(())
+    }
+
+    /// Kills finishing replicas that are in the way, and says so. Returns whether there were any.
+    /// Only prints a failure: at worst, they get all their time.
+    pub(crate) async fn hurry(&self, why: Hurry<'_>) -> bool {
+        let sentences = Box::pin(hurry(&*self.host, why)).await.unwrap_or_else(|error| {
+            say_with_time(&error.to_string());
+            Vec::new()
+        });
+        for sentence in &sentences {
+            say_with_time(sentence);
+        }
+        !sentences.is_empty()
+    }
+
+    /// Keeps an application's finishing replicas within the sessions that `check` counts for them.
+    /// It must come before new replicas start, which may otherwise get no session.
+    pub(crate) async fn limit_finishing(&self, app: &App) {
+        if app.finishing_versions() > 0 && app.database.is_some() && app.pooling == Pooling::None {
+            self.hurry(Hurry::Connections(app)).await;
+        }
     }
 
     /// Like [`Self::rolled_out`], for an application that is down meanwhile.
@@ -277,7 +308,7 @@ impl Cluster {
             };
 
             let (mut outlook, mut why) = self.examine(&wait, awaited.is_urgent).await;
-            if !pod.is_empty() && wait.pod != pod {
+            if (!pod.is_empty() && wait.pod != pod) || wait.state == PodState::Finishes {
                 (watch, stuck) = (Stopwatch::start(), Stopwatch::start());
             }
             pod.clone_from(&wait.pod);
@@ -323,8 +354,8 @@ impl Cluster {
     fn stuck_max(&self, wait: &Wait, awaited: Awaited) -> Duration {
         let is_at_fault = match wait.state {
             PodState::Runs { .. } => true,
-            PodState::Blocked => !wait.pod.is_empty(),
-            PodState::Stops | PodState::Starts => false,
+            PodState::Blocked | PodState::Unscheduled => !wait.pod.is_empty(),
+            PodState::Stops | PodState::Finishes | PodState::Starts => false,
         };
         if awaited.is_urgent && is_at_fault { self.timing.stuck / 2 } else { self.timing.stuck }
     }
@@ -363,6 +394,11 @@ impl Cluster {
         let why = wait.why.clone();
         match &wait.state {
             PodState::Blocked | PodState::Stops => (Outlook::Stuck, why),
+            PodState::Finishes => (Outlook::Progressing, why),
+            PodState::Unscheduled => {
+                let makes_room = self.hurry(Hurry::Room).await;
+                (if makes_room { Outlook::Progressing } else { Outlook::Stuck }, why)
+            }
             PodState::Runs { probe } if probe.is_empty() => (Outlook::Progressing, why),
             PodState::Runs { probe } => {
                 let probe = shell::report(probe);

@@ -112,7 +112,7 @@ async fn release(
 pub(super) fn settings(session: &Session, app: &App) -> Result<Settings, CommandError> {
     let context = session.spec().context();
 
-    let (mut secrets, environment) = variables(session, app)?;
+    let (mut secrets, environment) = variables(session, app, &Values::new())?;
 
     let project = session.spec_path().parent().unwrap_or(".".into());
     let credentials = super::credentials::Credentials::of(Some(&session.spec().cloud), project);
@@ -130,14 +130,29 @@ pub(super) fn authorities(session: &Session) -> Result<String, CommandError> {
 }
 
 /// Returns an application's secret variables, and its whole environment.
-pub(super) fn variables(session: &Session, app: &App) -> Result<(Values, Values), CommandError> {
+///
+/// A variable whose secret the vault lacks keeps its `deployed` value.
+pub(super) fn variables(
+    session: &Session,
+    app: &App,
+    deployed: &Values,
+) -> Result<(Values, Values), CommandError> {
     let context = session.spec().context();
+    let kept = |name: &str| deployed.get(&variables::key(deployed, name)).cloned();
 
-    let declared =
-        app.secrets.iter().map(|name| Ok((name.clone(), session.secret(&app.secret_name(name))?)));
-    let mut secrets: BTreeMap<_, _> = declared.collect::<Result<_, CommandError>>()?;
-    let of_vault = |name: &str| session.secret(name).unwrap_or_default();
-    for (name, value) in apps::platform_variables(&context, app, of_vault) {
+    let mut secrets = Values::new();
+    for name in &app.secrets {
+        let value = session.secret(&app.secret_name(name));
+        secrets.insert(name.clone(), value.or_else(|error| kept(name).ok_or(error))?);
+    }
+
+    // The two differ where a secret is missing.
+    let [platform, marked] = ["", "missing"].map(|filler| {
+        let of_vault = |name: &str| session.secret(name).unwrap_or_else(|_| filler.to_owned());
+        apps::platform_variables(&context, app, of_vault)
+    });
+    for (name, value) in platform {
+        let value = kept(&name).filter(|_| marked.get(&name) != Some(&value)).unwrap_or(value);
         secrets.entry(name).or_insert(value);
     }
 
@@ -146,7 +161,8 @@ pub(super) fn variables(session: &Session, app: &App) -> Result<(Values, Values)
     let mut environment = resolved.clone();
     variables::keep_replaced(app, &mut secrets);
     for (name, value) in &app.environment {
-        let expanded = expand(session, value, &resolved)?;
+        let expanded = expand(session, value, &resolved)
+            .or_else(|error| deployed.get(name).cloned().ok_or(error))?;
         // Kubernetes fills in the other values itself.
         if value.contains("@{") {
             secrets.insert(name.clone(), expanded.clone());

@@ -25,6 +25,8 @@ pub struct Listed {
     pub origin: Origin,
     pub ready: u64,
     pub replicas: u64,
+    /// Old replicas that get no new requests, but still finish their work.
+    pub finishing: usize,
     /// Its cron schedule; null if it always runs.
     pub schedule: Option<String>,
     /// When a scheduled run last succeeded.
@@ -79,6 +81,7 @@ pub fn listed(app: &App, objects: &Objects, traffic: Option<&Traffic>) -> Listed
         origin: deployment.or(cron_job).map(Workload::origin).unwrap_or_default(),
         ready: deployment.map_or(0, |it| it.status.ready_replicas),
         replicas: deployment.map_or(0, |it| it.spec.replicas),
+        finishing: pods.clone().filter(|pod| pod.seconds_to_finish().is_some()).count(),
         schedule: app.schedule.clone(),
         last_success: last_success.map(String::as_str).map(for_people),
         last_run: last_run(name, objects),

@@ -21,7 +21,7 @@ type Texts = BTreeMap<String, String>;
 const SECRET: &str = "/containers/0/envFrom/0/secretRef/name";
 
 objects! {
-    Metadata { name: String, uid: String, generation: u64, labels: Texts, annotations: Texts, deletion_timestamp: Option<String> }
+    Metadata { name: String, uid: String, generation: u64, labels: Texts, annotations: Texts, deletion_timestamp: Option<jiff::Timestamp> }
     // A deployment, a replica set, a job or a cron job.
     Workload { metadata: Metadata, spec: WorkloadSpec, status: WorkloadStatus }
     WorkloadSpec {
@@ -250,6 +250,13 @@ impl Workload {
 }
 
 impl Pod {
+    /// Returns the seconds until it is killed; `None` unless it is stopping and has time left.
+    pub(super) fn seconds_to_finish(&self) -> Option<i64> {
+        let end = self.metadata.deletion_timestamp?;
+        let left = end.as_second() - ennead_host::clock::now().as_second();
+        (left > 0 && self.status.phase == Phase::Running).then_some(left)
+    }
+
     pub(super) fn condition(&self, kind: &str, status: &str) -> Option<&Condition> {
         let mut conditions = self.status.conditions.iter();
         conditions.find(|condition| condition.r#type == kind && condition.status == status)

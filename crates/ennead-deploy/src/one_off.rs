@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::verbatim;
+use ennead_components::kubernetes::apps::{run_prefix, verbatim};
 use ennead_components::kubernetes::{kubectl, shell};
 use ennead_host::{Command, clock};
 use ennead_model::{AppName, PersonName, sha256_hex};
@@ -51,7 +51,7 @@ pub async fn start(
     let app = &run.app;
     let objects =
         cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Job], &format!("app={app}")).await?;
-    let name = format!("{:.40}-run-{:.6}", app.as_str(), sha256_hex(clock::now().to_string()));
+    let name = format!("{}{:.6}", run_prefix(app), sha256_hex(clock::now().to_string()));
 
     let scheduled =
         objects.cron_jobs.first().map(|cron_job| &cron_job.spec.job_template.spec.template);

@@ -99,3 +99,28 @@ fn the_list_shows_the_run_that_goes_on_or_else_the_newest() {
     assert_eq!(shown(&[failed_run(11), good(12)]), "run of 2026-12-20 12:00:00 UTC succeeded");
     assert_eq!(shown(&[run(10, json!({})), good(12)]), "running since 2026-12-20 10:00:00 UTC");
 }
+
+#[test]
+fn a_replica_gets_its_time_to_stop_unless_it_hangs() {
+    let spec = crate::tests::spec("stop_seconds = 3600");
+    let settings = crate::tests::settings_of(&spec.fleet.apps["shop"]);
+    let deployment = apps::deployment(&settings.release("shop", Origin::default()));
+
+    let pod = &deployment["spec"]["template"]["spec"];
+    assert_eq!(pod["terminationGracePeriodSeconds"], 3603);
+    assert_eq!(pod["containers"][0]["livenessProbe"]["terminationGracePeriodSeconds"], 60);
+}
+
+#[test]
+fn other_applications_reach_port_80_and_the_own_port() {
+    for (keys, expected) in [
+        ("port = 80", json!([80])),
+        ("port = 8000", json!([80, 8000])),
+        ("port = 8000\nports = [8000]", json!([80, 8000])),
+    ] {
+        let spec = crate::testing::spec(&format!("[apps.shop]\nimage = \"shop\"\n{keys}"));
+        let service = apps::service(&spec.fleet.apps["shop"]).unwrap();
+        let ports = service["spec"]["ports"].as_array().unwrap().iter();
+        assert_eq!(ports.map(|it| it["port"].clone()).collect::<Value>(), expected);
+    }
+}

@@ -69,7 +69,7 @@ pub(crate) async fn remove(
     let secrets: Vec<&str> = of_app.map(|it| it.name).filter(|it| !is_used(it)).collect();
     if !secrets.is_empty() {
         ui::say(format!(
-            "{name}: its secrets stay in the vault: {}. `ennead secret edit` lets you copy their values.",
+            "{name}: its secrets stay in the vault: {}. `ennead secret edit` lets you copy their values, and `ennead secret remove` deletes them.",
             secrets.join(", ")
         ));
     }

@@ -157,6 +157,7 @@ async fn replace(
         say_with_time(&format!("{name}: starting"));
     }
 
+    cluster.limit_finishing(app).await;
     let before = objects.deployments.first().map(|it| it.metadata.generation);
     let mut deployment = apps::deployment(release);
     deployment["metadata"]["annotations"][FINGERPRINT] =

@@ -4,11 +4,15 @@
 //! So it also works for versions that CI has deployed, and after a rollback.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ennead_components::kubernetes;
+use ennead_components::kubernetes::finishing::{self, Hurry};
 use ennead_components::leaf::CA_PATH;
 use ennead_components::supabase::REST;
+use ennead_host::Host;
+use ennead_host::clock::{pause_for, wait_sparingly};
 use ennead_model::{App, AppName};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
@@ -28,6 +32,10 @@ use super::versions::Versions;
 const AUTHORITIES: &str = "ennead/authorities";
 /// The length of the shortest login that ennead makes. A shorter value may be in a file by chance.
 const VALUE_CHARS_MIN: usize = 9;
+/// Pause between looks for replicas that have had their minute to finish.
+const HURRY_PAUSE: Duration = Duration::from_secs(15);
+/// Timeout for the last of them to end.
+const END_MAX: Duration = Duration::from_mins(4);
 
 /// Restarts the applications whose secrets have changed, and then revokes their old passwords. The
 /// caller must hold the platform's lock.
@@ -48,14 +56,46 @@ pub async fn all(session: &Session) -> Result<(), CommandError> {
 
     let authorities = authorities(session)?;
     let renewals = deployed.into_iter().map(async |stored: Settings| {
-        let (today, _) = variables(session, &stored.app)?;
+        let (today, _) = variables(session, &stored.app, &stored.secrets)?;
         Box::pin(one(&cluster, stored, &today, &authorities)).await
     });
     // One application that fails must not leave the others with their old secrets.
-    let results: Vec<_> = stream::iter(renewals).buffer_unordered(PARALLEL).collect().await;
-    results.into_iter().collect::<Result<(), _>>()?;
+    let renew = async {
+        let results: Vec<_> = stream::iter(renewals).buffer_unordered(PARALLEL).collect().await;
+        results.into_iter().collect::<Result<(), _>>()?;
+        passwords::revoke_old(session).await?;
+        wait_for_old_replicas(&cluster).await
+    };
 
-    passwords::revoke_old(session).await
+    tokio::select! {
+        result = Box::pin(renew) => result,
+        never = keep_hurrying(session, &cluster) => match never {},
+    }
+}
+
+/// Cuts `stop_seconds` short, because old replicas keep their old secrets and their clients.
+async fn keep_hurrying(session: &Session, cluster: &Cluster) -> std::convert::Infallible {
+    let mut nodes: BTreeMap<String, Box<dyn Host>> = BTreeMap::new();
+    for name in session.spec().fleet.nodes.keys() {
+        nodes.insert(name.to_string(), Box::new(session.host(name)));
+    }
+
+    loop {
+        pause_for(HURRY_PAUSE).await;
+        cluster.hurry(Hurry::Lockout(&nodes)).await;
+    }
+}
+
+async fn wait_for_old_replicas(cluster: &Cluster) -> Result<(), CommandError> {
+    say_with_time("waiting for old replicas to end; they get a minute");
+    let ended = wait_sparingly(END_MAX, Duration::from_secs(2), || async {
+        let names = finishing::names(&*cluster.host, None).await.map_err(|it| it.to_string())?;
+        if names.is_empty() { Ok(()) } else { Err(names.join(", ")) }
+    });
+    ended.await.map_err(|late| {
+        CommandError::failed(format!("replicas with old secrets may still run: {}", late.last_seen))
+            .hint("see `ennead status`, then run the same command again")
+    })
 }
 
 /// Returns the settings of all applications that ennead has deployed.

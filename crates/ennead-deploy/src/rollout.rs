@@ -36,11 +36,15 @@ pub(super) struct Wait {
 /// How far a pod that is not ready has come.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) enum PodState {
-    /// There is no pod, or Kubernetes has said what it lacks, such as a worker with enough room.
+    /// There is no pod, or Kubernetes has said what it lacks, such as its image.
     #[default]
     Blocked,
+    /// No worker takes it.
+    Unscheduled,
     /// It is an old one, which must end before the next one starts.
     Stops,
+    /// Like `Stops`, and its `stop_seconds` have not passed yet.
+    Finishes,
     /// Its container is being created.
     Starts,
     /// Its process is running. `probe` is the command that sends it a request; empty if it has no
@@ -95,9 +99,7 @@ fn judge(objects: &Objects, failure: fn(&Pod) -> Option<Rollout>) -> Rollout {
     let is_stopping = |pod: &&Pod| pod.metadata.deletion_timestamp.is_some();
     let is_held_up = objects.stops_first() && pods().all(|pod| pod.spec.node_name.is_empty());
     if let Some(old) = objects.pods.iter().find(is_stopping).filter(|_| is_held_up) {
-        let why = "the old replica is stopping; if it ignores SIGTERM, that takes a minute";
-        let pod = old.metadata.name.clone();
-        return Rollout::Waits(Wait { pod, state: PodState::Stops, ..Wait::of(why) });
+        return stopping(old, "the old replica is stopping");
     }
 
     // The deployment's own count includes old replicas.
@@ -127,9 +129,15 @@ pub(super) fn of_stop(objects: &Objects) -> Rollout {
     };
     let Some(pod) = objects.pods.iter().find(lives) else { return Rollout::Done };
 
-    let worker = &pod.spec.node_name;
-    let why = format!("one is stopping on {worker}; if it ignores SIGTERM, that takes a minute");
-    Rollout::Waits(Wait { why, pod: pod.metadata.name.clone(), state: PodState::Stops })
+    stopping(pod, &format!("one is stopping on {}", pod.spec.node_name))
+}
+
+fn stopping(pod: &Pod, what: &str) -> Rollout {
+    let (state, why) = match pod.seconds_to_finish() {
+        Some(left) => (PodState::Finishes, format!("{what}; it has {left} s left to exit")),
+        None => (PodState::Stops, what.to_owned()),
+    };
+    Rollout::Waits(Wait { why, pod: pod.metadata.name.clone(), state })
 }
 
 /// The label with which Kubernetes ties pods to their replica set.
@@ -168,7 +176,7 @@ pub(super) fn of_job(objects: &Objects) -> Rollout {
 pub(super) fn unready(pod: &Pod) -> Option<Wait> {
     let wait = |state, why| Some(Wait { why, pod: pod.metadata.name.clone(), state });
     if let Some(condition) = pod.condition("PodScheduled", "False") {
-        return wait(PodState::Blocked, format!("no worker takes it: {}", condition.message));
+        return wait(PodState::Unscheduled, format!("no worker takes it: {}", condition.message));
     }
 
     let state = &pod.status.container_statuses.first()?.state;

@@ -150,6 +150,12 @@ async fn checked_steps(
     refuse_to_move(&session.spec().fleet, &cluster.get(&[Kind::Service], "app").await?.services)?;
 
     session.say_falling_shares(inventory);
+    if let Some(node) = delays_routes(&session.spec().fleet, inventory) {
+        ui::say(format!(
+            "{node} does not answer, so changed routes may be missing, and DNS records stay as \
+             they are. Deploy again when it is back."
+        ));
+    }
     let needed = only_for_apps(session.spec(), inventory, whole.clone(), |_| true);
     if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
         ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");
@@ -310,6 +316,14 @@ fn is_alias(step: &Step, inventory: &Inventory) -> bool {
     !facts.is_some_and(|it| it.records.contains_key(name) || it.aliases.contains_key(name))
 }
 
+/// Returns a silent node because of which a load balancer may keep its old routes: it is one, or
+/// changes of load balancers wait for its quorum. A new name would then show another application.
+fn delays_routes<'a>(fleet: &'a Fleet, inventory: &Inventory) -> Option<&'a NodeName> {
+    let needed = [BALANCER, components::ETCD, components::POSTGRES];
+    let mut nodes = needed.into_iter().flat_map(|it| fleet.running(it)).map(|node| &node.name);
+    nodes.find(|name| inventory.nodes.get(name.as_str()).is_some_and(|it| it.known().is_none()))
+}
+
 /// Keeps only the orders and DNS records that depend on applications, and the steps that connect to
 /// their nodes.
 fn only_for_apps(
@@ -348,9 +362,10 @@ fn only_for_apps(
 
     let orders = plan.steps.iter().filter(|step| is_for_apps(step));
     let nodes: BTreeSet<NodeName> = orders.filter_map(Step::node).cloned().collect();
+    let moves_names = pick(BALANCER) && delays_routes(&spec.fleet, inventory).is_none();
     plan.steps.retain(|step| match &step.action {
         StepAction::Reach { node } => nodes.contains(node),
-        _ => is_for_apps(step) || is_alias(step, inventory) && pick(BALANCER),
+        _ => is_for_apps(step) || is_alias(step, inventory) && moves_names,
     });
 
     let remaining: BTreeSet<StepId> = plan.steps.iter().map(|step| step.id.clone()).collect();
@@ -382,6 +397,12 @@ mod tests {
             fingerprints: &Fingerprints::new(),
             allow_destroy: &BTreeSet::new(),
         });
+
+        let mut silent = Inventory::empty();
+        let balancer = spec.fleet.running(BALANCER).next().unwrap().name.clone();
+        silent.nodes.insert(balancer, ennead_model::Known::unknown("it is busy"));
+        let part = only_for_apps(&spec, &silent, whole.clone(), |_| true);
+        assert!(!part.steps.iter().any(|step| is_alias(step, &silent)), "a name without its route");
 
         let part = only_for_apps(&spec, &inventory, whole, |_| true);
         let sent: BTreeSet<&str> =

@@ -21,6 +21,9 @@ use super::objects::{Kind, Objects, Workload};
 /// Annotation with the time when a version was last known to serve requests.
 const SERVED: &str = "ennead/served";
 
+/// Annotation of pods that makes them start again. `kubectl rollout restart` sets the same.
+const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
+
 /// The versions of an application that Kubernetes has.
 pub struct Versions<'a> {
     cluster: &'a Cluster,
@@ -126,6 +129,24 @@ pub async fn roll_back(
 ) -> Result<(), CommandError> {
     let work = async |versions: &Versions<'_>| Box::pin(versions.return_to(version)).await;
     change(session, app, "rollback", work).await
+}
+
+/// Replaces an application's replicas with new ones of the same version, as a deploy would.
+pub async fn restart(session: &Session, app: &AppName) -> Result<(), CommandError> {
+    let work = async |versions: &Versions<'_>| {
+        let objects = versions.fetch().await?;
+        let Some(running) = objects.deployments.first().filter(|it| it.spec.replicas > 0) else {
+            return Err(CommandError::usage(format!("{app} has no replicas to restart"))
+                .hint(format!("start it with `ennead deploy {app}`")));
+        };
+        versions.mark_serving_among(&objects).await?;
+        versions.cluster.limit_finishing(find(session.spec(), app)?).await;
+
+        let mut template = running.spec.template.clone();
+        template.metadata.annotations.insert(RESTARTED.to_owned(), clock::now().to_string());
+        Box::pin(versions.restart_with(template)).await
+    };
+    Box::pin(change(session, app, "restart", work)).await
 }
 
 /// Changes the number of replicas until the next deploy. With 0, waits until all have ended.

@@ -25,7 +25,8 @@ pub fn is_shown() -> bool {
     io::stdout().is_terminal()
 }
 
-/// Reads standard input to its end, and removes the final line break.
+/// Reads standard input to its end. A single line loses its line break, which `echo` adds. Several
+/// lines stay as they are: OpenSSH refuses a key without the last one.
 ///
 /// # Errors
 /// If it cannot be read, is not UTF-8, or is longer than 64 KiB.
@@ -66,8 +67,8 @@ pub async fn read_hidden() -> io::Result<Option<SecretString>> {
 }
 
 fn without_line_break(text: &str) -> &str {
-    let text = text.strip_suffix('\n').unwrap_or(text);
-    text.strip_suffix('\r').unwrap_or(text)
+    let line = text.strip_suffix('\n').unwrap_or(text);
+    if line.contains('\n') { text } else { line.strip_suffix('\r').unwrap_or(line) }
 }
 
 /// Disables the terminal's echo until it is dropped.
@@ -146,10 +147,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_line_break_is_removed_from_the_end() {
-        for (text, expected) in
-            [("a\n", "a"), ("a\r\n", "a"), ("a", "a"), ("a\n\n", "a\n"), ("", ""), (" a ", " a ")]
-        {
+    fn only_a_single_line_loses_its_line_break() {
+        for (text, expected) in [
+            ("a\n", "a"),
+            ("a\r\n", "a"),
+            ("a", "a"),
+            ("a\nb\n", "a\nb\n"),
+            ("", ""),
+            (" a ", " a "),
+        ] {
             assert_eq!(without_line_break(text), expected, "{text:?}");
         }
     }

@@ -79,6 +79,12 @@ pub struct App {
     pub metrics: Option<String>,
     /// Number of replicas.
     pub replicas: u32,
+    /// Whether a client's requests stay with one replica.
+    #[serde(default)]
+    pub sticky: bool,
+    /// How long a replica may go on after SIGTERM, before it is killed.
+    #[serde(default = "stop_seconds")]
+    pub stop_seconds: u32,
     /// Memory of each replica, in MiB.
     pub memory_mib: u32,
     /// CPU time that each replica gets even on a busy worker, in thousandths of a core. It may use
@@ -126,6 +132,10 @@ pub struct App {
     pub lock_timeout_s: Option<u32>,
 }
 
+const fn stop_seconds() -> u32 {
+    App::STOP_SECONDS
+}
+
 const fn requires_tls() -> bool {
     true
 }
@@ -141,9 +151,25 @@ pub struct RunningApp {
 }
 
 impl App {
+    /// The default of `stop_seconds`, and the most that a replica gets if something cannot wait.
+    pub const STOP_SECONDS: u32 = 60;
+    pub const STOP_SECONDS_MAX: u32 = 3600;
+
     /// Returns whether it receives requests from the internet.
     pub fn is_public(&self) -> bool {
         self.route.is_some() && !self.internal
+    }
+
+    /// Returns how much longer than by default a replica may take to stop.
+    pub fn extra_stop_seconds(&self) -> u32 {
+        self.stop_seconds.saturating_sub(Self::STOP_SECONDS)
+    }
+
+    /// Returns for how many old versions, still finishing after their deploys, `check` counts
+    /// memory and connections.
+    pub fn finishing_versions(&self) -> u32 {
+        let overlaps = self.volumes.is_empty() && self.schedule.is_none();
+        if overlaps && self.extra_stop_seconds() > 0 { 2 } else { 0 }
     }
 
     pub fn database_name(&self) -> Option<&str> {

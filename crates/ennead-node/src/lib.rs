@@ -30,6 +30,8 @@ pub mod commands;
 #[cfg(target_os = "linux")]
 pub mod condition;
 #[cfg(target_os = "linux")]
+pub mod containers;
+#[cfg(target_os = "linux")]
 pub mod disks;
 #[cfg(target_os = "linux")]
 pub mod entry;
@@ -49,6 +51,8 @@ mod reach;
 mod record;
 #[cfg(target_os = "linux")]
 pub mod restore;
+#[cfg(target_os = "linux")]
+pub mod scripts;
 #[cfg(target_os = "linux")]
 pub mod state;
 #[cfg(target_os = "linux")]

@@ -94,7 +94,7 @@ fn read_app(
     let port = table.integer_in("port", 1..=u32::from(u16::MAX));
     let route = port.and_then(|_| read_route(table, &name, ports));
     if port.is_none() {
-        for key in ["host", "path", "health", "metrics", "node_port"] {
+        for key in ["host", "path", "health", "metrics", "node_port", "sticky"] {
             if table.value(key).is_some() {
                 let message = "needs `port`, on which the application answers HTTP";
                 table.note(Finding::error("app-without-port", table.place(key), message));
@@ -124,6 +124,8 @@ fn read_app(
         health: table.text("health").map(str::to_owned),
         metrics: table.text("metrics").and_then(|_| read_path(table, "metrics")),
         replicas: read_replicas(table, !volumes.is_empty()),
+        sticky: table.boolean("sticky").unwrap_or(false),
+        stop_seconds: read_stop_seconds(table, !volumes.is_empty()),
         volumes,
         memory_mib: table.integer_in("memory_mib", 16..=MEMORY_MIB_MAX).unwrap_or(MEMORY_MIB),
         cpu_millis: read_cpu(table).unwrap_or(CPU_MILLIS),
@@ -164,6 +166,21 @@ fn read_replicas(table: &Section<'_, '_>, has_volumes: bool) -> u32 {
         table.note(Finding::error("app-volume", table.place("replicas"), message).hint(hint));
     }
     replicas.unwrap_or(if has_volumes { 1 } else { REPLICAS })
+}
+
+fn read_stop_seconds(table: &Section<'_, '_>, has_volumes: bool) -> u32 {
+    let seconds = table.integer_in("stop_seconds", 1..=App::STOP_SECONDS_MAX);
+    let seconds = seconds.unwrap_or(App::STOP_SECONDS);
+    if has_volumes && seconds > App::STOP_SECONDS {
+        let message = format!(
+            "with volumes, the next replica starts only when the old one has ended, so deploys \
+             and updates can take the application down for {seconds} s"
+        );
+        let hint = "lower it, or do long work in an application without volumes";
+        let place = table.place("stop_seconds");
+        table.note(Finding::warning("app-slow-stop", place, message).hint(hint));
+    }
+    seconds
 }
 
 fn read_retries(table: &Section<'_, '_>) -> u32 {

@@ -12,7 +12,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::contents::{Password, Secret, Vault};
 use crate::keys::random_text;
-use crate::{VaultError, refused};
+use crate::{Requirements, VaultError, refused};
 
 /// Maximum length of a value, which every service of the platform accepts. An estimate, far below
 /// any documented limit.
@@ -80,6 +80,30 @@ impl Vault {
     pub fn rotate_secret(&mut self, name: &str, now: Timestamp) -> Result<(), VaultError> {
         self.password(name)?.replace(name, random_value(name), now);
         Ok(())
+    }
+
+    /// Deletes a secret, if [`Vault::check_removal`] allows it.
+    pub fn remove_secret(&mut self, name: &str, wanted: &Requirements) -> Result<(), VaultError> {
+        self.check_removal(name, wanted)?;
+        self.secrets.remove(name);
+        Ok(())
+    }
+
+    /// Checks that nothing needs a secret. One that the spec uses would return with a random value.
+    pub fn check_removal(&self, name: &str, wanted: &Requirements) -> Result<(), VaultError> {
+        self.check_secret(name)?;
+        let (why, hint) = match self.secrets.get(name).map(|password| &password.kind) {
+            Some(SecretKind::Generated(_)) => (
+                "belongs to the platform, whose data or backups may need it",
+                "only secrets of applications and of other services can be removed".to_owned(),
+            ),
+            _ if !wanted.secrets.contains_key(name) => return Ok(()),
+            Some(SecretKind::Variable { app, variable }) => {
+                ("is still in use", format!("first remove {variable} from [apps.{app}]"))
+            }
+            _ => ("is still in use", "first remove what uses it from the spec".to_owned()),
+        };
+        Err(VaultError::Refused { what: format!("{name} {why}"), hint })
     }
 
     /// Checks that a secret exists.

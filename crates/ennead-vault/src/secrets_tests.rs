@@ -168,3 +168,16 @@ fn an_edited_text_that_is_wrong_is_refused_without_a_value() {
         assert!(!error.to_string().contains(&secret) && !error.hint().contains(&secret));
     }
 }
+
+#[test]
+fn only_a_secret_that_nothing_needs_is_removed() {
+    let (mut vault, nothing) = (vault(), Requirements::nothing("demo", []));
+    let mut wanted = nothing.clone();
+    wanted.secrets.insert("broker".to_owned(), SecretKind::Shared);
+    vault.ensure(&wanted, now()).unwrap();
+
+    assert!(vault.remove_secret("broker", &wanted).is_err());
+    assert!(vault.remove_secret("replication", &nothing).is_err());
+    vault.remove_secret("broker", &nothing).unwrap();
+    assert!(vault.check_secret("broker").is_err());
+}

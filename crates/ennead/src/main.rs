@@ -201,6 +201,7 @@ async fn dispatch_app(global: &Global, command: &AppCommand) -> Result<ExitCode,
     let exit = match command {
         AppCommand::List(args) => commands::apps::list(global, args).await?,
         AppCommand::Rollback(args) => commands::apps::roll_back(global, args).await?,
+        AppCommand::Restart { app } => commands::apps::restart(global, app).await?,
         AppCommand::Scale(args) => commands::apps::scale(global, args).await?,
         AppCommand::Exec(args) => return commands::apps::exec(global, args).await,
         AppCommand::Run(args) => return commands::apps::run(global, args).await,

@@ -46,6 +46,9 @@ pub(crate) fn print_apps(listed: &[Listed], json: bool) {
         let has_failed = app.last_run.as_ref().is_some_and(|run| run.state == RunState::Failed);
         let tone = if has_failed || app.ready < app.replicas { Tone::Warn } else { Tone::Plain };
         let ready = match (&app.schedule, &app.last_run) {
+            (None, _) if app.finishing > 0 => {
+                format!("{} of {}, {} finishing", app.ready, app.replicas, app.finishing)
+            }
             (None, _) => format!("{} of {}", app.ready, app.replicas),
             (Some(_), Some(run)) => run.to_string(),
             (Some(schedule), None) => format!("runs at {schedule}"),

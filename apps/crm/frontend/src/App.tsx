@@ -1,15 +1,18 @@
 import { AppShell, Avatar, Center, Group, Loader, Menu, NavLink, Text, UnstyledButton } from "@mantine/core";
 import { IconAddressBook, IconBuilding, IconLayoutKanban, IconLogout } from "@tabler/icons-react";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { lazy, Suspense } from "react";
 import { Link, Navigate, Route, Routes, useLocation } from "react-router";
 
-import { AccountView } from "./Account";
-import { Accounts } from "./Accounts";
 import { api, ApiError, type User } from "./api";
-import { Contacts } from "./Contacts";
-import { Pipeline } from "./Pipeline";
 import { SearchBox } from "./SearchBox";
 import { SignIn } from "./SignIn";
+
+// The browser fetches a page's code when somebody opens the page.
+const AccountView = lazy(async () => ({ default: (await import("./Account")).AccountView }));
+const Accounts = lazy(async () => ({ default: (await import("./Accounts")).Accounts }));
+const Contacts = lazy(async () => ({ default: (await import("./Contacts")).Contacts }));
+const Pipeline = lazy(async () => ({ default: (await import("./Pipeline")).Pipeline }));
 
 const PAGES = [
   { path: "/pipeline", label: "Pipeline", Icon: IconLayoutKanban },
@@ -77,13 +80,15 @@ function Shell({ user }: { user: User }) {
         </Group>
       </AppShell.Footer>
       <AppShell.Main>
-        <Routes>
-          <Route path="/pipeline" element={<Pipeline />} />
-          <Route path="/accounts" element={<Accounts />} />
-          <Route path="/accounts/:id" element={<AccountView />} />
-          <Route path="/contacts" element={<Contacts />} />
-          <Route path="*" element={<Navigate to="/pipeline" replace />} />
-        </Routes>
+        <Suspense fallback={<Loader />}>
+          <Routes>
+            <Route path="/pipeline" element={<Pipeline />} />
+            <Route path="/accounts" element={<Accounts />} />
+            <Route path="/accounts/:id" element={<AccountView />} />
+            <Route path="/contacts" element={<Contacts />} />
+            <Route path="*" element={<Navigate to="/pipeline" replace />} />
+          </Routes>
+        </Suspense>
       </AppShell.Main>
     </AppShell>
   );

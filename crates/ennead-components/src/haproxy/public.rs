@@ -47,7 +47,7 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
 
     let limits = Limits::of(&context.options.haproxy, node);
     let certificate = web::certificate(context, node);
-    let mut watched = vec![CONFIG_PATH.into(), web::WAIT_PATH.into()];
+    let mut watched = vec![CONFIG_PATH.into(), web::WAIT_PATH.into(), web::SCRIPTS_PATH.into()];
     watched.extend([certificate.cert_path.clone(), certificate.key_path.clone()]);
     if let Some(files) = api_keys::files(context) {
         watched.extend([api_keys::KEYS_PATH.into(), api_keys::OPAQUE_PATH.into()]);
@@ -64,6 +64,7 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     to.files.extend(web::pages(context));
     to.files.extend([
         file(web::WAIT_PATH, include_str!("templates/wait.lua")),
+        file(web::SCRIPTS_PATH, include_str!("templates/scripts.lua")),
         file(CONFIG_PATH, web::config(context, node, limits)),
         file(UNIT_PATH, render(&Service { limits })),
     ]);

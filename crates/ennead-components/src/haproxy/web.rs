@@ -16,7 +16,7 @@ use crate::access::members;
 use crate::action::{file, peers, tcp};
 use crate::leaf::{Purpose, leaf};
 use crate::render::render;
-use crate::{Certificate, Context, Peers, Port, Usage, home, vpn};
+use crate::{Certificate, Context, Peers, Port, Usage, home, scripts, vpn};
 
 /// The account of the public HAProxy.
 pub(super) const USER: &str = "haproxy-public";
@@ -26,6 +26,7 @@ pub const PUBLIC_SOCKET: &str = "/run/haproxy-public/admin.sock";
 pub(crate) const PUBLIC_STATUS_PORT: u16 = 7001;
 pub(super) const TLS_DIRECTORY: &str = "/etc/haproxy/public";
 pub(super) const WAIT_PATH: &str = "/etc/haproxy/wait.lua";
+pub(super) const SCRIPTS_PATH: &str = "/etc/haproxy/scripts.lua";
 const READY_PATH: &str = "/etc/haproxy/ready.html";
 const UNAVAILABLE_PATH: &str = "/etc/haproxy/unavailable.html";
 /// Certificates from a public CA. They take precedence over the one from the platform's CA.
@@ -70,6 +71,8 @@ struct RouteConfig<'a> {
     servers: Vec<Server>,
     /// Whether its requests usually go to another site.
     is_far: bool,
+    /// Whether a client stays with one server.
+    is_sticky: bool,
     /// The port on which servers report whether they have a replica.
     health_port: Option<u16>,
     /// The prefix that is removed from the paths of requests before the application gets them.
@@ -114,6 +117,10 @@ struct Config<'a> {
     routes: Vec<RouteConfig<'a>>,
     /// Backends in the order in which they are tried, each with its condition.
     rules: Vec<(String, Option<String>)>,
+    /// A regular expression for the paths of scripts.
+    script: String,
+    /// Those in this node's site come first.
+    workers: Vec<&'a Node>,
     options: &'a Options,
     limits: Limits,
 }
@@ -179,6 +186,8 @@ pub(super) fn config(context: &Context<'_>, node: &Node, limits: Limits) -> Stri
     let gateways = vpn::gateways(context.fleet).into_iter().map(|node| node.address.to_string());
     let people: Vec<String> =
         iter::once(context.options.vpn.prefix.to_string()).chain(gateways).collect();
+    let mut workers: Vec<&Node> = members(context, WORKERS).collect();
+    workers.sort_by_key(|worker| worker.site != node.site);
 
     render(&Config {
         certificate: SERVER.cert_path().into(),
@@ -191,6 +200,8 @@ pub(super) fn config(context: &Context<'_>, node: &Node, limits: Limits) -> Stri
         people: people.join(" "),
         routes,
         rules: rules.map(|rule| (hosts::backend(rule.route), rule.condition())).collect(),
+        script: scripts::pattern(),
+        workers,
         options: &context.options.haproxy,
         limits,
     })
@@ -234,6 +245,7 @@ fn route_config<'a>(context: &'a Context<'_>, node: &Node, route: &'a Route) -> 
         path,
         servers: servers(context, route, site),
         is_far: site.is_some_and(|site| *site != node.site),
+        is_sticky: app.is_some_and(|app| app.sticky),
         health_port: health_port(route),
         prefix,
         cors: route.cors,

@@ -33,7 +33,7 @@ const TLS_DIRECTORY: &str = "/etc/ennead/journal";
 const HEALTH_DEADLINE_S: u32 = 30;
 /// Memory of the sender in MiB. Measured in the lab: up to 19 MiB for each receiver, usually two.
 const SENDER_MIB: u32 = 48;
-/// Memory of `rsyslogd` in MiB. Measured in the lab: 13.
+/// Memory of `rsyslogd` and its child in MiB. Measured in the lab, without the child: 13.
 const CONTAINERS_MIB: u32 = 32;
 
 #[derive(Template)]

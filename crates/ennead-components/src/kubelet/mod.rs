@@ -5,6 +5,7 @@ mod disk;
 mod k3s;
 mod name_servers;
 mod network;
+mod observe;
 mod plan;
 mod room;
 mod spec;
@@ -15,6 +16,7 @@ pub use spec::Options;
 use ennead_model::{ComponentName, Node, Notice, components};
 
 use crate::notice::when;
+use crate::status::{observed, warnings};
 use crate::{Component, Context, Declaration};
 
 pub const NAME: &ComponentName = components::KUBELET;
@@ -30,6 +32,8 @@ pub static COMPONENT: Component = Component {
         components::VALKEY,
     ],
     check: check::check,
+    observe: |host| observed(observe::observe(host)),
+    warnings: warnings::<observe::Status>,
     // If the component left a node, the pods' containers and networks would stay behind.
     can_leave: |_| false,
     // The disk's reserve depends on the other components, and without the option, so does the

@@ -23,7 +23,7 @@ use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{
     Certificate, Context, Declaration, Disruption, Endpoint, Interface, PODS_ADDRESS, Peers, Port,
-    Priority, Usage, components_of, pooler, registry, valkey,
+    Priority, Usage, components_of, pooler, registry, scripts, valkey,
 };
 
 const DIR: &str = "/etc/kubelet";
@@ -264,6 +264,7 @@ pub(super) fn declare(
     };
 
     add_bypass(&mut declaration, context, node);
+    scripts::add(&mut declaration, node, [PROXY.cert_path(), PROXY.key_path()]);
     if is_k3s { k3s::add(node, declaration) } else { declaration }
 }
 

@@ -48,6 +48,12 @@ pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
         survived |= !survivors.is_empty();
     }
 
+    if place(context, &workers, |app| replicas(app) * (1 + app.finishing_versions())).is_some() {
+        let message = "the workers lack room for old replicas that finish their work, so deploys \
+                       may kill them before `stop_seconds` have passed";
+        return Some(Finding::warning("apps-no-room-to-finish", "apps", message).hint(hint));
+    }
+
     let lost = if sites.len() > 1 { "one worker or one site" } else { "one worker" };
     survived.then(|| {
         Finding::note("apps-fit", "apps", format!("all replicas still fit if {lost} is lost"))

@@ -1,6 +1,7 @@
 //! The actions of the control plane.
 
-use ennead_model::{ComponentName, NodeName, Risk};
+use camino::Utf8PathBuf;
+use ennead_model::{App, ComponentName, NodeName, Risk};
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
@@ -26,6 +27,8 @@ pub enum Action {
     Drain(Subject),
     /// Lets a drained worker accept pods again.
     Uncordon(Subject),
+    /// On a worker: reports that the container with this bundle of runc is being killed.
+    ReportKill(Utf8PathBuf),
 }
 
 impl ComponentAction for Action {
@@ -35,9 +38,9 @@ impl ComponentAction for Action {
         match self {
             Self::Keys | Self::Access | Self::Spread | Self::SpreadNow | Self::Forget(_) => 90,
             Self::Encrypt(_) => 300,
-            // Disruption budgets may delay the eviction of pods.
-            Self::Drain(_) => 200,
-            Self::Uncordon(_) => 60,
+            // Disruption budgets may delay the eviction of pods, which then finish their work.
+            Self::Drain(_) => 600 + App::STOP_SECONDS_MAX,
+            Self::Uncordon(_) | Self::ReportKill(_) => 60,
         }
     }
 

@@ -36,10 +36,14 @@ groups:
           summary: "a replica of {{ $labels.app }} keeps restarting"
           runbook: "`ennead logs {{ $labels.app }} --since 15m` shows its last lines"
       - alert: AppOutOfMemory
-        expr: max by (app) ((increase(ennead_app_restarts_total[15m]) > 0) * on (instance, pod) group_left ennead_app_out_of_memory)
+        # A replica that loses only a child does not restart. Its count of kills begins with the first.
+        expr: >-
+          max by (app) ((increase(ennead_app_restarts_total[15m]) > 0) * on (instance, pod) group_left ennead_app_out_of_memory)
+          or max by (app) (ennead_app_memory_kills_total
+          unless ennead_app_memory_kills_total == last_over_time(ennead_app_memory_kills_total[1h] offset 15m))
         labels: { severity: warning }
         annotations:
-          summary: "a replica of {{ $labels.app }} exceeded its memory limit and was restarted"
+          summary: "a replica of {{ $labels.app }} exceeded its memory limit, and a process was killed"
           runbook: "raise `memory_mib` of [apps.{{ $labels.app }}], then `ennead deploy {{ $labels.app }}`"
       - alert: AppEvicted
         # Its successor is another pod, so no restart is counted.
@@ -48,6 +52,12 @@ groups:
         annotations:
           summary: "a replica of {{ $labels.app }} was stopped, because it or its node ran out of disk or memory"
           runbook: "`ennead kubectl describe pods -l app={{ $labels.app }}` says which; `disk_gib` of [apps.{{ $labels.app }}] is its own limit"
+      - alert: AppKilled
+        expr: time() - max by (app) (ennead_app_killed_seconds) < 900
+        labels: { severity: warning }
+        annotations:
+          summary: "a replica of {{ $labels.app }} was killed before it had finished its work"
+          runbook: "`ennead logs {{ $labels.app }} killed` says why; make it exit after SIGTERM, or raise `stop_seconds` of [apps.{{ $labels.app }}]"
       - alert: AppRunFailed
         expr: max by (app) (ennead_app_run_failed) == 1
         for: 3m

@@ -38,6 +38,20 @@ tests:
       - expr: ALERTS{alertname="AppRunFailed", alertstate="firing"}
         eval_time: 20m
         exp_samples: [{ labels: 'ALERTS{alertname="AppRunFailed", alertstate="firing", app="report", severity="warning"}', value: 1 }]
+  # A replica of shop loses a child, and another after half an hour.
+  - interval: 2m
+    input_series:
+      - { series: 'ennead_app_memory_kills_total{app="shop", container="c1", instance="a1"}', values: "_ 1x14 2x5" }
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="AppOutOfMemory", alertstate="firing", app="shop"})
+        eval_time: 4m
+        exp_samples: [{ labels: '{}', value: 1 }]
+      - expr: count(ALERTS{alertname="AppOutOfMemory", alertstate="firing", app="shop"})
+        eval_time: 25m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="AppOutOfMemory", alertstate="firing", app="shop"})
+        eval_time: 35m
+        exp_samples: [{ labels: '{}', value: 1 }]
   # Shop fails one request in ten and has become slow; blog fails one in a hundred and has always been slow. Wiki was never deployed.
   - interval: 1m
     input_series:
@@ -95,3 +109,12 @@ tests:
         exp_samples:
           - { labels: 'ALERTS{alertname="RealtimeLate", alertstate="firing", app="supabase-realtime", severity="warning"}', value: 1 }
           - { labels: 'ALERTS{alertname="RealtimeSplit", alertstate="firing", app="supabase-realtime", severity="warning"}', value: 1 }
+  # A replica of agent was killed five minutes ago, one of shop long before.
+  - interval: 1m
+    input_series:
+      - { series: 'ennead_app_killed_seconds{app="agent", instance="a1"}', values: "_x15 900x5" }
+      - { series: 'ennead_app_killed_seconds{app="shop", instance="a1"}', values: "0x20" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="AppKilled", alertstate="firing"}
+        eval_time: 20m
+        exp_samples: [{ labels: 'ALERTS{alertname="AppKilled", alertstate="firing", app="agent", severity="warning"}', value: 1 }]

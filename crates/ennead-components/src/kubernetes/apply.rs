@@ -9,13 +9,14 @@ use ennead_model::NodeName;
 use super::action::Action;
 use super::plan::{ACCESS_PATH, ADMISSION_PATH};
 use super::spread::{Returned, spread};
-use super::{NAME, keys, kubectl};
+use super::{NAME, finishing, keys, killed, kubectl};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
 /// How long an API server may take to answer after its start.
 const ACCESS_MAX: Duration = Duration::from_secs(80);
-/// Timeout for draining a worker, over all attempts. [`DRAIN_TRY`] is the timeout for one attempt.
+/// Timeout for draining a worker, over all attempts. It starts again while replicas finish their
+/// work. [`DRAIN_TRY`] is the timeout for one attempt.
 const DRAIN_MAX: Duration = Duration::from_mins(3);
 const DRAIN_TRY: Duration = Duration::from_secs(30);
 /// Initial pause between attempts.
@@ -34,6 +35,7 @@ pub(super) async fn apply(
         Action::SpreadNow => spread(host, Returned::Unnamed).await,
         Action::Forget(workers) => forget(host, &workers).await,
         Action::Drain(worker) => drain(host, worker.node.as_str()).await,
+        Action::ReportKill(bundle) => killed::report(host, &bundle).await,
         Action::Uncordon(worker) => uncordon(host, worker.node.as_str()).await,
     }
 }
@@ -85,10 +87,24 @@ pub async fn drain(host: &dyn Host, worker: &str) -> Result<bool, ComponentError
     let drain = kubectl().args(["drain", worker]).args(options).deadline(DRAIN_TRY);
     // While too few other replicas of an application are ready, its pods cannot be evicted, so this
     // retries.
-    let drained = wait_until(DRAIN_MAX, PAUSE, || async {
-        host.run_ok(&drain).await.map_err(|error| error.to_string())
-    });
-    let output = drained.await.map_err(|late| ComponentError::Answer {
+    let mut were_finishing = false;
+    let drained = loop {
+        let drained = wait_until(DRAIN_MAX, PAUSE, || async {
+            host.run_ok(&drain).await.map_err(|error| error.to_string())
+        });
+        let drained = drained.await;
+        if drained.is_ok() {
+            break drained;
+        }
+
+        // One more round after the last replica's time, in which its worker removes it.
+        let are_finishing = !finishing::names(host, Some(worker)).await?.is_empty();
+        if !are_finishing && !were_finishing {
+            break drained;
+        }
+        were_finishing = are_finishing;
+    };
+    let output = drained.map_err(|late| ComponentError::Answer {
         component: NAME,
         what: format!("the pods of {worker} cannot move: {late}"),
     })?;

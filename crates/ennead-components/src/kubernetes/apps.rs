@@ -23,8 +23,6 @@ pub const ORIGIN: &str = "ennead/origin";
 /// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers
 /// and workers stop sending them within one second.
 pub const DRAIN_S: u32 = 3;
-/// Grace period in seconds, drain time included: a replica that has not exited by then is killed.
-const STOP_MAX_S: u32 = 60;
 const FILES_VOLUME: &str = "files";
 /// Label of the pods of internal applications.
 const INTERNAL: &str = "ennead/internal";
@@ -278,10 +276,14 @@ pub fn deployment(release: &Release<'_>) -> Value {
     } else if let Some(port) = app.ports.first() {
         shell::add_tcp_probes(&mut container, *port);
     }
+    shell::limit_restarts(&mut container, app);
 
     // A changed secret makes a new version.
     let mut annotations = release.annotations();
     annotations["ennead/secrets"] = digest(&release.secrets).into();
+    if let Some(route) = app.route.as_ref().filter(|it| !it.strip_path && it.path != "/") {
+        annotations[crate::scripts::PATH_ANNOTATION] = route.path.as_str().into();
+    }
     if let Some((path, port)) = app.metrics.as_ref().zip(app.port) {
         annotations["prometheus.io/scrape"] = "true".into();
         annotations["prometheus.io/path"] = path.as_str().into();
@@ -289,7 +291,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
     }
 
     let mut pod = release_pod(release, &container);
-    pod["terminationGracePeriodSeconds"] = STOP_MAX_S.into();
+    pod["terminationGracePeriodSeconds"] = (DRAIN_S + app.stop_seconds).into();
     let metadata =
         json!({ "labels": mark_internal(app, labels.clone()), "annotations": annotations });
     let mut template = json!({ "metadata": metadata, "spec": pod });
@@ -320,6 +322,7 @@ pub fn deployment(release: &Release<'_>) -> Value {
 fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
     let labels = mark_internal(release.app, json!({ "app": release.app.name }));
     let mut pod = release_pod(release, &release_container(release));
+    pod["terminationGracePeriodSeconds"] = release.app.stop_seconds.into();
     pod["restartPolicy"] = "Never".into();
 
     let annotations = release.annotations();
@@ -347,6 +350,11 @@ fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
 /// Returns the name of the job that migrates an application's database.
 pub fn migration_name(app: &AppName) -> String {
     format!("{app}-migrate")
+}
+
+/// Returns how the names of an application's one-off commands begin.
+pub fn run_prefix(app: &AppName) -> String {
+    format!("{:.40}-run-", app.as_str())
 }
 
 /// Returns the role with which applications log in. After the login, the session acts as the
@@ -475,9 +483,13 @@ fn release_container(release: &Release<'_>) -> Value {
     let trusts = app.port.is_some() && !is_set("FORWARDED_ALLOW_IPS");
     let trusts = trusts.then(|| variable("FORWARDED_ALLOW_IPS", "*"));
 
+    // Otherwise, Python holds back what it prints until a buffer is full.
+    let prints = (!is_set("PYTHONUNBUFFERED")).then(|| variable("PYTHONUNBUFFERED", "1"));
+
     // The Secret has the files too, but they do not belong in the environment.
     let hidden = (0..app.files.len()).map(|index| variable(&file_key(index), ""));
-    let variables: Vec<Value> = plain.chain(port).chain(trusts).chain(hidden).collect();
+    let variables: Vec<Value> =
+        plain.chain(port).chain(trusts).chain(prints).chain(hidden).collect();
 
     let files = app.files.keys().enumerate().map(|(index, path)| {
         json!({ "name": FILES_VOLUME, "mountPath": path, "subPath": file_key(index), "readOnly": true })

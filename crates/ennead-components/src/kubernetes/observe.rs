@@ -75,6 +75,11 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
 }
 
 fn why_unhealthy(pod: &Object) -> Option<&str> {
+    // It need not be ready while it finishes its work.
+    if pod.metadata.deletion_timestamp.is_some_and(|end| end > ennead_host::clock::now()) {
+        return None;
+    }
+
     match pod.status.phase.as_str() {
         "Succeeded" => None,
         "Running" if pod.status.container_statuses.iter().all(|it| it.ready) => None,

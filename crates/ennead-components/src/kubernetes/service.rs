@@ -21,9 +21,19 @@ pub fn service(app: &App) -> Option<Value> {
         "type": "ClusterIP", "selector": { "app": app.name },
         "trafficDistribution": "PreferSameZone",
     });
-    if !app.ports.is_empty() {
+    // As with Compose, `http://NAME:PORT` works too.
+    let own = app.port.filter(|port| *port != 80 && !app.ports.contains(port));
+    let own = own.map(|port| json!({ "name": "own", "port": port, "targetPort": PORT_NAME }));
+    if own.is_some() || !app.ports.is_empty() {
         // Kubernetes requires names as soon as there are several ports.
         http["name"] = PORT_NAME.into();
+    }
+
+    if app.sticky {
+        // For users' requests, the client is the load balancer, which has chosen the worker. Only
+        // new connections renew the time, so it is the longest that Kubernetes allows.
+        spec["sessionAffinity"] = "ClientIP".into();
+        spec["sessionAffinityConfig"] = json!({ "clientIP": { "timeoutSeconds": 86_400 } });
     }
 
     if let Some(Backends::App(port)) = app.route.as_ref().map(|route| &route.backends) {
@@ -37,7 +47,8 @@ pub fn service(app: &App) -> Option<Value> {
     }
 
     let tcp = |port| json!({ "name": format!("tcp-{port}"), "port": port, "targetPort": port });
-    spec["ports"] = app.port.map(|_| http).into_iter().chain(app.ports.iter().map(tcp)).collect();
+    spec["ports"] =
+        app.port.map(|_| http).into_iter().chain(own).chain(app.ports.iter().map(tcp)).collect();
     Some(json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": { "name": app.name, "labels": { "app": app.name } }, "spec": spec,

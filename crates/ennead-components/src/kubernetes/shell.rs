@@ -41,8 +41,13 @@ impl ProbeResult {
 
 /// A limit that accepts any status: every response shows that a replica does not hang.
 const ANY_STATUS: u32 = 1000;
-/// Timeout of a health check in seconds: longer than [`PROBE`] waits for a response.
+/// Timeout of a starting replica's health check in seconds: longer than [`SHORT_WAIT_S`].
 const PROBE_MAX_S: u32 = 20;
+/// The last argument of [`PROBE`] for a starting replica: how long it waits for a response.
+const SHORT_WAIT_S: &str = "10";
+/// How long a serving replica may take for a health check, in seconds; the default in [`PROBE`].
+/// The check queues behind users' requests, and taking out a busy replica overloads the others.
+const BUSY_MAX_S: u32 = 40;
 /// How long a replica may take until its first response, in seconds. After that, Kubernetes
 /// restarts it.
 const START_MAX_S: u32 = 1200;
@@ -61,7 +66,14 @@ pub fn report(probe: &[String]) -> Vec<&str> {
     [IN_CONTAINER, "sh", "-c", r#""$@"; true"#, "sh"]
         .into_iter()
         .chain(probe.iter().map(String::as_str))
+        .chain([SHORT_WAIT_S])
         .collect()
+}
+
+/// Returns the port and the host name to which a container's health checks go.
+pub fn target(container: &Value) -> Option<(u16, &str)> {
+    let command = &container["livenessProbe"]["exec"]["command"];
+    Some((command[4].as_str()?.parse().ok()?, command[6].as_str()?))
 }
 
 pub(super) fn volume() -> Value {
@@ -75,8 +87,10 @@ pub(super) fn mount() -> Value {
 /// Adds health checks to the container of an application that serves HTTP.
 pub(super) fn add_probes(container: &mut Value, app: &App, port: u16, host: &str) {
     let (path, name) = (app.health(), port.to_string());
-    let status_below = |limit: u32| {
-        let command = [IN_CONTAINER, "sh", "-c", PROBE, &name, path, host, &limit.to_string()];
+    let status_below = |limit: u32, wait: Option<&str>| {
+        let limit = limit.to_string();
+        let command = [IN_CONTAINER, "sh", "-c", PROBE, &name, path, host, &limit];
+        let command: Vec<&str> = command.into_iter().chain(wait).collect();
         json!({ "exec": { "command": command } })
     };
     let headers = json!([{ "name": "Host", "value": host }]);
@@ -87,7 +101,7 @@ pub(super) fn add_probes(container: &mut Value, app: &App, port: u16, host: &str
     let (start, period, ready) = if app.health.is_some() {
         (get.clone(), HTTP_START_PERIOD_S, get)
     } else {
-        (status_below(500), SHELL_START_PERIOD_S, connect)
+        (status_below(500, Some(SHORT_WAIT_S)), SHELL_START_PERIOD_S, connect)
     };
 
     let timed = |mut probe: Value, period: u32, timeout: u32, failures: u32| {
@@ -97,10 +111,19 @@ pub(super) fn add_probes(container: &mut Value, app: &App, port: u16, host: &str
         probe
     };
     container["startupProbe"] = timed(start, period, PROBE_MAX_S, START_MAX_S / period);
-    container["readinessProbe"] = timed(ready, 1, 2, 3);
+    container["readinessProbe"] = timed(ready, 1, BUSY_MAX_S, 3);
     // Error responses do not restart the replica, because the database may be down. Two minutes
     // without a response do.
-    container["livenessProbe"] = timed(status_below(ANY_STATUS), 30, PROBE_MAX_S, 4);
+    container["livenessProbe"] = timed(status_below(ANY_STATUS, None), 40, BUSY_MAX_S + 10, 3);
+}
+
+/// Keeps a replica that hangs from getting a long `stop_seconds` before its restart.
+pub(super) fn limit_restarts(container: &mut Value, app: &App) {
+    for name in ["startupProbe", "livenessProbe"] {
+        if let Some(probe) = container.get_mut(name).filter(|_| app.extra_stop_seconds() > 0) {
+            probe["terminationGracePeriodSeconds"] = App::STOP_SECONDS.into();
+        }
+    }
 }
 
 /// Adds health checks to the container of an application that has only TCP ports.

@@ -63,6 +63,11 @@ pub(super) async fn spread(
     let table = host.run_ok(&kubectl().args(get)).await?.stdout_text();
     let crowded = crowded(&table, returned, now());
 
+    let has_no_worker = |line: &str| line.split_whitespace().nth(7) == Some("<none>");
+    if table.lines().any(|line| line.starts_with("Pod ") && has_no_worker(line)) {
+        super::finishing::make_room(host).await;
+    }
+
     for pod in &crowded {
         let url = format!("/api/v1/namespaces/default/pods/{pod}/eviction");
         let eviction = json!({

@@ -49,7 +49,7 @@ pub fn keep_replaced(app: &App, secrets: &mut BTreeMap<String, String>) {
 }
 
 /// Returns the key under which a release's secrets have the value for `${NAME}`.
-pub(super) fn key(secrets: &BTreeMap<String, String>, name: &str) -> String {
+pub fn key(secrets: &BTreeMap<String, String>, name: &str) -> String {
     let copy = key_of_copy(name);
     if secrets.contains_key(&copy) { copy } else { name.to_owned() }
 }

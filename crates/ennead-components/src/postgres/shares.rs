@@ -129,7 +129,9 @@ fn sessions(context: &Context<'_>, database: &str, share: u32) -> Option<Finding
     let replicas: u32 = direct.iter().map(running).sum();
     // A database's applications are deployed one at a time. Old replicas keep their sessions while
     // they stop, except that one with a volume has stopped before the next starts.
-    let new = direct.iter().filter(|app| app.volumes.is_empty()).map(running).max().unwrap_or(0);
+    let quick = direct.iter().filter(|app| app.volumes.is_empty() && app.finishing_versions() == 0);
+    let finishing: u32 = direct.iter().map(|app| app.replicas * app.finishing_versions()).sum();
+    let new = quick.map(running).max().unwrap_or(0) + finishing;
     let (usual, in_deploy) = (limit.checked_div(replicas)?, limit / (replicas + new));
 
     let deploy = if new > 0 { format!(", {in_deploy} during a deploy") } else { String::new() };

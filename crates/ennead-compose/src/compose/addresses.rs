@@ -3,6 +3,8 @@
 use std::ops::Range;
 
 use super::Compose;
+use super::long_form::text;
+use super::parts::{is_address, is_port_of, words};
 use super::service::Service;
 use super::template::Text;
 
@@ -81,10 +83,33 @@ impl Compose<'_> {
         targets.any(|target| target.name == other.name)
     }
 
+    /// Returns whether a variable names a port that Compose published on its machine.
+    pub(super) fn names_published_port(&self, app: &Service, name: &str, value: &str) -> bool {
+        let has = |side: &str, port: u16| {
+            let active = self.services.iter().filter(|it| it.is_active);
+            let mut ports = active.flat_map(|it| it.list("ports"));
+            ports.any(|it| text(&it[side]).parse::<u16>() == Ok(port))
+        };
+        let is_published = |port: u16| port != 443 && has("published", port);
+
+        if let Ok(port) = value.parse::<u16>() {
+            // Otherwise a program listens on it, or it belongs to the host in another variable.
+            return words(name).last().is_some_and(|last| last == "port")
+                && is_published(port)
+                && !has("target", port)
+                && !app.environment.keys().any(|host| is_port_of(name, host));
+        }
+        hosts(value).iter().any(|host| {
+            host.port.is_some_and(is_published)
+                && host.name != "0.0.0.0"
+                && self.called(host.name).is_none()
+        })
+    }
+
     /// Returns the services that a variable leads to.
     pub(super) fn targets(&self, name: &str, value: &Text) -> Vec<&Service> {
         let value = value.plain();
-        let bare = self.called(&value).filter(|_| super::parts::is_address(name));
+        let bare = self.called(&value).filter(|_| is_address(name));
         self.addresses(&value).into_iter().map(|address| address.service).chain(bare).collect()
     }
 }

@@ -6,7 +6,7 @@ use super::Compose;
 use super::addresses::{LOCAL_HOSTS, hosts};
 use super::parts::{Part, address_stems, readings};
 use super::secrets::{is_boolean, is_secret};
-use super::servers::{eviction, sorts_by_bytes, streams_changes};
+use super::servers::{eviction, report_version, sorts_by_bytes, streams_changes};
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
 use crate::Table;
@@ -295,6 +295,7 @@ impl Backing<'_> {
         table.set(key, name);
 
         self.ask_about_missing_parts(table);
+        report_version(self.server, table);
 
         if self.is_database() {
             // The project's server had no TLS, and many programs use it only if they are told to.
@@ -373,6 +374,22 @@ impl Backing<'_> {
         app.environment.is_empty() && !volumes.is_empty() && self.compose.apps().any(is_twin)
     }
 
+    /// Returns a sentence for a program whose variables for its database are unknown, if the
+    /// platform sets PORT for it. Its workers get it too, so that they share the question.
+    fn port_warning(&self) -> &'static str {
+        let gets_port = |app: &Service| {
+            app.has_image_of(self.app)
+                && self.compose.port(app).is_some()
+                && !app.environment.contains_key("PORT")
+        };
+        if self.is_database() && self.compose.apps().any(gets_port) {
+            ". The platform sets PORT to `port`: if the program takes that for the database's, \
+             set it to ${PGPORT}"
+        } else {
+            ""
+        }
+    }
+
     /// Asks for the parts of the address and the login for which the program has used its defaults.
     fn ask_about_missing_parts(&self, table: &mut Table) {
         let (server, variables) = (&self.server.name, &self.app.environment);
@@ -392,8 +409,9 @@ impl Backing<'_> {
                 table.ask(format!(
                     "no variable leads to {server}, and that host does not exist here: make sure \
                      that the program reads {}, or give it the address in its own variables, or \
-                     as @{{env:NAME}} in `files`",
-                    self.url_variable()
+                     as @{{env:NAME}} in `files`{}",
+                    self.url_variable(),
+                    self.port_warning()
                 ));
             }
             return;

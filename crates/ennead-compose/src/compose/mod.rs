@@ -5,6 +5,7 @@
 mod addresses;
 mod backing;
 mod command;
+mod limits;
 mod links;
 mod load;
 mod long_form;
@@ -17,6 +18,7 @@ mod routes;
 mod secrets;
 mod servers;
 mod service;
+mod shared;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -30,7 +32,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use self::load::Loader;
-use self::long_form::{entries, items, text};
+use self::long_form::{entries, items};
 use self::one_off::only_sets_owners;
 use self::service::{Kind, Service};
 use self::template::{Text, Variables};
@@ -43,13 +45,13 @@ const HANDLED: &[&str] = &[
     "volumes", "configs", "secrets", "depends_on", "links", "profiles", "mem_limit", "scale",
     "healthcheck", "deploy", "labels", "restart", "container_name", "networks", "hostname",
     "logging", "develop", "pull_policy", "tty", "stdin_open", "volumes_from", "init", "tmpfs",
-    "mem_reservation",
+    "mem_reservation", "stop_grace_period",
 ];
 /// Keys without which a program still runs: they restrict it, tune it, or say how it is stopped.
 #[rustfmt::skip]
 const DISPENSABLE: &[&str] = &[
     "cap_drop", "read_only", "security_opt", "ulimits", "cpus", "cpu_shares", "memswap_limit",
-    "pids_limit", "stop_signal", "stop_grace_period", "platform",
+    "pids_limit", "stop_signal", "platform",
 ];
 /// Keys that applications cannot have, and what that means.
 #[rustfmt::skip]
@@ -60,9 +62,6 @@ const IMPOSSIBLE: &[(&[&str], &str)] = &[
     (&["network_mode"], "it has a network of its own, and reaches other applications by name"),
 ];
 const HANDLED_IN_BUILD: &[&str] = &["context", "dockerfile", "target", "args"];
-/// Compose sets no memory limit, and few applications that were written without one fit into our
-/// default.
-const MEMORY_MIB: i64 = 1024;
 
 struct Compose<'a> {
     project: &'a Project<'a>,
@@ -130,12 +129,11 @@ pub fn compose(
             Fate::LeftOut(_) => {}
         }
     }
+    compose.ask_about_split_values(&mut tables);
     imported.add(tables);
-    imported.notes.push(format!(
-        "unless the files say otherwise, each application gets one replica and {MEMORY_MIB} MiB: \
-         set `replicas = 2` where two can run at once. Lower `memory_mib` where less will do, \
-         because all applications share the database's connections in proportion to it"
-    ));
+    let note = "unless the files say otherwise, each application gets one replica: set \
+                `replicas = 2` where two can run at once";
+    imported.notes.push(note.to_owned());
     Ok(imported)
 }
 
@@ -212,7 +210,8 @@ impl Compose<'_> {
         self.add_command(service, &mut table);
         self.add_route(service, &mut table);
         self.add_mounts(service, &mut table);
-        add_size(service, &mut table);
+        limits::add_size(service, &mut table);
+        limits::add_stop_time(service, &mut table);
         self.add_variables(service, &mut table);
         self.ask_about_copied_settings(service, &mut table);
         self.ask_about_forms(service, &mut table);
@@ -324,41 +323,4 @@ fn report_other_keys(service: &Service, table: &mut Table) {
             "its healthcheck is left out: set `health`, unless / answers with a status below 500",
         );
     }
-}
-
-fn add_size(service: &Service, table: &mut Table) {
-    let either = |pointer: &str, key: &str| {
-        text(service.keys.pointer(pointer).unwrap_or(&service.keys[key]))
-    };
-    // Two replicas could do their work, or their migrations, twice.
-    let replicas = either("/deploy/replicas", "scale").parse::<i64>().unwrap_or(1);
-    table.set("replicas", replicas);
-    if replicas > 1 && !table.volumes.is_empty() {
-        table.ask("an application with volumes has one replica: lower `replicas`, or keep its files in a bucket");
-    }
-
-    let memory = mebibytes(either("/deploy/resources/limits/memory", "mem_limit"));
-    let reserved = mebibytes(either("/deploy/resources/reservations/memory", "mem_reservation"));
-    let unlimited = reserved.unwrap_or(0).max(MEMORY_MIB).max(heap_mib(service).saturating_mul(2));
-    table.set("memory_mib", memory.filter(|memory| *memory > 0).unwrap_or(unlimited));
-    // Our `cpu` is a reservation, not a limit.
-    let cores = either("/deploy/resources/reservations/cpus", "").parse::<f64>();
-    cores.ok().filter(|cores| *cores > 0.0).inspect(|cores| table.set("cpu", *cores));
-}
-
-/// Returns the heap that a service's variables give to Java, or 0. The process needs more.
-fn heap_mib(service: &Service) -> i64 {
-    let heap = |value: &Text| mebibytes(value.plain().split_once("-Xmx")?.1.split(' ').next()?);
-    service.environment.values().filter_map(heap).max().unwrap_or(0)
-}
-
-fn mebibytes(size: &str) -> Option<i64> {
-    let size = size.to_ascii_lowercase();
-    let number = size.trim_end_matches(char::is_alphabetic);
-    let shift = ["", "k", "m", "g"]
-        .iter()
-        .rposition(|unit| size.get(number.len()..).is_some_and(|rest| rest.starts_with(unit)))?;
-    let number: rust_decimal::Decimal = number.parse().ok()?;
-    let bytes = number.checked_mul((1_u64 << (10 * shift)).into())?;
-    i64::try_from(bytes).ok().map(|bytes| bytes >> 20)
 }

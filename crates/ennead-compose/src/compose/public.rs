@@ -103,6 +103,13 @@ fn is_own_address(service: &Service, name: &str) -> bool {
         || (is_host || holds_url(name)) && words.iter().all(is_own)
 }
 
+/// Returns the variable that a line would set if it were no comment.
+fn commented_variable(line: &str) -> Option<&str> {
+    let setting = line.trim_start().strip_prefix('#')?.trim_start_matches([' ', '#', '-', '"']);
+    let (name, _) = setting.split_once(['=', ':'])?;
+    name.chars().all(|letter| matches!(letter, 'A'..='Z' | '0'..='9' | '_')).then_some(name)
+}
+
 impl Compose<'_> {
     fn host_of(&self, service: &Service) -> Option<&str> {
         self.public.get(&service.name).map(String::as_str).filter(|it| !it.starts_with('/'))
@@ -245,8 +252,23 @@ impl Compose<'_> {
             return;
         }
 
-        let names: Vec<&str> = unset.iter().copied().filter(|it| is_own_address(app, it)).collect();
-        unset.retain(|name| !names.contains(name));
+        let files = self.files_of(app);
+        let mut names: Vec<&str> =
+            unset.iter().copied().filter(|it| is_own_address(app, it)).collect();
+        unset.retain(|name| !is_own_address(app, name));
+        if names.is_empty() && !table.environment.values().any(|value| value.contains(host)) {
+            names.extend(files.iter().flat_map(|file| file.lines()).filter_map(commented_variable));
+            names.retain(|name| is_own_address(app, name) && !app.environment.contains_key(*name));
+            names.sort_unstable();
+            names.dedup();
+            if names.is_empty() {
+                table.note(format!(
+                    "no variable tells it that its address is https://{host}: if it makes links \
+                     or checks the origin of logins, set that as its documentation says"
+                ));
+            }
+        }
+
         table.ask_about(&names, |list| {
             format!(
                 "its own address has no value in {list}: set https://{host} in `environment`, or \
@@ -286,5 +308,6 @@ impl Compose<'_> {
         is_public
             || is_local(&text) && (is_address(name) || holds_host(name))
             || hosts(&text).iter().any(|host| is_local(host.name))
+            || self.names_published_port(app, name, &text)
     }
 }

@@ -117,11 +117,16 @@ fn prescribes_form(file: &str, name: &str) -> bool {
 }
 
 impl Compose<'_> {
-    /// Asks for the secrets for which the project shows that a random value may not do.
-    pub(super) fn ask_about_forms(&self, service: &Service, table: &mut Table) {
+    /// Returns the texts of the files that can have a service's variables, with their comments.
+    pub(super) fn files_of(&self, service: &Service) -> Vec<String> {
         let paths = service.list("env_file").iter().map(|file| text(&file["path"]));
         let paths = paths.chain(self.files.iter().map(|file| file.as_str())).chain([".env"]);
-        let files: Vec<String> = paths.filter_map(self.project.read).collect();
+        paths.filter_map(self.project.read).collect()
+    }
+
+    /// Asks for the secrets for which the project shows that a random value may not do.
+    pub(super) fn ask_about_forms(&self, service: &Service, table: &mut Table) {
+        let files = self.files_of(service);
 
         let mut names = Vec::new();
         for (name, value) in &service.environment {

@@ -1,9 +1,11 @@
 //! The settings of a project's database and cache servers.
 
+use ennead_components::postgres::Options;
 use ennead_components::valkey::EVICTIONS;
 
 use super::long_form::text;
 use super::service::{Kind, Service};
+use crate::Table;
 
 /// Images whose extensions the platform has.
 const PLAIN_IMAGES: &[&str] =
@@ -22,6 +24,34 @@ const CACHE_OPTIONS: &[&str] = &[
 const USUAL_OPTIONS: &[&str] = &["--encoding=UTF-8", "--encoding=UTF8", "--data-checksums"];
 /// Options of `initdb` that `collation = "C"` stands for.
 const C_OPTIONS: &[&str] = &["--locale=C", "--no-locale", "--lc-collate=C", "--lc-ctype=C"];
+
+/// Returns the major version in the tag of a server's image, such as `18-alpine` or `0.8.1-pg18`.
+fn version(server: &Service) -> Option<u32> {
+    let image = text(&server.keys["image"]).split('@').next()?;
+    let (_, tag) = image.rsplit('/').next()?.split_once(':')?;
+    let number = |part: &str| -> Option<u32> {
+        part.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok()
+    };
+    tag.split('-').find_map(|part| number(part.strip_prefix("pg")?)).or_else(|| number(tag))
+}
+
+/// Says if the platform's server has another version, and asks if its PostgreSQL is older.
+pub(super) fn report_version(server: &Service, table: &mut Table) {
+    let (name, ours) = (&server.name, Options::default().version);
+    match (server.kind(), version(server)) {
+        (Kind::Database, Some(theirs)) if theirs > ours => table.ask(format!(
+            "{name} was PostgreSQL {theirs}, and the platform has {ours}: make sure that the \
+             program, and any data that you bring, need nothing newer"
+        )),
+        (Kind::Database, theirs) if theirs != Some(ours) => {
+            table.note(format!("it gets PostgreSQL {ours}, whatever version {name} had"));
+        }
+        (Kind::Cache, Some(8..)) if server.program() == "redis" => {
+            table.note("it gets Valkey, without the JSON, search and time series of Redis 8");
+        }
+        _ => {}
+    }
+}
 
 /// Returns the policy by which a cache's command makes it evict keys.
 pub(super) fn eviction(server: &Service) -> Option<&'static str> {

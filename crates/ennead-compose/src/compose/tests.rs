@@ -11,6 +11,7 @@ struct Outcome {
     apps: Value,
     text: String,
     questions: Vec<String>,
+    notes: String,
 }
 
 /// Imports services, of which `web` is public.
@@ -29,14 +30,15 @@ fn import_file(file: &str) -> Outcome {
     let project =
         Project { name: "s", dir: ".".into(), read: &read, contains: &|_| false, spec: "" };
     let public = [("web".to_owned(), HOST.to_owned())].into();
-    let text = super::compose(&["compose.yaml".into()], &public, &project).unwrap().tables;
+    let imported = super::compose(&["compose.yaml".into()], &public, &project).unwrap();
+    let (text, notes) = (imported.tables, imported.notes.join("\n"));
 
     assert!(!text.contains("hunter2"), "{text}");
     let apps = text.parse::<toml::Table>().unwrap()["apps"].clone();
     let lists = apps.as_table().unwrap().values().filter_map(|app| app.get("undecided"));
     let questions = lists.flat_map(|list| list.as_array().unwrap());
     let questions = questions.map(|question| question.as_str().unwrap().to_owned()).collect();
-    Outcome { apps, text, questions }
+    Outcome { apps, text, questions, notes }
 }
 
 /// Returns the service `web`, with more keys.
@@ -411,4 +413,81 @@ fn another_name_than_the_servers_database_is_asked_about() {
     assert_eq!(result.variable("s-web", "DB_NAME"), "${PGDATABASE}");
     assert_eq!(result.variable("s-web", "CACHE_DB_NAME"), "other");
     result.asks(&["the database in CACHE_DB_NAME is a second"]);
+}
+
+#[test]
+fn the_id_of_a_key_stays_the_name_of_its_user() {
+    // Samples often have one word for both.
+    for password in ["hunter2", "quill"] {
+        let login = format!("environment: [ROOT_USER=quill, ROOT_PASSWORD={password}]");
+        let key = format!("S3_ACCESS_KEY_ID=quill, S3_SECRET_ACCESS_KEY={password}");
+        let result = import(&[
+            &format!("store: {{ image: store, restart: always, {login} }}"),
+            &web(&format!("environment: [S3_ENDPOINT=http://store:9000, {key}]")),
+        ]);
+
+        assert_eq!(result.variable("s-store", "ROOT_USER"), "quill");
+        assert_eq!(result.variable("s-web", "S3_ACCESS_KEY_ID"), "quill");
+        assert_eq!(result.variable("s-web", "S3_SECRET_ACCESS_KEY"), "@{secret:s-root-password}");
+        result.asks(&[]);
+    }
+}
+
+#[test]
+fn a_value_that_is_no_longer_shared_is_asked_about_once() {
+    for (keys, question) in [
+        ("environment: [TENANT=quill]", "CHAT_KEY had the same value as a variable or argument"),
+        ("command: --tenant=quill", "CHAT_KEY had the same value as a variable or argument"),
+        ("environment: [TOKEN=quill]", "TOKEN had the same value as CHAT_KEY of web"),
+    ] {
+        let chat = format!("chat: {{ image: chat, restart: always, {keys} }}");
+        import(&[&chat, &web("environment: [CHAT_KEY=quill]")]).asks(&[question]);
+    }
+}
+
+#[test]
+fn a_published_port_in_a_variable_is_asked_about() {
+    import(&[&web("environment: [HOOK=http://nas.lan:8080/a, LINK_PORT=8080, PORT=80, N=8080]")])
+        .asks(&["the address in HOOK, LINK_PORT was"]);
+}
+
+#[test]
+fn what_the_platform_adds_is_said() {
+    let result = import(&[DB, &web("depends_on: [db]")]);
+    result.asks(&["The platform sets PORT"]);
+    assert!(result.notes.contains("killed above 1024 MiB: raise"), "{}", result.notes);
+
+    let result = import(&[DB, &web("depends_on: [db], mem_limit: 1g, environment: [PORT=80]")]);
+    assert!(!result.text.contains("sets PORT") && !result.notes.contains("killed"));
+}
+
+#[test]
+fn a_host_that_reaches_no_variable_is_reported() {
+    let comments = "# SHOP_URL: https://a.org\n# SEARCH_URL: https://b.org";
+    import(&[&web(""), comments]).asks(&["no value in SHOP_URL:"]);
+    import(&[&web("environment: [URL=http://localhost:8080]"), comments]).asks(&[]);
+    assert!(import(&[&web("")]).notes.contains("no variable tells it that its address"));
+}
+
+#[test]
+fn only_a_newer_postgres_is_asked_about() {
+    let web = web("environment: [DATABASE_URL=postgres://db/a]");
+    let with = |image: &str| import(&[&format!("db: {{ image: '{image}' }}"), &web]);
+    for image in ["postgres:18.1-alpine", "pgvector/pgvector:0.8.1-pg18"] {
+        with(image).asks(&["db was PostgreSQL 18"]);
+    }
+    for image in ["postgres:17", "postgres:9.6", "postgres@sha256:99"] {
+        with(image).asks(&[]);
+    }
+}
+
+#[test]
+fn the_time_to_stop_is_kept_up_to_an_hour() {
+    let with = |period: &str| import(&[&web(&format!("stop_grace_period: {period}"))]);
+    for (period, seconds) in [("1m30s", 90), ("0.5h", 1800), ("1500ms", 2), ("2h", 3600)] {
+        assert_eq!(with(period).apps["s-web"]["stop_seconds"].as_integer(), Some(seconds));
+    }
+    with("1h").asks(&[]);
+    with("2h").asks(&["was 7200 s"]);
+    with("soon").asks(&["set `stop_seconds`"]);
 }

@@ -42,9 +42,11 @@ impl Compose<'_> {
             let value = public.as_ref().unwrap_or(value);
             let is_empty = value.plain().is_empty() && value.secret().is_none();
             if is_empty && is_own_key(service, name) {
-                self.add_secret(service, name, value, table);
+                self.add_secret(name, value, table);
             } else if is_empty && (!value.pieces.is_empty() || is_secret(name, "unknown")) {
                 unset.push(name.as_str());
+            } else if self.is_user_name(name, value) {
+                table.variable(name, value.plain());
             } else {
                 self.add_variable(service, name, value, table);
                 let is_kept = table.environment.contains_key(name);
@@ -148,7 +150,7 @@ impl Compose<'_> {
                 let host = self.project.prefixed(&target.name);
                 table.ask(format!("the secret {name} leads to {}: write {host} in its value, with that server's password", target.name));
             }
-            return self.add_secret(service, name, value, table);
+            return self.add_secret(name, value, table);
         }
         if self.has_servers_password(value) {
             return table.ask(format!("{name} is left out, because it contains the database's password: write it with ${{PGPASSWORD}}"));
@@ -166,31 +168,22 @@ impl Compose<'_> {
     }
 
     /// Applications that had the same value from the same variable, or none, get the same secret.
-    fn add_secret(&self, service: &Service, name: &str, value: &Text, table: &mut Table) {
+    fn add_secret(&self, name: &str, value: &Text, table: &mut Table) {
         let (source, text) = (value.secret().unwrap_or(name), value.plain());
-        let all = || {
-            self.apps()
-                .flat_map(|app| app.environment.iter().map(move |(name, value)| (app, name, value)))
-        };
+        let all = || self.apps().flat_map(|app| &app.environment);
 
-        let of_source = all().filter(|(_, name, value)| value.secret().unwrap_or(name) == source);
+        let of_source = all().filter(|(name, value)| value.secret().unwrap_or(name) == source);
         let agrees = |other: String| other == text || other.is_empty() || text.is_empty();
         let (same, different): (Vec<_>, Vec<_>) =
-            of_source.partition(|(.., other)| agrees(other.plain()));
+            of_source.partition(|(_, other)| agrees(other.plain()));
         let is_embedded =
-            all().any(|(.., it)| it.secret().is_none() && it.hidden().any(|it| it == source));
+            all().any(|(_, it)| it.secret().is_none() && it.hidden().any(|it| it == source));
         if (same.len() > 1 || source != name) && different.is_empty() || is_embedded {
             let reference = self.share(source, table);
             return table.variable(name, reference);
         }
 
         table.secrets.insert(name.to_owned());
-        let mut twins = all().filter(|(app, twin, value)| {
-            app.name < service.name && value.plain() == text && is_secret(twin, &text)
-        });
-        if let Some((app, twin, _)) = twins.next() {
-            table.ask(format!("{name} had the same value as {twin} of {}: if they have to agree, move both to `environment` as the same @{{secret:NAME}}", app.name));
-        }
     }
 
     /// Returns a reference to the project's secret for a variable.

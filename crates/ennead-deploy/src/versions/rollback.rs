@@ -89,6 +89,9 @@ impl Versions<'_> {
         if version.is_none() {
             self.mark_faulty(&objects).await?;
         }
+        if let Ok(today) = Settings::load(self.cluster, app).await {
+            self.cluster.limit_finishing(&today.app).await;
+        }
         self.switch_and_settle(&set.spec.template, &renewal).await
     }
 

@@ -26,6 +26,8 @@ const CONNECT_SECONDS: u64 = 5;
 
 /// Timeout for checking whether an existing connection still works, and for closing it.
 const ALIVE: Duration = Duration::from_millis(2500);
+/// The exit status of `ssh` for its own errors.
+const SSH_FAILED: i32 = 255;
 
 /// A machine to connect to.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -260,6 +262,21 @@ pub async fn open_shell(
     drop(session(&directory, target, key).await?);
     let control = control_path(&directory, target, key);
 
+    // ssh does not say that its master has gone, and a command may end with the same status.
+    let status = run_attached(&control, target, argv).await?;
+    if status == SSH_FAILED && resume(&control).await.is_none() {
+        let why = "the connection broke, and the command may still run; the server is overloaded, \
+                   restarts or has lost its network";
+        return Err(HostError::Unreachable { host: target.name.clone(), why: why.to_owned() });
+    }
+    Ok(status)
+}
+
+async fn run_attached(
+    control: &Utf8Path,
+    target: &SshTarget,
+    argv: &[String],
+) -> Result<i32, HostError> {
     let mut args = ["-F", "none", "-q", "-S", control.as_str()].map(str::to_owned).to_vec();
     // If the master refuses, ssh would connect by itself, with the user's own keys.
     args.extend(["-o", "ProxyCommand=false"].map(str::to_owned));

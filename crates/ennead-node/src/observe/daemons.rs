@@ -13,8 +13,8 @@ use crate::action::show_units;
 /// How the names of ennead's binaries and of its own units begin.
 const PREFIX: &str = "ennead-";
 
-/// Returns the units that must always run, and whose main process has another binary of ennead than
-/// this process. Jobs, such as a backup, are left to finish.
+/// Returns the units that must always run, and whose main process or its child has another binary
+/// of ennead than this process. Jobs, such as a backup, are left to finish.
 pub(super) async fn with_old_code(
     host: &dyn Host,
     records: &Records,
@@ -26,20 +26,28 @@ pub(super) async fn with_old_code(
     units_among(host, records, &other_builds("/proc".into(), own)?).await
 }
 
-/// Returns the IDs of the processes that run a binary of ennead whose name is not `own`.
+/// Returns the IDs of the processes that run a binary of ennead whose name is not `own`, and those
+/// of their parents.
 fn other_builds(proc: &Utf8Path, own: &str) -> Result<BTreeSet<u32>, HostError> {
     let mut found = BTreeSet::new();
     for entry in files::list(proc)? {
         let Ok(id) = entry.parse() else { continue };
         // The process may have ended, and the kernel's threads have no binary.
-        let Ok(binary) = proc.join(entry).join("exe").read_link_utf8() else { continue };
+        let Ok(binary) = proc.join(&entry).join("exe").read_link_utf8() else { continue };
         // The kernel appends ` (deleted)` to the name of a removed file.
         if binary.file_name().is_some_and(|name| name.starts_with(PREFIX) && !name.starts_with(own))
         {
             found.insert(id);
+            found.extend(parent(&proc.join(&entry)));
         }
     }
     Ok(found)
+}
+
+fn parent(process: &Utf8Path) -> Option<u32> {
+    let status = files::read_text(&process.join("status")).ok()??;
+    let id = status.lines().find_map(|line| line.strip_prefix("PPid:"))?;
+    id.trim().parse::<u32>().ok().filter(|id| *id > 1)
 }
 
 async fn units_among(

@@ -36,7 +36,7 @@ struct Metadata {
     name: String,
     #[serde(default)]
     labels: Labels,
-    deletion_timestamp: Option<String>,
+    deletion_timestamp: Option<jiff::Timestamp>,
 }
 
 #[derive(Default, Deserialize)]
@@ -55,7 +55,8 @@ struct List {
 pub(super) struct Pod {
     pub(super) name: String,
     pub(super) volumes: BTreeSet<VolumeName>,
-    pub(super) is_stopping: bool,
+    /// When it will be killed, if it is stopping.
+    pub(super) ends: Option<jiff::Timestamp>,
 }
 
 /// The Kubernetes API. Errors are sentences.
@@ -100,7 +101,7 @@ impl<'a> Cluster<'a> {
         let pods = list.items.into_iter().map(|Object { metadata, spec }| Pod {
             name: metadata.name,
             volumes: volumes_in(&spec.node_selector),
-            is_stopping: metadata.deletion_timestamp.is_some(),
+            ends: metadata.deletion_timestamp,
         });
         Ok(pods.collect())
     }

@@ -157,7 +157,7 @@ impl Daemon<'_> {
 
         let pods = cluster.pods().await?;
         for pod in &pods {
-            if pod.is_stopping || pod.volumes.is_subset(served) {
+            if pod.ends.is_some() || pod.volumes.is_subset(served) {
                 continue;
             }
             tracing::info!(pod = pod.name, "stopping it, because this worker gives up its volume");

@@ -38,7 +38,7 @@ use self::volume::Volume;
 use crate::disks::read_json;
 use crate::problem::Problem;
 
-/// Timeout for the daemon to follow a mark. An application has a minute to stop.
+/// Timeout for the daemon to follow a mark. It starts again while an application has time to stop.
 const FOLLOW_MAX: Duration = Duration::from_mins(4);
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -165,9 +165,22 @@ pub async fn release(names: &[VolumeName]) -> Result<()> {
 async fn wait<F: Future<Output = std::result::Result<(), String>>>(
     volume: &Volume<'_>,
     failure: &str,
-    check: impl FnMut() -> F,
+    mut check: impl FnMut() -> F,
 ) -> Result<()> {
-    wait_until(FOLLOW_MAX, PAUSE, check).await.map_err(|late| {
+    let waited = loop {
+        let begun = ennead_host::clock::now();
+        let waited = wait_until(FOLLOW_MAX, PAUSE, &mut check).await;
+        if waited.is_ok() {
+            break waited;
+        }
+
+        let pods = Cluster::of(&settings()?).pods().await.unwrap_or_default();
+        if !pods.iter().any(|pod| pod.volumes.contains(volume.name) && pod.ends > Some(begun)) {
+            break waited;
+        }
+    };
+
+    waited.map_err(|late| {
         VolumeError(format!(
             "the volume {} {failure}: {}; see `journalctl -u ennead-volumes` on the worker",
             volume.name, late.last_seen

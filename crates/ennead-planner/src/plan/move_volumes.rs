@@ -26,7 +26,7 @@ use super::retire::RETIREMENT;
 use super::sequence::{Added, Steps};
 use super::take_out::MAINTENANCE;
 
-/// Timeout in seconds for mounting or unmounting. Applications have a minute to stop.
+/// Timeout in seconds for mounting or unmounting, besides the time that applications have to stop.
 const MOUNT_S: u32 = 300;
 /// Timeout in seconds for switching a server off, or for attaching or detaching a volume.
 const CLOUD_S: u32 = 120;
@@ -186,7 +186,7 @@ impl<'a> Steps<'a> {
             self.in_cloud(node, &format!("attach-volume/{volume}"), action, CLOUD_S);
         }
 
-        self.on_worker(node, &target.name, "mount-volumes", "mount", group);
+        self.on_worker(node, &target.name, "mount-volumes", "mount", group, MOUNT_S);
     }
 
     /// Unmounts a group on a worker, after stopping the applications that use it.
@@ -197,7 +197,9 @@ impl<'a> Steps<'a> {
                 notices.push(Notice::Restart(app.name.to_string()));
             }
         }
-        self.on_worker(node, worker, "release-volumes", "release", group)
+        // The running version may have a longer time than the spec's.
+        let deadline_s = MOUNT_S + ennead_model::App::STOP_SECONDS_MAX;
+        self.on_worker(node, worker, "release-volumes", "release", group, deadline_s)
             .restarts()
             .notices(notices);
     }
@@ -209,13 +211,14 @@ impl<'a> Steps<'a> {
         task: &str,
         verb: &str,
         group: &VolumeGroup,
+        deadline_s: u32,
     ) -> Added<'_> {
         let action = NodeAction::Command {
             argv: volumes::command(verb).args(group.iter().map(VolumeName::as_str)).into_argv(),
             stdin: None,
             user: "root".to_owned(),
             unless: None,
-            deadline_s: MOUNT_S,
+            deadline_s,
         };
         let what = format!("{task}/{worker}/{}", list(group, "+"));
         let order = self.one_time_order(worker, volumes::NAME, vec![action]);

@@ -201,7 +201,10 @@ pub(super) fn retire_plan(
     }
 
     if steps.answers(name) {
-        steps.take_out(node, RETIREMENT, Some(SILENCE_MINUTES), Gates::default());
+        let apps = steps.context.fleet.apps.values();
+        let drain_s = apps.map(ennead_model::App::extra_stop_seconds).max().unwrap_or(0);
+        let minutes = SILENCE_MINUTES + steps.drained_from(node).map_or(0, |_| drain_s / 60);
+        steps.take_out(node, RETIREMENT, Some(minutes), Gates::default());
         steps.hand_over(node);
         if steps.has(components::KUBELET, node) {
             steps.drain(node);

@@ -151,11 +151,15 @@ pub(crate) enum AgentCommand {
     Webhooks,
     /// Record when applications and the database answer
     Availability,
+    /// Keep the scripts of frontends for pages of other versions
+    Scripts,
     /// Keep traffic away from workers that are dead or have a bad network
     Bypass {
         /// Configuration file
         config: String,
     },
+    /// Write the lines of containers on standard input to the journal
+    Containers,
     /// Run the test client of a drill
     Probe,
     /// Maintain the floating IP, DNS record and certificate of the entry (ingress)
@@ -195,9 +199,11 @@ impl AgentCommand {
             Self::Guard { .. }
                 | Self::Entry { .. }
                 | Self::Availability
+                | Self::Scripts
                 | Self::Bypass { .. }
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
+                | Self::Containers
                 | Self::Restore
                 | Self::Realtime
                 | Self::Webhooks
@@ -216,9 +222,11 @@ impl AgentCommand {
             Self::Guard { .. }
                 | Self::Entry { .. }
                 | Self::Availability
+                | Self::Scripts
                 | Self::Bypass { .. }
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
+                | Self::Containers
                 | Self::Processes
                 | Self::Observe
                 | Self::Health

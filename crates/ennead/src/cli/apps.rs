@@ -34,6 +34,12 @@ pub(crate) enum AppCommand {
     List(AppsArgs),
     /// Roll an application back to its previous version
     Rollback(RollbackArgs),
+    /// Replace an application's replicas with new ones of the same version
+    Restart {
+        /// Application
+        #[arg(value_parser = AppName::from_str)]
+        app: AppName,
+    },
     /// Change how many replicas of an application run
     Scale(ScaleArgs),
     /// Open a shell in an application's container, or run a command there

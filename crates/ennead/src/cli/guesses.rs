@@ -12,12 +12,13 @@ const GUESSES: [(&str, &str); 4] =
     [("apply", "up"), ("database shell", "psql"), ("destroy", "down"), ("node ssh", "ssh")];
 
 /// The commands that destroy data, and therefore have no `--yes`.
-const NEED_A_NAME: [&str; 7] = [
+const NEED_A_NAME: [&str; 8] = [
     "down",
     "restore",
     "database drop",
     "database promote",
     "node recover-etcd",
+    "secret remove",
     "supabase import",
     "volume move",
 ];

@@ -45,12 +45,13 @@ pub(crate) enum Level {
 }
 
 impl Level {
-    /// Returns a regular expression for the beginnings of these levels' names.
+    /// Returns a regular expression for the beginnings of these levels' names. The numbers are the
+    /// levels of Pino and Bunyan.
     pub(crate) fn names(self) -> &'static str {
         match self {
-            Self::Error => "err|crit|fatal|panic|alert|emerg",
-            Self::Warning => "warn|err|crit|fatal|panic|alert|emerg",
-            Self::Info => "info|notice|warn|err|crit|fatal|panic|alert|emerg",
+            Self::Error => "[56]0$|err|crit|fatal|panic|alert|emerg",
+            Self::Warning => "[4-6]0$|warn|err|crit|fatal|panic|alert|emerg",
+            Self::Info => "[3-6]0$|info|notice|warn|err|crit|fatal|panic|alert|emerg",
         }
     }
 }

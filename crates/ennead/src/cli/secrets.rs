@@ -19,6 +19,14 @@ pub(crate) enum SecretsCommand {
         /// Name of the secret
         name: String,
     },
+    /// Delete a secret that the spec no longer uses
+    Remove {
+        /// Name of the secret
+        name: String,
+        /// Confirm with the secret's name instead of being asked
+        #[arg(long, value_name = "NAME")]
+        confirm: Option<String>,
+    },
     /// Set the secrets of an application from an .env file on standard input
     Import {
         /// Application

@@ -75,6 +75,7 @@ fn of_app(command: &AppCommand) -> VersionRule {
         | AppCommand::Import(_)
         | AppCommand::DeployKey(DeployKeysCommand::List { .. }) => Any,
         AppCommand::Rollback(_)
+        | AppCommand::Restart { .. }
         | AppCommand::Scale(_)
         | AppCommand::DeployKey(DeployKeysCommand::Remove { .. }) => Emergency,
         AppCommand::Run(_) | AppCommand::DeployKey(DeployKeysCommand::Add { .. }) => Same,

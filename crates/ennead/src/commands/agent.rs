@@ -11,7 +11,9 @@ use ennead_deploy::migration::watcher::run as watch;
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
-use ennead_node::{availability, bypass, commands, disks, entry, pools, probe, restore, volumes};
+use ennead_node::{
+    availability, bypass, commands, disks, entry, pools, probe, restore, scripts, volumes,
+};
 use ennead_platform::supabase::migrate;
 use ennead_transfer::restore::load;
 use ennead_transfer::{Event, job};
@@ -62,7 +64,9 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
         AgentCommand::Availability => availability::run().await.or_exit(Exit::Internal)?,
+        AgentCommand::Scripts => scripts::run().await.or_exit(Exit::Internal)?,
         AgentCommand::Bypass { config } => bypass::run(config).await.or_exit(Exit::Internal)?,
+        AgentCommand::Containers => ennead_node::containers::run().or_exit(Exit::Internal)?,
         AgentCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {
@@ -75,11 +79,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             let message = "a tunnel cannot run inside the runtime";
             return Err(CommandError::new(Exit::Internal, message));
         }
-        AgentCommand::Probe => {
-            let input = BufReader::new(tokio::io::stdin());
-            let host = LocalHost::new("this node");
-            probe::run(&host, input, tokio::io::stdout()).await.or_exit(Exit::Internal)?;
-        }
+        AgentCommand::Probe => run_probe().await?,
         AgentCommand::Realtime => run_service(ennead_supabase::realtime::run).await?,
         AgentCommand::Webhooks => run_service(ennead_supabase::webhooks::run).await?,
         AgentCommand::Entry { status: true, .. } => entry_status()?,
@@ -98,6 +98,12 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+async fn run_probe() -> Result<(), CommandError> {
+    let input = BufReader::new(tokio::io::stdin());
+    let host = LocalHost::new("this node");
+    probe::run(&host, input, tokio::io::stdout()).await.or_exit(Exit::Internal)
 }
 
 async fn metrics(

@@ -1,4 +1,4 @@
-//! `ennead app list`, `exec`, `run`, `scale` and `rollback`.
+//! `ennead app list`, `exec`, `run`, `restart`, `scale` and `rollback`.
 
 use std::process::ExitCode;
 
@@ -8,6 +8,7 @@ use ennead_deploy::listing::{KINDS, all, unknown};
 use ennead_deploy::versions::{self, Versions};
 use ennead_deploy::{find, one_off};
 use ennead_host::terminal;
+use ennead_model::AppName;
 use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
@@ -77,6 +78,14 @@ pub(crate) async fn roll_back(global: &Global, args: &RollbackArgs) -> Result<Ex
         Some(version) => format!("{} runs version {version}.", args.app),
         None => format!("{} runs its previous version again.", args.app),
     });
+    Ok(Exit::Done)
+}
+
+/// Replaces an application's replicas.
+pub(crate) async fn restart(global: &Global, app: &AppName) -> Result<Exit, CommandError> {
+    say_with_time(&format!("{app}: restarting"));
+    versions::restart(&Session::open(global).await?, app).await?;
+    ui::say(format!("{app} was restarted. New settings and secrets need `ennead deploy {app}`."));
     Ok(Exit::Done)
 }
 

@@ -36,6 +36,7 @@ fn yes_does_not_confirm_the_loss_of_data() {
         "database drop shop",
         "database promote db-1",
         "node recover-etcd db-1",
+        "secret remove shop-key",
         "supabase import",
         "volume move media --power-off",
     ] {

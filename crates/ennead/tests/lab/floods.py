@@ -8,6 +8,8 @@ UPGRADE = ["Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 
 UPGRADED = b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n"
 HTTP1, HTTP2 = ssl._create_unverified_context(), ssl._create_unverified_context()
 HTTP2.set_alpn_protocols(["h2"])
+# In HPACK: a header of 1,023 bytes, and 32 references to it.
+LARGE_HEADERS = b"\x40\x01a\x7f\x80\x07" + b"a" * 1023 + b"\xbe" * 32
 held = []
 
 
@@ -51,9 +53,9 @@ def frame(kind, flags, stream, data):
     return struct.pack(">I", len(data))[1:] + struct.pack(">BBI", kind, flags, stream) + data
 
 
-def streams(count, path, window):
+def streams(count, path, window, headers=b""):
     """The beginning of HTTP/2, and so many GET requests. `window` is the room for each answer."""
-    get = b"\x82\x87\x04%c%s\x01\x0fapp.example.com" % (len(path), path)
+    get = b"\x82\x87\x04%c%s\x01\x0fapp.example.com" % (len(path), path) + headers
     settings = frame(4, 0, 0, struct.pack(">HI", 4, window)) + frame(8, 0, 0, struct.pack(">I", 1 << 30))
     return b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + settings + b"".join(frame(1, 5, 2 * it + 1, get) for it in range(count))
 
@@ -99,14 +101,14 @@ def unread_streams(source):
 
 def everything_at_once(source):
     """Stays just below each limit. Answers to pings fill the buffers of a connection."""
-    flood(500, source, streams(27, b"/api/endless", 1 << 30), HTTP2)
+    flood(500, source, streams(27, b"/api/endless", 1 << 30, LARGE_HEADERS), HTTP2)
     pings = frame(6, 0, 0, bytes(8)) * 35_000
     for connection in held:
         connection.settimeout(0.02)
         with contextlib.suppress(OSError):
             connection.sendall(pings)
     assert metric("denied_sessions_total") > 0
-    flood(TENTH, source, b"GET /" + b"a" * 14_000)
+    flood(TENTH, source, b"GET /" + b"a" * 34_000)
 
 
 def a_network_behind_a_proxy(_):

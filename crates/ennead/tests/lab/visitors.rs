@@ -27,6 +27,11 @@ fn supabase_gets_a_jwt_for_each_of_its_opaque_keys() {
     run_in_image("api_keys.py", &[CASE]);
 }
 
+#[test]
+fn applications_get_what_was_sent_and_pages_find_their_scripts() {
+    run_in_image("applications.py", &["../ennead-components/src/haproxy/cases/small-node.snap"]);
+}
+
 #[track_caller]
 fn run(test: &str) {
     assert!(Path::new("/usr/bin/pebble").exists(), "NOT RUN: the package pebble is missing");

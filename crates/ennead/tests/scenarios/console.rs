@@ -4,7 +4,7 @@
 //! drill's health checks.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
@@ -26,15 +26,21 @@ pub(super) fn checks() -> Checks {
     checks
 }
 
+/// Installs what the scripts for Chromium need, and returns their directory.
+#[track_caller]
+pub(super) fn browser_scripts() -> PathBuf {
+    require_packages(&["chromium"]);
+    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console");
+    let installed = as_user("npm").args(["ci", "--silent"]).current_dir(&scripts).output();
+    assert!(installed.as_ref().is_ok_and(|it| it.status.success()), "{installed:?}");
+    scripts
+}
+
 impl TestLab {
     /// Runs a script of `tests/console` with the address of a console and an application's name.
     #[track_caller]
     pub(super) fn in_a_browser(&self, script: &str, app: &str) {
-        require_packages(&["chromium"]);
-        let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console");
-        let installed = as_user("npm").args(["ci", "--silent"]).current_dir(&scripts).output();
-        assert!(installed.as_ref().is_ok_and(|it| it.status.success()), "{installed:?}");
-
+        let scripts = browser_scripts();
         let output_path = self.place.path().join("address-of-console");
         let output = File::create(&output_path).unwrap();
         let mut console = self.place.command(&["console"]).stdout(output).spawn().unwrap();

@@ -40,6 +40,13 @@ impl TestLab {
         psql("SELECT pg_sleep(1.1),\n'on two lines'").expect_code(0);
         self.ship();
 
+        let fail = r"printf 'order failed\n    at pay (/shop.js:1:2)\n' > /proc/1/fd/2";
+        let exec = ["kubectl", "exec", "deploy/page", "--", "/bin/busybox", "sh", "-c", fail];
+        self.place.ennead(&exec).expect_code(0);
+        wait_until("an error is found with its traceback", || {
+            self.search(&["page", "--level=error", "order failed"]).contains("shop.js")
+        });
+
         for query in [
             ["--level=error", "order:7"],
             ["path:=\"/page/metrics\"", "status:404"],

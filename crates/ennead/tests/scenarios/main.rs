@@ -47,6 +47,7 @@ mod old_keys;
 mod operator;
 mod ordinary_machine;
 mod people;
+mod pod_limits;
 mod pods;
 mod power;
 mod previous;
@@ -75,6 +76,7 @@ mod volume_backups;
 mod volume_deploys;
 mod volumes;
 mod vpn;
+mod web;
 mod without_tls;
 
 use std::process::ExitCode;
@@ -101,6 +103,7 @@ const SCENARIOS: &[Scenario] = &[
     ("power", power::checks),
     ("drivers", drivers::checks),
     ("examples", examples::checks),
+    ("web", web::checks),
     ("first-run", first_run::checks),
     ("harm", harm::checks),
     ("laptop", laptop::checks),

@@ -10,6 +10,7 @@ use std::rc::Rc;
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, require_packages, wait_until};
+use super::pod_limits;
 use super::recover::wait_for_a_backup;
 
 const DATABASE: &str = "db-old";
@@ -21,6 +22,12 @@ struct Cloud(Child);
 pub(super) fn checks() -> Checks {
     let spec = include_str!("vm/ennead.toml");
     let mut checks = Checks::on(Platform::with_options("stock", spec, &["--remember-only"]));
+
+    // First, so that it needs no other machine, and shares the CPUs with none.
+    checks.run("a pod has the same limits as in the lab", |_| {
+        require_packages(&["fdisk", "qemu-system-x86"]);
+        pod_limits::compare(&image());
+    });
 
     let cloud = Rc::new(Cell::new(None));
     let started = Rc::clone(&cloud);

@@ -18,6 +18,8 @@ serializeImagePulls: false
 maxParallelImagePulls: 5
 # Processes and threads of one pod.
 podPidsLimit: 4096
+# As with Docker, a container over its memory limit loses its largest process, not all of them.
+singleProcessOOMKill: true
 seccompDefault: true
 evictionHard:
   memory.available: 100Mi

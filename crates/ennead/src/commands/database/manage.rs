@@ -68,13 +68,12 @@ pub(super) async fn export(session: &Session, name: &DatabaseName) -> Result<(),
 
     let command = dump.into_argv();
     let run = async {
-        match ennead_platform::progress::tell_while("exporting", session.shell(&node, &command))
-            .await?
-        {
-            0 => Ok(()),
-            _ => Err(CommandError::failed(format!(
-                "the dump of {name} is incomplete; do not use it"
-            ))),
+        let incomplete = format!("the dump of {name} is incomplete; do not use it");
+        let export = session.shell(&node, &command);
+        match ennead_platform::progress::tell_while("exporting", export).await {
+            Ok(0) => Ok(()),
+            Ok(_) => Err(CommandError::failed(incomplete)),
+            Err(error) => Err(error.hint(incomplete)),
         }
     };
     session.audited(&format!("database export {name}"), 1, Box::pin(run)).await

@@ -9,6 +9,7 @@ use ennead_components::valkey::is_cache_secret;
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, vault_error};
+use ennead_terminal::confirm::require_name;
 use ennead_vault::{SecretFacts, Vault};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Serialize;
@@ -52,6 +53,7 @@ pub(crate) async fn run(
     match command {
         SecretsCommand::List { json } => list(&vault.open(false)?, *json),
         SecretsCommand::Set { name } => set(&mut vault, name).await?,
+        SecretsCommand::Remove { name, confirm } => remove(&mut vault, name, confirm.as_deref())?,
         SecretsCommand::Import { app } => import::run(global, &mut vault, app)?,
         SecretsCommand::Edit => edit(&mut vault).await?,
         SecretsCommand::Rotate { name: None, dry_run, yes, .. } => {
@@ -116,6 +118,21 @@ async fn set(vault: &mut OperatorVault, name: &str) -> Result<(), CommandError> 
     } else {
         format!("{name} has this value already.")
     });
+    Ok(())
+}
+
+fn remove(
+    vault: &mut OperatorVault,
+    name: &str,
+    confirm: Option<&str>,
+) -> Result<(), CommandError> {
+    vault.change(|vault, wanted| vault.check_removal(name, wanted))?;
+    require_name(name, confirm)?;
+    vault.change(|vault, wanted| vault.remove_secret(name, wanted))?;
+    ui::say(format!(
+        "{name} is removed from the vault. Whatever runs keeps it until the next `ennead deploy` \
+         or `ennead up`. If a provider has issued it, revoke it there."
+    ));
     Ok(())
 }
 

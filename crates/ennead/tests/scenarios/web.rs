@@ -1,0 +1,160 @@
+//! FastAPI, agents and frontends through deploys and busy hours.
+
+mod crm;
+mod stopping;
+
+use std::process::Command;
+
+use super::checks::Checks;
+use super::lab::{Platform, TestLab, in_repository, wait_until};
+use crate::support::{Answer, command_output};
+
+const ENNEAD: &str = env!("CARGO_BIN_EXE_ennead");
+/// OpenSSH refuses a key without its last line break.
+const KEY: &str = "the first line\n  the $second\n";
+
+pub(super) fn checks() -> Checks {
+    let spec = include_str!("web/ennead.toml").to_owned() + &crm::tables();
+    let mut checks = Checks::on(Platform::new("web", &spec));
+    // First, because a running platform leaves builds little CPU time.
+    checks.require("the images are built", build);
+    checks.require("the platform comes up", TestLab::expect_up);
+
+    // The job goes on during the other checks.
+    let crm = checks.run("the CRM is deployed", crm::deploy);
+    let job = checks.after(&crm, "a deploy returns while an agent works", crm::begin_a_job);
+
+    let shop = checks.run("a FastAPI application is deployed", |lab| {
+        lab.place.ennead_with_input(&["secret", "set", "shop-key"], KEY).expect_code(0);
+        lab.place.ennead(&["deploy", "shop", "rooms"]).expect_code(0);
+    });
+    for (name, case) in [
+        ("secrets, headers and cookies arrive unchanged", &["values", KEY][..]),
+        ("redirects stay below a stripped path", &["prefix"]),
+        ("text is compressed, and streams are not held back", &["compression"]),
+        ("a sticky client stays with its replica", &["sticky"]),
+        ("busy replicas keep getting requests", &["busy"]),
+        ("a request that needs too much memory leaves a replica alive", &["export"]),
+        ("`app restart` fails no request", &["restart", ENNEAD, "app", "restart", "shop"]),
+    ] {
+        checks.after(&shop, name, move |lab| users(lab, case));
+    }
+    checks.after(&shop, "scripts and a stream outlast a deploy", |lab| {
+        change_version(lab, "shop");
+        users(lab, &["deploy", ENNEAD, "deploy", "shop"]);
+    });
+    checks.after(&shop, "pods reach an application on its own port", |lab| {
+        for url in ["http://shop/echo", "http://shop:8000/echo"] {
+            let get = ["app", "exec", "rooms", "--", "/ennead/busybox", "wget", "-qO-", url];
+            lab.place.ennead(&get).expect_code(0);
+        }
+    });
+    checks.after(&shop, "errors are found with their tracebacks", find_errors);
+    checks.after(&shop, "a deploy adds a new redirect", add_a_redirect);
+    checks.run("`secret remove` deletes only what nothing uses", remove_a_secret);
+    checks.run("a plain print and a kill are in the log", stopping::kill_a_replica);
+
+    checks.after(&crm, "Chromium clicks through a deploy and a rollback", crm::click_through);
+    checks.after(&job, "the agent finishes its job of three minutes", crm::expect_the_answer);
+    // Last, because it takes the room of finishing replicas.
+    checks.run("three deploys in a row starve nobody", stopping::deploy_three_times);
+
+    checks
+}
+
+fn build(lab: &TestLab) {
+    let mut bases = Command::new(in_repository("scripts/base-images"));
+    run(bases.args(["python", "node", "nginx"])).expect_code(0);
+
+    // Copy, because a deploy follows no link out of the project.
+    let copy = r#"tar -C "$0" --exclude=node_modules --exclude=dist -c apps/crm | tar -x"#;
+    run(lab.place.program("sh", &["-c", copy]).arg(in_repository("."))).expect_code(0);
+    lab.place.put("shop.py", include_str!("web/shop.py"));
+    lab.place.put("job.py", include_str!("web/job.py"));
+    lab.place.ennead(&["deploy", "--build-only"]).expect_code(0);
+}
+
+fn run(command: &mut Command) -> Answer {
+    command.output().unwrap().into()
+}
+
+/// Runs a case of `users.py`.
+#[track_caller]
+fn users(lab: &TestLab, case: &[&str]) {
+    let mut python = lab.place.program("python3", &[]);
+    python.arg(in_repository("crates/ennead/tests/scenarios/web/users.py"));
+    print!("{}", run(python.arg(lab.address()).args(case)).expect_code(0).out);
+}
+
+/// Gives an application a `VERSION` that it has never had.
+#[track_caller]
+fn change_version(lab: &TestLab, app: &str) {
+    let start = format!("VERSION = \"{app}-");
+    lab.place.edit_spec(&start, &format!("{start}1"));
+}
+
+/// Returns a word that no earlier run on this platform has used.
+fn unique() -> String {
+    format!("n{}", jiff::Timestamp::now().as_second())
+}
+
+/// Waits until a search of the logs finds the text, and returns all that it finds.
+#[track_caller]
+fn wait_for_log(lab: &TestLab, search: &[&str], text: &str) -> String {
+    let mut found = String::new();
+    wait_until(&format!("the log has {text:?}"), || {
+        found = lab.place.ennead(&[&["logs", "--since=1h"], search].concat()).expect_code(0).out;
+        found.contains(text)
+    });
+    found
+}
+
+/// Returns the headers and the body of an answer.
+fn request(lab: &TestLab, host: &str, path: &str) -> String {
+    let (resolve, url) = (format!("{host}:443:{}", lab.address()), format!("https://{host}{path}"));
+    command_output("curl", &["-ski", "--noproxy", "*", "-m", "60", "--resolve", &resolve, &url])
+}
+
+fn find_errors(lab: &TestLab) {
+    let order = unique();
+    request(lab, "app.example.com", &format!("/shop/fail?order={order}"));
+
+    let mut found = String::new();
+    for start in ["ERROR:root:refused", "unpaid", "ValueError: unknown"] {
+        found = wait_for_log(lab, &["shop", "--level=error"], &format!("{start} {order}"));
+    }
+    let (_, since) = found.split_once(&order).unwrap();
+    for part in ["Traceback (most recent call last)", "/app/shop.py", "raise ValueError"] {
+        assert!(since.contains(part), "no {part:?} in {found}");
+    }
+    assert!(!found.contains("INFO:root:received"), "{found}");
+}
+
+fn add_a_redirect(lab: &TestLab) {
+    let name = unique();
+    let host = format!("{name}.example.com");
+    let route = format!("\n[routes.{name}]\nhost = \"{host}\"\nredirect = \"app.example.com\"\n");
+    lab.place.put("ennead.toml", &(lab.place.spec() + &route));
+    lab.place.ennead(&["deploy", "shop"]).expect_code(0);
+
+    wait_until("the new name redirects", || {
+        request(lab, &host, "/offers").contains("location: https://app.example.com/offers")
+    });
+}
+
+fn remove_a_secret(lab: &TestLab) {
+    let (place, spec) = (&lab.place, lab.place.spec());
+    let remove = || place.ennead(&["secret", "remove", "rooms-spare", "--confirm=rooms-spare"]);
+    let is_listed = || place.ennead(&["secret", "list"]).expect_code(0).out.contains("rooms-spare");
+
+    place.edit_spec("[apps.rooms]", "[apps.rooms]\nsecrets = [\"SPARE\"]");
+    let set = place.ennead_with_input(&["secret", "set", "rooms-spare"], KEY);
+    let refused = remove();
+    lab.put_spec_back(&spec);
+    set.expect_code(0);
+    refused.expect_error("is still in use");
+
+    assert!(is_listed());
+    remove().expect_code(0);
+    assert!(!is_listed());
+}
