@@ -14,6 +14,8 @@ class Replica(Application):
         if self.path == "/crash" or self.path == "/crash-once" and not crashes:
             crashes.append(worker)
             self.close_connection = True
+        elif self.path == "/new-connection" and hasattr(self, "was_used"):
+            self.close_connection = True
         elif self.path.startswith("/stream/"):
             self.wfile.write(f"HTTP/1.1 200 OK\r\nContent-Type: {self.path[8:]}\r\nTransfer-Encoding: chunked\r\n\r\n".encode())
             for _ in range(3):
@@ -23,6 +25,7 @@ class Replica(Application):
         elif ".js" in self.path:
             self.send(int(self.headers["Status"]), self.headers["Kind"], "its own" * 20_000)
         else:
+            self.was_used = True
             self.send(200, "application/json", json.dumps({"worker": worker, **self.headers}))
 
     do_POST = do_GET
@@ -51,6 +54,14 @@ def only_a_get_is_repeated_and_only_once():
     for method, path, status, count in [("GET", "/crash", 502, 2), ("POST", "/crash", 502, 1), ("GET", "/crash-once", 200, 1)]:
         crashes.clear()
         assert (get(path, method=method).status, len(crashes), len(set(crashes))) == (status, count, count), (method, path, crashes)
+
+
+def a_repeated_get_takes_no_other_idle_connection():
+    connection = http.client.HTTPConnection("shop.example.com")
+    connection.sock = connect(WORKER)
+    for path in (["/"] * 9 + ["/new-connection"]) * 5:
+        connection.request("GET", path)
+        assert b"worker" in connection.getresponse().read()
 
 
 def headers_arrive():
@@ -115,8 +126,9 @@ def add_workers():
     config = Path("/etc/haproxy/public.cfg")
     # A busy machine must not matter.
     text = re.sub(r".*maxcompcpuusage.*\n", "", config.read_text())
+    pool = re.search(r"^ +server .* (pool-conn-name \S+)", text, re.M)[1]
     for backend, port, handler in [("route_shop", 30101, Replica), ("route_office", 30301, Replica), ("scripts", 10261, Keeper)]:
-        servers = "".join(f"    server {name} {address}:{port} inter 1h\n" for name, address in WORKERS.items())
+        servers = "".join(f"    server {name} {address}:{port} inter 1h {pool}\n" for name, address in WORKERS.items())
         text = re.sub(rf"\nbackend {backend}\n(.+\n)+", lambda found: found[0] + servers, text)
         for address in WORKERS.values():
             threading.Thread(target=Server((address, port), handler).serve_forever, daemon=True).start()
@@ -128,6 +140,7 @@ if __name__ == "__main__":
     add_workers()
     haproxy, log = begin()
     only_a_get_is_repeated_and_only_once()
+    a_repeated_get_takes_no_other_idle_connection()
     headers_arrive()
     a_missing_script_comes_from_the_worker_that_kept_it()
     text_is_compressed_and_no_stream_waits()
