@@ -85,9 +85,6 @@ struct Config<'a> {
     memory: Memory,
     vacuum: Vacuum,
     peers: Vec<String>,
-    /// The sites' prefixes, from which members may replicate. A list of addresses would lock out a
-    /// new member: the others get its address only after it has become healthy.
-    prefixes: Vec<String>,
     nodes: Vec<String>,
     workers: Vec<String>,
     app: &'a str,
@@ -392,7 +389,6 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         memory,
         vacuum: Vacuum::of(options, node, memory.maintenance_work_mib),
         peers: addresses(NAME),
-        prefixes: context.fleet.sites.values().map(|it| it.private_prefix.to_string()).collect(),
         nodes: context.fleet.nodes.values().map(|node| node.address.to_string()).collect(),
         workers: addresses(components::POOLER),
         app: APP,

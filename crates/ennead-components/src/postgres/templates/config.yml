@@ -164,9 +164,8 @@ postgresql:
     # The roles with which ennead acts as the owner of a database. Each has an account of the same name.
     - local all /^as- peer
     - host all postgres,/^as- all reject
-{%- for prefix in prefixes %}
-    - hostssl replication replicator {{ prefix }} cert map=members
-{%- endfor %}
+    # Only the certificate counts: the others learn a new member's address, and its site, once it is healthy.
+    - hostssl replication replicator all cert map=members
 {%- for peer in peers %}
     - hostssl all rewind {{ peer }}/32 cert map=members
 {%- endfor %}
