@@ -258,16 +258,19 @@ pub enum CloudAction {
         ttl_s: u32,
     },
     /// If the server holds the floating IP, resolvers no longer direct users to it: the address is
-    /// removed from the DNS name, and cached answers have expired. A name's last address is never
-    /// removed.
+    /// removed from the DNS name, and cached answers have expired. A name's last address is
+    /// replaced by the substitutes, or else stays.
     WithdrawAddress {
         address: NamedAddress,
+        /// The floating IPs of the other sites, if the name normally has only this one.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        substitutes: Vec<String>,
         /// The server's name.
         server: String,
         /// Seconds until the name servers have the change, plus the name's TTL.
         wait_s: u32,
     },
-    /// A name points to a floating IP again, once a server holds it.
+    /// A name points to a floating IP again, once a server in its home location holds it.
     AnnounceAddress {
         address: NamedAddress,
         /// The name of a server that must have given the floating IP up by then.
@@ -403,7 +406,7 @@ impl CloudAction {
             Self::SetRecordsTtl { zone, name, ttl_s } => {
                 format!("set the TTL of {name} in zone {zone} to {ttl_s} s")
             }
-            Self::WithdrawAddress { address, server, wait_s } => format!(
+            Self::WithdrawAddress { address, server, wait_s, .. } => format!(
                 "if {server} holds {}, take it out of DNS and wait {wait_s} s",
                 address.floating_ip
             ),

@@ -2,13 +2,14 @@
 //! One of the site's nodes with the entry's component holds it. A DNS name points to all of the
 //! entry's floating IPs.
 //!
-//! A floating IP cannot leave its network zone, and ennead keeps it in its site. If a site is lost,
-//! the DNS name directs users to the others.
+//! A floating IP stays in its site while that can serve. Otherwise, a standby in another site takes
+//! it. It cannot leave its network zone, so the DNS name also directs users to the other sites.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::components::{KEEPALIVED, KUBELET};
 use crate::fleet::{Fleet, Node};
 use crate::names::{ComponentName, EntryName, NodeName, SiteName, VolumeName};
 
@@ -22,6 +23,8 @@ pub const TTL_S_AWAITED_MAX: u32 = 600;
 /// Seconds that a change may take to reach a zone's name servers after its action has ended.
 /// Not measured. Source: the cloud's DNS module for Caddy tells its users to wait this long.
 pub const DNS_DELAY_S: u32 = 30;
+/// Seconds for which a silent load balancer keeps its site's address from standbys in other sites.
+pub const ROSTER_LEASE_S: u32 = 5;
 /// Sizes of volumes in GB. Source: the cloud's documentation of `POST /volumes`.
 pub const VOLUME_GB: std::ops::RangeInclusive<u32> = 10..=10_240;
 /// Maximum number of volumes of a server. Source: the cloud's documentation of servers.
@@ -37,6 +40,9 @@ pub struct Entry {
     pub sites: BTreeSet<SiteName>,
     /// The DNS name that points to all its addresses.
     pub dns: Option<EntryDns>,
+    /// Whether the name points to other sites only while the home site cannot serve.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub prefer_home: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,6 +106,30 @@ impl Fleet {
         site: &'a SiteName,
     ) -> impl Iterator<Item = &'a Node> + 'a {
         self.running(&entry.component).filter(move |node| node.site == *site)
+    }
+
+    /// Returns the nodes of other sites that take a site's floating IP if none of its holders can
+    /// serve. They are in its network zone, and have the cloud's token, because they run no pods.
+    pub fn standbys<'a>(
+        &'a self,
+        entry: &'a Entry,
+        site: &'a SiteName,
+    ) -> impl Iterator<Item = &'a Node> + 'a {
+        let zone = |site: &SiteName| self.sites.get(site).map(|it| &it.network_zone);
+        self.running(&entry.component).filter(move |node| {
+            node.site != *site
+                && zone(&node.site) == zone(site)
+                && node.components.contains(KEEPALIVED)
+                && !node.components.contains(KUBELET)
+        })
+    }
+
+    /// Returns the only site that an entry's name points to while all is well; `None` if it points
+    /// to all.
+    pub fn preferred_site<'a>(&'a self, entry: &Entry) -> Option<&'a SiteName> {
+        let home = &self.home.as_ref()?.site;
+        let has_choice = entry.dns.is_some() && entry.sites.len() > 1;
+        (entry.prefer_home && has_choice && entry.sites.contains(home)).then_some(home)
     }
 }
 

@@ -25,6 +25,7 @@ pub(crate) fn read_entries(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap
         let component = read_component(&table);
         let sites = component.as_ref().map(|component| read_sites(&table, fleet, component));
         let dns = read_dns(&table);
+        let prefer_home = table.boolean("prefer_home").unwrap_or(false);
         table.know("sites");
         table.finish();
 
@@ -37,7 +38,7 @@ pub(crate) fn read_entries(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap
         }
 
         if let (Some(name), Some(component), Some(sites)) = (entry_name, component, sites) {
-            entries.insert(name.clone(), Entry { name, component, sites, dns });
+            entries.insert(name.clone(), Entry { name, component, sites, dns, prefer_home });
         }
     }
     entries

@@ -17,13 +17,13 @@ pub use availability::{PROBE_PASSWORD_PATH, PROBED_PATH, probed_routes};
 pub use limits::Limits;
 pub use observe::serves;
 pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
-pub(crate) use public::PUBLIC_UNIT;
+pub use public::PUBLIC_UNIT;
 pub use spec::Options;
+pub(crate) use web::PODS_PATH;
 pub use web::{
-    NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, REPORT_MAP, THUMBPRINT_PATH, backends, entries,
-    public_names, route_ports,
+    NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, PUBLIC_STATUS_PORT, REPORT_MAP, THUMBPRINT_PATH,
+    backends, entries, public_names, route_ports,
 };
-pub(crate) use web::{PODS_PATH, PUBLIC_STATUS_PORT};
 
 use ennead_model::{ComponentName, components};
 

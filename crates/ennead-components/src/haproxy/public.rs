@@ -9,7 +9,8 @@ use crate::bypass::{self, Settings, Worker};
 use crate::render::render;
 use crate::{Context, Declaration, Disruption, Endpoint, Priority, supabase};
 
-pub(crate) const PUBLIC_UNIT: &str = "haproxy-public.service";
+/// The unit of the HAProxy that faces the internet.
+pub const PUBLIC_UNIT: &str = "haproxy-public.service";
 const BYPASS_UNIT: &str = "ennead-bypass-requests.service";
 const UNIT_PATH: &str = "/etc/systemd/system/haproxy-public.service";
 const CONFIG_PATH: &str = "/etc/haproxy/public.cfg";

@@ -23,7 +23,7 @@ pub(super) const USER: &str = "haproxy-public";
 /// Its runtime socket.
 pub const PUBLIC_SOCKET: &str = "/run/haproxy-public/admin.sock";
 /// Its port for health checks and metrics, on loopback.
-pub(crate) const PUBLIC_STATUS_PORT: u16 = 7001;
+pub const PUBLIC_STATUS_PORT: u16 = 7001;
 pub(super) const TLS_DIRECTORY: &str = "/etc/haproxy/public";
 pub(super) const WAIT_PATH: &str = "/etc/haproxy/wait.lua";
 pub(super) const SCRIPTS_PATH: &str = "/etc/haproxy/scripts.lua";
@@ -132,12 +132,13 @@ struct Page<'a> {
     text: &'a str,
 }
 
-/// Returns the entries whose floating IPs a node can hold.
+/// Returns the entries whose floating IPs a node can hold, in its own site or as a standby.
 pub fn entries<'a>(fleet: &'a Fleet, node: &'a Node) -> impl Iterator<Item = &'a Entry> {
     let is_here = |entry: &&Entry| {
+        let mut standbys = entry.sites.iter().flat_map(|site| fleet.standbys(entry, site));
         entry.component == *NAME
             && node.components.contains(NAME)
-            && entry.sites.contains(&node.site)
+            && (entry.sites.contains(&node.site) || standbys.any(|it| it.name == node.name))
     };
     fleet.entries.values().filter(is_here)
 }

@@ -1,6 +1,6 @@
 //! Checks that load balancers can hold the addresses of entries.
 
-use ennead_model::{Finding, Node};
+use ennead_model::{Finding, Node, components};
 
 use super::NAME;
 use crate::cloud_token::holds_token;
@@ -18,7 +18,19 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         .filter(|node| is_entry(node) && !runs(node))
         .map(|node| node.name.as_str())
         .collect();
-    if !without.is_empty() {
+    for entry in fleet.entries.values().filter(|entry| entry.component == *components::HAPROXY) {
+        for site in
+            entry.sites.iter().filter(|site| !fleet.holders(entry, site).any(|it| runs(&it)))
+        {
+            let what = format!(
+                "no load balancer in site {site} runs keepalived, so its address would never answer"
+            );
+            let place = format!("entries.{}", entry.name);
+            let finding = Finding::error("entry-without-keepalived", place, what);
+            findings.push(finding.hint("list keepalived beside haproxy"));
+        }
+    }
+    if findings.is_empty() && !without.is_empty() {
         let what = format!("{} cannot take over the address of the entry", without.join(", "));
         findings.push(
             Finding::warning("entry-without-keepalived", "entries", what)
@@ -35,10 +47,13 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 
     for node in fleet.running(NAME).filter(|node| !is_entry(node)) {
         let what = format!("{} runs keepalived, but has no floating IP to hold", node.name);
-        findings.push(
-            Finding::error("keepalived-without-entry", format!("nodes.{}", node.name), what)
-                .hint("add [entries.public] with component = \"haproxy\", or remove keepalived"),
-        );
+        let hint = if fleet.entries.is_empty() {
+            "add [entries.public] with component = \"haproxy\", or remove keepalived"
+        } else {
+            "list haproxy there and its site in the entry's `sites`, or remove keepalived"
+        };
+        let place = format!("nodes.{}", node.name);
+        findings.push(Finding::error("keepalived-without-entry", place, what).hint(hint));
     }
     findings
 }

@@ -24,6 +24,9 @@ pub(super) struct Status {
     /// Why this node cannot serve users well.
     #[serde(skip_serializing_if = "Option::is_none")]
     fault: Option<String>,
+    /// The addresses of other sites that this node holds as a standby.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    borrowed: Vec<String>,
     /// The remaining fraction of the lifetime of each name's certificate.
     life_left: BTreeMap<String, f64>,
     /// Why the certificates of these names could not be ordered.
@@ -51,7 +54,10 @@ impl InstanceStatus for Status {
         let failed =
             failed.map(|(name, why)| format!("no new public certificate for {name}: {why}"));
         let unfit = |why| format!("{node} cannot serve users well: {why}; check its networks");
-        self.fault.iter().map(unfit).chain(failed).collect()
+        let borrowed = self.borrowed.iter().map(|address| {
+            format!("{node} holds {address}, another site's address, until that site serves again")
+        });
+        self.fault.iter().map(unfit).chain(borrowed).chain(failed).collect()
     }
 
     fn metrics(&self, to: &mut Metrics) {

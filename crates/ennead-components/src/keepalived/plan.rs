@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Condition, Entry, Node, OnChange, Ref, RefKind};
+use ennead_model::{Condition, Entry, Node, OnChange, Ref, RefKind, SiteName};
 
 use super::NAME;
 use super::apply::OUT_OF_USE;
@@ -56,6 +56,23 @@ struct Address {
     id: Ref,
 }
 
+impl Address {
+    fn of(entry: &Entry, site: &SiteName) -> Self {
+        let name = format!("{}/{site}", entry.name);
+        Self {
+            ip: Ref::new(RefKind::FloatingIp, &name),
+            id: Ref::new(RefKind::FloatingIpId, &name),
+        }
+    }
+}
+
+/// An entry's DNS record.
+struct Record<'a> {
+    name: &'a str,
+    addresses: Vec<Ref>,
+    preferred: Option<Ref>,
+}
+
 /// A load balancer without the cloud's token.
 struct Client<'a> {
     node: &'a str,
@@ -99,11 +116,13 @@ struct Config<'a> {
     ca: &'a str,
     client: Purpose<'a>,
     addresses: Vec<Address>,
+    has_standbys: bool,
+    standby_for: Vec<Address>,
     peers: &'a [Peer],
     proxies: Vec<String>,
     listen: Option<String>,
     clients: Vec<Client<'a>>,
-    records: Vec<(&'a str, Vec<Ref>)>,
+    records: Vec<Record<'a>>,
     dir: &'a str,
     socket: &'a str,
     options: &'a haproxy::Options,
@@ -190,22 +209,30 @@ fn clients<'a>(context: &'a Context<'_>) -> Vec<Client<'a>> {
     clients.map(client).collect()
 }
 
+/// Returns the addresses of the node's own site.
 fn addresses(context: &Context<'_>, node: &Node) -> Vec<Address> {
-    let address = |entry: &Entry| {
-        let name = format!("{}/{}", entry.name, node.site);
-        Address {
-            ip: Ref::new(RefKind::FloatingIp, &name),
-            id: Ref::new(RefKind::FloatingIpId, &name),
+    let entries = haproxy::entries(context.fleet, node).filter(|it| it.sites.contains(&node.site));
+    entries.map(|entry| Address::of(entry, &node.site)).collect()
+}
+
+/// Returns the addresses of other sites that the node can take.
+fn standby_for(context: &Context<'_>, node: &Node) -> Vec<Address> {
+    let mut addresses = Vec::new();
+    for entry in haproxy::entries(context.fleet, node) {
+        for site in &entry.sites {
+            if context.fleet.standbys(entry, site).any(|it| it.name == node.name) {
+                addresses.push(Address::of(entry, site));
+            }
         }
-    };
-    haproxy::entries(context.fleet, node).map(address).collect()
+    }
+    addresses
 }
 
 fn entries_json(context: &Context<'_>, node: &Node) -> String {
     let mut entries = Vec::new();
     for entry in haproxy::entries(context.fleet, node) {
-        let address = |site| Ref::new(RefKind::FloatingIp, format!("{}/{site}", entry.name));
-        let addresses: Vec<_> = entry.sites.iter().map(|site| address(site).to_string()).collect();
+        let addresses = entry.sites.iter().map(|site| Address::of(entry, site).ip.to_string());
+        let addresses: Vec<_> = addresses.collect();
         entries.push((entry.dns.as_ref().map(|dns| &dns.name), addresses));
     }
     format!("{}\n", serde_json::json!(entries))
@@ -249,9 +276,14 @@ fn elect(context: &Context<'_>, node: &Node, others: &[Peer], declaration: &mut 
 fn config<'a>(context: &'a Context<'_>, node: &'a Node, peers: &'a [Peer]) -> Config<'a> {
     let is_proxy = is_proxy(context, node);
     let record = |entry: &'a Entry| {
-        let address = |site| Ref::new(RefKind::FloatingIp, format!("{}/{site}", entry.name));
-        Some((entry.dns.as_ref()?.name.as_str(), entry.sites.iter().map(address).collect()))
+        Some(Record {
+            name: &entry.dns.as_ref()?.name,
+            addresses: entry.sites.iter().map(|site| Address::of(entry, site).ip).collect(),
+            preferred: context.fleet.preferred_site(entry).map(|site| Address::of(entry, site).ip),
+        })
     };
+    let has_standbys = haproxy::entries(context.fleet, node)
+        .any(|entry| context.fleet.standbys(entry, &node.site).next().is_some());
 
     Config {
         node: node.name.as_str(),
@@ -263,6 +295,8 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node, peers: &'a [Peer]) -> Co
         ca: CA_PATH,
         client: CLIENT,
         addresses: addresses(context, node),
+        has_standbys,
+        standby_for: standby_for(context, node),
         peers,
         proxies: proxies(context, node),
         listen: is_proxy.then(|| format!("{}:{PROXY_PORT}", node.address)),

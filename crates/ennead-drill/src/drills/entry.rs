@@ -24,6 +24,8 @@ use crate::{Drill, SITE_ENTRY_LOSS, Show, Summary};
 
 /// How often the DNS record is read. The cloud limits the number of requests.
 const RECORD_EVERY: Duration = Duration::from_millis(500);
+/// The limit in seconds if a standby takes the lost site's address, so that nobody waits for DNS.
+const STANDBY_LIMIT_S: u32 = 30;
 
 /// A loss, and how users should notice it.
 struct Loss<'a> {
@@ -67,9 +69,14 @@ fn plan<'a>(
         fleet.holders(entry, site).map(|node| node.name.clone()).collect()
     };
 
+    let has_standby = |entry: &Entry, at: &SiteName| fleet.standbys(entry, at).next().is_some();
     let fits = |entry: &Entry, at: &SiteName| {
         site.is_none_or(|site| site == at)
-            && if is_whole_site { entry.sites.len() > 1 } else { holders(entry, at).len() > 1 }
+            && if is_whole_site {
+                entry.sites.len() > 1 || has_standby(entry, at)
+            } else {
+                holders(entry, at).len() > 1
+            }
     };
     let places =
         fleet.entries.values().flat_map(|entry| entry.sites.iter().map(move |it| (entry, it)));
@@ -96,11 +103,19 @@ fn plan<'a>(
         has_majority(entry, site).map_err(|error| {
             refuse(&error.to_string(), "`ennead check --survive` shows what may be lost")
         })?;
+        let nodes = holders(entry, site);
+        if has_standby(entry, site) {
+            let is_default = drill.rto_limit_s == SITE_ENTRY_LOSS.rto_limit_s;
+            let rto_limit_s = if is_default { STANDBY_LIMIT_S } else { drill.rto_limit_s };
+            let drill = Drill { rto_limit_s, ..drill };
+            return Ok(Loss { drill, nodes, serving: vec![lost.ip], leaves: None });
+        }
+
         let others = entry.sites.iter().filter(|other| *other != site);
         let serving =
             others.map(|other| Ok(floating_ip(other)?.ip)).collect::<Result<_, CommandError>>()?;
-        let leaves = entry.dns.as_ref().map(|dns| (lost.ip, dns));
-        let nodes = holders(entry, site);
+        let is_named = fleet.preferred_site(entry).is_none_or(|preferred| preferred == site);
+        let leaves = entry.dns.as_ref().filter(|_| is_named).map(|dns| (lost.ip, dns));
         return Ok(Loss { drill, nodes, serving, leaves });
     }
 

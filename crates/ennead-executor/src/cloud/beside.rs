@@ -168,8 +168,8 @@ impl Scope<'_> {
                 let zone = self.zone_id(zone).await?;
                 client.ensure_rrset_ttl(zone, (name, ADDRESS), *ttl_s, owner).await?
             }
-            CloudAction::WithdrawAddress { address, server, wait_s } => {
-                self.withdraw_address(address, server, *wait_s).await?
+            CloudAction::WithdrawAddress { address, substitutes, server, wait_s } => {
+                self.withdraw_address(address, substitutes, server, *wait_s).await?
             }
             CloudAction::AnnounceAddress { address, moved_from } => {
                 self.announce_address(address, moved_from.as_deref()).await?

@@ -7,6 +7,7 @@ use ennead_hcloud::client::Change;
 use ennead_hcloud::types::ResourceRecord;
 use ennead_host::clock::pause_for;
 use ennead_model::cloud::NamedAddress;
+use ennead_model::inventory::LABEL_MAINTENANCE;
 
 use super::apply::{Cause, Scope};
 use super::observe_zones::ADDRESS;
@@ -22,6 +23,7 @@ impl Scope<'_> {
     pub(super) async fn withdraw_address(
         &self,
         address: &NamedAddress,
+        substitutes: &[String],
         server: &str,
         wait_s: u32,
     ) -> Result<bool, Cause> {
@@ -33,14 +35,23 @@ impl Scope<'_> {
         let (zone, records) = self.records(address).await?;
         let (matching, others): (Vec<_>, Vec<_>) =
             records.into_iter().partition(|record| record.value == floating_ip.ip);
+        let name = (address.name.as_str(), ADDRESS);
         if others.is_empty() {
-            return Ok(false);
-        }
-
-        if !matching.is_empty() {
-            self.client
-                .change_records(zone, (&address.name, ADDRESS), Change::Remove, &matching)
-                .await?;
+            let mut records = Vec::new();
+            for substitute in substitutes {
+                let substitute = self.floating_ip(substitute).await?;
+                let Some(holder) = substitute.server else { continue };
+                let holder = self.client.server(holder).await?;
+                if holder.status == "running" && !holder.labels.contains_key(LABEL_MAINTENANCE) {
+                    records.push(ResourceRecord { value: substitute.ip, comment: String::new() });
+                }
+            }
+            if records.is_empty() {
+                return Ok(false);
+            }
+            self.client.change_records(zone, name, Change::Set, &records).await?;
+        } else if !matching.is_empty() {
+            self.client.change_records(zone, name, Change::Remove, &matching).await?;
         }
 
         // Resolvers cannot be asked what they have cached. Wait even if the record is already gone:
@@ -62,8 +73,12 @@ impl Scope<'_> {
         };
         let value = loop {
             let floating_ip = self.floating_ip(&address.floating_ip).await?;
-            if floating_ip.server.is_some() && floating_ip.server != former {
-                break floating_ip.ip;
+            if let Some(holder) = floating_ip.server.filter(|it| Some(*it) != former) {
+                // A standby in another site is about to lose the address again.
+                let holder = self.client.server(holder).await?;
+                if holder.location.name == floating_ip.home_location.name {
+                    break floating_ip.ip;
+                }
             }
             pause_for(PAUSE).await;
         };

@@ -16,6 +16,7 @@ use super::cloud::Cloud;
 use super::config::{Address, Config};
 use super::fitness::Fitness;
 use super::probe::answers;
+use super::standby::Zone;
 use super::status::Board;
 use super::watch::Watch;
 use crate::problem::chain;
@@ -24,13 +25,13 @@ use crate::problem::chain;
 const STATE_EVERY: Duration = Duration::from_millis(100);
 /// How often a master checks in the cloud which servers have the addresses. Each address takes 360
 /// of the 3600 requests allowed per hour.
-const MASTER_EVERY: Duration = Duration::from_secs(10);
+pub(super) const MASTER_EVERY: Duration = Duration::from_secs(10);
 /// How often a backup checks the same.
 const BACKUP_EVERY: Duration = Duration::from_secs(30);
 /// Pause after a master's failed check.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Timeout for checking all addresses and moving them if necessary.
-const CHECK_MAX: Duration = Duration::from_mins(2);
+pub(super) const CHECK_MAX: Duration = Duration::from_mins(2);
 
 /// Number of consecutive checks without an answer from the address's holder, after which a backup
 /// takes the address itself.
@@ -45,6 +46,11 @@ enum Holder {
     Other,
     /// Another load balancer that is a master too, because the private network is cut.
     Rival,
+    /// A standby in another site, from which this node may not take the address now.
+    Standby,
+    /// No server, although a standby may be taking it, with the number of consecutive checks that
+    /// found this.
+    Unassigned(u32),
     /// No load balancer, or one that does not answer or has given up, with the number of
     /// consecutive checks that found this.
     Silent(u32),
@@ -55,16 +61,17 @@ fn should_take(is_master: bool, holder: Holder) -> bool {
     match holder {
         // Two masters would keep taking the address from each other. The one that is cut off
         // yields by itself.
-        Holder::Own | Holder::Rival => false,
+        Holder::Own | Holder::Rival | Holder::Standby => false,
         // The address follows the master, because only the master's death is noticed at once.
         Holder::Other => is_master,
+        Holder::Unassigned(checks) => checks >= SILENT_MAX,
         // The master takes it, if there is one.
         Holder::Silent(checks) => is_master || checks >= SILENT_MAX,
     }
 }
 
 /// Keeps the addresses on a working load balancer. Never returns.
-pub(super) async fn keep(config: &Config, watch: &Watch<'_>, board: &Board) {
+pub(super) async fn keep(config: &Config, watch: &Watch<'_>, zone: &Zone<'_>, board: &Board) {
     let (mut was_master, mut was_unopposed) = (false, false);
     let mut in_role = Stopwatch::start();
     let mut silent = vec![0; config.addresses.len()];
@@ -74,7 +81,7 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, board: &Board) {
         let is_master = is_elected(config) && !watch.judge().yields();
         if is_master != was_master {
             tracing::info!(node = %config.node, is_master, "Keepalived changed this node's role");
-            board.change(|status| status.is_master = is_master);
+            board.change(|status| status.is_master = is_master && !config.addresses.is_empty());
             in_role = Stopwatch::start();
         }
 
@@ -86,7 +93,8 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, board: &Board) {
 
         if is_promoted || last_check.elapsed() >= interval {
             let master_since = is_master.then_some(in_role);
-            let round = check_addresses(config, watch, master_since, is_promoted, &mut silent);
+            let round =
+                check_addresses(config, watch, zone, master_since, is_promoted, &mut silent);
             let result = board.round("the floating IP", CHECK_MAX, round).await;
             interval = match (is_master, result) {
                 (true, Some(())) => MASTER_EVERY,
@@ -108,7 +116,7 @@ pub(super) fn is_elected(config: &Config) -> bool {
 /// Returns whether this node has an address, in which case a packet to that address also has it as
 /// its source. (A successful `bind` would prove nothing, because nodes allow binding to any
 /// address.)
-fn is_here(address: Ipv4Addr) -> bool {
+pub(super) fn is_here(address: Ipv4Addr) -> bool {
     source_for(address) == Some(address)
 }
 
@@ -138,6 +146,7 @@ fn source_for(address: Ipv4Addr) -> Option<Ipv4Addr> {
 async fn check_addresses(
     config: &Config,
     watch: &Watch<'_>,
+    zone: &Zone<'_>,
     master_since: Option<Stopwatch>,
     is_promoted: bool,
     silent: &mut [u32],
@@ -147,12 +156,15 @@ async fn check_addresses(
         configure(config, address.ip).await?;
 
         // A new master without a rival takes the address without checking first, to save time.
-        let holder = if is_promoted {
+        let holder = if is_promoted && !config.has_standbys {
             Holder::Other
         } else {
             let server = cloud.holder(address.id).await?;
             let master_for = master_since.map_or(Duration::MAX, |it| it.elapsed());
-            holder(config, watch, address, server, master_for).unwrap_or(Holder::Silent(silent + 1))
+            match holder(config, watch, zone, address, server, master_for) {
+                Some(Holder::Standby) if server.is_none() => Holder::Unassigned(silent + 1),
+                found => found.unwrap_or(Holder::Silent(silent + 1)),
+            }
         };
 
         // The cloud may have taken long to answer.
@@ -166,20 +178,32 @@ async fn check_addresses(
     let checks = join_all(checks).await;
 
     for (silent, check) in silent.iter_mut().zip(&checks) {
-        *silent = if matches!(check, Ok(Holder::Silent(_))) { *silent + 1 } else { 0 };
+        *silent = if matches!(check, Ok(Holder::Silent(_) | Holder::Unassigned(_))) {
+            *silent + 1
+        } else {
+            0
+        };
     }
     checks.into_iter().try_for_each(|it| it.map(drop))
 }
 
 /// Adds an address to the public interface if a network change removed it. All candidates have it,
 /// so that a move only changes the cloud's routing.
-async fn configure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
+pub(super) async fn configure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
     if is_here(address) {
         return Ok(());
     }
 
+    change_interface(config, "replace", address).await
+}
+
+pub(super) async fn unconfigure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
+    change_interface(config, "delete", address).await
+}
+
+async fn change_interface(config: &Config, verb: &str, address: Ipv4Addr) -> Result<(), String> {
     let prefix = format!("{address}/32");
-    let command = ["address", "replace", &prefix, "dev", &config.interface];
+    let command = ["address", verb, &prefix, "dev", &config.interface];
     let command = Command::new("ip").args(command);
     LocalHost::new("this node").run_ok(&command).await.map(drop).map_err(|error| chain(&error))
 }
@@ -188,6 +212,7 @@ async fn configure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
 fn holder(
     config: &Config,
     watch: &Watch<'_>,
+    zone: &Zone<'_>,
     address: &Address,
     server: Option<u64>,
     master_for: Duration,
@@ -199,6 +224,9 @@ fn holder(
 
     let peer = config.peers.iter().find(|peer| Some(peer.server) == server);
     note_way(address.ip, peer.map(|peer| peer.public));
+    if peer.is_none() && !zone.may_take_back(address.ip) {
+        return Some(Holder::Standby);
+    }
 
     let Some((report, age)) = watch.report_of(peer?) else {
         // A node that hears nobody must not keep taking the address from one that serves.
@@ -210,7 +238,7 @@ fn holder(
     (!report.fitness.yields_to(watch.judge().fitness)).then_some(Holder::Other)
 }
 
-async fn take(config: &Config, cloud: &Cloud, address: &Address) -> Result<(), String> {
+pub(super) async fn take(config: &Config, cloud: &Cloud, address: &Address) -> Result<(), String> {
     let watch = Stopwatch::start();
     if cloud.take(address.id, config.server).await? {
         let took_ms = watch.elapsed().as_millis();

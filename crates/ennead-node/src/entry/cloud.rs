@@ -12,6 +12,8 @@ use crate::problem::chain;
 
 /// Timeout for a request to another load balancer, which has to wait for the cloud's action.
 const PROXY_MAX: Duration = Duration::from_secs(30);
+/// How long a dead one delays the request to the next.
+const PROXY_CONNECT_MAX: Duration = Duration::from_secs(1);
 
 /// Timeout for the cloud's action that changes a DNS record. Source: the ACME client lego.
 const RECORD_ACTION_MAX: Duration = Duration::from_mins(1);
@@ -42,7 +44,8 @@ impl Cloud {
         if config.proxies.is_empty() {
             return Ok(Self::Direct(client(config, PROXY_MAX)?));
         }
-        let http = super::tls_files(&config.etcd)?.http(PROXY_MAX)?;
+        // The client allows a third of its timeout for connecting.
+        let http = super::tls_files(&config.etcd)?.http(PROXY_CONNECT_MAX * 3)?;
         Ok(Self::Proxied { http, proxies: config.proxies.clone() })
     }
 
@@ -75,8 +78,8 @@ impl Cloud {
 
         let mut problems = Vec::new();
         for proxy in proxies {
-            let sent = http.request(method.clone(), format!("{proxy}/addresses/{address}")).send();
-            match sent.await {
+            let request = http.request(method.clone(), format!("{proxy}/addresses/{address}"));
+            match request.timeout(PROXY_MAX).send().await {
                 Ok(answer) if answer.status().is_success() => {
                     return answer.json().await.map_err(|error| chain(&error));
                 }

@@ -40,6 +40,12 @@ pub(super) struct Config {
     /// The site's floating IPs.
     #[serde(default)]
     pub(super) addresses: Vec<Address>,
+    /// Whether load balancers of other sites take them if this site cannot serve.
+    #[serde(default)]
+    pub(super) has_standbys: bool,
+    /// The floating IPs of other sites for which this node does the same.
+    #[serde(default)]
+    pub(super) standby_for: Vec<Address>,
     /// The site's other load balancers.
     #[serde(default)]
     pub(super) peers: Vec<Peer>,
@@ -68,6 +74,8 @@ pub(super) struct Record {
     pub(super) name: String,
     /// The entry's floating IPs in all sites.
     pub(super) addresses: Vec<Ipv4Addr>,
+    /// The only one that the record has while it works.
+    pub(super) preferred: Option<Ipv4Addr>,
 }
 
 /// Settings for ordering and installing certificates.

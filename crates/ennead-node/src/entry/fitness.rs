@@ -31,7 +31,7 @@ pub(super) enum Fitness {
     Recovering,
     /// Its network is bad, but it reaches etcd's majority or a primary.
     Impaired,
-    /// It reaches neither.
+    /// It reaches neither, or not the primary that others in its network zone reach.
     Isolated,
     /// It reaches nothing through its public interface.
     Offline,
@@ -56,7 +56,7 @@ impl Fitness {
     pub(super) fn fault(self) -> Option<&'static str> {
         match self {
             Self::Impaired => Some("its network loses packets, or is partly cut"),
-            Self::Isolated => Some("it reaches neither etcd's majority nor a primary"),
+            Self::Isolated => Some("it is cut off from the database's primary"),
             Self::Offline => Some("it reaches nothing through its public interface"),
             Self::Good | Self::Recovering | Self::Unknown => None,
         }

@@ -5,6 +5,7 @@
 //! address.rs      Keepalived's master holds the site's floating IPs        each site
 //! watch.rs        yields or closes if it cannot serve; fitness.rs decides  each load balancer
 //! probe.rs        tells the others, and asks them
+//! standby.rs      holds the address of a lost site; roster.rs decides      each network zone
 //! leader.rs       one load balancer leads                                  whole platform
 //! records.rs      the leader keeps lost sites out of DNS; sites.rs decides
 //! cloud.rs        moves floating IPs, with a token or through proxy.rs     each load balancer
@@ -28,7 +29,9 @@ mod name_servers;
 mod probe;
 mod proxy;
 mod records;
+mod roster;
 mod sites;
+mod standby;
 mod status;
 mod watch;
 
@@ -52,6 +55,7 @@ use certificate::Certificates;
 use config::{Config, EtcdConfig};
 use leader::Election;
 use records::Records;
+use standby::Zone;
 use status::Board;
 use watch::Watch;
 
@@ -98,12 +102,13 @@ pub enum EntryError {
 pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
     let (config, etcd) = load(path)?;
     let (board, leads) = (Board::new(), AtomicBool::new(false));
-    let watch = Watch::new(&config);
+    let (watch, zone) = (Watch::new(&config), Zone::new(&config));
     tokio::join!(
         Box::pin(watch.run(&etcd, &board)),
-        address::keep(&config, &watch, &board),
+        Box::pin(zone.run(&etcd, &watch, &board)),
+        address::keep(&config, &watch, &zone, &board),
         proxy::serve(&config),
-        lead(&config, &watch, Arc::clone(&etcd), &leads, &board),
+        lead(&config, &watch, &zone, Arc::clone(&etcd), &leads, &board),
         keep_certificate(&config, Arc::clone(&etcd), &leads, &board),
         board.publish(Utf8Path::new(STATUS_FILE)),
     );
@@ -153,6 +158,7 @@ fn tls_files(etcd: &EtcdConfig) -> Result<TlsFiles, String> {
 async fn lead(
     config: &Config,
     watch: &Watch<'_>,
+    zone: &Zone<'_>,
     etcd: Arc<Etcd>,
     leads: &AtomicBool,
     board: &Board,
@@ -182,7 +188,7 @@ async fn lead(
             records = Records::default();
         }
 
-        let update = async { if is_leader { records.round(config).await } else { Ok(()) } };
+        let update = async { if is_leader { records.round(config, zone).await } else { Ok(()) } };
         board.round("the DNS records", LEAD_MAX, update).await;
         pause_for(LEAD_EVERY).await;
     }

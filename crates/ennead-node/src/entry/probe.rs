@@ -4,8 +4,9 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_components::haproxy::{PUBLIC_SOCKET, REPORT_MAP};
+use ennead_components::haproxy::{PUBLIC_SOCKET, PUBLIC_STATUS_PORT, PUBLIC_UNIT, REPORT_MAP};
 use ennead_host::clock::now;
+use ennead_host::files;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -23,12 +24,35 @@ pub(super) async fn answers(address: Ipv4Addr) -> bool {
     probe(address).await.is_some()
 }
 
+/// Returns whether this node's HAProxy works. A flood makes it answer late, and would follow the
+/// address. But unlike a frozen HAProxy, a busy one uses CPU time.
+pub(super) async fn is_alive() -> bool {
+    const BUSY_US: u64 = 50_000;
+    let before = cpu_time_us();
+    // Unlike port 80, this one has connections of its own.
+    ask_http(Ipv4Addr::LOCALHOST, PUBLIC_STATUS_PORT, "/healthz").await.is_some()
+        || cpu_time_us().zip(before).is_some_and(|(after, before)| after > before + BUSY_US)
+}
+
+fn cpu_time_us() -> Option<u64> {
+    ["/sys/fs/cgroup/unified", "/sys/fs/cgroup"].into_iter().find_map(|root| {
+        let path = format!("{root}/system.slice/{PUBLIC_UNIT}/cpu.stat");
+        let text = files::read_text(path.as_str().into()).ok()??;
+        text.lines().next()?.strip_prefix("usage_usec ")?.parse().ok()
+    })
+}
+
 /// Returns the report from this address, which may be empty; `None` if HAProxy does not answer.
 pub(super) async fn probe(address: Ipv4Addr) -> Option<Report> {
+    // The path for the platform's own probes, which are not logged.
+    let answer = ask_http(address, 80, "/.well-known/ennead").await?;
+    Some(parse(&answer, now().as_second()).unwrap_or_default())
+}
+
+async fn ask_http(address: Ipv4Addr, port: u16, path: &str) -> Option<String> {
     let exchange = async {
-        let mut stream = TcpStream::connect((address, 80)).await?;
-        // The path for the platform's own probes, which are not logged.
-        stream.write_all(b"HEAD /.well-known/ennead HTTP/1.0\r\n\r\n").await?;
+        let mut stream = TcpStream::connect((address, port)).await?;
+        stream.write_all(format!("HEAD {path} HTTP/1.0\r\n\r\n").as_bytes()).await?;
         // The answer fits into one packet.
         let mut answer = vec![0; ANSWER_BYTES_MAX];
         let length = stream.read(&mut answer).await?;
@@ -36,7 +60,7 @@ pub(super) async fn probe(address: Ipv4Addr) -> Option<Report> {
     };
 
     let answer = timeout(ANSWER_MAX, exchange).await.ok()?.ok()?;
-    answer.starts_with("HTTP/").then(|| parse(&answer, now().as_second()).unwrap_or_default())
+    answer.starts_with("HTTP/").then_some(answer)
 }
 
 fn parse(answer: &str, now_s: i64) -> Option<Report> {

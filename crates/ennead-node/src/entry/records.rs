@@ -13,6 +13,7 @@ use ennead_model::inventory::LABEL_MAINTENANCE;
 use super::config::{Config, Record};
 use super::probe::probe;
 use super::sites::Sites;
+use super::standby;
 
 /// Number of checks between two reads of the records if nothing has changed: one minute.
 const READ_EVERY: u32 = 12;
@@ -27,7 +28,11 @@ pub(super) struct Records {
 
 impl Records {
     /// Checks each site once, and corrects the records if necessary.
-    pub(super) async fn round(&mut self, config: &Config) -> Result<(), String> {
+    pub(super) async fn round(
+        &mut self,
+        config: &Config,
+        zone: &standby::Zone<'_>,
+    ) -> Result<(), String> {
         let own: BTreeSet<Ipv4Addr> = config.addresses.iter().map(|it| it.ip).collect();
         let all: BTreeSet<Ipv4Addr> =
             config.records.iter().flat_map(|record| record.addresses.iter().copied()).collect();
@@ -37,8 +42,13 @@ impl Records {
             let is_own = own.contains(&address);
             async move { (address, is_own || probe(address).await.is_some_and(|it| !it.is_closed)) }
         });
+        let checks = futures::future::join_all(checks).await;
 
-        for (address, answered) in futures::future::join_all(checks).await {
+        // A standby serves the users who still have the address. If new users go elsewhere, its
+        // return to its own site disturbs nobody.
+        let has_choice = checks.iter().any(|(it, answered)| *answered && !zone.is_stranded(*it));
+        for (address, answered) in checks {
+            let answered = answered && !(has_choice && zone.is_stranded(address));
             if self.sites.note(address, answered) {
                 tracing::info!(%address, answered, "a site's state has changed");
                 self.until_read = 0;
@@ -64,14 +74,14 @@ impl Records {
         let Some(rrset) = client.rrset(zone.id, name, "A").await? else { return Ok(()) };
         let current = rrset.records.iter().filter_map(|it| it.value.parse().ok()).collect();
 
-        let mut wanted = self.sites.wanted(&current, &BTreeSet::new());
-        if !wanted.is_subset(&current) {
+        let mut wanted = self.sites.wanted(record, &current, &BTreeSet::new());
+        if wanted != current {
             // Read after the record, because an operation labels the holder before it withdraws the
             // address.
             let floating_ips = client.floating_ips("").await?;
             let withdrawn = held_out_of_use(client, &floating_ips).await?;
             let rented = floating_ips.iter().filter_map(|it| it.ip.parse().ok()).collect();
-            wanted = self.sites.among(&rented).wanted(&current, &withdrawn);
+            wanted = self.sites.among(&rented).wanted(record, &current, &withdrawn);
         }
 
         if wanted == current {

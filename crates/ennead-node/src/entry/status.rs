@@ -2,6 +2,7 @@
 //! it.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -35,6 +36,9 @@ pub struct Status {
     pub(super) is_master: bool,
     /// Why this node cannot serve users well.
     pub(super) fault: Option<String>,
+    /// The addresses of other sites that this node holds as a standby.
+    #[serde(default)]
+    pub(super) borrowed: Vec<Ipv4Addr>,
     /// Tasks that fail, and since when.
     #[serde(default)]
     pub(super) failures: BTreeMap<String, Failure>,
@@ -102,6 +106,7 @@ impl Board {
             at: now(),
             is_master: false,
             fault: None,
+            borrowed: Vec::new(),
             failures: BTreeMap::new(),
             life_left: BTreeMap::new(),
             failed_orders: BTreeMap::new(),

@@ -17,7 +17,7 @@ use futures::future::join_all;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use super::address::{is_elected, is_in_network};
+use super::address::{is_elected, is_here, is_in_network};
 use super::config::{Config, Peer, Record};
 use super::fitness::{Fitness, HEARD_FOR, Judge, Report, count};
 use super::probe::{ANSWER_MAX, probe, publish};
@@ -50,6 +50,8 @@ struct State {
     /// The fault that the probes of etcd and the primary show.
     inside: Option<Fitness>,
     is_offline: bool,
+    /// Whether other load balancers in the network zone reach a primary that this one does not.
+    is_blind: bool,
     /// The addresses in whose favour DNS has dropped this site.
     preferred: BTreeSet<Ipv4Addr>,
     judge: Judge,
@@ -73,6 +75,10 @@ impl<'a> Watch<'a> {
         self.state().judge
     }
 
+    pub(super) fn note_blindness(&self, is_blind: bool) {
+        self.state().is_blind = is_blind;
+    }
+
     /// Returns a peer's last report and its age; `None` if it answers over neither network.
     pub(super) fn report_of(&self, peer: &Peer) -> Option<(Report, Duration)> {
         let private = self.heard(peer.private, HEARD_FOR);
@@ -85,8 +91,9 @@ impl<'a> Watch<'a> {
 
     /// Never returns.
     pub(super) async fn run(&self, etcd: &Etcd, board: &Board) {
-        let Config { peers, records, .. } = self.config;
+        let Config { peers, records, standby_for, .. } = self.config;
         let sites = records.iter().flat_map(|record| record.addresses.iter().copied());
+        let sites = sites.chain(standby_for.iter().map(|it| it.ip));
         let public: BTreeSet<Ipv4Addr> =
             sites.filter(|ip| !self.is_own(*ip)).chain(peers.iter().map(|it| it.public)).collect();
         let all = public.iter().copied().chain(peers.iter().map(|it| it.private));
@@ -140,8 +147,9 @@ impl<'a> Watch<'a> {
         }
         loop {
             // If no other load balancer answers, the cloud's API shows whose fault that is.
-            let is_online = others.iter().any(|it| self.heard(*it, ANSWER_MAX).is_some())
-                || connects(&self.config.cloud.endpoint).await;
+            let is_online =
+                others.iter().any(|it| self.heard(*it, ANSWER_MAX).is_some() && !is_here(*it))
+                    || connects(&self.config.cloud.endpoint).await;
             self.state().is_offline = !is_online;
             pause_for(ROUND_EVERY).await;
         }
@@ -161,7 +169,10 @@ impl<'a> Watch<'a> {
             let mut preferred = BTreeSet::new();
             for record in self.config.records.iter().filter(|_| steady >= STEADY_AFTER) {
                 let named = resolve(record).await;
-                if !named.iter().any(|ip| self.is_own(*ip)) {
+                // A record that prefers another site lacks this one anyway.
+                let is_dropped = record.preferred.is_none_or(|ip| self.is_own(ip))
+                    && !named.iter().any(|ip| self.is_own(*ip));
+                if is_dropped {
                     preferred.extend(named);
                 }
             }
@@ -205,7 +216,13 @@ impl<'a> Watch<'a> {
         let is_bad = bad_networks().contains(&self.config.node) || !is_in_network(self.config);
         let otherwise = if is_bad { Fitness::Impaired } else { Fitness::Good };
         let state = self.state();
-        if state.is_offline { Fitness::Offline } else { state.inside.unwrap_or(otherwise) }
+        if state.is_offline {
+            Fitness::Offline
+        } else if state.is_blind {
+            Fitness::Isolated
+        } else {
+            state.inside.unwrap_or(otherwise)
+        }
     }
 
     /// Returns this site's addresses whose users another site can serve.
@@ -232,7 +249,7 @@ impl<'a> Watch<'a> {
 }
 
 /// Returns whether the checks of the database's HAProxy find a primary.
-async fn sees_primary() -> bool {
+pub(super) async fn sees_primary() -> bool {
     // Lists all backends, because the name `write` would select the frontend.
     let statistics = ask(SOCKET.into(), "show stat -1 2 -1").await;
     let is_up = |line: &str| line.starts_with("write,BACKEND,") && line.contains(",UP,");

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ennead_components::Context;
 use ennead_model::entry::TTL_S_AWAITED_MAX;
 use ennead_model::names::NAME_BYTES_MAX;
-use ennead_model::{Entry, Finding};
+use ennead_model::{Entry, Finding, SiteName};
 
 use crate::plan::objects::{floating_ip_name, volume_name};
 
@@ -20,7 +20,8 @@ pub(super) fn check_entries(context: &Context<'_>) -> Vec<Finding> {
 fn check_entry(context: &Context<'_>, entry: &Entry) -> Vec<Finding> {
     let (name, component) = (&entry.name, &entry.component);
     let mut findings = Vec::new();
-    for site in &entry.sites {
+    let lacks_standby = |site: &&SiteName| context.fleet.standbys(entry, site).next().is_none();
+    for site in entry.sites.iter().filter(lacks_standby) {
         let holders: Vec<_> = context.fleet.holders(entry, site).collect();
         let [holder] = holders.as_slice() else { continue };
 
@@ -39,7 +40,8 @@ fn check_entry(context: &Context<'_>, entry: &Entry) -> Vec<Finding> {
         findings.push(finding.hint(hint));
     }
 
-    if entry.sites.len() > 1 && entry.dns.is_none() {
+    let needs_name = entry.sites.len() > 1 && entry.sites.iter().any(|site| lacks_standby(&site));
+    if needs_name && entry.dns.is_none() {
         let message = format!(
             "{name} has addresses in {} sites but no DNS name: if a site is lost, its users cannot connect",
             entry.sites.len()
@@ -49,12 +51,21 @@ fn check_entry(context: &Context<'_>, entry: &Entry) -> Vec<Finding> {
             .push(Finding::warning("entry-no-name", format!("entries.{name}"), message).hint(hint));
     }
 
-    findings.extend(gap_in_planned_work(entry));
+    if entry.prefer_home && context.fleet.preferred_site(entry).is_none() {
+        let message =
+            "has no effect: it needs a DNS name, and addresses in the home site and in another";
+        let finding =
+            Finding::warning("prefer-home", format!("entries.{name}.prefer_home"), message);
+        findings.push(finding.hint("remove the key, or change dns and sites"));
+    }
+
+    if !needs_name || entry.dns.is_some() {
+        findings.extend(gap_in_planned_work(entry));
+    }
     findings
 }
 
-/// Returns a note if users will notice when the holder of an address is taken out of use. An entry
-/// with several sites and no DNS name is skipped, because it already gets a warning.
+/// Returns a note if users will notice when the holder of an address is taken out of use.
 fn gap_in_planned_work(entry: &Entry) -> Option<Finding> {
     let name = &entry.name;
     let (cause, hint) = match &entry.dns {
@@ -67,7 +78,10 @@ fn gap_in_planned_work(entry: &Entry) -> Option<Finding> {
             "has a TTL that is too long to wait for",
             format!("set ttl_s to {TTL_S_AWAITED_MAX} or less"),
         ),
-        _ => return None,
+        Some(_) => return None,
+        None => {
+            ("has no DNS name", "with one, DNS sends users to another address first".to_owned())
+        }
     };
 
     let message = format!(

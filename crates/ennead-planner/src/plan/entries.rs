@@ -122,7 +122,10 @@ fn plan_name(input: &PlanInput<'_>, entry: &Entry, dns: &EntryDns, part: &mut Cl
     }
 
     let of_site = |site: &SiteName| floating_ip_name(platform, &entry.name, site);
-    let floating_ips: Vec<String> = entry.sites.iter().map(of_site).collect();
+    let floating_ips: Vec<String> = match input.fleet.preferred_site(entry) {
+        Some(site) => vec![of_site(site)],
+        None => entry.sites.iter().map(of_site).collect(),
+    };
     let creation_id = |name: &String| object_id("floating-ip", name);
     after.extend(part.planned(floating_ips.iter().map(creation_id).collect()));
     after.extend(part.planned(vec![aliases::deletion_id(&dns.name)]));

@@ -8,19 +8,27 @@
 use ennead_components::haproxy;
 use ennead_model::cloud::NamedAddress;
 use ennead_model::entry::DNS_DELAY_S;
-use ennead_model::{CloudAction, Entry, EntryName, Gate, Node, NodeName, components};
+use ennead_model::{CloudAction, Entry, Gate, Node, NodeName, components};
 
 use super::objects::floating_ip_name;
 use super::sequence::{Gates, HEALTHY_S, SHORT_S, Steps};
 
-impl Steps<'_> {
+impl<'a> Steps<'a> {
     /// Directs users away from the addresses that the node holds when the step runs.
     pub(super) fn withdraw_addresses(&mut self, node: &Node) {
+        let fleet = self.context.fleet;
         for (entry, address, ttl_s) in self.addresses(node) {
+            let mut substitutes = Vec::new();
+            if fleet.preferred_site(entry) == Some(&node.site) {
+                for site in entry.sites.iter().filter(|site| **site != node.site) {
+                    substitutes.push(floating_ip_name(&fleet.platform, &entry.name, site));
+                }
+            }
+
             let server = node.name.to_string();
             let wait_s = DNS_DELAY_S + ttl_s;
-            let action = CloudAction::WithdrawAddress { address, server, wait_s };
-            let what = format!("withdraw-address/{entry}");
+            let action = CloudAction::WithdrawAddress { address, substitutes, server, wait_s };
+            let what = format!("withdraw-address/{}", entry.name);
             self.in_cloud(node, &what, action, wait_s + SHORT_S);
         }
     }
@@ -29,6 +37,10 @@ impl Steps<'_> {
     /// once the node serves again.
     pub(super) fn announce_addresses(&mut self, node: &Node, moved_from: Option<&NodeName>) {
         for (entry, address, _) in self.addresses(node) {
+            if self.context.fleet.preferred_site(entry).is_some_and(|site| *site != node.site) {
+                continue;
+            }
+
             let mut gates = Gates::default();
             if moved_from.is_none()
                 && let Some(condition) = haproxy::COMPONENT.declare(&self.context, node).health
@@ -40,16 +52,16 @@ impl Steps<'_> {
 
             let moved_from = moved_from.map(ToString::to_string);
             let action = CloudAction::AnnounceAddress { address, moved_from };
-            let what = format!("announce-address/{entry}");
+            let what = format!("announce-address/{}", entry.name);
             self.in_cloud(node, &what, action, 2 * SHORT_S).after(gates);
         }
     }
 
     /// Returns the addresses that the node can hold and that can be withdrawn from DNS, each with
     /// its TTL in seconds.
-    fn addresses(&self, node: &Node) -> Vec<(EntryName, NamedAddress, u32)> {
+    fn addresses(&self, node: &Node) -> Vec<(&'a Entry, NamedAddress, u32)> {
         let (fleet, cloud) = (self.context.fleet, &self.input.inventory.cloud);
-        let address = |entry: &Entry| {
+        let address = |entry: &'a Entry| {
             let dns = entry.steering_dns()?;
             let floating_ip = floating_ip_name(&fleet.platform, &entry.name, &node.site);
             cloud.floating_ips.get(&floating_ip)?;
@@ -59,14 +71,17 @@ impl Steps<'_> {
                 let records = facts.records.get(&name).filter(|records| records.ours)?;
                 let (floating_ip, zone) = (floating_ip.clone(), zone.clone());
                 let ttl_s = records.ttl_s.unwrap_or(dns.ttl_s);
-                Some((entry.name.clone(), NamedAddress { floating_ip, zone, name }, ttl_s))
+                Some((entry, NamedAddress { floating_ip, zone, name }, ttl_s))
             })
         };
 
         // Only the daemon of `keepalived` moves addresses, and adds them to a name again after a
         // replacement.
-        let entries = haproxy::entries(fleet, node)
-            .filter(|_| node.components.contains(components::KEEPALIVED));
+        let entries = fleet.entries.values().filter(|entry| {
+            node.components.contains(&entry.component)
+                && node.components.contains(components::KEEPALIVED)
+                && entry.sites.contains(&node.site)
+        });
         entries.filter_map(address).collect()
     }
 }

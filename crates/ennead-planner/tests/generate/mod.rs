@@ -149,6 +149,11 @@ fn render_draft(draft: &Draft) -> String {
         let name = format!("n{index}-t{tier}-s{octet}");
         line(format_args!("[nodes.{name}]\nsite = \"s{octet}\"\ntier = \"t{tier}\""));
         line(format_args!("address = \"10.{octet}.0.{}\"", 10 + index));
+        let is_first_site = draft.nodes.first().is_some_and(|(_, first)| first == site);
+        let has_address = draft.entry.is_some_and(|(named, _)| !named || is_first_site);
+        if has_address && draft.tiers.get(*tier).is_some_and(|(_, all)| all.contains(&"haproxy")) {
+            line(format_args!("add = [\"keepalived\"]"));
+        }
         if odd_node == Some(index) {
             line(format_args!("backups = {}", backed_up_tier != Some(*tier)));
         }

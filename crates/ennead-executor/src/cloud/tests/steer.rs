@@ -15,7 +15,7 @@ fn address(floating_ip: &str) -> NamedAddress {
 
 fn withdraw(floating_ip: &str, server: &str) -> CloudAction {
     let (address, server) = (address(floating_ip), server.to_owned());
-    CloudAction::WithdrawAddress { address, server, wait_s: 0 }
+    CloudAction::WithdrawAddress { address, substitutes: Vec::new(), server, wait_s: 0 }
 }
 
 /// The servers `a` and `b` hold the floating IPs `of-a` and `of-b`, and one name points to both.
@@ -65,4 +65,22 @@ async fn only_the_holders_address_is_withdrawn_and_never_the_last_one() {
         let name = lab.client.rrset(zone, "app", "A").await.unwrap().unwrap();
         assert_eq!(name.records.len(), addresses, "{}", action.summary());
     }
+}
+
+#[tokio::test]
+async fn a_name_with_one_address_gets_the_substitutes() {
+    let lab = Bench::open().await;
+    lab.apply_all(&entry()).await;
+    lab.apply(&withdraw("of-b", "b")).await.unwrap();
+
+    let (address, substitutes) = (address("of-a"), vec!["of-b".to_owned()]);
+    let server = "a".to_owned();
+    lab.apply(&CloudAction::WithdrawAddress { address, substitutes, server, wait_s: 0 })
+        .await
+        .unwrap();
+
+    let zone = lab.client.zone_named(ZONE).await.unwrap().unwrap().id;
+    let records = lab.client.rrset(zone, "app", "A").await.unwrap().unwrap().records;
+    let of_b = lab.client.floating_ip_named("of-b").await.unwrap().unwrap();
+    assert_eq!(records.iter().map(|it| &it.value).collect::<Vec<_>>(), [&of_b.ip]);
 }
