@@ -6,7 +6,7 @@ use crate::action::secret_file;
 
 /// Returns whether a node may have the cloud's token, which can delete every server. Nodes with
 /// pods may not, because untrusted code could escape from its container.
-pub(crate) fn holds_token(node: &Node) -> bool {
+pub fn holds_token(node: &Node) -> bool {
     !node.components.contains(components::KUBELET)
 }
 

@@ -66,6 +66,7 @@ pub mod vpn;
 pub mod wal_archive;
 pub mod wireguard;
 
+pub use cloud_token::holds_token;
 pub use component::{Component, ComponentError, Context};
 pub use component_action::{ComponentAction, Subject};
 pub use declaration::{

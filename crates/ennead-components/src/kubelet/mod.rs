@@ -11,6 +11,7 @@ mod room;
 mod spec;
 
 pub(crate) use plan::{KUBELET, METRICS_PORT};
+pub use room::Room;
 pub use spec::Options;
 
 use ennead_model::{ComponentName, Node, Notice, components};

@@ -79,26 +79,47 @@ fn without_room_at_home<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<
     })
 }
 
-/// Places the largest replicas first, each on the worker with the most free memory. Returns the
-/// first application whose replica does not fit.
+/// Returns the first application with a replica that does not fit.
 fn place<'a>(
     context: &Context<'a>,
     workers: &[&Node],
     replicas: impl Fn(&App) -> u32,
 ) -> Option<&'a App> {
-    let room = |node: &&Node| (plan::pods_memory_mib(context, node), node.cores * 1000);
-    let mut free: Vec<(u32, u32)> = workers.iter().map(room).collect();
-    let mut apps: Vec<&App> = context.fleet.apps.values().collect();
-    apps.sort_by_key(|app| Reverse((app.memory_mib, app.cpu_millis)));
+    let free = workers.iter().map(|node| Room::of_worker(context, node)).collect();
+    let apps = context.fleet.apps.values();
+    Room::first_misfit(free, apps.map(|app| (Room::of_replica(app), replicas(app), app)).collect())
+}
 
-    for app in apps {
-        for _ in 0..replicas(app) {
-            let fits = |(memory, cpu): &&mut (u32, u32)| {
-                app.memory_mib <= *memory && app.cpu_millis <= *cpu
-            };
-            let Some((memory, cpu)) = free.iter_mut().filter(fits).max() else { return Some(app) };
-            (*memory, *cpu) = (*memory - app.memory_mib, *cpu - app.cpu_millis);
-        }
+/// What a worker has for pods, or what a replica needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Room {
+    memory_mib: u32,
+    cpu_millis: u32,
+}
+
+impl Room {
+    pub fn of_worker(context: &Context<'_>, node: &Node) -> Self {
+        Self { memory_mib: plan::pods_memory_mib(context, node), cpu_millis: node.cores * 1000 }
     }
-    None
+
+    pub fn of_replica(app: &App) -> Self {
+        Self { memory_mib: app.memory_mib, cpu_millis: app.cpu_millis }
+    }
+
+    /// Places the largest replicas first, each on the worker with the most free memory. `apps` has
+    /// the size and the number of each one's replicas. Returns the first that does not fit.
+    pub fn first_misfit<T>(mut free: Vec<Self>, mut apps: Vec<(Self, u32, T)>) -> Option<T> {
+        apps.sort_by_key(|(size, ..)| Reverse(*size));
+        for (size, replicas, app) in apps {
+            for _ in 0..replicas {
+                let fits = |it: &&mut Self| {
+                    size.memory_mib <= it.memory_mib && size.cpu_millis <= it.cpu_millis
+                };
+                let Some(worker) = free.iter_mut().filter(fits).max() else { return Some(app) };
+                worker.memory_mib -= size.memory_mib;
+                worker.cpu_millis -= size.cpu_millis;
+            }
+        }
+        None
+    }
 }

@@ -31,6 +31,7 @@ pub(crate) use access::{Login, program};
 pub use action::Action;
 pub use apply::{drain, uncordon};
 pub use observe::{Status, short_of_replicas};
+pub use placement::has_standby;
 pub use plan::{API_PORT, NODE_PORTS, SECRET};
 pub use spec::{Distribution, Options};
 

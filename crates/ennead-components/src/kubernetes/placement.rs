@@ -13,7 +13,7 @@ const SKEW_ANNOTATION: &str = "ennead/site-skew";
 
 /// Returns whether one of an application's replicas runs outside its home site, in case all others
 /// are lost.
-pub(crate) fn has_standby(home: &Home, app: &App) -> bool {
+pub fn has_standby(home: &Home, app: &App) -> bool {
     home.needs_standby && app.replicas > 1 && app.schedule.is_none()
 }
 

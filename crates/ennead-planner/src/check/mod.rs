@@ -25,6 +25,22 @@ use ennead_spec::{Parsed, Places, Spec};
 
 use crate::cost::{PriceList, check_budget};
 
+/// Codes of the findings that only say that something has no second copy.
+const SINGLE_COPIES: [&str; 12] = [
+    "disks-few",
+    "entry-gap",
+    "entry-single-holder",
+    "guard-too-few",
+    "haproxy-single",
+    "logs-single",
+    "postgres-single",
+    "registry-single",
+    "valkey-few",
+    "volumes-one-worker",
+    "volumes-unguarded",
+    "voters-few",
+];
+
 /// Returns all findings about a text: errors first, then sorted by place. Pure.
 ///
 /// If the text could not be parsed as a spec, returns only the parser's findings.
@@ -54,9 +70,26 @@ pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
     findings.extend(supabase::check_supabase(&spec.fleet));
     findings.extend(ALL.iter().flat_map(|component| component.check(&context)));
 
+    // Without the key, the operator may not have thought about failures yet.
+    if spec.promises.is_empty() && places.has("platform.promises") {
+        sum_up_single_copies(&mut findings);
+    }
+
     let mut findings: Vec<_> = findings.into_iter().map(|it| places.annotate(it)).collect();
     sort(&mut findings);
     findings
+}
+
+/// Replaces the findings about single copies with one note.
+fn sum_up_single_copies(findings: &mut Vec<Finding>) {
+    let count = findings.len();
+    findings.retain(|it| !SINGLE_COPIES.contains(&it.code.as_str()));
+    if findings.len() < count {
+        let message = "nothing is promised, and some services have no second copy: they stop \
+                       while their server is down";
+        let note = Finding::note("nothing-promised", "platform.promises", message);
+        findings.push(note.hint("`ennead check --survive` shows which"));
+    }
 }
 
 /// Returns whether any finding is an error, which forbids planning.

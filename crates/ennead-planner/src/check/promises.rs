@@ -23,11 +23,14 @@ pub(super) fn check_promises(context: &Context<'_>, promises: &[Promise]) -> Vec
         .map(|judged| {
             let message =
                 format!("this layout cannot promise {}: {}", judged.promise, judged.counterexample);
-            let hint = match judged.preset {
-                Some(preset) => {
+            let hint = match (judged.remedy, judged.preset) {
+                (Some(remedy), _) => format!("{remedy}; or remove the promise"),
+                (None, Some(preset)) => {
                     format!("`ennead init --preset {preset}` writes a layout that can")
                 }
-                None => "`ennead check --survive` shows what the layout survives".to_owned(),
+                (None, None) => {
+                    "`ennead check --survive` shows what the layout survives".to_owned()
+                }
             };
             Finding::error("promise-broken", place, message).hint(hint)
         })

@@ -3,10 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::Options;
-use ennead_model::{ComponentName, Fleet, NodeName, SiteName, Timing, VolumeName, components};
+use ennead_components::{Options, holds_token};
+use ennead_model::{
+    ComponentName, Fleet, Node, NodeName, SiteName, Timing, VolumeName, components,
+};
 
 use super::entries::{self, PlacedEntry};
+use super::pods::{self, Pods};
 use super::services::{self, PlacedService};
 use super::set::{SERVERS_MAX, Servers};
 
@@ -47,6 +50,12 @@ fn silent_ms(timing: &Timing) -> [u32; 2] {
     [least, most].map(|ms| u32::try_from(ms).unwrap_or(u32::MAX))
 }
 
+/// Returns the set of these nodes of a fleet.
+pub(super) fn servers<'a>(fleet: &Fleet, nodes: impl IntoIterator<Item = &'a Node>) -> Servers {
+    let index = |node: &Node| fleet.nodes.keys().position(|name| *name == node.name);
+    nodes.into_iter().filter_map(index).collect()
+}
+
 /// The properties of a fleet that matter here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
@@ -65,12 +74,18 @@ pub struct Layout {
     pub balancers: Servers,
     /// The servers that run a guard.
     pub guards: Servers,
+    /// The guards with the cloud's token, which can switch a server off.
+    pub fencers: Servers,
+    /// The load balancers with the cloud's token, which can move addresses and change DNS.
+    pub address_movers: Servers,
     /// Number of replicas that must confirm a commit, if there are enough.
     pub synchronous: usize,
     /// The settings that determine recovery times.
     pub settings: Settings,
     /// Cache, Kubernetes and applications.
     pub services: Vec<PlacedService>,
+    /// The applications' replicas, and what starts them.
+    pub pods: Pods,
     /// The entries, to which users connect.
     pub entries: Vec<PlacedEntry>,
     /// The persistent volumes, each with the seconds of unsynced writes that a power cut may lose.
@@ -85,10 +100,8 @@ impl Layout {
             return None;
         }
 
-        let running = |component: &ComponentName| {
-            let nodes = fleet.nodes.values().enumerate();
-            nodes.filter(|(_, it)| it.components.contains(component)).map(|(at, _)| at).collect()
-        };
+        let running = |component: &ComponentName| servers(fleet, fleet.running(component));
+        let with_token = servers(fleet, fleet.nodes.values().filter(|node| holds_token(node)));
         let in_site = |site: &SiteName| -> Servers {
             let nodes = fleet.nodes.values().enumerate();
             nodes.filter(|(_, node)| node.site == *site).map(|(index, _)| index).collect()
@@ -107,9 +120,12 @@ impl Layout {
             poolers: running(components::PGBOUNCER),
             balancers: running(components::HAPROXY),
             guards: running(components::GUARD),
+            fencers: running(components::GUARD).and(with_token),
+            address_movers: running(components::KEEPALIVED).and(with_token),
             synchronous: synchronous.unwrap_or(usize::MAX),
             settings: Settings::of(options),
             services: services::place(fleet, options),
+            pods: pods::place(fleet, options),
             entries: entries::place(fleet),
             unsynced_s: services::unsynced_s(fleet),
         })

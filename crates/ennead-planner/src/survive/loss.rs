@@ -89,7 +89,7 @@ fn outcomes(layout: &Layout, situation: Situation<'_>, fate: &Fate) -> Outcomes 
     let side = fate.side.unwrap_or_else(|| surviving_side(layout, situation));
     let entry = judge_balancers(layout, fate.side.unwrap_or(situation.alive));
     let services = services::judge(layout, side);
-    let entries = entries::judge(layout, side, coordination.outcome);
+    let entries = entries::judge(layout, side, false);
     Outcomes { coordination, writes: fate.writes, reads: fate.reads, entry, services, entries }
 }
 
@@ -212,13 +212,10 @@ fn stay(layout: &Layout, database: Database, side: Servers) -> Fate {
 
 fn take_over(layout: &Layout, database: Database, side: Servers, candidates: Servers) -> Fate {
     let away = database.set.minus(Servers::one(database.primary)).minus(side);
-    let (primary, guards) = (Servers::one(database.primary), layout.guards.and(side));
-    let has_near_guard =
-        layout.sites.iter().any(|(_, site)| primary.within(*site) && !guards.and(*site).is_empty());
     let circumstances = Circumstances {
         voter: !layout.voters.within(side),
         instance: !away.is_empty(),
-        guarded: has_near_guard && guards.len() >= WITNESSES_MIN,
+        guarded: is_fenced(layout, database.primary, side),
     };
 
     let seconds = times::takeover(&layout.settings, circumstances).most_s();
@@ -228,6 +225,21 @@ fn take_over(layout: &Layout, database: Database, side: Servers, candidates: Ser
 
     let fate = Fate { writes: verdict, reads: verdict, primaries: candidates, side: Some(side) };
     through_pooler(layout, database, fate)
+}
+
+/// Returns whether the guards on this side switch a silent primary off, by the rules of
+/// `ennead-guard`: one of them has the token, and two are witnesses. With several sites, one
+/// witness must be in the primary's site and one outside. A server that is off already needs less,
+/// but that is not the worst case.
+fn is_fenced(layout: &Layout, primary: usize, side: Servers) -> bool {
+    let site = layout.sites.iter().map(|(_, site)| *site).find(|site| site.has(primary));
+    let (site, witnesses) = (site.unwrap_or_default(), layout.guards.and(side));
+    let is_one_site = layout.guards.or(layout.members).within(site);
+
+    !layout.fencers.and(side).is_empty()
+        && witnesses.len() >= WITNESSES_MIN
+        && !witnesses.and(site).is_empty()
+        && (is_one_site || !witnesses.within(site))
 }
 
 /// Adjusts the outcome for clients. They connect through the connection pool on the primary's node;

@@ -14,8 +14,8 @@ use super::sequence::maintain;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MatrixRow {
     pub service: String,
-    /// Whether promises cover it. They do not cover reads, the cache or Kubernetes' control plane.
-    /// They cover etcd only indirectly, because writes depend on it.
+    /// Whether promises cover it. They do not cover reads, or a cache that nothing uses. They
+    /// cover etcd and Kubernetes' control plane only as far as other services depend on them.
     pub promised: bool,
     /// The worst case of each kind, in the order of [`Matrix::columns`].
     pub cells: Vec<Entry>,

@@ -11,14 +11,15 @@
 //!
 //! **Assumptions.** Everything is healthy before the first loss and every replica streams. Servers
 //! are lost instantly and do not come back. A partition separates sites, in both directions. etcd
-//! elects a leader within Patroni's `retry_timeout`. If at least two guards are left, one of them
-//! in the primary's site, the cloud switches a dead primary off; otherwise its lease expires.
+//! elects a leader within Patroni's `retry_timeout`. Each application's replicas are spread as
+//! its placement asks, and a new one finds room. The cloud's API answers.
 
 mod entries;
 mod layout;
 mod loss;
 mod matrix;
 mod outcome;
+mod pods;
 mod promises;
 mod report;
 mod sequence;
@@ -26,11 +27,12 @@ mod services;
 mod set;
 mod times;
 
-pub use entries::PlacedEntry;
+pub use entries::{Address, PlacedEntry, Users};
 pub use layout::{Layout, Settings};
 pub use loss::{lose, part};
 pub use matrix::{Matrix, MatrixRow, matrix};
 pub use outcome::{Outcome, Outcomes, Reason, SERVICES, Verdict};
+pub use pods::{Lack, PlacedApp, Pods};
 pub use promises::{Kept, judge, judge_all, subsets};
 pub use report::{Entry, Survival, survive};
 pub use sequence::{Event, follow, maintain};

@@ -2,8 +2,9 @@
 
 use serde::Serialize;
 
-use super::entries;
+use super::entries::{self, Users};
 use super::layout::Layout;
+use super::pods::{self, Lack};
 
 /// The outcome for a service, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -103,38 +104,23 @@ pub enum Reason {
         /// Number of servers that it needs.
         needed: usize,
     },
-    /// An entry's address in a site moves to another node there.
-    AddressMoves {
-        /// The entry's index.
+    /// An application may have lost all its replicas.
+    NoReplica {
+        /// The application's index.
         at: usize,
-        /// The site's index in the entry.
-        site: usize,
+        /// What is missing to start another one.
+        lack: Option<Lack>,
     },
-    /// DNS directs users of an entry's site to another site.
-    NameMoves {
+    /// Calls to the application with this index still go to a lost replica.
+    DeadReplica(usize),
+    /// An entry's address has lost holders.
+    Entry {
         /// The entry's index.
         at: usize,
-        /// The site's index in the entry.
+        /// The address's index in the entry.
         site: usize,
-    },
-    /// Somebody has to change DNS to direct users of an entry's site to another site.
-    NameByHand {
-        /// The entry's index.
-        at: usize,
-        /// The site's index in the entry.
-        site: usize,
-    },
-    /// Users of an entry's site cannot reach another site, because the entry has no DNS name.
-    NoName {
-        /// The entry's index.
-        at: usize,
-        /// The site's index in the entry.
-        site: usize,
-    },
-    /// No site of an entry has a node left to hold its address.
-    NobodyHolds {
-        /// The entry's index.
-        at: usize,
+        /// What happens to its users.
+        users: Users,
     },
 }
 
@@ -231,35 +217,31 @@ impl Verdict {
                 let name = layout.service_name(at);
                 format!("{left} of {all} servers of {name} are left; it needs {needed}")
             }
-            Reason::AddressMoves { .. }
-            | Reason::NameMoves { .. }
-            | Reason::NameByHand { .. }
-            | Reason::NoName { .. }
-            | Reason::NobodyHolds { .. } => self.why_of_entry(layout),
+            Reason::NoReplica { at, lack } => pods::describe(layout, at, lack),
+            Reason::DeadReplica(at) => format!(
+                "too little of Kubernetes is left to lead calls away from a lost replica of {}",
+                layout.pods.name(at)
+            ),
+            Reason::Entry { at, site, users } => entries::describe(layout, at, site, users),
         }
     }
 
-    fn why_of_entry(&self, layout: &Layout) -> String {
-        match self.why {
-            Reason::AddressMoves { at, site } => {
-                let entry = layout.entries.get(at).and_then(|entry| entry.sites.get(site));
-                let site = entry.map_or("?", |(site, _)| site.as_str());
-                format!("the address of site {site} goes to another node there")
+    /// Returns the change to the spec that removes the reason, if a small one does.
+    fn remedy(&self) -> Option<&'static str> {
+        Some(match self.why {
+            Reason::Entry { users: Users::NoKeepalived, .. } => "list keepalived beside haproxy",
+            Reason::Entry { users: Users::NoToken, .. } => {
+                "list haproxy and keepalived on another node without kubelet"
             }
-            Reason::NameMoves { at, site } => {
-                let stranded = entries::stranded(layout, at, site);
-                format!("{stranded}; DNS directs its users to another site")
+            Reason::NoReplica { lack: Some(Lack::ControlPlane), .. } | Reason::DeadReplica(_) => {
+                "list kubernetes on enough nodes that most of them are left"
             }
-            Reason::NameByHand { at, site } => {
-                let stranded = entries::stranded(layout, at, site);
-                format!("{stranded}; without a majority in etcd, nothing changes DNS")
+            Reason::NoReplica { lack: Some(Lack::Registry), .. } => "list registry on another node",
+            Reason::NoReplica { lack: Some(Lack::Room), .. } => {
+                "add a worker, or lower `memory_mib` or `cpu`"
             }
-            Reason::NoName { at, site } => {
-                let stranded = entries::stranded(layout, at, site);
-                format!("{stranded}; without a DNS name, its users cannot reach another site")
-            }
-            _ => "no node is left to hold any of its addresses".to_owned(),
-        }
+            _ => return None,
+        })
     }
 }
 
@@ -339,14 +321,17 @@ impl Outcomes {
             Outcome::Down => format!("{service} would be down"),
         };
 
-        Some(Breach { summary: format!("{situation}, {effect}"), reason: verdict.reason(layout) })
+        let (reason, remedy) = (verdict.reason(layout), verdict.remedy());
+        Some(Breach { summary: format!("{situation}, {effect}"), reason, remedy })
     }
 }
 
-/// A loss that breaks a promise. Both parts are sentences without a full stop.
+/// A loss that breaks a promise. Its parts are sentences without a full stop.
 pub(super) struct Breach {
     /// The loss, and what it means for the operator.
     pub(super) summary: String,
     /// Why the loss has that effect.
     pub(super) reason: String,
+    /// What to change in the spec, if a small change helps.
+    pub(super) remedy: Option<&'static str>,
 }

@@ -20,6 +20,9 @@ pub struct Kept {
     /// The counterexample without its reason.
     #[serde(skip)]
     pub summary: String,
+    /// What to change in the spec, if a small change removes the counterexample.
+    #[serde(skip)]
+    pub remedy: Option<&'static str>,
     /// A preset that keeps it, if this layout does not.
     pub preset: Option<&'static str>,
 }
@@ -56,6 +59,7 @@ pub fn judge(layout: &Layout, promise: &Promise) -> Kept {
     let counterexample = broken.as_ref().map(|it| format!("{}: {}", it.summary, it.reason));
     Kept {
         preset: preset.map(|preset| preset.name),
+        remedy: broken.as_ref().and_then(|it| it.remedy),
         promise: promise.to_string(),
         kept: broken.is_none(),
         counterexample: counterexample.unwrap_or_default(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_model::VolumeName;
+use ennead_model::{SiteName, VolumeName};
 use serde::Serialize;
 
 use super::entries;
@@ -29,6 +29,9 @@ pub struct Survival {
     pub promises: Vec<Kept>,
     /// The matrix of services and kinds of loss.
     pub matrix: Matrix,
+    /// If there are two sites, the one with etcd's majority.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub larger_site: Option<SiteName>,
     /// How the times are calculated.
     pub times: Vec<Formula>,
     /// The persistent volumes, each with the seconds of unsynced writes that a power cut may lose.
@@ -39,10 +42,12 @@ pub struct Survival {
 /// Computes the full report. Pure.
 #[must_use]
 pub fn survive(layout: &Layout) -> Survival {
+    let larger = layout.sites.iter().find(|(_, servers)| layout.decides(*servers));
     Survival {
         format_version: 1,
         promises: judge_all(layout),
         matrix: matrix(layout),
+        larger_site: larger.filter(|_| layout.sites.len() == 2).map(|(site, _)| site.clone()),
         times: explain(&layout.settings, !layout.guards.is_empty())
             .into_iter()
             .chain(entries::explain(layout))

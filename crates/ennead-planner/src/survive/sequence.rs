@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use super::entries;
 use super::layout::Layout;
 use super::loss::{Database, Situation, judge, lose, worst};
 use super::outcome::{Outcome, Outcomes, Reason, Verdict};
@@ -66,9 +67,10 @@ pub fn maintain(layout: &Layout, server: usize) -> Outcomes {
     let alive = layout.all.minus(away);
     let situation = Situation { alive, sides: &[alive] };
     let services = services::judge_planned(layout, alive);
+    let entries = entries::judge(layout, alive, true);
     let set = layout.members.minus(away);
     if set.is_empty() || set == layout.members || !layout.decides(alive) {
-        return Outcomes { services, ..lose(layout, away) };
+        return Outcomes { services, entries, ..lose(layout, away) };
     }
 
     let databases = set.iter().map(|primary| Database { primary, set, running: true });
@@ -83,6 +85,5 @@ pub fn maintain(layout: &Layout, server: usize) -> Outcomes {
 
     outcomes.writes = outcomes.writes.worse(moved);
     outcomes.reads = outcomes.reads.worse(moved);
-    outcomes.services = services;
-    outcomes
+    Outcomes { services, entries, ..outcomes }
 }

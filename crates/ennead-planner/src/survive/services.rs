@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use ennead_components::{Options, kubelet, valkey, volumes, wal_archive};
-use ennead_model::{ComponentName, Fleet, Node, VolumeName, components};
+use ennead_model::{ComponentName, Fleet, VolumeName, components};
 
-use super::layout::Layout;
+use super::layout::{Layout, servers};
 use super::outcome::{Outcome, Reason, Verdict};
+use super::pods;
 use super::set::Servers;
 
 /// Seconds until an application runs again on another worker. This is the goal for the lab.
@@ -18,7 +19,7 @@ const VOLUME_BACKUP_S: u32 = 3600;
 /// The servers that a service needs to keep running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Needs {
-    /// Any one server.
+    /// Any one worker, and a replica of each application or the means to start one.
     One,
     /// More than half of all its servers, including lost ones.
     Majority,
@@ -59,8 +60,8 @@ pub(super) fn place(fleet: &Fleet, options: &Options) -> Vec<PlacedService> {
     };
 
     // The times are the limits of the drills; for applications, they are those of the load
-    // balancers' checks. The cache and the control plane are not promised: without a cache,
-    // applications are only slower, and without a control plane, they keep running.
+    // balancers' checks. The cache is not promised, because any failover can lose its last writes.
+    // The control plane counts only where an application needs it.
     let all = [
         service("applications", kubelet::NAME, Needs::One, 3, true),
         place_volumes(fleet, options),
@@ -74,20 +75,16 @@ pub(super) fn place(fleet: &Fleet, options: &Options) -> Vec<PlacedService> {
 /// cannot leave its location; `check` warns if a promise needs that.
 fn place_volumes(fleet: &Fleet, options: &Options) -> Option<PlacedService> {
     let site = volumes::site(fleet).filter(|_| !fleet.app_volumes().is_empty())?;
-    let set = |nodes: Vec<&Node>| -> Servers {
-        let all = fleet.nodes.values().enumerate();
-        all.filter(|(_, node)| nodes.contains(node)).map(|(at, _)| at).collect()
-    };
-    let workers = set(fleet.running(volumes::NAME).filter(|it| it.site == site.name).collect());
+    let workers = servers(fleet, fleet.running(volumes::NAME).filter(|it| it.site == site.name));
     let backups = match options.backup.bucket {
         Some(_) => fleet.nodes.values().collect(),
         None => wal_archive::repository_nodes(fleet),
     };
 
     let needs = Needs::Volumes {
-        watchers: set(volumes::watchers(fleet).collect()),
-        movers: set(volumes::movers(fleet).collect()),
-        backups: set(backups),
+        watchers: servers(fleet, volumes::watchers(fleet)),
+        movers: servers(fleet, volumes::movers(fleet)),
+        backups: servers(fleet, backups),
     };
     let (name, servers) = ("applications with volumes".to_owned(), workers.iter().collect());
     Some(PlacedService { name, servers, needs, after_s: VOLUME_MOVE_S, promised: false })
@@ -106,22 +103,27 @@ pub(super) fn unsynced_s(fleet: &Fleet) -> BTreeMap<VolumeName, u32> {
 /// Returns what happens to each service if only these servers are left and can reach each other.
 pub(super) fn judge(layout: &Layout, side: Servers) -> Vec<Verdict> {
     let services = layout.services.iter().enumerate();
-    services.map(|(at, service)| judge_service(layout, at, service, side)).collect()
+    let judge_one = |(at, service): (usize, &PlacedService)| {
+        let verdict = judge_service(layout, at, service, side);
+        let of_pods = (service.needs == Needs::One).then(|| pods::judge(layout, side));
+        of_pods.flatten().map_or(verdict, |it| verdict.worse(it))
+    };
+    services.map(judge_one).collect()
 }
 
-/// Like [`judge`], while the other servers are in maintenance, which moves their volumes first.
+/// Like [`judge`], while the other servers are in maintenance. That moves their replicas, volumes
+/// and caches' primaries first, while everything still runs.
 pub(super) fn judge_planned(layout: &Layout, side: Servers) -> Vec<Verdict> {
-    let mut verdicts = judge(layout, side);
-    for (service, verdict) in layout.services.iter().zip(&mut verdicts) {
-        verdict.outcome = match (service.needs, verdict.outcome) {
-            (Needs::Volumes { .. }, Outcome::ByHand) => {
-                Outcome::UpAfter { seconds: service.after_s }
-            }
-            (Needs::Volumes { .. }, Outcome::DataLost { .. }) => Outcome::Down,
-            (_, outcome) => outcome,
+    let judge_one = |(at, service): (usize, &PlacedService)| {
+        let verdict = judge_service(layout, at, service, side);
+        let outcome = match verdict.outcome {
+            Outcome::ByHand => Outcome::UpAfter { seconds: service.after_s },
+            Outcome::DataLost { .. } => Outcome::Down,
+            outcome => outcome,
         };
-    }
-    verdicts
+        Verdict { outcome, ..verdict }
+    };
+    layout.services.iter().enumerate().map(judge_one).collect()
 }
 
 fn judge_service(layout: &Layout, at: usize, service: &PlacedService, side: Servers) -> Verdict {
@@ -139,7 +141,8 @@ fn judge_service(layout: &Layout, at: usize, service: &PlacedService, side: Serv
         (Needs::Volumes { watchers, movers, .. }, _)
             if watchers.and(side).len() < 2
                 || movers.and(side).is_empty()
-                || !layout.decides(side) =>
+                || !layout.decides(side)
+                || layout.pods.lack(side).is_some() =>
         {
             Outcome::ByHand
         }

@@ -1,6 +1,6 @@
 //! Computes how long services take to recover, as sums of terms that are derived from the settings.
 
-use ennead_model::entry::DNS_DELAY_S;
+use ennead_model::entry::{DNS_DELAY_S, ROSTER_LEASE_S};
 use serde::Serialize;
 
 use super::layout::Settings;
@@ -41,6 +41,9 @@ const ADVERTS_MISSED: u32 = 3;
 /// Keepalived's advertisement interval, in milliseconds. Source: the template `keepalived.conf`,
 /// `advert_int`.
 const ADVERT_MS: u32 = 500;
+/// Maximum time that a standby checks an address before it takes it, in milliseconds. Source:
+/// `ennead node entry`.
+const STANDBY_CHECKS_MS: u32 = 3000;
 /// Number of failed checks after which a site's address is removed from a DNS name. Source:
 /// `ennead node entry`.
 const NAME_FALL: u32 = 3;
@@ -242,6 +245,19 @@ pub(super) fn address_failover() -> Formula {
     let of = "an entry's address goes to another node of its site";
     let terms = vec![silence, cloud("the cloud assigns the address to another server")];
     Formula { of, terms }
+}
+
+/// Returns the time until a standby in another site holds an entry's address. `voter` says whether
+/// a voter is lost too.
+#[must_use]
+pub(super) fn standby_failover(settings: &Settings, voter: bool) -> Formula {
+    let mut terms: Vec<Term> = voter.then(|| election(settings)).into_iter().collect();
+    terms.extend([
+        fixed("the site's lease on the address ends", 0, seconds(ROSTER_LEASE_S), "ennead"),
+        fixed("a standby checks the address", 0, STANDBY_CHECKS_MS, "ennead"),
+        cloud("the cloud assigns the address to another server"),
+    ]);
+    Formula { of: "an entry's address goes to another site of its network zone", terms }
 }
 
 /// Returns the time until users of a lost site reach another one, through a DNS name with this TTL.

@@ -6,7 +6,7 @@ use ennead_spec::{Promise, parse_spec};
 
 use super::*;
 
-/// One node in the west and two in the east, each with all four components of the tier.
+/// One node in the west and two in the east, each with all components of the tier.
 const BASE: &str = r#"
 format_version = 1
 [platform]
@@ -19,7 +19,7 @@ location = "ash"
 private_prefix = "10.2.0.0/24"
 [tiers.all]
 server_type = "ccx13"
-components = ["etcd", "postgres", "pgbouncer", "haproxy"]
+components = ["etcd", "postgres", "pgbouncer", "haproxy", "keepalived"]
 [nodes.west-1]
 site = "west"
 tier = "all"
@@ -48,15 +48,15 @@ fn without(layout: &Layout, names: &[&str]) -> (Outcome, String) {
 }
 
 #[test]
-fn an_address_moves_only_within_its_site() {
+fn an_address_moves_only_within_its_network_zone() {
     let layout = with("[entries.public]\ncomponent = \"haproxy\"\n");
     let moved = Outcome::UpAfter { seconds: 7 };
     let reason = "the address of site east goes to another node there".to_owned();
     assert_eq!(without(&layout, &["east-1"]), (moved, reason));
     assert_eq!(without(&layout, &[]).0, Outcome::Up);
 
-    let reason = "only west-1 can hold the address of site west, and a floating IP cannot leave \
-                  its network zone; without a DNS name, its users cannot reach another site"
+    let reason = "only west-1 can hold the address of site west, and no other site of its network \
+                  zone can take it over; without a DNS name, its users cannot reach another site"
         .to_owned();
     assert_eq!(without(&layout, &["west-1"]), (Outcome::Down, reason));
 
@@ -106,7 +106,7 @@ fn the_matrix_and_the_times_include_each_entry() {
     let cells: Vec<String> = row.cells.iter().map(|cell| cell.outcome.to_string()).collect();
     // Any server, any two, east, west, the partition, maintenance.
     let late = "up after 125 s";
-    assert_eq!(cells, [late, "by hand", "by hand", late, late, late]);
+    assert_eq!(cells, [late, "by hand", "by hand", late, late, "up"]);
 
     let formulas =
         survival.times.iter().filter(|it| it.of.contains("address") || it.of.contains("name"));

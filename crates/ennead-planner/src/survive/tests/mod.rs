@@ -1,6 +1,7 @@
 //! Tests which losses layouts survive.
 
 mod entries;
+mod reactions;
 mod services;
 mod table;
 
@@ -28,9 +29,12 @@ pub(super) fn layout(
         poolers: set(members),
         balancers: set(balancers),
         guards: Servers::NONE,
+        fencers: Servers::NONE,
+        address_movers: Servers::NONE,
         synchronous,
         settings: Settings::of(&Options::default()),
         services: Vec::new(),
+        pods: Pods::default(),
         entries: Vec::new(),
         unsynced_s: std::collections::BTreeMap::new(),
     }

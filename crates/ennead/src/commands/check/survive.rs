@@ -12,11 +12,18 @@ pub(super) fn compute(spec: &Spec) -> Result<Survival, CommandError> {
     Ok(survive(&layout(spec)?))
 }
 
-/// Prints how each fault affects each service, what volumes lose, and each promise that the layout
-/// breaks.
+/// Prints how each fault affects each service, which of two sites matters, what volumes lose, and
+/// each promise that the layout breaks.
 pub(super) fn print(survival: &Survival) {
     table(&survival.matrix);
     ui::line("");
+
+    if let Some(site) = &survival.larger_site {
+        ui::line(format!(
+            "With two sites, 99.99 % availability depends on the larger one, {site}: it has \
+             etcd's majority, so the other cannot take over by itself."
+        ));
+    }
 
     for (volume, seconds) in &survival.unsynced_s {
         let loss = match seconds {
