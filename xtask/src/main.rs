@@ -35,7 +35,7 @@ enum Task {
     /// Run the tests that `./test` has built
     #[command(hide = true)]
     Test(test::Options),
-    /// Write the generated pages in docs/reference
+    /// Write the generated pages in docs/reference, and the README's table of presets
     Docs,
     /// Build the documentation into target/site/book, and check its links
     Site,

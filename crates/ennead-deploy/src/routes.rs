@@ -386,7 +386,7 @@ mod tests {
     #[test]
     fn a_deploy_changes_only_what_nodes_know_of_applications() {
         let page = "[apps.page]\nimage = \"page\"\nport = 80\nhost = \"page.example.com\"\n";
-        let text = [include_str!("../../../examples/compact.toml"), page].concat();
+        let text = [include_str!("../../../examples/quickstart.toml"), page].concat();
         let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
         let inventory = Inventory::empty();
         let whole = plan(&PlanInput {

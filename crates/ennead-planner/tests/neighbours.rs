@@ -108,12 +108,17 @@ fn nothing_that_serves_users_restarts_when_an_application_comes_or_goes() {
     }
 }
 
+/// Returns `starter` on servers of 8 GB, where databases have 160 connections to share.
+fn larger_starter() -> String {
+    STARTER.replace("cpx22", "cpx32")
+}
+
 #[test]
 fn a_falling_share_is_reported_with_a_remedy_that_check_accepts() {
     let (shop, added) = (app("shop", ""), app("added", ""));
     let falls = |more: &str, open| {
         let running = BTreeMap::from([("shop".to_owned(), RunningShare { limit: 160, open })]);
-        falling_shares(&spec(&[STARTER, &shop, more]).context(), &running)
+        falling_shares(&spec(&[larger_starter().as_str(), &shop, more]).context(), &running)
     };
     assert_eq!(falls("", 160), []);
 
@@ -122,14 +127,15 @@ fn a_falling_share_is_reported_with_a_remedy_that_check_accepts() {
     assert!(fall.hint.contains("at most 156;"), "{}", fall.hint);
     assert!(falls(&added, 81)[0].message.contains("it has 81 open now: they stay open"));
 
-    let text = [STARTER, &shop, &added, "[components.postgres]\nconnections.shop = 156\n"].concat();
+    let starter = larger_starter().replace("shared_buffers_percent = 15", "connections.shop = 156");
+    let text = [starter.as_str(), &shop, &added].concat();
     let findings = check(&parse_spec(&text, Catalogue::embedded()));
     assert!(findings.iter().all(|it| it.code != "postgres-connections"), "{findings:?}");
 }
 
 #[test]
 fn an_application_with_a_volume_needs_no_more_connections_during_a_deploy() {
-    let text = [STARTER, &app_with_everything("shop")].concat();
+    let text = [larger_starter().as_str(), &app_with_everything("shop")].concat();
     let findings = check(&parse_spec(&text, Catalogue::embedded()));
     let sessions = findings.iter().find(|it| it.code == "database-sessions").unwrap();
     assert!(sessions.message.contains("160 for each replica"), "{sessions:?}");

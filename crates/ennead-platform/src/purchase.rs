@@ -109,13 +109,14 @@ mod tests {
             let (server_type, location) = (server_type.to_owned(), "fsn1".to_owned());
             (name.to_owned(), ServerFacts { server_type, location, ..ServerFacts::default() })
         };
-        let servers = [("seed-1", "cx33"), ("seed-2", "cx33"), ("old", "cx23")].map(server).into();
+        let servers =
+            [("seed-1", "cpx22"), ("seed-2", "cpx22"), ("old", "cx23")].map(server).into();
         let cloud = CloudInventory { servers, ..CloudInventory::default() };
 
         let lines = change_of_bill(&cloud, &fleet, &PriceList::from_table(catalogue));
         let items =
-            ["   -1 server cx23 in fsn1: 6.49 each", "   +1 server cx33 in fsn1: 9.99 each"];
+            ["   +1 server cpx22 in fsn1: 22.99 each", "   -1 server cx23 in fsn1: 6.49 each"];
         assert_eq!(lines[..2], items);
-        assert!(lines[2].contains("from 28.27 to 31.77 USD"), "{lines:?}");
+        assert!(lines[2].contains("from 54.27 to 70.77 USD"), "{lines:?}");
     }
 }

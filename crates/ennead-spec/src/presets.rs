@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use ennead_model::Catalogue;
+use ennead_model::{Catalogue, components};
 
 use crate::{Promise, Spec, parse_spec};
 
@@ -11,7 +11,7 @@ use crate::{Promise, Spec, parse_spec};
 pub struct Preset {
     /// Its name on the command line.
     pub name: &'static str,
-    /// What it is, on one line.
+    /// What it is for, on one line. `ennead init` computes its size, price and what it survives.
     pub summary: &'static str,
     /// The whole file.
     pub text: &'static str,
@@ -21,37 +21,37 @@ pub struct Preset {
 pub static PRESETS: [Preset; 7] = [
     Preset {
         name: "default",
-        summary: "nine servers in two sites; survives the loss of any server or of the smaller site, and a partition",
+        summary: "three tiers on separate servers, on both coasts of the US",
         text: include_str!("../../../examples/crm.toml"),
     },
     Preset {
-        name: "any-two",
-        summary: "the same nine servers; survives the loss of any two at once, but commits wait for the other site",
-        text: include_str!("../../../examples/any-two.toml"),
-    },
-    Preset {
-        name: "any-site",
-        summary: "the same nine servers and a witness in a third site; survives the loss of any site",
-        text: include_str!("../../../examples/any-site.toml"),
-    },
-    Preset {
-        name: "compact",
-        summary: "all tiers on five servers in two sites; survives the loss of any server",
-        text: include_str!("../../../examples/compact.toml"),
+        name: "staging",
+        summary: "everything once, for trying changes; it grows into `europe`",
+        text: include_str!("../../../examples/staging.toml"),
     },
     Preset {
         name: "starter",
-        summary: "all tiers on five servers in one European site; fits a new account, and survives the loss of any server",
+        summary: "the cheapest platform with failover",
         text: include_str!("../../../examples/starter.toml"),
     },
     Preset {
-        name: "small",
-        summary: "three small servers, one in each of three sites; survives the loss of any server or site",
-        text: include_str!("../../../examples/small.toml"),
+        name: "europe",
+        summary: "spread over Germany and Finland; each commit waits for a second location",
+        text: include_str!("../../../examples/europe.toml"),
+    },
+    Preset {
+        name: "compact",
+        summary: "the sites and promises of `default`, on fewer and smaller servers",
+        text: include_str!("../../../examples/compact.toml"),
+    },
+    Preset {
+        name: "any-two",
+        summary: "`default` with larger quorums; each commit waits for the other coast",
+        text: include_str!("../../../examples/any-two.toml"),
     },
     Preset {
         name: "seed",
-        summary: "three small servers in one site, to grow from",
+        summary: "a replicated database alone, without applications and backups",
         text: include_str!("../../../examples/seed.toml"),
     },
 ];
@@ -61,14 +61,16 @@ pub fn preset(name: &str) -> Option<&'static Preset> {
     PRESETS.iter().find(|preset| preset.name == name)
 }
 
-/// Returns the preset that makes a promise and is closest in size to a platform with this many
-/// nodes. A preset that survives the loss of any site also fits the promise about a single one.
+/// Returns the preset that runs applications, makes a promise, and is closest in size to a platform
+/// with this many nodes. A preset that survives the loss of any site also fits the promise about a
+/// single one.
 pub fn preset_that_promises(promise: &Promise, nodes: usize) -> Option<&'static Preset> {
     static SPECS: LazyLock<Vec<(&Preset, Spec)>> = LazyLock::new(|| {
         let read = |preset: &'static Preset| {
             Some((preset, parse_spec(preset.text, Catalogue::embedded()).spec?))
         };
-        PRESETS.iter().filter_map(read).collect()
+        let all = PRESETS.iter().filter_map(read);
+        all.filter(|(_, spec)| spec.fleet.running(components::KUBELET).next().is_some()).collect()
     });
 
     let promise = if matches!(promise, Promise::Site(_)) { &Promise::AnySite } else { promise };
@@ -80,8 +82,6 @@ pub fn preset_that_promises(promise: &Promise, nodes: usize) -> Option<&'static 
 
 #[cfg(test)]
 mod tests {
-    use ennead_model::components;
-
     use super::*;
 
     #[test]
@@ -141,19 +141,35 @@ mod tests {
     #[test]
     fn the_preset_that_keeps_a_promise_is_the_nearest_in_size() {
         let name = |promise: Promise, nodes| preset_that_promises(&promise, nodes).unwrap().name;
-        assert_eq!(name(Promise::AnySite, 9), "any-site");
-        assert_eq!(name(Promise::AnySite, 3), "small");
+        assert_eq!(name(Promise::AnyOneServer, 9), "default");
         assert_eq!(name(Promise::AnyTwoServers, 9), "any-two");
-        assert_eq!(name(Promise::Site("ash".parse().unwrap()), 9), "any-site");
+        assert_eq!(name(Promise::Site("ash".parse().unwrap()), 9), "europe");
+        // `seed` is nearer, but runs no applications.
+        assert_eq!(name(Promise::AnyOneServer, 3), "starter");
+    }
+
+    /// Asserts that `up` gets from one preset to the other by adding nodes and components.
+    fn assert_grows(from: &str, into: &str) {
+        let (from, into) = (spec(from).fleet, spec(into).fleet);
+        assert_eq!(from.platform, into.platform);
+        for (name, site) in &from.sites {
+            assert_eq!(site, &into.sites[name]);
+        }
+        for (name, node) in &from.nodes {
+            let mut grown = into.nodes[name].clone();
+            grown.components.retain(|it| node.components.contains(it));
+            assert_eq!(node, &grown);
+        }
+    }
+
+    fn spec(name: &str) -> Spec {
+        parse_spec(preset(name).unwrap().text, Catalogue::embedded()).spec.unwrap()
     }
 
     #[test]
-    fn other_numbers_of_nodes_and_sites_are_valid_too() {
-        let text = include_str!("../../../examples/three-sites.toml");
-        let parsed = parse_spec(text, Catalogue::embedded());
-        assert_eq!(parsed.findings, []);
-
-        let fleet = parsed.spec.unwrap().fleet;
-        assert_eq!((fleet.nodes.len(), fleet.sites.len()), (7, 3));
+    fn related_presets_stay_related() {
+        assert_grows("staging", "europe");
+        assert_grows("default", "any-two");
+        assert_eq!(spec("compact").promises, spec("default").promises);
     }
 }

@@ -21,7 +21,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 20)]
     runs: u32,
     /// Spec file
-    #[arg(long, default_value = "examples/compact.toml")]
+    #[arg(long, default_value = "examples/quickstart.toml")]
     spec: String,
     /// One-way latency between the first two sites, in milliseconds
     #[arg(long, default_value_t = 30)]

@@ -19,7 +19,7 @@ mod wanted;
 pub use apply::apply_cloud;
 pub use error::{CloudStepError, cloud_hint};
 pub use observe::observe_cloud;
-pub use preflight::{before_buying, check_stock, preflight};
+pub use preflight::{before_buying, check_stock, fits_new_account, preflight};
 pub use wanted::WantedNames;
 
 use ennead_hcloud::Owner;

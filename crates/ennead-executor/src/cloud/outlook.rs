@@ -96,7 +96,7 @@ mod tests {
         }
         let findings = ending(&spec.fleet, &types);
         assert_eq!(findings.len(), 1);
-        assert_eq!(findings[0].message, "cx33 is not sold in fsn1 after 2027-01-31");
+        assert_eq!(findings[0].message, "cpx22 is not sold in fsn1 after 2027-01-31");
     }
 
     #[tokio::test]

@@ -15,6 +15,12 @@ use super::{WantedNames, delegation, observe_cloud, outlook};
 /// documentation, "Servers".
 const NEW_ACCOUNT_SERVERS: usize = 5;
 
+/// Returns whether a new account can surely have this many servers, `dedicated` of them with
+/// dedicated CPUs. Those have a limit of their own, and reports differ on what it counts.
+pub fn fits_new_account(servers: usize, dedicated: usize) -> bool {
+    servers <= NEW_ACCOUNT_SERVERS && dedicated == 0
+}
+
 /// Returns findings about the token, the stock of server types, DNS zones, taken names and the
 /// account's limits. `resolvers` are used to look up a domain's current records.
 ///
@@ -145,7 +151,7 @@ fn limits(
         fleet.all_volumes().map(|(_, size_gb)| size_gb).sum::<u32>(),
     );
 
-    let is_modest = count <= NEW_ACCOUNT_SERVERS && dedicated.is_empty();
+    let is_modest = fits_new_account(count, dedicated.len());
     let finding = if is_modest { Finding::note } else { Finding::warning };
     Some(finding("account-limits", "cloud", message).hint(
         "compare with \"Limits\" in the Hetzner Console, and ask for more there: a new account \

@@ -1,7 +1,7 @@
 //! Tests the findings of `check` about layouts, in the order of its output.
 
 use ennead_model::Catalogue;
-use ennead_spec::{Places, parse_spec};
+use ennead_spec::{PRESETS, Places, Preset, parse_spec};
 
 use super::*;
 
@@ -111,17 +111,51 @@ fn an_unknown_voter_is_reported_with_its_line() {
     assert!(has_errors(&findings));
 }
 
+const CRM: &str = include_str!("../../../../apps/crm/apps.toml");
+
+/// Returns the errors and warnings about a text.
+fn complaints(text: &str) -> Vec<Finding> {
+    let mut findings = check(&parse_spec(text, Catalogue::embedded()));
+    findings.retain(|it| it.severity > Severity::Note);
+    findings
+}
+
+fn presets_with_applications() -> impl Iterator<Item = &'static Preset> {
+    PRESETS.iter().filter(|preset| preset.name != "seed")
+}
+
 #[test]
-fn presets_and_examples_have_no_unexpected_warnings() {
-    let seven = include_str!("../../../../examples/three-sites.toml");
-    let texts = ennead_spec::PRESETS.iter().map(|preset| preset.text).chain([seven]);
-    for text in texts {
-        let findings = check(&parse_spec(text, Catalogue::embedded()));
-        // The smallest preset has a single Kubernetes control plane, and gets a warning for it.
-        let is_bad = |it: &&Finding| it.severity > Severity::Note && it.code != "voters-few";
-        let bad: Vec<_> = findings.iter().filter(is_bad).collect();
-        assert!(bad.is_empty(), "{bad:?}");
+fn presets_have_no_warnings_alone_or_with_the_crm() {
+    for preset in PRESETS {
+        assert_eq!(complaints(preset.text), [], "{}", preset.name);
     }
+    for preset in presets_with_applications() {
+        assert_eq!(complaints(&[preset.text, CRM].concat()), [], "{}", preset.name);
+    }
+}
+
+#[test]
+fn the_commented_supabase_of_each_preset_fits_beside_the_crm() {
+    for preset in presets_with_applications() {
+        let (platform, block) = preset.text.split_once("# [supabase]").expect(preset.name);
+        let mut text = format!("{platform}[supabase]{}{CRM}", block.replace("\n# ", "\n"));
+        if platform.contains(r#"# It needs server_type = "cpx32" in [tiers.application]."#) {
+            let tier = |kind: &str| format!("[tiers.application]\nserver_type = {kind:?}");
+            text = text.replace(&tier("cpx22"), &tier("cpx32"));
+        }
+
+        // Only the user can name a mail server.
+        let mut found = complaints(&text);
+        found.retain(|it| it.code != "supabase-mail");
+        assert_eq!(found, [], "{}", preset.name);
+    }
+}
+
+#[test]
+fn compact_stays_within_the_budget_of_the_plan() {
+    // 270 USD, less 5 for each of its floating IPs, whose price the built-in list lacks.
+    let text = ennead_spec::preset("compact").unwrap().text;
+    assert_eq!(complaints(&text.replace("[platform]", "[platform]\nbudget_per_month = 260")), []);
 }
 
 #[test]
@@ -197,4 +231,19 @@ fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
     assert!(second.contains("retention_days = 9") && second.contains("size_gb = 8900"), "{second}");
     let followed = format!("{larger}[components.backup]\nretention_days = 9\n{}", disks(8900));
     assert_eq!(hints(&followed), "");
+}
+
+#[test]
+fn an_empty_list_of_promises_sums_up_the_single_copies() {
+    let codes = |platform: &str| {
+        let text = text(&[1], r#"["etcd", "postgres", "pgbouncer", "haproxy", "valkey"]"#, "");
+        let text = text.replace("[platform]", platform);
+        let all = check(&parse_spec(&text, Catalogue::embedded())).into_iter().map(|it| it.code);
+        let is_ours =
+            |it: &String| SINGLE_COPIES.contains(&it.as_str()) || it == "nothing-promised";
+        all.filter(is_ours).collect::<Vec<_>>()
+    };
+
+    assert_eq!(codes("[platform]"), ["haproxy-single", "postgres-single", "valkey-few"]);
+    assert_eq!(codes("[platform]\npromises = []"), ["nothing-promised"]);
 }

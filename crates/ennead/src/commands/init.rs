@@ -1,10 +1,12 @@
 //! `ennead init`: writes a commented example spec, and its JSON Schema.
 
+use ennead_executor::cloud::fits_new_account;
 use ennead_host::files;
 use ennead_model::{Catalogue, Node, components};
-use ennead_planner::cost::{PriceList, bill};
+use ennead_planner::cost::{Bill, PriceList, bill};
+use ennead_planner::survive::{Layout, judge};
 use ennead_platform::Global;
-use ennead_spec::{PRESETS, Preset, parse_spec, preset};
+use ennead_spec::{PRESETS, Preset, Promise, Spec, parse_spec, preset};
 
 use crate::cli::InitArgs;
 use crate::error::{CommandError, OrExit};
@@ -13,6 +15,12 @@ use crate::ui::{self, Cell};
 
 const SCHEMA: &str = include_str!("../../../../docs/reference/ennead.schema.json");
 const SCHEMA_FILE: &str = "ennead.schema.json";
+
+const HEADER: [&str; 7] =
+    ["PRESET", "SERVERS", "SITES", "USD A MONTH", "RUNS", "SURVIVES LOSING", "NEW ACCOUNT"];
+const LEGEND: &str = "\
+Prices are Hetzner's for servers and their addresses, without VAT, traffic and buckets. \"from\" means
+that floating IPs add 3 EUR each. \"ask first\" means that Hetzner may have to raise your limits.";
 
 /// Writes the spec. Replaces an existing one only with `--force`.
 pub(crate) fn run(global: &Global, args: &InitArgs) -> Result<Exit, CommandError> {
@@ -36,39 +44,103 @@ pub(crate) fn run(global: &Global, args: &InitArgs) -> Result<Exit, CommandError
     files::write(path, format!("{first_line}\n\n{}", chosen.text)).or_exit(Exit::Usage)?;
     files::write(&schema, SCHEMA).or_exit(Exit::Usage)?;
 
-    let is_shown = |preset: &&Preset| args.preset.is_none() || preset.name == chosen.name;
-    let header = ["PRESET", "SERVERS", "SITES", "USD A MONTH", "RUNS", "PROMISES"];
-    ui::table(&header, PRESETS.iter().filter(is_shown).filter_map(row).collect());
-    ui::say("\nThese are Hetzner's prices without VAT; the lab is free.");
+    let rows = rows(args.preset.as_ref().map_or(&PRESETS[..], |_| std::slice::from_ref(chosen)));
+    ui::table(&HEADER, rows.into_iter().map(|row| row.map(Cell::from).into()).collect());
+    ui::say(format!("\n{LEGEND}\nThe lab is free."));
     if args.preset.is_none() {
-        ui::say(
-            "To choose another preset: ennead init --force --preset NAME. `starter` fits a new account.",
-        );
+        ui::say("To choose another preset: ennead init --force --preset NAME");
     }
     ui::say(format!("Wrote {path} from `{}`. Next: ennead --spec {path} check", chosen.name));
     Ok(Exit::Done)
 }
 
-fn row(preset: &Preset) -> Option<Vec<Cell>> {
+/// Returns the cells below [`HEADER`], the cheapest preset first.
+fn rows(presets: &[Preset]) -> Vec<[String; 7]> {
     let catalogue = Catalogue::embedded();
-    let spec = parse_spec(preset.text, catalogue).spec?;
-    let fleet = &spec.fleet;
-    let bill = bill(fleet, &PriceList::from_table(catalogue));
-
-    let is_dedicated = |node: &Node| {
-        catalogue.server_type(&node.server_type).is_some_and(|kind| kind.cpu_type == "dedicated")
+    let prices = PriceList::from_table(catalogue);
+    let priced = |preset: &Preset| {
+        let spec = parse_spec(preset.text, catalogue).spec?;
+        let bill = bill(&spec.fleet, &prices);
+        Some((bill.monthly, row(preset, &spec, &bill)?))
     };
-    let cpus = if fleet.nodes.values().any(is_dedicated) { "dedicated" } else { "shared" };
+
+    let mut rows: Vec<_> = presets.iter().filter_map(priced).collect();
+    rows.sort_by_key(|(price, _)| *price);
+    rows.into_iter().map(|(_, row)| row).collect()
+}
+
+fn row(preset: &Preset, spec: &Spec, bill: &Bill) -> Option<[String; 7]> {
+    let fleet = &spec.fleet;
+    let is_dedicated = |node: &&Node| {
+        let kind = Catalogue::embedded().server_type(&node.server_type);
+        kind.is_some_and(|kind| kind.cpu_type == "dedicated")
+    };
+    let (servers, dedicated) =
+        (fleet.nodes.len(), fleet.nodes.values().filter(is_dedicated).count());
     let locations: Vec<&str> = fleet.sites.values().map(|site| site.location.as_str()).collect();
     let can_deploy = fleet.running(components::KUBELET).next().is_some();
-    let promises: Vec<String> = spec.promises.iter().map(ToString::to_string).collect();
 
-    Some(vec![
-        preset.name.into(),
-        format!("{} {cpus}", fleet.nodes.len()).into(),
-        locations.join(" ").into(),
-        format!("{}{}", if bill.at_least { "from " } else { "" }, bill.monthly.round()).into(),
-        if can_deploy { "everything" } else { "database only" }.into(),
-        promises.join(" ").into(),
+    Some([
+        preset.name.to_owned(),
+        format!("{servers} {}", if dedicated > 0 { "dedicated" } else { "shared" }),
+        locations.join(" "),
+        format!("{}{}", if bill.at_least { "from " } else { "" }, bill.monthly.round()),
+        if can_deploy { "all" } else { "database" }.to_owned(),
+        survived(spec)?,
+        if fits_new_account(servers, dedicated) { "fits" } else { "ask first" }.to_owned(),
     ])
+}
+
+/// Returns the largest losses of servers and of sites that a layout survives, promised or not.
+fn survived(spec: &Spec) -> Option<String> {
+    let layout = Layout::of(&spec.fleet, &spec.options)?;
+    let servers = [(Promise::AnyTwoServers, "2 servers"), (Promise::AnyOneServer, "1 server")];
+    let servers = servers.map(|(promise, words)| (promise, words.to_owned())).into();
+    let mut sites = vec![(Promise::AnySite, "any site".to_owned())];
+    sites.extend(
+        spec.fleet.sites.keys().map(|it| (Promise::Site(it.clone()), format!("site {it}"))),
+    );
+
+    let first_kept = |losses: Vec<(Promise, String)>| {
+        losses
+            .into_iter()
+            .find_map(|(promise, words)| judge(&layout, &promise).kept.then_some(words))
+    };
+    let losses: Vec<String> = [servers, sites].into_iter().filter_map(first_kept).collect();
+    Some(if losses.is_empty() { "nothing".to_owned() } else { losses.join(", ") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `cargo xtask docs` selects this test by `generated_page` in its name.
+    #[test]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a test that writes the page when it is asked to"
+    )]
+    fn the_readme_is_a_generated_page_where_it_compares_presets() {
+        let line = |cells: [String; 7]| format!("| {} |\n", cells.join(" | "));
+        let header = line(HEADER.map(str::to_lowercase)).replace("usd", "USD");
+        let mut body = String::new();
+        for mut row in rows(&PRESETS) {
+            row[0] = format!("`{}`", row[0]);
+            body += &line(row);
+        }
+        let table = format!("{header}{}|\n{body}\n{LEGEND}", "|---".repeat(HEADER.len()));
+
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
+        let stored = std::fs::read_to_string(path).unwrap();
+        let (before, rest) = stored.split_once("| preset |").unwrap();
+        // The table and its legend are two paragraphs.
+        let after = rest.splitn(3, "\n\n").nth(2).unwrap();
+        let fresh = format!("{before}{table}\n\n{after}");
+
+        if std::env::var("ENNEAD_WRITE_DOCS").is_ok() {
+            std::fs::write(path, fresh).unwrap();
+        } else {
+            assert!(stored == fresh, "README.md is stale: run `cargo xtask docs`; now:\n{table}");
+        }
+    }
 }

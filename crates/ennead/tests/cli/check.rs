@@ -7,7 +7,7 @@ fn check_shows_what_a_layout_survives() {
     let place = Place::new("cli", preset("default"));
     let answer = place.ennead(&["check", "--survive"]).expect_code(0);
     for words in
-        ["SERVICE", "database writes", "cannot promise any-site", "The preset `any-site` can"]
+        ["SERVICE", "database writes", "cannot promise any-site", "The preset `europe` can"]
     {
         assert!(answer.out.contains(words), "{words}: {answer:?}");
     }
@@ -25,7 +25,7 @@ fn a_promise_that_the_layout_breaks_is_an_error() {
     let place = Place::new("cli", &text);
     let answer = place.ennead(&["check"]).expect_code(3);
     assert!(answer.out.contains("cannot promise site:ash: without site ash"), "{answer:?}");
-    assert!(answer.out.contains("ennead init --preset any-site"), "{answer:?}");
+    assert!(answer.out.contains("ennead init --preset europe"), "{answer:?}");
 
     place.ennead(&["plan"]).expect_code(3);
     place.ennead(&["check", "--survive"]).expect_code(3).expect_error("site:ash");
@@ -129,7 +129,7 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
 
     // The files before a baseline stop nothing, but what only they make is missed.
     place.put("supabase/3_dump.sql", "create table deals ()");
-    place.edit_spec("[supabase]\n", "[supabase]\nbaseline = \"supabase/3_dump.sql\"\n");
+    place.edit_spec("\n[supabase]\n", "\n[supabase]\nbaseline = \"supabase/3_dump.sql\"\n");
     let listed = place.ennead(&["check"]).expect_code(0).out;
     assert!(listed.contains("3_c.sql makes a job of pg_cron, but the baseline"), "{listed}");
 }
@@ -175,7 +175,7 @@ async fn a_server_type_that_only_the_cloud_knows_is_accepted_and_remembered() {
     let place = Place::new("cli", &preset("seed").replace("= \"lab\"", &endpoint));
     place.put("token", &"x".repeat(64));
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
-    place.edit_spec("cx33", "cpx99");
+    place.edit_spec("cpx22", "cpx99");
 
     assert!(place.ennead(&["check"]).expect_code(3).out.contains("check --live"));
 

@@ -51,7 +51,7 @@ fn drills_refuse_an_application_that_their_requests_would_not_reach() {
 #[test]
 fn init_writes_a_spec_without_errors_and_never_replaces_one_unasked() {
     let place = Place::new("cli", "");
-    for name in ["default", "any-two", "any-site", "starter", "small", "seed"] {
+    for name in ennead_spec::PRESETS.map(|preset| preset.name) {
         let path = format!("{name}.toml");
         place.ennead(&["--spec", &path, "init", "--preset", name]).expect_code(0);
         place.ennead(&["--spec", &path, "check"]).expect_code(0);
@@ -81,11 +81,21 @@ fn init_compares_the_presets() {
         output.lines().map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
 
     for row in [
-        "starter 5 shared nbg1 from 213 everything any-one-server maintenance",
-        "seed 3 shared fsn1 32 database only any-one-server maintenance",
+        "staging 2 shared nbg1 from 66 all nothing fits",
+        "seed 3 shared fsn1 71 database 1 server fits",
+        "europe 5 shared fsn1 hel1 nbg1 from 156 all 1 server, any site fits",
+        "any-two 9 dedicated ash hil from 932 all 2 servers, site hil ask first",
     ] {
         assert!(rows.iter().any(|line| line == row), "{output}");
     }
+    let mut table = output.lines().take_while(|line| !line.is_empty());
+    assert!(table.all(|line| line.len() <= 100), "{output}");
+}
+
+#[test]
+fn an_unknown_preset_is_answered_with_the_known_ones() {
+    let answer = Place::new("cli", "").ennead(&["init", "--preset", "any-site"]).expect_code(2);
+    assert!(answer.err.contains("europe"), "{answer:?}");
 }
 
 #[test]

@@ -77,15 +77,15 @@ fn outside_the_lab_up_checks_and_asks_before_it_buys() {
     place.edit_spec("endpoint = \"lab\"", &format!("endpoint = {:?}", place.endpoint()));
 
     let unconfirmed = place.ennead(&["up"]).expect_code(2).expect_hint("--yes");
-    for words in ["+3 server cx33 in fsn1", "from 0.00 to ", "ssh-from-everywhere"] {
+    for words in ["+3 server cpx22 in fsn1", "from 0.00 to ", "ssh-from-everywhere"] {
         assert!(unconfirmed.err.contains(words), "{words}: {unconfirmed:?}");
     }
 
     let sold_out =
-        ["lab", "fault", "api", "sold-out", "--server-type", "cx33", "--location", "fsn1"];
+        ["lab", "fault", "api", "sold-out", "--server-type", "cpx22", "--location", "fsn1"];
     place.ennead(&sold_out).expect_code(0);
     let refused = place.ennead(&["up", "--yes"]).expect_code(3);
-    assert!(refused.err.contains("cx33 is sold out"), "{refused:?}");
+    assert!(refused.err.contains("cpx22 is sold out"), "{refused:?}");
     assert!(place.servers().is_empty());
 
     place.ennead(&["lab", "fault", "clear"]).expect_code(0);

@@ -5,7 +5,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::restores;
-use crate::support::preset;
+use crate::support::larger_seed;
 
 const REPOSITORIES: [&str; 2] = ["seed-4", "seed-5"];
 const NODES: &str = r#"
@@ -25,7 +25,7 @@ address = "10.1.0.15"
 "#;
 
 pub(super) fn checks() -> Checks {
-    let mut checks = Checks::on(Platform::new("backups", &format!("{}{NODES}", preset("seed"))));
+    let mut checks = Checks::on(Platform::new("backups", &format!("{}{NODES}", larger_seed())));
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();
         wait_for_a_backup(lab);

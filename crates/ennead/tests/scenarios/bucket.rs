@@ -3,7 +3,7 @@
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::{Place, preset};
+use crate::support::{Place, larger_seed, preset};
 
 const BUCKET: &str = "\n[components.backup]\nbucket = \"backup\"\n\n[buckets.backup]\n";
 /// The node that makes the backups while it runs.
@@ -22,7 +22,7 @@ bucket = "files"
 "#;
 
 pub(super) fn checks() -> Checks {
-    let mut checks = Checks::on(Platform::new("bucket", &format!("{}{BUCKET}", preset("seed"))));
+    let mut checks = Checks::on(Platform::new("bucket", &format!("{}{BUCKET}", larger_seed())));
     checks.run("`up` refuses an application's key that opens the backups", refuse_an_open_key);
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();

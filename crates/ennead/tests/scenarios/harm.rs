@@ -5,7 +5,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::secrets::expect_no_secret_outside;
 use super::system::{a_missing_package_is_installed, an_old_c_library_is_named};
-use crate::support::preset;
+use crate::support::larger_seed;
 
 /// A fourth server with a replica but without a vote in etcd.
 const REPLICA: &str = r#"
@@ -20,7 +20,7 @@ address = "10.1.0.14"
 "#;
 
 pub(super) fn checks() -> Checks {
-    let mut checks = Checks::on(Platform::new("harm", preset("seed")));
+    let mut checks = Checks::on(Platform::new("harm", &larger_seed()));
     checks.require("the platform comes up", TestLab::expect_up);
 
     checks.run("piped input arrives whole", piped_input_arrives_whole);
@@ -82,7 +82,7 @@ fn piped_input_arrives_whole(lab: &TestLab) {
 fn another_directory_without_the_secrets_changes_nothing(lab: &TestLab) {
     let elsewhere = lab.place.path().join("elsewhere");
     std::fs::create_dir(&elsewhere).unwrap();
-    std::fs::write(elsewhere.join("ennead.toml"), preset("seed")).unwrap();
+    std::fs::write(elsewhere.join("ennead.toml"), larger_seed()).unwrap();
     let other_spec = ["--spec", "elsewhere/ennead.toml"];
 
     for command in ["plan", "up"] {
@@ -160,7 +160,7 @@ fn nobody_logs_in_without_the_password(lab: &TestLab, url: &str) {
 }
 
 fn a_member_is_added(lab: &TestLab) {
-    lab.place.put("ennead.toml", &format!("{}{REPLICA}", preset("seed")));
+    lab.place.put("ennead.toml", &format!("{}{REPLICA}", larger_seed()));
     lab.up();
     let roles = lab.roles("postgres");
     assert!(roles.iter().any(|it| it.0 == "seed-4" && it.1 == "replica"), "{roles:?}");
@@ -343,7 +343,7 @@ fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &TestLab) {
     // A new name means a new server, and the old one would be deleted.
     lab.place.edit_spec("[nodes.seed-4]", "[nodes.seed-5]");
     expect_blocked(lab);
-    lab.place.put("ennead.toml", preset("seed"));
+    lab.place.put("ennead.toml", &larger_seed());
     expect_blocked(lab);
     assert_eq!(lab.place.servers(), servers, "nothing was changed");
 

@@ -3,7 +3,7 @@
 use super::checks::Checks;
 use super::core::VISITS;
 use super::lab::{Platform, TestLab, wait_until};
-use crate::support::{command_output, preset, static_busybox};
+use crate::support::{command_output, static_busybox};
 use std::collections::BTreeSet;
 
 /// Each replica answers with the name of its pod.
@@ -31,7 +31,8 @@ const WORKERS: [&str; 2] = ["crm-app-ash-1", "crm-app-hil-1"];
 
 /// Returns the first check of `home`, `operator`, `gray` and `drills`.
 pub(super) fn begin() -> Checks {
-    let spec = [preset("compact"), APPS, VISITS, "replicas = 4\ncache = true\n"].concat();
+    let platform = include_str!("../../../../examples/quickstart.toml");
+    let spec = [platform, APPS, VISITS, "replicas = 4\ncache = true\n"].concat();
 
     let mut checks = Checks::on(Platform::with_options("far", &spec, &["--distance", "real"]));
     checks.require("the platform comes up", TestLab::expect_up);

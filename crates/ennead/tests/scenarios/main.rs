@@ -28,6 +28,7 @@ mod disks;
 mod doors;
 mod drills;
 mod drivers;
+mod europe;
 mod examples;
 mod first_run;
 mod fresh_debian;
@@ -116,6 +117,7 @@ const SCENARIOS: &[Scenario] = &[
     ("upgrade", upgrade::checks),
     ("volumes", volumes::checks),
     ("realtime", realtime::checks),
+    ("europe", europe::checks),
     ("home", home::checks),
     ("operator", operator::checks),
     ("gray", gray::checks),

@@ -10,7 +10,6 @@ use super::checks::Checks;
 use super::core::{VISITS, build, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::preset;
 
 const NEVER_DEPLOYED: &str = "[apps.frontend]\nimage = \"frontend\"\nport = 80\npath = \"/\"\n";
 const DASHBOARD: &str = r#"{"uid": "visits", "title": "Visits", "panels": [{"type": "stat", "title": "Rows",
@@ -18,7 +17,8 @@ const DASHBOARD: &str = r#"{"uid": "visits", "title": "Visits", "panels": [{"typ
 
 /// Returns the first check of `quiet` and `routine`.
 pub(super) fn begin() -> Checks {
-    let spec = [preset("compact"), VISITS, "cache = true\n", NEVER_DEPLOYED].concat();
+    let platform = include_str!("../../../../examples/quickstart.toml");
+    let spec = [platform, VISITS, "cache = true\n", NEVER_DEPLOYED].concat();
     let mut checks = Checks::on(Platform::new("compact", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks

@@ -13,7 +13,7 @@ use crate::support::command_output;
 
 const SUPABASE: &str = "\n[supabase]\nhost = \"api.example.com\"\n";
 const PROJECT: &str =
-    "[supabase]\nproject = \"supabase\"\nbaseline = \"supabase/migrations/101_dump.sql\"\n";
+    "\n[supabase]\nproject = \"supabase\"\nbaseline = \"supabase/migrations/101_dump.sql\"\n";
 const VECTOR: &str = "CREATE EXTENSION vector; CREATE TABLE chunks (embedding public.vector(3));";
 /// The images of auth and storage cannot be built here.
 const DEPLOY: [&str; 4] = ["deploy", "supabase-rest", "supabase-realtime", "supabase-webhooks"];
@@ -25,7 +25,7 @@ pub(super) fn checks() -> Checks {
         assert!(built.as_ref().unwrap().status.success(), "{built:?}");
     });
     checks.require("`up` prepares the platform for Supabase", |lab| {
-        if !lab.place.spec().contains("[supabase]") {
+        if !lab.place.spec().contains("\n[supabase]") {
             lab.place.put("ennead.toml", &(lab.place.spec() + SUPABASE));
         }
         lab.expect_up();
@@ -61,7 +61,7 @@ fn deploy_the_project(lab: &TestLab) {
     command_output("cp", &["-r", migrations.to_str().unwrap(), project.to_str().unwrap()]);
     lab.place.put("supabase/config.toml", "api.auto_expose_new_tables = true");
     if !lab.place.spec().contains("project =") {
-        lab.place.edit_spec("[supabase]\n", PROJECT);
+        lab.place.edit_spec("\n[supabase]\n", PROJECT);
     }
 
     let deployed = lab.place.ennead(&DEPLOY).expect_code(0);
@@ -73,7 +73,7 @@ fn add_an_extension(lab: &TestLab) {
     place.put("supabase/migrations/107_vector.sql", VECTOR);
     assert!(place.ennead(&["check"]).expect_code(3).out.contains(r#"add "vector" to"#));
 
-    place.edit_spec("[supabase]\n", "[supabase]\nextensions = [\"vector\"]\n");
+    place.edit_spec("\n[supabase]\n", "\n[supabase]\nextensions = [\"vector\"]\n");
     let refused = place.ennead(&deploy);
     assert!(refused.code != 0 && refused.err.contains("run `ennead up`"), "{refused:?}");
 

@@ -1,4 +1,4 @@
-//! Replaces every node of the compact example while a visitor writes.
+//! Replaces every node of the platform of `./quickstart` while a visitor writes.
 
 use super::checks::Checks;
 use super::core::deploy;

@@ -9,7 +9,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::restores::{hold_a_table, release_the_table, stop_a_restore};
-use crate::support::preset;
+use crate::support::larger_seed;
 
 const MB: u64 = 1_000_000;
 const TABLES: [&str; 4] = ["part_1", "part_2", "part_3", "part_4"];
@@ -56,7 +56,7 @@ const WRITER: &str = "DO $$ BEGIN FOR round IN 1..400 LOOP
     COMMIT; PERFORM pg_sleep(0.1); END LOOP; END $$";
 
 pub(super) fn checks() -> Checks {
-    let mut checks = Checks::on(Platform::new("size", &format!("{}{SPEC}", preset("seed"))));
+    let mut checks = Checks::on(Platform::new("size", &format!("{}{SPEC}", larger_seed())));
     checks.run("`check` names the times, the scratch volume and its cost", expect_a_forecast);
     checks.require("the platform comes up and makes a backup", |lab| {
         lab.expect_up();

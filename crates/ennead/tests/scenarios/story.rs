@@ -9,7 +9,7 @@ use crate::support::command_output;
 const MASTER: &str = "169.254.51.1";
 
 pub(super) fn checks() -> Checks {
-    let spec = include_str!("../../../../examples/compact.toml");
+    let spec = include_str!("../../../../examples/quickstart.toml");
     let mut checks = Checks::on(Platform::new("story", spec));
     checks
         .require("`up` finishes after it was killed three times", TestLab::expect_up_despite_kills);

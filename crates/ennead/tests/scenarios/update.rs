@@ -19,7 +19,7 @@ build 2
 echo 'deb [trusted=yes] file:/srv/apt ./' > /etc/apt/sources.list; apt-get update"#;
 
 pub(super) fn checks() -> Checks {
-    let spec = include_str!("../../../../examples/small.toml");
+    let spec = include_str!("update.toml");
     let mut checks = Checks::on(Platform::new("update", spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks.run("a node in maintenance does not lead", TestLab::expect_maintenance);

@@ -52,7 +52,10 @@ pub(super) const WORKERS: [&str; 2] = ["starter-app-1", "starter-app-2"];
 
 /// Returns the first check of `volumes` and `realtime`.
 pub(super) fn begin() -> Checks {
-    let spec = preset("starter").replace(r#""logs", "#, "") + APPS;
+    // Supabase needs the larger servers.
+    let starter =
+        preset("starter").replace("cpx22", "cpx32").replace("shared_buffers_percent = 15", "");
+    let spec = starter.replace(r#""logs", "#, "") + APPS;
     let mut checks = Checks::on(Platform::new("volumes", &spec));
     checks.require("the platform comes up", TestLab::expect_up);
     checks

@@ -360,6 +360,11 @@ pub(crate) fn preset(name: &str) -> &'static str {
     ennead_spec::preset(name).unwrap().text
 }
 
+/// Returns the preset `seed` on servers of 8 GB, like the nodes that scenarios add to it.
+pub(crate) fn larger_seed() -> String {
+    preset("seed").replace("cpx22", "cx33")
+}
+
 /// Returns the output of a program on this machine.
 pub(crate) fn command_output(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program).args(arguments).output().unwrap();

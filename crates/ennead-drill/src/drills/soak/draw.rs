@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_seed_repeats_its_steps_and_they_stay_within_the_promises() {
-        let text = ennead_spec::preset("compact").unwrap().text;
+        let text = include_str!("../../../../../examples/quickstart.toml");
         let spec = ennead_spec::parse_spec(text, ennead_model::Catalogue::embedded()).spec.unwrap();
         let layout = ennead_platform::survival::layout(&spec).unwrap();
         let (kinds, spared) = ([Kind::PowerLoss, Kind::Partition, Kind::Deploy], Servers::one(0));

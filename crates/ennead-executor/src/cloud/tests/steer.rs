@@ -72,6 +72,7 @@ async fn a_name_with_one_address_gets_the_substitutes() {
     let lab = Bench::open().await;
     lab.apply_all(&entry()).await;
     lab.apply(&withdraw("of-b", "b")).await.unwrap();
+    lab.apply(&CloudAction::PowerOn { server: "b".to_owned() }).await.unwrap();
 
     let (address, substitutes) = (address("of-a"), vec!["of-b".to_owned()]);
     let server = "a".to_owned();
