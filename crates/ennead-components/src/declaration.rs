@@ -121,6 +121,8 @@ pub struct Exporter {
     pub login: String,
     /// The system user that it runs as.
     pub user: String,
+    /// The path and the text of a file that it reads when it starts. Everybody may read it.
+    pub file: Option<(&'static str, &'static str)>,
 }
 
 /// How many instances may be changed at a time while the cluster runs.

@@ -27,6 +27,7 @@ mod component_action;
 mod component_action_tests;
 pub mod declaration;
 pub mod disks;
+pub mod elasticsearch;
 pub mod etcd;
 pub mod firewall;
 pub mod guard;
@@ -146,6 +147,7 @@ components! {
     volumes,
     logs,
     journal,
+    elasticsearch,
     metrics,
     prometheus,
     guard,

@@ -50,7 +50,7 @@ impl Page {
             Self::Platform => platform(&model.platform),
             Self::Trial => trial(&model.platform, &model.trial),
             Self::Apps => AppsPage { it: &model.apps }.render(),
-            Self::Data => DataPage { it: &model.data }.render(),
+            Self::Data => DataPage { it: &model.data, sections: &model.data.queries }.render(),
             Self::Availability => AvailabilityPage { sections: &model.availability }.render(),
         }
     }
@@ -233,6 +233,7 @@ struct AppsPage<'a> {
 #[template(path = "data.html")]
 struct DataPage<'a> {
     it: &'a Data,
+    sections: &'a [Section],
 }
 
 impl DataPage<'_> {

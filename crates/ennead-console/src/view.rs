@@ -58,10 +58,8 @@ pub struct Data {
     pub databases: Vec<Database>,
     /// Metrics of the cache: name, and value with unit.
     pub cache: Vec<(&'static str, String)>,
-    /// Whether the primary has reported its slow queries.
-    pub has_queries: bool,
-    /// The slowest queries on average.
-    pub slow: Vec<Query>,
+    /// The primary's heaviest queries, and those that run now.
+    pub queries: Vec<Section>,
 }
 
 impl Data {
@@ -107,16 +105,6 @@ pub struct Database {
     pub replication: String,
     /// How many clients are connected.
     pub connections: String,
-}
-
-/// A slow query.
-#[derive(Debug, Clone, Default)]
-pub struct Query {
-    pub seconds: f64,
-    /// The beginning of its text, without the values of parameters.
-    pub text: String,
-    /// How often, and in which database.
-    pub at: String,
 }
 
 /// The applications and what is being done to them.
@@ -185,6 +173,8 @@ pub struct Platform {
     pub lines: Vec<Line>,
     /// Firing alerts; `None` if no Alertmanager answered.
     pub alerts: Option<Vec<Alert>>,
+    /// What is silenced, and until when. `alerts` lacks those.
+    pub silences: Vec<String>,
     /// Whether the platform survives if one more server fails.
     pub reserve: Reserve,
 }

@@ -44,6 +44,7 @@ mod rollout;
 pub mod routes;
 mod secrets;
 mod settings;
+pub mod stand_ins;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]

@@ -61,6 +61,7 @@ pub async fn carry_out(
 ) -> Result<(), CommandError> {
     // Building needs no lock, so others can change the platform in the meantime.
     let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
+    crate::stand_ins::refuse(session.spec(), &plan.apps, &built).await?;
 
     say_with_time("checking the platform and its registries");
     let _lock = session.lock("deploy", true).await?;

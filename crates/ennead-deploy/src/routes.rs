@@ -1,5 +1,5 @@
 //! Configures nodes for applications: routes on load balancers and their DNS records, open ports on
-//! workers, and caches.
+//! workers, caches, and alert rules.
 //!
 //! `deploy` changes nothing else on nodes, because the operator has not seen the full plan.
 
@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ennead_components::{
-    Context, cache_proxy, find, kubelet, order_for, pgbouncer, pooler, valkey, volume_backup,
-    volumes,
+    Context, cache_proxy, find, kubelet, order_for, pgbouncer, pooler, prometheus, valkey,
+    volume_backup, volumes,
 };
 use ennead_model::{
     App, CloudAction, ComponentName, Fleet, Inventory, Node, NodeName, NodeOrder, Plan, RunningApp,
@@ -294,11 +294,16 @@ pub async fn wait_for_requests(cluster: &Cluster, app: &App) -> Result<(), Comma
     cluster.wait_for_requests(&app.name).await
 }
 
+/// Prometheus counts only if rules change, so that a broken one blocks no other deploy.
+fn knows_apps(order: &NodeOrder, inventory: &Inventory) -> bool {
+    KNOW_APPS.contains(&&order.component) || prometheus::changes_rules(order, inventory)
+}
+
 fn lacks_any(inventory: &Inventory, plan: &Plan, pick: fn(&ComponentName) -> bool) -> bool {
     plan.steps.iter().any(|step| match &step.action {
         StepAction::Converge { order } => {
             let component = &order.component;
-            KNOW_APPS.contains(&component) && pick(component) && inventory.answers(&order.node)
+            knows_apps(order, inventory) && pick(component) && inventory.answers(&order.node)
         }
         _ => is_alias(step, inventory) && pick(BALANCER),
     })
@@ -351,7 +356,7 @@ fn only_for_apps(
         };
         // These count even if their order has no application left, because the last one was
         // removed.
-        let knows_apps = KNOW_APPS.contains(&&order.component);
+        let knows_apps = knows_apps(order, inventory);
         !order.once
             && !ONLY_BY_UP.contains(&&order.component)
             && pick(&order.component)

@@ -9,6 +9,7 @@ pub const BACKUP: &ComponentName = &ComponentName::known("backup");
 pub const BASE: &ComponentName = &ComponentName::known("base");
 pub const CACHE_PROXY: &ComponentName = &ComponentName::known("cache-proxy");
 pub const DISKS: &ComponentName = &ComponentName::known("disks");
+pub const ELASTICSEARCH: &ComponentName = &ComponentName::known("elasticsearch");
 pub const ETCD: &ComponentName = &ComponentName::known("etcd");
 pub const FIREWALL: &ComponentName = &ComponentName::known("firewall");
 pub const GUARD: &ComponentName = &ComponentName::known("guard");

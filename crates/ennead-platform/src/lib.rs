@@ -5,6 +5,7 @@
 //! result; progress, warnings and questions go to standard error.
 
 pub mod alerts;
+mod app_rules;
 pub mod artifacts;
 pub mod backups;
 pub mod copy;
@@ -29,6 +30,7 @@ pub mod relay;
 pub mod restore;
 pub mod restore_target;
 pub mod session;
+pub mod silences;
 pub mod space;
 pub mod ssh;
 pub mod status;

@@ -8,6 +8,7 @@ mod lockout;
 mod output;
 mod people;
 mod profile;
+mod queries;
 #[cfg(test)]
 mod reference;
 mod release_age;
@@ -144,7 +145,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Status(args) => commands::status::run(&global, &args).await?,
         Command::Alerts(args) => commands::alerts::run(&global, &args).await?,
         Command::Diagnose => commands::diagnose::run(&global).await?,
-        Command::Console => Box::pin(console::run(&global)).await?,
+        Command::Console(args) => Box::pin(console::run(&global, &args)).await?,
         Command::Ssh(args) => return commands::ssh::run(&global, &args).await,
         Command::Kubectl(args) => return commands::kubernetes::run(&global, &args).await,
         Command::Deploy(args) => commands::deploy::run(&global, &args).await?,

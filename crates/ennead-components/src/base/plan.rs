@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
+use ennead_model::{Catalogue, Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::Options;
 use crate::action::{
@@ -35,6 +35,9 @@ const HOST_KEY_PATH: &str = "/etc/ssh/ssh_host_ed25519_key";
 const SYSTEM_MIB: u32 = 256;
 /// Disk space for the system with the packages of every component, and for the journal, in GiB.
 const SYSTEM_GIB: u32 = 3;
+/// The journal that holds an hour of 100,000 requests a minute, in GiB. Measured: 512 MiB hold four
+/// minutes.
+const REQUESTS_GIB: u32 = 8;
 
 const JOURNALD_PATH: &str = "/etc/systemd/journald.conf.d/ennead.conf";
 const APT_PATH: &str = "/etc/apt/apt.conf.d/99ennead";
@@ -155,7 +158,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         secret_file(HOST_KEY_PATH, of_node(RefKind::HostKey), "root", "root"),
         file(&format!("{HOST_KEY_PATH}.pub"), of_node(RefKind::HostPublicKey)),
         owned_file(AUTHORIZED_KEYS_PATH, keys, "root", "root", 0o600),
-        file(JOURNALD_PATH, include_str!("templates/journald.conf")),
+        file(JOURNALD_PATH, journald(node)),
         file(TIMESYNCD_PATH, include_str!("templates/timesyncd.conf")),
         script(ADDRESS_PATH, render(&PrivateAddress { address: node.address })),
         file(
@@ -163,6 +166,23 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
             include_str!("templates/ennead-private-address.service"),
         ),
     ]
+}
+
+/// Returns the size of a load balancer's journal in GiB, which is at most a tenth of the disk;
+/// `None` for other nodes.
+fn requests_gib(node: &Node) -> Option<u32> {
+    let server = Catalogue::embedded().server_type(&node.server_type);
+    let tenth = server.and_then(|it| u32::try_from(it.disk_gb / 10).ok()).unwrap_or(REQUESTS_GIB);
+    node.components.contains(components::HAPROXY).then_some(tenth.min(REQUESTS_GIB))
+}
+
+fn journald(node: &Node) -> String {
+    let usual = include_str!("templates/journald.conf");
+    let Some(gib) = requests_gib(node) else { return usual.to_owned() };
+    format!(
+        "{usual}# A load balancer logs every request. By default, only 100 files are kept.\n\
+         SystemMaxUse={gib}G\nSystemMaxFiles=500\n"
+    )
 }
 
 fn authorized_keys(options: &Options) -> String {
@@ -177,7 +197,7 @@ pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
     let mut ports = vec![tcp(SSH_PORT, Peers::Operator, "SSH")];
     ports.extend(haproxy::route_ports(context, node));
     let alerts = include_str!("alerts.yml").to_owned();
-    let (memory_mib, disk_gib) = (SYSTEM_MIB, SYSTEM_GIB);
+    let (memory_mib, disk_gib) = (SYSTEM_MIB, SYSTEM_GIB + requests_gib(node).unwrap_or(0));
     Declaration { ports, memory_mib, disk_gib, alerts, ..Declaration::default() }
 }
 

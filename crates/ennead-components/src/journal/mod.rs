@@ -62,10 +62,14 @@ struct Containers<'a> {
 
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::LOGS],
-    // Only if there is a node that stores logs.
-    everywhere: |context| context.fleet.running(components::LOGS).next().is_some(),
+    // Elasticsearch too gets the output of containers only through the journal.
+    everywhere: |context| has_stores(context) || context.options.elasticsearch.url.is_some(),
     ..Component::new(NAME, &declare)
 };
+
+fn has_stores(context: &Context<'_>) -> bool {
+    context.fleet.running(components::LOGS).next().is_some()
+}
 
 fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let mut declaration = Declaration {
@@ -85,7 +89,11 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration.files.push(script(SEND_PATH, send));
     declaration.files.push(file(SENDER_PATH, service));
     let watches = [SENDER_PATH.into(), SEND_PATH.into(), CLIENT.cert_path(), CA_PATH.into()];
-    add_unit(&mut declaration, SENDER, &watches, SENDER_MIB);
+    if has_stores(context) {
+        add_unit(&mut declaration, SENDER, &watches, SENDER_MIB);
+    } else {
+        declaration.units.push(unit_off(SENDER));
+    }
 
     if node.components.contains(components::KUBELET) {
         let service = render(&Containers { config: CONTAINERS_CONFIG_PATH });

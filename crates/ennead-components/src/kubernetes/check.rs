@@ -17,6 +17,16 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         findings.push(finding.hint("add \"kubelet\" to the components of a tier"));
     }
 
+    if has(NAME) && is_k3s(context) {
+        let message = "ennead has never run with K3s, so expect faults";
+        let finding = Finding::warning(
+            "kubernetes-k3s-untested",
+            "components.kubernetes.distribution",
+            message,
+        );
+        findings.push(finding.hint("leave out `distribution`, unless the platform already runs"));
+    }
+
     let runs_both = |node: &&Node| is_k3s(context) && node.components.contains(components::KUBELET);
     for node in context.fleet.running(NAME).filter(runs_both) {
         let message = "it runs kubernetes and kubelet, but K3s needs a separate node for each";

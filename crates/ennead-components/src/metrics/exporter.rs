@@ -37,7 +37,12 @@ pub(super) fn add(declaration: &mut Declaration, node: &Node, exporter: &Exporte
     let drop_in_directory = format!("/etc/systemd/system/{name}.d");
     let drop_in_path = format!("{drop_in_directory}/ennead.conf");
     let arguments = Arguments { exporter, address: node.address.to_string() };
-    let watches = [arguments_path.clone().into(), drop_in_path.clone().into(), CA_PATH.into()];
+    let mut watches =
+        vec![arguments_path.clone().into(), drop_in_path.clone().into(), CA_PATH.into()];
+    if let Some((path, text)) = exporter.file {
+        declaration.files.push(file(path, text));
+        watches.push(path.into());
+    }
 
     declaration.packages.push(package.clone());
     declaration.directories.push(directory(&drop_in_directory, "root", "root", 0o755));

@@ -194,5 +194,6 @@ fn exporter() -> Exporter {
             "PGBOUNCER_EXPORTER_CONNECTION_STRING='host={socket} port={PORT} user=pgbouncer dbname=pgbouncer'"
         ),
         user: postgres::USER.to_owned(),
+        file: None,
     }
 }

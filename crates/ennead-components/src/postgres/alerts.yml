@@ -68,7 +68,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "a transaction of {{ $labels.usename }} in {{ $labels.datname }} on {{ $labels.instance }} has run for {{ $value | humanizeDuration }}"
-          runbook: "`ennead psql` and `SELECT * FROM pg_stat_activity ORDER BY xact_start` show it; `SELECT pg_terminate_backend(PID)` ends it"
+          runbook: "`ennead database queries --node {{ $labels.instance }}` shows it, and whom it blocks; `SELECT pg_terminate_backend(PID)` ends it"
+      - alert: SlowQuery
+        # Its calls take over 100 ms on average, and together 12 s of a minute. A call counts when it ends, and then for
+        # one minute, so a migration's long statement does not last for two.
+        expr: >-
+          rate(pg_query_seconds_total[1m]) / rate(pg_query_calls_total[1m]) > 0.1
+          and rate(pg_query_seconds_total[1m]) > 0.2
+        for: 2m
+        keep_firing_for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "a frequent query in {{ $labels.datname }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }} on average"
+          runbook: "`ennead database queries --node {{ $labels.instance }} --id {{ $labels.queryid }}` shows it, and whether a lock holds it up; otherwise it may lack an index"
       - alert: TransactionIdsOld
         # Vacuum starts at 200 million, and PostgreSQL refuses writes at 2 billion.
         expr: max(ennead_database_xid_age) > 1e9

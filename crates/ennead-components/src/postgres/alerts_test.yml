@@ -229,3 +229,23 @@ tests:
       - expr: ALERTS{alertname="SettingOverridden", alertstate="firing"}
         eval_time: 6m
         exp_samples: [{ labels: 'ALERTS{alertname="SettingOverridden", alertstate="firing", severity="warning", instance="d2", setting="archive_command"}', value: 1 }]
+  - name: a query that loses its index; not a fast busy one, a slow rare one, or two long statements of a migration
+    interval: 15s
+    input_series:
+      - { series: 'pg_query_calls_total{instance="d1", datname="crm", queryid="-1"}', values: "0+30x40" }
+      - { series: 'pg_query_seconds_total{instance="d1", datname="crm", queryid="-1"}', values: "0x7 7.5+7.5x32" }
+      - { series: 'pg_query_calls_total{instance="d1", datname="crm", queryid="2"}', values: "0+15000x40" }
+      - { series: 'pg_query_seconds_total{instance="d1", datname="crm", queryid="2"}', values: "0+60x40" }
+      - { series: 'pg_query_calls_total{instance="d1", datname="crm", queryid="3"}', values: "0+1x40" }
+      - { series: 'pg_query_seconds_total{instance="d1", datname="crm", queryid="3"}', values: "0+2x40" }
+      - { series: 'pg_query_calls_total{instance="d1", datname="crm", queryid="4"}', values: "1x3 2x2 3x33" }
+      - { series: 'pg_query_seconds_total{instance="d1", datname="crm", queryid="4"}', values: "2x3 600x2 645x33" }
+    alert_rule_test:
+      - { alertname: SlowQuery, eval_time: 3m30s, exp_alerts: [] }
+      - alertname: SlowQuery
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: d1, datname: crm, queryid: "-1" }
+            exp_annotations:
+              summary: "a frequent query in crm on d1 takes 250ms on average"
+              runbook: "`ennead database queries --node d1 --id -1` shows it, and whether a lock holds it up; otherwise it may lack an index"

@@ -12,6 +12,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot deliver alerts by {{ $labels.integration }}"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u prometheus-alertmanager -n 20` shows why"
+      - alert: MetricsUnsent
+        # The store refuses samples, does not answer, or is too slow.
+        expr: >-
+          max by (instance) (rate(prometheus_remote_storage_samples_failed_total{job="prometheus"}[2m]) > 0
+          or rate(prometheus_remote_storage_samples_retried_total{job="prometheus"}[2m]) > 0
+          unless time() - prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus"} < 120
+          or time() - prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus"} > 120)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot send its metrics to `remote_write`"
+          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u prometheus -n 20` shows why"
+      - alert: RuleFails
+        expr: increase(prometheus_rule_evaluation_failures_total{job="prometheus"}[2m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "a rule in {{ $labels.rule_group | reReplaceAll `.*;` `` }} fails, so its alert cannot fire"
+          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u prometheus -n 20` names the rule and the reason"
       # 1 when all addresses of an entry answer at least one site, 0.5 when half of them do. It begins with the first answer.
       - record: ennead:entry_answers
         expr: >-

@@ -46,3 +46,26 @@ tests:
       - expr: ALERTS{alertname="AlertsUndelivered", alertstate="firing"}
         eval_time: 10m
         exp_samples: [{ labels: 'ALERTS{alertname="AlertsUndelivered", alertstate="firing", instance="v1", integration="slack", severity="critical"}', value: 1 }]
+  # Stores that refuse samples (v1), never answered (v2), fall behind (v3), and only need second tries (v4).
+  - interval: 1m
+    input_series:
+      - { series: 'prometheus_remote_storage_samples_failed_total{job="prometheus", instance="v1"}', values: "0+100x20" }
+      - { series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus", instance="v1"}', values: "0+60x20" }
+      - { series: 'prometheus_remote_storage_samples_retried_total{job="prometheus", instance="v2"}', values: "0+100x20" }
+      - { series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus", instance="v3"}', values: "0+10x20" }
+      - { series: 'prometheus_remote_storage_samples_retried_total{job="prometheus", instance="v4"}', values: "0+100x20" }
+      - { series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus", instance="v4"}', values: "0+60x20" }
+      - { series: 'prometheus_rule_evaluation_failures_total{job="prometheus", instance="v1", rule_group="/a.yml;shop/alerts.yml"}', values: "0+4x20" }
+      - { series: 'prometheus_rule_evaluation_failures_total{job="prometheus", instance="v1", rule_group="/b.yml;once"}', values: "0 1x20" }
+    alert_rule_test:
+      - alertname: RuleFails
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: prometheus, instance: v1, rule_group: "/a.yml;shop/alerts.yml", severity: warning }
+            exp_annotations:
+              summary: a rule in shop/alerts.yml fails, so its alert cannot fire
+              runbook: "`ennead ssh v1 -- journalctl -u prometheus -n 20` names the rule and the reason"
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="MetricsUnsent", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{ labels: '{instance="v1"}', value: 1 }, { labels: '{instance="v2"}', value: 1 }, { labels: '{instance="v3"}', value: 1 }]

@@ -2,7 +2,7 @@
 
 use ennead_model::Finding;
 
-use super::{NAME, Options};
+use super::{NAME, Options, RemoteWrite};
 use crate::Context;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -27,9 +27,18 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
 
+    findings.extend(options.remote_write.as_ref().and_then(check_store));
+
     if options.disk_gib == 0 {
         let place = "components.prometheus.disk_gib";
         findings.push(Finding::error("prometheus-disk", place, "disk_gib must be at least 1"));
+    }
+
+    if options.grafana {
+        let message = "ennead has never installed Grafana in a test, so `up` may fail there";
+        let finding =
+            Finding::warning("grafana-untested", "components.prometheus.grafana", message);
+        findings.push(finding.hint("`ennead console` shows the same dashboards without it"));
     }
 
     let has_receiver =
@@ -41,6 +50,24 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         findings.push(Finding::note("alerts-unheard", "components.prometheus", message).hint(hint));
     }
     findings
+}
+
+fn check_store(store: &RemoteWrite) -> Option<Finding> {
+    let mut texts = [&store.url].into_iter().chain(&store.user).chain(&store.tenant);
+    let message = if !store.url.starts_with("https://") && !store.url.starts_with("http://") {
+        "`url` does not begin with https:// or http://"
+    } else if store.url.contains('@') || texts.any(|it| it.contains('{')) {
+        "a secret cannot be a part of these values, because logs and metrics show them"
+    } else if store.url.contains(is_forbidden) {
+        "`url` contains a space or a single quotation mark"
+    } else if store.user.is_some() && store.token == Some(true) {
+        "`user` cannot be combined with `token`"
+    } else {
+        return None;
+    };
+
+    let finding = Finding::error("prometheus-store", "components.prometheus.remote_write", message);
+    Some(finding.hint("for a login, set `user` or `token`, and the secret metrics-remote-write"))
 }
 
 /// Returns the URLs of the receivers, each with the name of its option.

@@ -6,7 +6,7 @@ use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::plan::{CERTIFICATE, PORT as PROMETHEUS_PORT};
-use crate::action::{directory, file, https_ok, secret_file, tcp, unit};
+use crate::action::{directory, file, https_ok, script, secret_file, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose};
 use crate::monitoring::USER;
 use crate::render::render;
@@ -21,6 +21,9 @@ const UNIT: &str = "grafana-server.service";
 const DROP_IN_PATH: &str = "/etc/systemd/system/grafana-server.service.d/ennead.conf";
 const SOURCE_PATH: &str = "/etc/apt/sources.list.d/grafana.sources";
 const KEY_PATH: &str = "/etc/apt/keyrings/grafana.asc";
+const FETCH_KEY_PATH: &str = "/etc/ennead/grafana/fetch-key";
+/// The key expires, so `apt` fetches it again before it reads the lists of packages.
+const RENEW_KEY_PATH: &str = "/etc/apt/apt.conf.d/60ennead-grafana";
 const KEY_DEADLINE_S: u32 = 60;
 /// Timeout for Grafana to open its database. The first time, it creates hundreds of tables.
 const DATABASE_DEADLINE_S: u32 = 300;
@@ -34,6 +37,12 @@ const DASHBOARDS: &str = "/etc/ennead/grafana/dashboards";
 #[derive(Template)]
 #[template(path = "prometheus/templates/grafana.sources", escape = "none")]
 struct Source<'a> {
+    key: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "prometheus/templates/grafana-key", escape = "none")]
+struct FetchKey<'a> {
     key: &'a str,
 }
 
@@ -105,8 +114,8 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
         ]
         .map(|path| directory(path, "root", "root", 0o755)),
     );
+    declaration.files.extend(source_files());
     declaration.files.extend([
-        file(SOURCE_PATH, render(&Source { key: KEY_PATH })),
         file(DROP_IN_PATH, render(&DropIn { group: USER, environment: ENVIRONMENT_PATH })),
         secret_file(ENVIRONMENT_PATH, render(&environment), "root", "root"),
         file(
@@ -158,14 +167,20 @@ fn set_password() -> NodeAction {
     }
 }
 
-/// Downloads the vendor's key, and puts it in place only when it is complete.
+/// Returns the files that let `apt` use the vendor's repository.
+fn source_files() -> [NodeAction; 3] {
+    let renew = format!("APT::Update::Pre-Invoke {{ \"{FETCH_KEY_PATH} || true\"; }};");
+    [
+        file(SOURCE_PATH, render(&Source { key: KEY_PATH })),
+        script(FETCH_KEY_PATH, render(&FetchKey { key: KEY_PATH })),
+        file(RENEW_KEY_PATH, format!("// Written by ennead.\n{renew}\n")),
+    ]
+}
+
+/// Downloads the vendor's key for the first time.
 fn fetch_key() -> NodeAction {
-    let fetch = format!(
-        "curl --silent --show-error --fail --max-time 30 --output {KEY_PATH}.new \
-         https://apt.grafana.com/gpg.key && sync {KEY_PATH}.new && mv {KEY_PATH}.new {KEY_PATH}"
-    );
     NodeAction::Command {
-        argv: vec!["sh".to_owned(), "-c".to_owned(), fetch],
+        argv: vec![FETCH_KEY_PATH.to_owned()],
         stdin: None,
         user: "root".to_owned(),
         unless: Some(Condition::PathExists { path: KEY_PATH.into() }),

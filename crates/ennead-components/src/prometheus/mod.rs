@@ -6,12 +6,15 @@ mod check;
 mod database;
 mod grafana;
 mod plan;
+mod remote_write;
+mod rules;
 mod spec;
 
 pub use action::Action;
 pub use grafana::dashboards;
-pub use plan::{TimeRange, alerts_request, queries, query};
-pub use spec::{Email, Options};
+pub use plan::{TimeRange, alerts_api, alerts_request, queries, query};
+pub use rules::{alert_names, changes_rules};
+pub use spec::{Email, Options, RemoteWrite};
 
 use ennead_model::{ComponentName, components};
 
@@ -36,6 +39,7 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     offers: &plan::offers,
     apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
+    topics: rules::topics,
     without: "alerts pause, and past metrics are lost",
     ..Component::new(NAME, &plan::declare)
 };

@@ -11,7 +11,7 @@ use ennead_model::{
 };
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{NAME, Options, database, grafana};
+use super::{NAME, Options, database, grafana, remote_write, rules};
 use crate::action::{directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::metrics::{drop_in, restart_always};
@@ -81,6 +81,7 @@ struct Target<'a> {
 struct Config<'a> {
     platform: &'a str,
     rules: Vec<String>,
+    app_rules: &'a str,
     jobs: BTreeMap<String, Job<'a>>,
     alertmanagers: Vec<&'a Node>,
     alerts_port: u16,
@@ -98,6 +99,7 @@ struct Config<'a> {
 #[derive(Template)]
 #[template(path = "prometheus/templates/alertmanager.yml", escape = "none")]
 struct AlertsConfig<'a> {
+    platform: &'a str,
     webhooks: Vec<String>,
     slack: Option<String>,
     heartbeat: Option<String>,
@@ -190,8 +192,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         peers: context.fleet.running(NAME).filter(|peer| peer.name != node.name).collect(),
     };
 
-    let (scraped, watched) = scraped(context);
-    let alerts_config = render(&alerts_config(options));
+    let (scraped, watched) = scraped(context, node);
+    let alerts_config = render(&alerts_config(&context.fleet.platform, options));
     let mut files = vec![
         file(WEB_PATH, tls(false)),
         file(ARGUMENTS_PATH, render(&arguments)),
@@ -206,13 +208,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     files.extend(scraped);
 
     let mut declaration = Declaration {
-        packages: vec![
-            "prometheus".to_owned(),
-            "prometheus-alertmanager".to_owned(),
-            "prometheus-blackbox-exporter".to_owned(),
-            // Queries Alertmanager for firing alerts.
-            "curl".to_owned(),
-        ],
+        packages: PACKAGES.map(str::to_owned).into(),
         directories: vec![
             directory(DIR, "root", "root", 0o755),
             directory(RULES_DIRECTORY, "root", "root", 0o755),
@@ -220,6 +216,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         secrets: secrets(options),
         files,
+        prepare: rules::install(options).into(),
         units: units(&watched),
         health: Some(Condition::All {
             of: vec![
@@ -235,6 +232,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         restart_always(&mut declaration, name);
     }
     database::add(&mut declaration, context, node);
+    remote_write::add(&mut declaration, context, node);
     if options.grafana {
         grafana::add(&mut declaration, context, node);
     }
@@ -250,6 +248,10 @@ fn entries(context: &Context<'_>) -> Vec<(String, String, Ref)> {
     let all = context.fleet.entries.values();
     all.flat_map(|entry| entry.sites.iter().map(move |site| address(entry, site))).collect()
 }
+
+/// Debian's packages. `curl` queries Alertmanager for firing alerts.
+const PACKAGES: [&str; 4] =
+    ["prometheus", "prometheus-alertmanager", "prometheus-blackbox-exporter", "curl"];
 
 /// Debian's services, in the order in which they start.
 const SERVICES: [&str; 3] = [
@@ -277,7 +279,7 @@ fn units(watched: &[String]) -> Vec<NodeAction> {
 
 /// Returns the configuration of Prometheus with its rules and passwords, and the paths of the rules
 /// and passwords.
-fn scraped(context: &Context<'_>) -> (Vec<NodeAction>, Vec<String>) {
+fn scraped(context: &Context<'_>, own: &Node) -> (Vec<NodeAction>, Vec<String>) {
     let (mut jobs, mut rules) = (BTreeMap::new(), BTreeMap::new());
     let mut passwords = BTreeSet::new();
     for node in context.fleet.nodes.values() {
@@ -302,6 +304,7 @@ fn scraped(context: &Context<'_>) -> (Vec<NodeAction>, Vec<String>) {
     let config = Config {
         platform: &context.fleet.platform,
         rules: rules.keys().cloned().collect(),
+        app_rules: rules::PATH,
         jobs,
         alertmanagers: context.fleet.running(NAME).collect(),
         alerts_port: ALERTS_PORT,
@@ -314,7 +317,8 @@ fn scraped(context: &Context<'_>) -> (Vec<NodeAction>, Vec<String>) {
         certificate: CERTIFICATE,
     };
 
-    let mut files = vec![file(CONFIG_PATH, render(&config))];
+    let text = [render(&config), remote_write::config(context, own)].concat();
+    let mut files = vec![file(CONFIG_PATH, text)];
     let mut watched = config.rules;
     files.extend(rules.into_iter().map(|(path, text)| file(&path, text)));
     for secret in passwords {
@@ -333,11 +337,12 @@ const EMAIL_SECRET: &str = "alerts-email";
 /// Placeholder for a secret in a URL of the spec.
 const PLACEHOLDER: &str = "{secret}";
 
-fn alerts_config(options: &Options) -> AlertsConfig<'_> {
+fn alerts_config<'a>(platform: &'a str, options: &'a Options) -> AlertsConfig<'a> {
     let filled = |url: &String, secret| {
         url.replace(PLACEHOLDER, &Ref::new(RefKind::Secret, secret).to_string())
     };
     AlertsConfig {
+        platform,
         webhooks: options.webhooks.iter().map(|url| filled(url, WEBHOOK_SECRET)).collect(),
         slack: options.slack.as_ref().map(|url| filled(url, SLACK_SECRET)),
         heartbeat: options.heartbeat.as_ref().map(|url| filled(url, HEARTBEAT_SECRET)),
@@ -430,6 +435,6 @@ pub fn alerts_request(node: &Node) -> Command {
 }
 
 /// Returns the command that sends a request to Alertmanager's API, on its node.
-pub(super) fn alerts_api(address: &str, path: &str) -> Command {
+pub fn alerts_api(address: &str, path: &str) -> Command {
     curl().arg(format!("https://{address}:{ALERTS_PORT}/api/v2/{path}"))
 }

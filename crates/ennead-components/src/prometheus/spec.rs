@@ -1,5 +1,8 @@
 //! Options of Prometheus and Alertmanager.
 
+use std::collections::BTreeMap;
+
+use ennead_model::AppName;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +29,28 @@ pub struct Options {
     pub heartbeat: Option<String>,
     /// Alerts by e-mail. Default none. Effect of a change: restart.
     pub email: Option<Email>,
+    /// Another store that gets a copy of all metrics. Default none. Effect of a change: restart.
+    pub remote_write: Option<RemoteWrite>,
+    /// A group of Prometheus' rules for each application with an `alerts.yml` in its `source`.
+    #[serde(skip)]
+    pub app_rules: BTreeMap<AppName, serde_json::Value>,
+}
+
+/// A store that accepts Prometheus' protocol for remote writes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoteWrite {
+    /// Its URL, for example `https://metrics.example.com/api/v1/write`.
+    pub url: String,
+    /// The user, whose password is the secret `metrics-remote-write`.
+    #[serde(default)]
+    pub user: Option<String>,
+    /// With `true`, that secret is sent as a bearer token, without a user.
+    #[serde(default)]
+    pub token: Option<bool>,
+    /// The header `X-Scope-OrgID`, which names a tenant of Mimir or Cortex.
+    #[serde(default)]
+    pub tenant: Option<String>,
 }
 
 /// Alerts by e-mail.
@@ -53,6 +78,8 @@ impl Default for Options {
             slack: None,
             heartbeat: None,
             email: None,
+            remote_write: None,
+            app_rules: BTreeMap::new(),
         }
     }
 }

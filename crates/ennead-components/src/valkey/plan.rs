@@ -293,5 +293,6 @@ fn exporter() -> Exporter {
             Ref::new(RefKind::Secret, METRICS_SECRET)
         ),
         user: "prometheus".to_owned(),
+        file: None,
     }
 }

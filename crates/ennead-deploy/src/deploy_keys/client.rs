@@ -43,6 +43,7 @@ pub async fn deploy(
     }
 
     let images = image::make_all(global, &spec, &apps, None).await?;
+    crate::stand_ins::refuse(&spec, &apps, &images).await?;
     for (app, image) in apps.into_iter().zip(images) {
         say_with_time(&format!("{}: pushing", app.name));
         let pushed =

@@ -131,6 +131,7 @@ pub(super) fn has_a_role(component: &ComponentName) -> bool {
         components::FIREWALL,
         components::WIREGUARD,
         components::JOURNAL,
+        components::ELASTICSEARCH,
         components::METRICS,
     ]
     .contains(&component)

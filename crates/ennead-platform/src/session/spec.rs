@@ -11,7 +11,7 @@ use ennead_terminal::exit_code::Exit;
 use secrecy::SecretString;
 
 use super::server_types;
-use crate::{Global, findings};
+use crate::{Global, app_rules, findings};
 
 /// A spec and its findings.
 pub struct Checked {
@@ -31,8 +31,13 @@ pub fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
         ))
     })?;
 
-    let project = Project::read(&text, path.parent().unwrap_or(".".into()));
-    let parsed = parse_spec_with(&text, &server_types::catalogue(path)?, &project);
+    let directory = path.parent().unwrap_or(".".into());
+    let project = Project::read(&text, directory);
+    let mut parsed = parse_spec_with(&text, &server_types::catalogue(path)?, &project);
+    if let Some(spec) = &mut parsed.spec {
+        parsed.findings.extend(app_rules::load(spec, directory));
+    }
+
     let findings = check(&parsed);
     let (spec, sha256) = (parsed.spec, sha256_hex(&text));
     Ok(Checked { spec, sha256, path: path.to_owned(), findings })

@@ -160,6 +160,8 @@ pub(crate) enum AgentCommand {
     },
     /// Write the lines of containers on standard input to the journal
     Containers,
+    /// Send the journal to Elasticsearch or OpenSearch
+    Elasticsearch,
     /// Run the test client of a drill
     Probe,
     /// Maintain the floating IP, DNS record and certificate of the entry (ingress)
@@ -204,6 +206,7 @@ impl AgentCommand {
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Containers
+                | Self::Elasticsearch
                 | Self::Restore
                 | Self::Realtime
                 | Self::Webhooks
@@ -227,6 +230,7 @@ impl AgentCommand {
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Containers
+                | Self::Elasticsearch
                 | Self::Processes
                 | Self::Observe
                 | Self::Health

@@ -14,6 +14,8 @@ use super::SurvivorArgs;
 pub(crate) enum DatabaseCommand {
     /// Show the databases with their owners and sizes
     List,
+    /// Show the queries that take the most time, those that run now, and who blocks whom
+    Queries(QueriesArgs),
     /// Create a database and its user, and print the connection string
     Create {
         /// Name of the database and its user
@@ -50,6 +52,20 @@ pub(crate) enum DatabaseCommand {
     },
     /// Force a replica to become the primary after the others are permanently lost
     Promote(SurvivorArgs),
+}
+
+/// Arguments of `database queries`.
+#[derive(Debug, Args)]
+pub(crate) struct QueriesArgs {
+    /// The node to ask, as each one counts its own queries; default: the primary
+    #[arg(long, value_parser = NodeName::from_str)]
+    pub(crate) node: Option<NodeName>,
+    /// Show the query with this ID, and its whole text
+    #[arg(long, allow_negative_numbers = true)]
+    pub(crate) id: Option<i64>,
+    /// Print the queries and sessions as JSON
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
 /// Arguments of `database import`.

@@ -4,6 +4,7 @@
 
 #[cfg(target_os = "linux")]
 pub(crate) mod agent;
+pub(crate) mod alerts;
 pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod backup;
@@ -32,6 +33,7 @@ use ennead_model::NodeName;
 use ennead_platform::operation::Survivor;
 use ennead_platform::{Build, Global};
 
+use crate::cli::alerts::AlertsArgs;
 use crate::cli::apps::{AppCommand, DeployArgs, SupabaseCommand};
 use crate::cli::audit::AuditCommand;
 use crate::cli::backup::{BackupCommand, RestoreArgs};
@@ -134,12 +136,12 @@ pub(crate) enum Command {
     Up(UpArgs),
     /// Show the health of every node and component
     Status(StatusArgs),
-    /// Show firing alerts and what to do about them
+    /// Show firing alerts and what to do about them, or silence one
     Alerts(AlertsArgs),
     /// Print what a bug report needs, without secrets
     Diagnose,
     /// Open the web dashboard
-    Console,
+    Console(ConsoleArgs),
     /// Build applications and run them on the platform
     Deploy(DeployArgs),
     /// List, roll back, scale and enter applications
@@ -306,12 +308,12 @@ pub(crate) struct StatusArgs {
     pub(crate) watch: bool,
 }
 
-/// Arguments of `alerts`.
+/// Arguments of `console`.
 #[derive(Debug, Args)]
-pub(crate) struct AlertsArgs {
-    /// Print JSON
-    #[arg(long)]
-    pub(crate) json: bool,
+pub(crate) struct ConsoleArgs {
+    /// Only write the dashboards into this directory, for a Grafana of your own
+    #[arg(long, value_name = "DIR")]
+    pub(crate) export_dashboards: Option<Utf8PathBuf>,
 }
 
 /// Arguments of `ssh`.

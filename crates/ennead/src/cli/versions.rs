@@ -30,15 +30,16 @@ impl Command {
             | Self::Artifacts { .. } => Any,
             // These only look, or hand over to the operator.
             Self::Status(_)
-            | Self::Alerts(_)
             | Self::Diagnose
-            | Self::Console
+            | Self::Console(_)
             | Self::Logs(_)
             | Self::Ssh(_)
             | Self::RedisCli(_)
             | Self::Kubectl(_)
             | Self::Psql(_)
             | Self::Audit(_) => Any,
+            // A silence is no order, and may be needed during an upgrade.
+            Self::Alerts(_) => Any,
             // The plan shows the refusal.
             Self::Plan(_) => Any,
             // It must always be possible to stop paying.
@@ -84,9 +85,10 @@ fn of_app(command: &AppCommand) -> VersionRule {
 
 fn of_database(command: &DatabaseCommand) -> VersionRule {
     match command {
-        DatabaseCommand::List | DatabaseCommand::Export { .. } | DatabaseCommand::Tunnel { .. } => {
-            Any
-        }
+        DatabaseCommand::List
+        | DatabaseCommand::Queries(_)
+        | DatabaseCommand::Export { .. }
+        | DatabaseCommand::Tunnel { .. } => Any,
         DatabaseCommand::Switchover { .. } | DatabaseCommand::Promote(_) => Emergency,
         DatabaseCommand::Create { .. }
         | DatabaseCommand::Import(_)

@@ -67,6 +67,9 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Scripts => scripts::run().await.or_exit(Exit::Internal)?,
         AgentCommand::Bypass { config } => bypass::run(config).await.or_exit(Exit::Internal)?,
         AgentCommand::Containers => ennead_node::containers::run().or_exit(Exit::Internal)?,
+        AgentCommand::Elasticsearch => {
+            Box::pin(ennead_node::elasticsearch::run()).await.or_exit(Exit::Internal)?;
+        }
         AgentCommand::Import => {
             let report = |event: Event| ui::line(serde_json::json!(event).to_string());
             if !Box::pin(job::run(&read_input()?, &report)).await {

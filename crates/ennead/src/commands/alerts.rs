@@ -1,4 +1,4 @@
-//! `ennead alerts`: firing alerts, and what to do about them.
+//! `ennead alerts`: firing alerts, what to do about them, and silences.
 
 use std::collections::BTreeSet;
 
@@ -7,9 +7,11 @@ use ennead_host::clock;
 use ennead_platform::Global;
 use ennead_platform::alerts::{Alert, firing};
 use ennead_platform::session::Session;
-use ennead_terminal::units::ago;
+use ennead_platform::silences::{self, Silence};
+use ennead_terminal::units::{ago, minute};
+use jiff::SignedDuration;
 
-use crate::cli::AlertsArgs;
+use crate::cli::alerts::{AlertsArgs, AlertsCommand};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell, Tone};
@@ -17,17 +19,57 @@ use crate::ui::{self, Cell, Tone};
 /// How long before an alert its cause may have been logged, in minutes.
 const BEFORE_MIN: i64 = 10;
 
-/// Shows the firing alerts.
+/// Shows the firing alerts and the silences, or changes a silence.
 pub(crate) async fn run(global: &Global, args: &AlertsArgs) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     session.find_nodes().await?;
-    let alerts = firing(&session).await?;
-    Ok(show(&session, &alerts, args.json))
+    if let Some(AlertsCommand::Silence { name, length, end }) = &args.command {
+        return Box::pin(silence(&session, name, if *end { None } else { *length })).await;
+    }
+
+    let (alerts, silenced) = tokio::join!(Box::pin(firing(&session)), silences::list(&session));
+    let alerts = alerts?;
+    if args.json {
+        ui::json(&alerts);
+    } else {
+        let silenced = silenced?;
+        show(&session, &alerts, silenced.iter().any(|it| it.hidden > 0));
+        show_silences(&silenced);
+    }
+    Ok(if alerts.iter().all(|it| it.severity == "info") { Exit::Done } else { Exit::Findings })
 }
 
-fn show(session: &Session, alerts: &BTreeSet<Alert>, json: bool) -> Exit {
-    if json {
-        ui::json(alerts);
+/// Silences an alert; without a length, ends its silence.
+async fn silence(
+    session: &Session,
+    name: &str,
+    length: Option<SignedDuration>,
+) -> Result<Exit, CommandError> {
+    if let Some(length) = length {
+        let until = minute(silences::begin(session, name, length).await?);
+        ui::line(format!("{name} is silenced until {until}, for all nodes and applications."));
+        ui::say(format!("To end that sooner: ennead alerts silence {name} --end"));
+    } else {
+        silences::end(session, name).await?;
+        ui::line(format!("{name} is no longer silenced."));
+    }
+    Ok(Exit::Done)
+}
+
+fn show_silences(silenced: &BTreeSet<Silence>) {
+    let row = |it: &Silence| {
+        let texts = [it.what.clone(), it.hidden.to_string(), minute(it.until), it.by.clone()];
+        texts.into_iter().map(Cell::from).collect::<Vec<_>>()
+    };
+    if !silenced.is_empty() {
+        ui::line("");
+        ui::table(&["SILENCED", "FIRING", "UNTIL", "BY"], silenced.iter().map(row).collect());
+    }
+}
+
+fn show(session: &Session, alerts: &BTreeSet<Alert>, has_hidden: bool) {
+    if alerts.is_empty() && has_hidden {
+        ui::line("Only silenced alerts are firing.");
     } else if alerts.is_empty() {
         ui::line("No alerts are firing.");
     } else {
@@ -52,8 +94,6 @@ fn show(session: &Session, alerts: &BTreeSet<Alert>, json: bool) -> Exit {
             }
         }
     }
-
-    if alerts.iter().all(|it| it.severity == "info") { Exit::Done } else { Exit::Findings }
 }
 
 /// Returns the command that shows what an alert's node has logged since shortly before the alert.

@@ -142,6 +142,11 @@ async fn refresh(session: &Session) -> Result<(), CommandError> {
     let refreshes = session.pool().names().into_iter().map(|node| async move {
         match session.pool().run(&node, refresh).await {
             Ok(output) if !output.success() => Err(format!("{node}: {}", output.stderr_tail())),
+            Ok(output) if !output.stdout.is_empty() => {
+                let warning = ui::paint("warning", ui::Tone::Warn);
+                ui::say(format!("{warning}: {node}: {}", output.stdout_text().trim()));
+                Ok(())
+            }
             _ => Ok(()),
         }
     });

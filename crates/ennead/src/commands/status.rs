@@ -31,6 +31,7 @@ const SUPPORT: &[&ComponentName] = &[
     components::BASE,
     components::CACHE_PROXY,
     components::DISKS,
+    components::ELASTICSEARCH,
     components::FIREWALL,
     components::GUARD,
     components::HOME,

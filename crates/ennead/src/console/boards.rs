@@ -54,7 +54,7 @@ async fn look(
 
     match subject {
         Subject::Dashboard(uid) => {
-            let all = dashboards(session);
+            let all = dashboards(session.spec(), session.spec_path());
             let text = |of: &Value, key: &str| of[key].as_str().unwrap_or("Dashboard").to_owned();
             board.tabs = all.iter().map(|tab| (text(tab, "uid"), text(tab, "title"))).collect();
             let dashboard =

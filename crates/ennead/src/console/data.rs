@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use ennead_components::backup::prove::Outcome;
-use ennead_components::postgres::query_platform;
-use ennead_console::view::{Database, Query, Repository, Tone};
+use ennead_console::report::Section;
+use ennead_console::view::{Database, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::{Role, components};
 use ennead_platform::backups::{Listed, look, repositories};
@@ -17,16 +17,13 @@ use ennead_terminal::units::{ago, minute, size};
 use jiff::Timestamp;
 
 use super::{Shown, change, in_words, wait_for_visitors};
+use crate::queries::Report;
 
 /// Pause between two updates. It is long, because listing a repository's backups keeps its node
 /// busy for a second or two.
 const PAUSE: Duration = Duration::from_mins(1);
-/// Finds the slowest queries on average. It excludes the platform's own queries, which run as the
-/// superuser, in its databases, or as the probe of `app`.
-const SLOW: &str = "SELECT json_build_array(mean_exec_time / 1000, left(query, 300), format('%s times in %s', calls, datname)) \
-    FROM public.pg_stat_statements JOIN pg_database d ON d.oid = dbid JOIN pg_roles r ON r.oid = userid \
-    WHERE NOT rolsuper AND datname NOT IN ('postgres', 'ennead-platform') AND mean_exec_time >= 1 \
-    AND NOT (datname = 'app' AND query ~ '^SELECT (pg_logical_emit_message|[$]1$)') ORDER BY mean_exec_time DESC LIMIT 8";
+/// How many characters of a query are shown.
+const QUERY_WIDTH: usize = 200;
 
 /// Keeps the data up to date while a page is open. Never returns.
 pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
@@ -38,13 +35,12 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
             Ok(all) => listed = look(session, &all).await.iter().map(repository).collect(),
             Err(none) => error = Some(in_words(&none)),
         }
-        let (cache, slow) = (cache(session).await, slow(session).await);
+        let (cache, queries) = (cache(session).await, queries(session).await);
 
         change(shown, |model| {
             let data = &mut model.data;
             (data.error, data.repositories, data.cache) = (error, listed, cache);
-            data.has_queries = slow.is_some();
-            data.slow = slow.unwrap_or_default();
+            data.queries = queries.unwrap_or_default();
         });
         pause_for(PAUSE).await;
     }
@@ -147,12 +143,8 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
     figures.into_iter().flatten().collect()
 }
 
-/// Returns the applications' slowest queries on the primary; `None` if it does not answer.
-async fn slow(session: &Session) -> Option<Vec<Query>> {
-    let rows = session.run_on(&primary(session).await.ok()?, query_platform(SLOW)).await.ok()?;
-    let read = |row: &str| {
-        let (seconds, text, at) = serde_json::from_str(row).ok()?;
-        Some(Query { seconds, text, at })
-    };
-    Some(rows.lines().filter_map(read).collect())
+/// Returns the tables of `ennead database queries`; `None` if the primary does not answer.
+async fn queries(session: &Session) -> Option<Vec<Section>> {
+    let report = Report::ask(session, &primary(session).await.ok()?, None).await.ok()?;
+    Some(report.sections(QUERY_WIDTH))
 }

@@ -12,8 +12,9 @@ use ennead_host::clock::{self, pause_for};
 use ennead_platform::alerts::{Alert as Firing, firing};
 use ennead_platform::metrics::{named, query, query_ranges};
 use ennead_platform::session::Session;
+use ennead_platform::silences::{self, Silence};
 use ennead_spec::Spec;
-use ennead_terminal::units::ago;
+use ennead_terminal::units::{ago, minute};
 use serde_json::Value;
 
 use super::{Shown, change, sentence, wait_for_visitors};
@@ -27,8 +28,9 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
         wait_for_visitors(shown).await;
 
         let (lines, load) = (lines(session).await, load(session).await);
-        let alerts = firing(session).await.ok();
-        let alerts = alerts.map(|alerts| grouped(session.spec(), &alerts));
+        let (alerts, silenced) = tokio::join!(Box::pin(firing(session)), silences::list(session));
+        let alerts = alerts.ok().map(|alerts| grouped(session.spec(), &alerts));
+        let describe = |it: &Silence| format!("{} until {}", it.what, minute(it.until));
         change(shown, |model| {
             let platform = &mut model.platform;
             // If no Prometheus answers, keep the old data.
@@ -36,6 +38,7 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
                 (platform.lines, platform.load) = (lines, load);
             }
             platform.alerts = alerts;
+            platform.silences = silenced.iter().flatten().map(describe).collect();
         });
 
         let apps = super::apps::look(session).await;

@@ -7,6 +7,7 @@ mod apps;
 mod boards;
 mod data;
 mod duties;
+mod export;
 mod metrics;
 mod orders;
 mod panels;
@@ -27,6 +28,7 @@ use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
+use crate::cli::ConsoleArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::{availability, ui};
@@ -38,7 +40,11 @@ const POLL_PAUSE: Duration = Duration::from_millis(200);
 type Shown = watch::Sender<Arc<Model>>;
 
 /// Serves the pages on loopback until Ctrl-C.
-pub(crate) async fn run(global: &Global) -> Result<Exit, CommandError> {
+pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<Exit, CommandError> {
+    if let Some(directory) = &args.export_dashboards {
+        return export::write(global, directory);
+    }
+
     let session = Session::open(global).await?;
     let (shown, model) = watch::channel(Arc::new(Model::default()));
     let (questions, incoming) = mpsc::unbounded_channel();

@@ -8,6 +8,7 @@ use ennead_host::{clock, files};
 use ennead_model::AppSource;
 use ennead_platform::metrics::{self, Answer, query_ranges};
 use ennead_platform::session::Session;
+use ennead_spec::Spec;
 use serde_json::Value;
 
 /// Points of a chart, at most.
@@ -21,15 +22,14 @@ const FAILOVERS: &str = r#"max by (instance) (ALERTS{alertname="DatabaseSwitched
 
 /// Returns the dashboards of the components, the overview first, then those in the source
 /// directories of applications.
-pub(super) fn dashboards(session: &Session) -> Vec<Value> {
-    let spec = session.spec();
+pub(super) fn dashboards(spec: &Spec, spec_path: &Utf8Path) -> Vec<Value> {
     let context = spec.context();
     let mut texts: Vec<_> = prometheus::dashboards(&context).into_iter().collect();
     texts.sort_by_key(|(name, _)| *name != prometheus::NAME.as_str());
 
     let of_apps = spec.fleet.apps.values().filter_map(|app| {
         let AppSource::Build(source) = &app.source else { return None };
-        let project = session.spec_path().parent()?;
+        let project = spec_path.parent()?;
         let path = Utf8Path::new(&source.dir).join("dashboard.json");
         // A link could lead to any of the operator's files, or to an endless one.
         if files::first_link(project, &path).is_some() {

@@ -9,5 +9,6 @@ mod check;
 mod general;
 mod grammar;
 mod import;
+mod monitoring;
 mod trust;
 mod vpn;

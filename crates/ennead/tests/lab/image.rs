@@ -65,6 +65,21 @@ fn no_function_of_an_owner_runs_with_more_rights() {
 }
 
 #[test]
+fn heavy_queries_and_blockers_are_found_and_no_value_becomes_a_metric() {
+    let exporter = "../ennead-components/src/postgres/templates/exporter.yml";
+    run_in_image("queries.py", &["src/queries.sql", exporter]);
+}
+
+#[test]
+fn a_vendors_repository_does_not_hold_up_updates() {
+    let files = [
+        "../ennead-components/src/base/templates/updates",
+        "../ennead-components/src/prometheus/templates/grafana.sources",
+    ];
+    run_in_image("updates.py", &files);
+}
+
+#[test]
 fn damage_is_found_and_repaired() {
     run_in_image("damage.py", &[]);
 }

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use serde_json::Value;
 
 use super::checks::Checks;
-use super::lab::{Platform, TestLab, in_repository, wait_until};
+use super::lab::{POSTGREST, Platform, TestLab, in_repository, wait_until};
 use crate::support::{Place, command_output};
 
 /// The request that opens a WebSocket.
@@ -40,8 +40,10 @@ pub(super) fn checks() -> Checks {
         lab.place.put("ennead.toml", spec.split_once("[apps.").unwrap().0);
         lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
     });
-    checks.after(&pruned, "Supabase's own client works", |lab| expect_supabase(&lab.place));
-    checks.after(&pruned, "a Supabase project's functions run", expect_functions);
+    checks.after(&pruned, "Supabase's own client works with PostgREST 12.0.2", |lab| {
+        expect_supabase(&lab.place);
+    });
+    checks.after(&pruned, "a Supabase project's functions run on Deno 2.9.6", expect_functions);
     checks.after(&pruned, "`up` removes the routes of pruned applications", |lab| {
         lab.up();
         let page = User::of(lab).get("app.example.com/notes");
@@ -131,7 +133,7 @@ fn expect_names(lab: &TestLab) {
 #[track_caller]
 fn expect_supabase(place: &Place) {
     let spec = place.spec();
-    place.put("ennead.toml", &format!("{spec}[supabase]\nhost = \"api.example.com\"\n"));
+    place.put("ennead.toml", &format!("{spec}[supabase]\nhost = \"api.example.com\"\n{POSTGREST}"));
     // The images of the other Supabase services cannot be built here.
     place.ennead(&["deploy", "supabase-rest"]).expect_code(0);
 
@@ -213,7 +215,7 @@ fn expect_functions(lab: &TestLab) {
 
     let tables = "[supabase]\nhost = \"api.example.com\"\nproject = \"supabase\"\n\
                   [apps.supabase-functions]\nreplicas = 1\n";
-    place.put("ennead.toml", &format!("{spec}{tables}"));
+    place.put("ennead.toml", &format!("{spec}{tables}{POSTGREST}"));
     place.ennead(&["deploy", "supabase-rest", "supabase-functions"]).expect_code(0);
 
     let keys = place.ennead(&["supabase", "keys"]).expect_code(0).out;

@@ -24,6 +24,11 @@ const ENTRANCE: &str = "entrance";
 /// The file beside the spec with the names of the checks that have passed on the platform.
 pub(super) const PASSED: &str = "passed-checks";
 
+/// Lines for a spec with `[supabase]`: the PostgREST that `scripts/base-images` builds. The checks
+/// that use it have its version in their names.
+pub(super) const POSTGREST: &str =
+    "[apps.supabase-rest]\nimage = \"localhost/ennead-stand-in-postgrest:12.0.2\"\n";
+
 /// What a scenario runs on. Scenarios whose platforms have the same name can share one.
 pub(super) struct Platform {
     pub(super) name: &'static str,

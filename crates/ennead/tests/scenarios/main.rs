@@ -42,6 +42,7 @@ mod laptop;
 mod logs;
 mod maintenance;
 mod migrations;
+mod monitoring;
 mod move_in;
 mod neighbours;
 mod old_keys;
@@ -105,6 +106,7 @@ const SCENARIOS: &[Scenario] = &[
     ("drivers", drivers::checks),
     ("examples", examples::checks),
     ("web", web::checks),
+    ("monitoring", monitoring::checks),
     ("first-run", first_run::checks),
     ("harm", harm::checks),
     ("laptop", laptop::checks),

@@ -6,7 +6,7 @@
 use std::process::Command;
 
 use super::checks::Checks;
-use super::lab::{TestLab, in_repository, wait_until};
+use super::lab::{POSTGREST, TestLab, in_repository, wait_until};
 use super::traps;
 use super::volumes::begin;
 use crate::support::command_output;
@@ -20,13 +20,13 @@ const DEPLOY: [&str; 4] = ["deploy", "supabase-rest", "supabase-realtime", "supa
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
-    checks.require("the image of PostgREST is built", |_| {
+    checks.require("the image of PostgREST 12.0.2 is built", |_| {
         let built = Command::new(in_repository("scripts/base-images")).arg("postgrest").output();
         assert!(built.as_ref().unwrap().status.success(), "{built:?}");
     });
     checks.require("`up` prepares the platform for Supabase", |lab| {
         if !lab.place.spec().contains("\n[supabase]") {
-            lab.place.put("ennead.toml", &(lab.place.spec() + SUPABASE));
+            lab.place.put("ennead.toml", &(lab.place.spec() + SUPABASE + POSTGREST));
         }
         lab.expect_up();
     });

@@ -21,12 +21,16 @@ host = "api.example.com"
 bucket = "files"
 "#;
 
+/// The name of a check, so that the record has the versions.
+const PULLED: &str =
+    "the originals are pulled: postgrest:v14.18, gotrue:v2.197.0, storage-api:v1.89.12";
+
 pub(super) fn checks() -> Checks {
     let (platform, _) = include_str!("core.toml").split_once("[apps.").unwrap();
     let platform = platform.replace(r#", "valkey", "backup", "prometheus", "logs""#, "");
     let mut checks = Checks::on(Platform::new("supabase", &(platform + SUPABASE)));
 
-    checks.require("this machine has the images", require_images);
+    checks.require(PULLED, require_images);
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("the services are deployed", |lab| {
         lab.place.ennead(&["deploy"]).expect_code(0);
@@ -40,14 +44,17 @@ pub(super) fn checks() -> Checks {
     checks
 }
 
-/// Skips the scenario unless Supabase's images are on this machine, or can be pulled.
+/// Skips the scenario unless Supabase's images can be pulled. An image that only has their name on
+/// this machine may be of any version.
 fn require_images(lab: &TestLab) {
     let apps = parse_spec(&lab.place.spec(), Catalogue::embedded()).spec.unwrap().fleet.apps;
-    for name in ["supabase-auth", "supabase-storage"] {
+    for name in ["supabase-rest", "supabase-auth", "supabase-storage"] {
         let AppSource::Image(image) = &apps[name].source else { panic!("{name} has no image") };
-        let pulled = Command::new("buildah").args(["pull", "--policy=missing", image]).output();
-        let is_here = pulled.is_ok_and(|pulled| pulled.status.success());
-        assert!(is_here, "NOT RUN: {image} is not on this machine, and cannot be pulled");
+        assert!(PULLED.contains(image.rsplit_once('/').unwrap().1), "the check must name {image}");
+
+        let pulled = Command::new("buildah").args(["pull", "--policy=always", image]).output();
+        let is_pulled = pulled.is_ok_and(|pulled| pulled.status.success());
+        assert!(is_pulled, "NOT RUN: {image} cannot be pulled");
     }
 
     let built = Command::new(in_repository("scripts/base-images")).output().unwrap();

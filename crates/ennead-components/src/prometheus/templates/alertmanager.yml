@@ -56,7 +56,7 @@ receivers:
     slack_configs:
       - api_url: '{{ url }}'
         send_resolved: {{ resolved }}
-        title: '{% raw %}{{ .Status | toUpper }}: {{ .CommonLabels.alertname }}{% endraw %}'
+        title: '[{{ platform }}] {% raw %}{{ .Status | toUpper }}: {{ .CommonLabels.alertname }}{% endraw %}'
         text: '{% raw %}{{ range .Alerts }}{{ .Annotations.summary }}. {{ .Annotations.runbook }}{{ "\n" }}{{ end }}{% endraw %}'
 {%- endif %}
 {%- if let Some(email) = options.email %}

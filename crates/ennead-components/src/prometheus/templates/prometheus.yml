@@ -10,6 +10,7 @@ rule_files:
 {%- for path in rules %}
   - {{ path }}
 {%- endfor %}
+  - {{ app_rules }}
 
 alerting:
   alertmanagers:

@@ -2,6 +2,7 @@
 
 mod import;
 mod manage;
+mod queries;
 
 use std::process::ExitCode;
 
@@ -87,6 +88,7 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
         DatabaseCommand::Switchover { to } => return switch_over(global, to.as_ref()).await,
         DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,
         DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
+        DatabaseCommand::Queries(args) => queries::run(&Session::open(global).await?, args).await?,
         DatabaseCommand::Export { name } => manage::export(&open(name).await?, name).await?,
         DatabaseCommand::Tunnel { name, write } => {
             manage::tunnel(&open(name).await?, name, *write).await?;

@@ -1,0 +1,28 @@
+"""Only Debian's own repositories can stop the search for updates."""
+import subprocess
+from pathlib import Path
+
+SOURCES = Path("/etc/apt/sources.list.d")
+SCRIPT = Path("/srv/updates").read_text().replace("{{ count }}", "/tmp/count")
+
+
+def refresh():
+    return subprocess.run(["sh", "-c", SCRIPT, "sh", "--refresh"], capture_output=True, text=True)
+
+
+for path in [Path("/etc/apt/sources.list"), *SOURCES.iterdir()]:
+    path.unlink(missing_ok=True)
+Path("/srv/Packages").touch()
+(SOURCES / "debian.list").write_text("deb [trusted=yes] file:/srv ./\n")
+done = refresh()
+assert (done.returncode, done.stdout) == (0, ""), done
+
+vendor = Path("/srv/grafana.sources").read_text().replace("{{ key }}", "/expired.asc").replace("https://", "file:/")
+(SOURCES / "grafana.sources").write_text(vendor)
+done = refresh()
+assert done.returncode == 0 and "no updates from /etc/apt/sources.list.d/grafana.sources" in done.stdout, done
+
+(SOURCES / "debian.list").write_text("deb [trusted=yes] file:/nowhere ./\n")
+assert refresh().returncode != 0
+(SOURCES / "grafana.sources").unlink()
+assert refresh().returncode != 0
