@@ -2,7 +2,7 @@
 //!
 //! The figures come from complete runs of the binary. No test depends on them.
 
-use crate::{bench_app, bench_distance, bench_failover, bench_realtime, bench_size};
+use crate::{bench_app, bench_deploy, bench_distance, bench_failover, bench_realtime, bench_size};
 
 /// What `cargo xtask bench` measures.
 #[derive(clap::Subcommand)]
@@ -11,6 +11,8 @@ pub(crate) enum Bench {
     Failover(bench_failover::Options),
     /// How many requests and connections a small platform handles, compared with a bare PostgreSQL
     App,
+    /// How long deploys, a rollback and `status` take, compared with the previous release
+    Deploy(bench_deploy::Options),
     /// How long the CRM's pages take through each site, with and without the distance between them
     Distance(bench_distance::Options),
     /// How much memory 10,000 Realtime sockets use, and how long a change takes to reach 1,000 of
@@ -24,6 +26,7 @@ pub(crate) fn run(bench: &Bench) -> anyhow::Result<()> {
     match bench {
         Bench::Failover(options) => bench_failover::run(options),
         Bench::App => bench_app::run(),
+        Bench::Deploy(options) => bench_deploy::run(options),
         Bench::Distance(options) => bench_distance::run(options),
         Bench::Realtime => bench_realtime::run(),
         Bench::Size(options) => bench_size::run(options),

@@ -9,6 +9,7 @@
 
 mod bench;
 mod bench_app;
+mod bench_deploy;
 mod bench_distance;
 mod bench_failover;
 mod bench_realtime;

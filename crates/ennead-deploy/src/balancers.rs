@@ -1,5 +1,6 @@
-//! Asks load balancers whether they send requests to an application.
+//! Asks load balancers whether they send requests to applications.
 
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_components::haproxy;
@@ -16,55 +17,61 @@ const NOTICED_MAX: Duration = Duration::from_secs(20);
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Whether a load balancer sends requests to an application.
-#[derive(PartialEq, Eq)]
-enum Verdict {
-    Sends,
-    Late,
-    /// It does not answer, or has no routes.
-    Unknown,
-}
-
 impl Cluster {
-    /// Waits until the load balancers send requests to an application with a route. They notice its
+    /// Waits until the load balancers send requests to applications with a route. They notice a
     /// first replica slightly later than Kubernetes. Names those that do not, or cannot be asked.
     /// Fails if some answer, and none of them does.
-    pub(crate) async fn wait_for_requests(&self, app: &AppName) -> Result<(), CommandError> {
-        let waits = self.balancers.iter().map(|host| wait_for_one(host.as_ref(), app));
-        let verdicts = join_all(waits.collect::<Vec<_>>()).await;
-        if verdicts.contains(&Verdict::Sends) || !verdicts.contains(&Verdict::Late) {
+    pub(crate) async fn wait_for_requests(&self, apps: &[&AppName]) -> Result<(), CommandError> {
+        if apps.is_empty() {
             return Ok(());
         }
 
-        let message = format!("{app} runs, but no load balancer sends requests to it");
-        Err(CommandError::failed(message).hint("see `ennead status`"))
+        let waits = self.balancers.iter().map(|host| wait_for_one(host.as_ref(), apps));
+        let answers = join_all(waits.collect::<Vec<_>>()).await;
+        let answers: Vec<String> = answers.into_iter().flatten().collect();
+
+        for app in apps {
+            if !answers.is_empty() && !answers.iter().any(|csv| serves(csv, app)) {
+                let message = format!("{app} runs, but no load balancer sends requests to it");
+                return Err(CommandError::failed(message).hint("see `ennead status`"));
+            }
+        }
+        Ok(())
     }
 }
 
-async fn wait_for_one(host: &dyn Host, app: &AppName) -> Verdict {
-    let ask = || async {
-        match statistics(host).await {
-            // A route has the name of its application.
-            Some(csv) if haproxy::serves(&csv, app.as_str()) => Ok(Verdict::Sends),
-            Some(_) => Err(String::new()),
-            // A node that is lost must not hold up every deploy.
-            None => Ok(Verdict::Unknown),
-        }
-    };
-    let waited = clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, ask)).await;
-    let (verdict, node) = (waited.unwrap_or(Verdict::Late), host.name());
+/// A route has the name of its application.
+fn serves(statistics: &str, app: &AppName) -> bool {
+    haproxy::serves(statistics, app.as_str())
+}
 
-    match verdict {
-        Verdict::Sends => {}
-        Verdict::Late => ui::say(format!(
-            "{app}: the load balancer {node} does not send requests to it yet; see `ennead status`"
-        )),
-        Verdict::Unknown => ui::say(format!(
-            "{app}: not checked whether {node} sends requests to it: no load balancer with routes \
-             answers there"
-        )),
+/// Returns the last [`statistics`] of a load balancer.
+async fn wait_for_one(host: &dyn Host, apps: &[&AppName]) -> Option<String> {
+    let last = Mutex::new(None);
+    let ask = || async {
+        let csv = statistics(host).await;
+        // A node that is lost must not hold up every deploy.
+        let is_over = csv.as_ref().is_none_or(|csv| apps.iter().all(|app| serves(csv, app)));
+        *last.lock().unwrap_or_else(PoisonError::into_inner) = csv;
+        if is_over { Ok(()) } else { Err(String::new()) }
+    };
+    // The last answer says which applications are late.
+    let _ = clock::patiently(clock::wait_until(NOTICED_MAX, PAUSE, ask)).await;
+    let (last, node) = (last.into_inner().unwrap_or_else(PoisonError::into_inner), host.name());
+
+    for app in apps {
+        match &last {
+            Some(csv) if serves(csv, app) => {}
+            Some(_) => ui::say(format!(
+                "{app}: the load balancer {node} does not send requests to it yet; see `ennead status`"
+            )),
+            None => ui::say(format!(
+                "{app}: not checked whether {node} sends requests to it: no load balancer with \
+                 routes answers there"
+            )),
+        }
     }
-    verdict
+    last
 }
 
 /// Returns the statistics of a load balancer's backends as CSV.

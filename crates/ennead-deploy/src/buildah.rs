@@ -97,11 +97,15 @@ fn platform_option() -> Option<String> {
     (!cfg!(target_arch = "x86_64")).then(|| format!("--platform={PLATFORM}"))
 }
 
-/// Builds an image, and returns its ID. `store` is the directory for this application's layers.
-pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String, CommandError> {
+/// Writes the files of a build to `work`, and returns the command that runs `sandbox.sh` on them.
+fn sandbox(
+    job: &BuildJob<'_>,
+    store: &Utf8Path,
+    work: &Utf8Path,
+    option: Option<&str>,
+) -> Result<Command, CommandError> {
     let BuildJob { source, context, dockerfile_path: path, .. } = job;
-    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
-    let (dockerfile, files) = (work.path().join("Dockerfile"), work.path().join("files"));
+    let (dockerfile, files) = (work.join("Dockerfile"), work.join("files"));
 
     let has_cas = has_extra_cas();
     let preamble = if has_cas { trust_cas() } else { String::new() };
@@ -117,15 +121,14 @@ pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String
         files::write(&path, text).or_exit(Exit::Internal)?;
     }
 
-    job.secrets.write(work.path())?;
-    let script = work.path().join("sandbox.sh");
+    job.secrets.write(work)?;
+    let script = work.join("sandbox.sh");
     files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
 
-    // Return the ID, because a concurrent build may take over the name.
-    let id = work.path().join("id");
     let build = Command::new("sh")
-        .args(["-c", START, "sh", script.as_str(), store.as_str()])
-        .args([work.path().as_str(), context.as_str(), &job.name])
+        .args(["-c", START, "sh", script.as_str()])
+        .args(option)
+        .args([store.as_str(), work.as_str(), context.as_str(), &job.name])
         .args(bases)
         // The OCI format does not support `SHELL`. The "host" is the sandbox.
         .args(["--", "--format=docker", "--layers", "--pull=false", "--network=host"])
@@ -135,12 +138,36 @@ pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String
         .args(platform_option())
         .args(job.options())
         .args(has_cas.then(|| format!("--volume=/etc/ssl/certs:{CA_DIRECTORY}:ro")));
-    let build = short_names(build, work.path())?;
+    short_names(build, work)
+}
+
+/// Returns the ID that `sandbox.sh` has written. The image's name would not do, because a
+/// concurrent build may take it over.
+fn written_id(work: &Utf8Path) -> Result<Option<String>, CommandError> {
+    let id = files::read_text(&work.join("id")).or_exit(Exit::Internal)?;
+    Ok(id.map(|id| id.trim().to_owned()))
+}
+
+/// Returns the ID of the last image, if nothing that decides it has changed. Changes nothing, so
+/// several can run at once.
+pub(super) async fn current(
+    job: &BuildJob<'_>,
+    store: &Utf8Path,
+) -> Result<Option<String>, CommandError> {
+    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
+    let check = sandbox(job, store, work.path(), Some("--check"))?;
+    LocalHost::new("this machine").run_ok(&check).await.or_exit(Exit::ApplyFailed)?;
+    written_id(work.path())
+}
+
+/// Builds an image, and returns its ID. `store` is the directory for this application's layers.
+pub(super) async fn build(job: &BuildJob<'_>, store: &Utf8Path) -> Result<String, CommandError> {
+    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
+    let build = sandbox(job, store, work.path(), None)?;
 
     let output = Box::pin(job.run(&build)).await?;
     if output.success() {
-        let id = files::read_text(&id).or_exit(Exit::Internal)?.unwrap_or_default();
-        return Ok(id.trim().to_owned());
+        return written_id(work.path()).map(Option::unwrap_or_default);
     }
 
     let log = output.stdout_text();

@@ -1,16 +1,18 @@
 //! Access to the Kubernetes API, through a control plane node.
 
 use std::process::ExitCode;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_components::haproxy;
+use ennead_components::kubernetes::api::{Api, Selector, Write};
+use ennead_components::kubernetes::client::{ApiError, Client};
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
 use ennead_components::kubernetes::finishing::{Hurry, hurry};
 use ennead_components::kubernetes::shell::{self, IN_CONTAINER, ProbeResult};
-use ennead_components::kubernetes::{self, drain, kubectl, read, uncordon};
-use ennead_host::clock::{Stopwatch, wait_closely, wait_until};
-use ennead_host::{Command, Host, LocalHost, files, one_line};
+use ennead_components::kubernetes::{self, drain, kubectl, uncordon};
+use ennead_host::clock::{Stopwatch, timeout, wait_closely, wait_until};
+use ennead_host::{Command, Host, LocalHost, files};
 use ennead_model::{App, AppName, Node, NodeName, Pooling, components};
 use ennead_platform::progress::{TELL_EVERY, say_with_time};
 use ennead_platform::session::Session;
@@ -19,10 +21,11 @@ use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::activity::Activity;
+use super::objects::prelude::*;
 use super::objects::{Kind, Objects, Pod};
 use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_deployment};
 
@@ -32,10 +35,6 @@ const ROLLOUT_MAX: Duration = Duration::from_mins(10);
 const FAILED_LOG_LINES: &str = "--tail=20";
 const WAITING_LOG_LINES: &str = "--tail=8";
 const REQUEST_MAX: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(300);
-/// The shortest pause between two looks at a rollout. A slow look mostly waits for the network or a
-/// busy node, so pausing many times as long would only delay the deploy.
-const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
 
 /// A connection to the Kubernetes API.
 pub struct Cluster {
@@ -46,6 +45,10 @@ pub struct Cluster {
     /// Gives up a new version for which an application is down.
     pub(super) cancel: CancellationToken,
     pub(super) timing: Timing,
+    /// `None` unless this process runs on the node.
+    client: Option<Client>,
+    /// Migrations that have failed. They stay until somebody has been told.
+    failed_jobs: Mutex<Vec<String>>,
 }
 
 /// How long a rollout waits.
@@ -57,10 +60,18 @@ pub(super) struct Timing {
     pub(super) stuck: Duration,
     /// Pause before the watcher of a migration is asked again after an error.
     pub(super) retry: Duration,
+    /// The first pause between two looks at a rollout; later ones are up to eight times as long.
+    pub(super) poll: Duration,
 }
 
-const TIMING: Timing =
-    Timing { look: TELL_EVERY, stuck: Duration::from_mins(2), retry: Duration::from_secs(2) };
+const TIMING: Timing = Timing {
+    look: TELL_EVERY,
+    stuck: Duration::from_mins(2),
+    retry: Duration::from_secs(2),
+    poll: Duration::from_millis(500),
+};
+/// On the node, a look starts no program and crosses no network.
+const POLL_HERE: Duration = Duration::from_millis(30);
 
 /// What [`Cluster::follow`] waits for.
 #[derive(Clone, Copy)]
@@ -87,35 +98,49 @@ enum Outlook {
     Failed,
 }
 
+/// Returns the command that runs a verb of the agent.
+pub(crate) fn agent(verb: &str) -> Command {
+    Command::new("/usr/local/bin/ennead").args(["node", verb])
+}
+
 /// Returns what this node knows of the platform, and a connection to its own API server.
 pub(crate) fn open_here() -> Result<(Gateway, Cluster), CommandError> {
     let text = files::read_text(GATEWAY_PATH.into()).or_exit(Exit::Internal)?;
     let gateway: Gateway =
         serde_json::from_str(&text.unwrap_or_default()).or_exit(Exit::Internal)?;
-    let cluster = Cluster::here(gateway.node.clone());
+
+    let host: Arc<dyn Host> = Arc::new(LocalHost::new(gateway.node.name.as_str()));
+    let mut cluster = Cluster::new(Arc::clone(&host), gateway.node.clone());
+    cluster.client = Some(Client::of_control_plane().or_exit(Exit::Internal)?);
+    cluster.timing.poll = POLL_HERE;
+    // It can ask no load balancer but its own.
+    if files::exists(haproxy::PUBLIC_SOCKET.into()).or_exit(Exit::Internal)? {
+        cluster.balancers.push(host);
+    }
     Ok((gateway, cluster))
 }
 
 impl Cluster {
     /// Connects to a control plane node that answers.
     pub async fn open(session: &Session) -> Result<Self, CommandError> {
-        let server = server(session).await?.clone();
-        let mut balancers: Vec<Arc<dyn Host>> = Vec::new();
-        for node in session.running(components::HAPROXY).await? {
-            if haproxy::entries(&session.spec().fleet, node).next().is_some() {
-                balancers.push(Arc::new(session.host(&node.name)));
-            }
-        }
-
-        let (host, cancel) = (Arc::new(session.host(&server.name)), CancellationToken::new());
-        Ok(Self { host, server, balancers, cancel, timing: TIMING })
+        let server = server(session).await?;
+        Ok(Self::through(session, server, &session.running(components::HAPROXY).await?))
     }
 
-    /// Connects to the control plane of the local node. It can ask only that node's load balancer.
-    pub(crate) fn here(server: Node) -> Self {
-        let host: Arc<dyn Host> = Arc::new(LocalHost::new(server.name.as_str()));
-        let (balancers, cancel) = (vec![Arc::clone(&host)], CancellationToken::new());
-        Self { host, server, balancers, cancel, timing: TIMING }
+    /// Connects to this node of the control plane. `balancers` are those whose servers are on.
+    pub(crate) fn through(session: &Session, server: &Node, balancers: &[&Node]) -> Self {
+        let mut cluster = Self::new(Arc::new(session.host(&server.name)), server.clone());
+        for node in balancers {
+            if haproxy::entries(&session.spec().fleet, node).next().is_some() {
+                cluster.balancers.push(Arc::new(session.host(&node.name)));
+            }
+        }
+        cluster
+    }
+
+    pub(super) fn new(host: Arc<dyn Host>, server: Node) -> Self {
+        let (balancers, cancel, failed_jobs) = Default::default();
+        Self { host, server, balancers, cancel, timing: TIMING, client: None, failed_jobs }
     }
 
     /// Returns whether the connection goes through this node.
@@ -123,63 +148,98 @@ impl Cluster {
         self.server.name == *node
     }
 
-    async fn run(&self, command: Command) -> Result<String, CommandError> {
-        let output =
-            self.host.run(&command.deadline(REQUEST_MAX)).await.or_exit(Exit::ApplyFailed)?;
-        if output.success() {
-            return Ok(output.stdout_text());
-        }
+    pub(super) fn api(&self) -> Api<'_> {
+        self.client.clone().map_or(Api::Kubectl(self.host.as_ref()), Api::Https)
+    }
 
-        let message =
-            format!("Kubernetes on {}: {}", self.server.name, one_line(&output.stderr_tail()));
-        Err(CommandError::failed(message))
+    fn failed(&self, why: impl std::fmt::Display) -> CommandError {
+        CommandError::failed(format!("Kubernetes on {}: {why}", self.server.name))
+    }
+
+    fn checked<T>(&self, answer: Result<T, ApiError>) -> Result<T, CommandError> {
+        answer.map_err(|error| self.failed(error))
     }
 
     /// Runs `kubectl` and returns its output.
     pub async fn kubectl(&self, arguments: &[&str]) -> Result<String, CommandError> {
-        self.run(kubectl().args(arguments.iter().copied())).await
+        let command = kubectl().args(arguments.iter().copied()).deadline(REQUEST_MAX);
+        let output = self.host.run(&command).await.or_exit(Exit::ApplyFailed)?;
+        if output.success() {
+            Ok(output.stdout_text())
+        } else {
+            Err(self.failed(output.stderr_tail()))
+        }
     }
 
-    /// Runs `kubectl VERB` on objects. They are passed through standard input, because they may be
-    /// secret.
-    pub async fn send(&self, verb: &str, objects: &Value) -> Result<(), CommandError> {
-        self.run(kubectl().args([verb, "-f", "-"]).stdin(objects.to_string())).await.map(drop)
-    }
-
-    /// Creates a list of objects. Only the server validates them: `kubectl` would first load the
-    /// schemas of the whole API.
-    pub(super) async fn create_all(&self, list: &Value) -> Result<(), CommandError> {
-        let create = kubectl().args(["create", "-f", "-", "--validate=false"]);
-        self.run(create.stdin(list.to_string())).await.map(drop)
+    /// Writes an object, or the items of a list.
+    pub(crate) async fn write(&self, how: Write, objects: &Value) -> Result<(), CommandError> {
+        self.checked(self.api().write(how, objects).await)
     }
 
     /// Creates or changes objects.
-    pub async fn apply(&self, objects: &Value) -> Result<(), CommandError> {
-        // Otherwise, two thirds of the time go into loading the API's schemas.
-        let options = ["-f", "-", "--validate=false", "--openapi-patch=false"];
-        self.run(kubectl().arg("apply").args(options).stdin(objects.to_string())).await.map(drop)
+    pub(crate) async fn apply(&self, objects: &Value) -> Result<(), CommandError> {
+        self.write(Write::Apply, objects).await
     }
 
-    /// Changes an object, such as `deployment/shop`, with a JSON Patch.
-    pub(crate) async fn patch(&self, object: &str, patch: &Value) -> Result<(), CommandError> {
-        let command = kubectl().args(["patch", object, "--type=json", "--patch-file=/dev/stdin"]);
-        self.run(command.stdin(patch.to_string())).await.map(drop)
+    /// Changes an object. See [`Api::patch`].
+    pub(crate) async fn patch(
+        &self,
+        kind: Kind,
+        name: &str,
+        patch: &Value,
+    ) -> Result<(), CommandError> {
+        self.checked(self.api().patch(kind, name, patch).await)
+    }
+
+    /// Sets an annotation; `None` removes it.
+    pub(crate) async fn annotate(
+        &self,
+        kind: Kind,
+        name: &str,
+        (key, value): (&str, Option<&str>),
+    ) -> Result<(), CommandError> {
+        self.patch(kind, name, &json!({ "metadata": { "annotations": { key: value } } })).await
     }
 
     /// Deletes an application's objects of these kinds.
-    pub async fn remove(&self, kinds: &str, app: &str) -> Result<(), CommandError> {
-        let selector = format!("app={app}");
-        self.kubectl(&["delete", kinds, "-l", &selector, "--wait=false"]).await.map(drop)
+    pub(crate) async fn remove(&self, kinds: &[Kind], app: &str) -> Result<(), CommandError> {
+        self.checked(self.api().delete(kinds, Selector::labels(&format!("app={app}"))).await)
+    }
+
+    /// Deletes an object, if it exists.
+    pub(crate) async fn delete(&self, kind: Kind, name: &str) -> Result<(), CommandError> {
+        let field = format!("metadata.name={name}");
+        self.checked(self.api().delete(&[kind], Selector::fields(&field)).await)
+    }
+
+    pub(super) fn add_failed_job(&self, name: &str) {
+        self.failed_jobs.lock().unwrap_or_else(PoisonError::into_inner).push(name.to_owned());
+    }
+
+    pub(super) fn take_failed_jobs(&self) -> Vec<String> {
+        std::mem::take(&mut self.failed_jobs.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Deletes jobs whose failure is being reported. If that fails, the next deploy reports it too.
+    pub(super) async fn delete_jobs(&self, names: &[String]) {
+        for name in names {
+            if let Err(error) = self.delete(Kind::Job, name).await {
+                say_with_time(&format!("the job {name} stays: {}", error.message));
+            }
+        }
     }
 
     /// Returns the objects of some kinds that match a label selector.
-    pub async fn get(&self, kinds: &[Kind], selector: &str) -> Result<Objects, CommandError> {
-        self.list(kinds, &format!("labelSelector={selector}")).await
+    pub async fn get(&self, kinds: &[Kind], labels: &str) -> Result<Objects, CommandError> {
+        Ok(Objects::of(&self.list(kinds, Selector::labels(labels)).await?))
     }
 
-    async fn list(&self, kinds: &[Kind], query: &str) -> Result<Objects, CommandError> {
-        let paths = kinds.iter().map(|kind| format!("{}?{query}", kind.path()));
-        Objects::read(kinds, &self.run(read(&self.server, paths)).await?).or_exit(Exit::ApplyFailed)
+    pub(super) async fn list(
+        &self,
+        kinds: &[Kind],
+        selector: Selector<'_>,
+    ) -> Result<Vec<Value>, CommandError> {
+        self.checked(Box::pin(self.api().list(kinds, selector)).await)
     }
 
     /// Moves a worker's pods to other workers. The drained worker accepts no new pods until it is
@@ -206,9 +266,9 @@ impl Cluster {
         // requests for a moment. After the drain time it gets none, even if it is slow to exit or
         // its worker is lost.
         let drain = Duration::from_secs(kubernetes::apps::DRAIN_S.into());
-        let gone = wait_until(drain, PAUSE, || async {
+        let gone = wait_until(drain, self.timing.poll, || async {
             let pods = self.get(&[Kind::Pod], &selector).await.map_err(|error| error.message)?.pods;
-            let is_stopping = pods.iter().any(|pod| pod.metadata.deletion_timestamp.is_some());
+            let is_stopping = pods.iter().any(|pod| pod.ends().is_some());
             if is_stopping { Err("an old replica is stopping".to_owned()) } else { Ok(()) }
         });
         // A timeout is not a failure: the drain time has passed by then.
@@ -290,7 +350,7 @@ impl Cluster {
         let (mut shown, mut activity) = (String::new(), Activity::default());
 
         loop {
-            let ended = wait_closely(self.timing.look, FOLLOW_PAUSE, || async {
+            let ended = wait_closely(self.timing.look, self.timing.poll, || async {
                 match look().await {
                     Rollout::Waits(wait) => Err(wait.why),
                     ended => Ok(ended),
@@ -418,14 +478,15 @@ impl Cluster {
                 (outlook, if output.trim().is_empty() { why } else { output.trim().to_owned() })
             }
             PodState::Starts => {
-                let of_pod = format!("fieldSelector=involvedObject.name={}", wait.pod);
-                let events = self.list(&[Kind::Event], &of_pod).await.unwrap_or_default().events;
+                let of_pod = format!("involvedObject.name={}", wait.pod);
+                let events = self.list(&[Kind::Event], Selector::fields(&of_pod)).await;
+                let events = Objects::of(&events.unwrap_or_default()).events;
                 let Some(last) = events.iter().max_by_key(|it| &it.last_timestamp) else {
                     return (Outlook::Stuck, why);
                 };
-                let outlook =
-                    if last.reason == "Pulling" { Outlook::Progressing } else { Outlook::Stuck };
-                (outlook, format!("{why} (last event: {})", last.message))
+                let is_pulling = last.reason.or_empty() == "Pulling";
+                let outlook = if is_pulling { Outlook::Progressing } else { Outlook::Stuck };
+                (outlook, format!("{why} (last event: {})", last.message.or_empty()))
             }
         }
     }
@@ -452,26 +513,43 @@ pub fn logs_command(app: &AppName, lines: u32, follow: bool) -> Vec<String> {
     Command::new("bash").args(["-c", filter, "bash"]).args(logs.into_argv()).into_argv()
 }
 
-/// Timeout for the API to report that it is ready.
-const READY_MAX: Duration = Duration::from_secs(20);
+/// Returns a control plane node whose API answers.
+pub async fn server(session: &Session) -> Result<&Node, CommandError> {
+    let ready = kubectl().args(["get", "--raw=/readyz", "--request-timeout=20s"]);
+    let ask = |node: &Node| {
+        let (name, ready) = (node.name.clone(), ready.clone());
+        async move { session.run_on(&name, ready).await }
+    };
+    Ok(Box::pin(first_to_answer(session, Duration::from_secs(2), ask)).await?.0)
+}
 
-/// Returns the control plane node whose API answers first.
-pub async fn server<'a>(session: &'a Session) -> Result<&'a Node, CommandError> {
-    let nodes = session.running(kubernetes::NAME).await?;
-    if nodes.is_empty() {
+/// Asks the nodes of the control plane in their order, and returns the first answer. Each has a
+/// head start on the next. So all rollouts run on the same node if they can, and contend for its
+/// lock, as those of deploy keys do.
+pub(crate) async fn first_to_answer<'a, T, F: Future<Output = Result<T, CommandError>>>(
+    session: &'a Session,
+    head_start: Duration,
+    ask: impl Fn(&'a Node) -> F,
+) -> Result<(&'a Node, T), CommandError> {
+    let mut waiting = session.running(kubernetes::NAME).await?.into_iter();
+    if waiting.len() == 0 {
         let message = "no running server has a Kubernetes control plane";
         return Err(CommandError::usage(message).hint("see `ennead status`"));
     }
 
-    let ready = |node| kubernetes::read(node, ["/readyz".to_owned()]).deadline(READY_MAX);
-    let ask = async |node: &'a Node| (node, session.run_on(&node.name, ready(node)).await);
-    let mut answers: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
-
-    let mut problems = Vec::new();
-    while let Some((node, answer)) = answers.next().await {
-        match answer {
-            Ok(_) => return Ok(node),
-            Err(error) => problems.push(error.message),
+    let (mut asked, mut problems) = (FuturesUnordered::new(), Vec::new());
+    loop {
+        if let Some(node) = waiting.next() {
+            let answer = ask(node);
+            asked.push(async move { (node, answer.await) });
+        }
+        let limit = if waiting.len() == 0 { TELL_EVERY } else { head_start };
+        match timeout(limit, asked.next()).await {
+            Some(Some((node, Ok(answer)))) => return Ok((node, answer)),
+            Some(Some((_, Err(error)))) => problems.push(error.message),
+            Some(None) => break,
+            None if limit == TELL_EVERY => say_with_time("waiting for Kubernetes"),
+            None => {}
         }
     }
 

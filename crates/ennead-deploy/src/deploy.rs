@@ -1,7 +1,7 @@
 //! Deploys applications whose images are built.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::kubernetes::apps;
 use ennead_components::kubernetes::variables::{self, Piece};
@@ -15,51 +15,59 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use futures::{StreamExt as _, stream};
-use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
-use super::release::IfUnchanged;
+use super::release::{IfUnchanged, Version, roll_out};
 use super::secrets::Values;
 use super::settings::Settings;
+use super::waves::Waves;
 
-/// How many applications start in parallel. Each needs a few SSH sessions on one node, which allows
-/// ten.
+/// How many applications start in parallel.
 pub(super) const PARALLEL: usize = 4;
 
-/// Deploys applications with their images from the registries in parallel, except for those that
-/// share a database. After a failure, no more are started.
-pub(crate) async fn all(
-    session: &Session,
+/// Deploys one stage after the other, on this node of the control plane.
+pub(crate) async fn in_stages(
     cluster: &Cluster,
-    apps: &[(&App, &str)],
-    cancel: &CancellationToken,
+    stages: &[Vec<Version>],
+    if_unchanged: IfUnchanged,
 ) -> Result<(), CommandError> {
-    let mut groups: BTreeMap<&str, Vec<(&App, &str)>> = BTreeMap::new();
-    for &(app, image) in apps {
-        let group = app.database_name().unwrap_or(app.name.as_str());
-        groups.entry(group).or_default().push((app, image));
+    for stage in stages.iter().filter(|stage| !stage.is_empty()) {
+        all(cluster, stage, if_unchanged).await?;
     }
+    Ok(())
+}
+
+/// Deploys versions in parallel, except for those that share a database. After a failure, no more
+/// are started.
+pub(crate) async fn all(
+    cluster: &Cluster,
+    versions: &[Version],
+    if_unchanged: IfUnchanged,
+) -> Result<(), CommandError> {
+    let mut groups: BTreeMap<&str, Vec<&Version>> = BTreeMap::new();
+    for version in versions {
+        let app = &version.settings.app;
+        groups.entry(app.database_name().unwrap_or(app.name.as_str())).or_default().push(version);
+    }
+
+    let settings: Vec<&Settings> = versions.iter().map(|version| &version.settings).collect();
+    let waves = Waves::of(cluster, &settings).await;
 
     let has_failed = Cell::new(false);
     let deploys = groups.into_values().map(async |group| {
-        let mut has_database = false;
-        for (app, image) in group {
+        for version in group {
             if has_failed.get() {
                 break;
             }
-            if cancel.is_cancelled() {
+            if cluster.cancel.is_cancelled() {
                 has_failed.set(true);
-                return Err(CommandError::failed(format!("stopped before {}", app.name))
-                    .hint("run the same command again to continue"));
+                let message = format!("stopped before {}", version.settings.app.name);
+                return Err(
+                    CommandError::failed(message).hint("run the same command again to continue")
+                );
             }
-
-            if !has_database {
-                ensure_database(session, app).await.inspect_err(|_| has_failed.set(true))?;
-                has_database = app.database.is_some();
-            }
-            release(session, cluster, app, image, IfUnchanged::Keep)
-                .await
-                .inspect_err(|_| has_failed.set(true))?;
+            let released = Box::pin(release(cluster, version, if_unchanged, waves)).await;
+            released.inspect_err(|_| has_failed.set(true))?;
         }
         Ok(())
     });
@@ -71,41 +79,34 @@ pub(crate) async fn all(
     Err(first)
 }
 
-/// Replaces the running version with an image from the registries.
-pub async fn one(
-    session: &Session,
-    cluster: &Cluster,
-    app: &App,
-    image: &str,
-    if_unchanged: IfUnchanged,
-) -> Result<(), CommandError> {
-    ensure_database(session, app).await?;
-    release(session, cluster, app, image, if_unchanged).await
-}
-
-/// Prepares an application's database, if it has one, for all applications that share it.
-async fn ensure_database(session: &Session, app: &App) -> Result<(), CommandError> {
-    let Some(name) = &app.database else { return Ok(()) };
-
-    let password = session.secret(&apps::database_secret(name))?;
-    let primary = database::primary(session).await?;
-    refuse_unfinished(session, &primary, name).await?;
-    database::ensure(session, &primary, name, &password, OldPassword::Keep).await?;
-    database::require_collation(session, &primary, name).await
-}
-
 async fn release(
-    session: &Session,
     cluster: &Cluster,
-    app: &App,
-    image: &str,
+    version: &Version,
     if_unchanged: IfUnchanged,
+    waves: Waves,
 ) -> Result<(), CommandError> {
-    let settings = settings(session, app)?;
-    let origin = super::origin::of(session.spec_path(), app).await;
-    let are_stored = settings.store_secrets(cluster).await?;
-    settings.roll_out(cluster, image, origin, if_unchanged).await?;
-    if are_stored { Ok(()) } else { settings.store(cluster).await }
+    let are_stored = version.settings.store_secrets(cluster).await?;
+    roll_out(cluster, &version.release(), if_unchanged, waves).await?;
+    if are_stored { Ok(()) } else { version.settings.store(cluster).await }
+}
+
+/// Prepares the databases of these applications, for all applications that share them.
+pub(crate) async fn ensure_databases(session: &Session, apps: &[&App]) -> Result<(), CommandError> {
+    let names: BTreeSet<_> = apps.iter().filter_map(|app| app.database.as_ref()).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+
+    let primary = &database::primary(session).await?;
+    let ensure = |name| async move {
+        let password = session.secret(&apps::database_secret(name))?;
+        refuse_unfinished(session, primary, name).await?;
+        database::ensure(session, primary, name, &password, OldPassword::Keep).await?;
+        database::require_collation(session, primary, name).await
+    };
+    let ensured: Vec<_> = names.into_iter().map(ensure).collect();
+    let results: Vec<_> = stream::iter(ensured).buffered(PARALLEL).collect().await;
+    results.into_iter().collect()
 }
 
 /// Returns everything about an application's next version but its image.

@@ -8,7 +8,8 @@ use ennead_host::clock::Stopwatch;
 use ennead_terminal::error::CommandError;
 
 use super::cluster::{Awaited, Cluster};
-use super::objects::{Kind, Objects, Pod, Workload};
+use super::objects::prelude::*;
+use super::objects::{Job, Kind, Objects, Pod};
 use super::rollout::{Rollout, of_deployment, unready};
 
 /// Shorter than the life of a job that pulls, whose end counts as a success.
@@ -31,7 +32,7 @@ impl Downtime {
 
 /// Returns whether a deployment has replicas, and all of them are ready.
 pub(crate) fn is_up(objects: &Objects) -> bool {
-    let has_replicas = objects.deployments.first().is_some_and(|it| it.spec.replicas > 0);
+    let has_replicas = objects.deployments.first().is_some_and(|it| it.wanted() > 0);
     has_replicas && of_deployment(objects) == Rollout::Done
 }
 
@@ -55,16 +56,16 @@ pub(crate) async fn wait_for_image(
 /// Returns the state of a pull. Its container fails to start once the image is there, and then its
 /// job removes itself.
 fn of_pull(objects: &Objects, worker: &str, image: &str) -> Rollout {
-    let pulls = |job: &&Workload| {
-        let pod = &job.spec.template.spec;
-        pod["nodeName"] == worker && pod["containers"][0]["image"] == image && !job.has_ended()
+    let pulls = |job: &&Job| {
+        let is_there = job.template().spec.or_empty().node_name.or_empty() == worker;
+        is_there && job.template().image() == Some(image) && !job.has_ended()
     };
     let Some(job) = objects.jobs.iter().find(pulls) else { return Rollout::Done };
 
-    let is_own = |pod: &&Pod| pod.metadata.labels.get("job-name") == Some(&job.metadata.name);
+    let is_own = |pod: &&Pod| pod.label("job-name") == Some(job.name());
     let pod = objects.pods.iter().find(is_own);
-    let container = pod.and_then(|pod| pod.status.container_statuses.first());
-    if container.is_some_and(|it| it.state.terminated.is_some()) {
+    let container = pod.and_then(|pod| pod.statuses().first());
+    if container.is_some_and(|it| it.state.or_empty().terminated.is_some()) {
         return Rollout::Done;
     }
 

@@ -10,8 +10,9 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::release::{IfUnchanged, roll_out};
-use crate::tests::{cluster, count, settings_of, spec};
+use crate::tests::{cluster, count, listing, settings_of, spec};
 use crate::versions::Versions;
+use crate::waves::Waves;
 
 /// One deployment with one replica, which behaves as the name of its image says.
 #[derive(Default)]
@@ -129,9 +130,11 @@ impl Kubernetes {
                 self.deployment = input;
                 self.start(template);
             }
+            ["patch", "replicasets", name, ..] => {
+                let has_served = input["metadata"]["annotations"]["ennead/served"].is_string();
+                self.templates[name.parse::<usize>().unwrap()].1 = has_served;
+            }
             ["patch", ..] => self.start(input[0]["value"].clone()),
-            ["annotate", "--overwrite", ..] => self.templates[self.current].1 = true,
-            ["annotate", _, name, _] => self.templates[name.parse::<usize>().unwrap()].1 = false,
             ["exec", ..] => {
                 self.looks += 1;
                 let ticks = if self.image() == "computes" { self.looks * 100 } else { self.looks };
@@ -146,12 +149,7 @@ impl Kubernetes {
             _ => {}
         }
 
-        let mut lists = String::new();
-        for (path, query) in words.iter().filter_map(|url| url.split_once('?')) {
-            let items = self.list(path.rsplit('/').next().unwrap(), query);
-            lists.push_str(&json!({ "items": items }).to_string());
-        }
-        lists
+        listing(ran, |kind| self.list(&kind.plural(), &ran.line).into()).stdout_text()
     }
 }
 
@@ -180,7 +178,7 @@ impl Platform {
         let settings = settings_of(&spec("volumes = { data = '/data' }").fleet.apps["shop"]);
         let version = image.to_owned();
         let release = Release { version, ..settings.release(image, Origin::default()) };
-        Box::pin(roll_out(&self.cluster, &release, IfUnchanged::Keep)).await
+        Box::pin(roll_out(&self.cluster, &release, IfUnchanged::Keep, Waves::Two)).await
     }
 
     /// The load balancer must have said that it sends requests to this image's replica.
@@ -229,7 +227,7 @@ async fn a_slow_start_is_waited_for_while_it_works() {
 async fn a_previous_version_that_does_not_return_is_not_said_to_run() {
     let platform = Platform::new().await;
     let hints = platform.deploy("spoils").await.unwrap_err().hints;
-    assert!(hints[0].contains("failed too: shop does not run"), "{hints:?}");
+    assert!(hints[0].contains("also failed: shop does not run"), "{hints:?}");
 }
 
 #[tokio::test]

@@ -67,24 +67,13 @@ impl Export {
 }
 
 /// An OCI image layout in a temporary directory.
-pub(crate) struct Layout {
-    pub(crate) path: Utf8PathBuf,
+struct Layout {
+    path: Utf8PathBuf,
     manifest: Manifest,
     _directory: TempDir,
 }
 
 impl Layout {
-    /// Exports a whole image. Returns the digests of its manifest and of its other blobs.
-    pub(crate) async fn whole(image: &str) -> Result<(Self, String, Vec<String>), CommandError> {
-        let layout = Self::write(image, |_| None).await?;
-        let (manifest, digest) = (&layout.manifest, layout.manifest.digest());
-        files::write(&blob_path(&layout.path, &digest)?, manifest.text())
-            .or_exit(Exit::Internal)?;
-
-        let blobs = manifest.blobs().into_iter().map(|blob| blob.digest.clone()).collect();
-        Ok((layout, digest, blobs))
-    }
-
     /// Exports an image, skipping the layers that `cached` finds by their uncompressed digests.
     async fn write(image: &str, cached: fn(&str) -> Option<Blob>) -> Result<Self, CommandError> {
         let (directory, path) = temporary_directory()?;

@@ -8,6 +8,7 @@ use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 use ennead_vault::Vault;
+use futures::{StreamExt as _, stream};
 
 use super::build_paths::read_dockerfile;
 use super::build_secrets::BuildSecrets;
@@ -16,6 +17,8 @@ use super::{buildah, built_in, docker};
 
 /// Directories whose files may be lost when a replica ends.
 const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
+/// How many sources are compared with their last images at once.
+const CHECKS_AT_ONCE: usize = 4;
 
 /// Returns the image of each application. Applications with the same source share one, unless its
 /// build uses their secrets.
@@ -34,16 +37,48 @@ pub(crate) async fn make_all(
         }
     }
 
+    let mut checks = Vec::new();
+    for (index, app) in apps.iter().enumerate() {
+        let is_shared = apps[..index].iter().any(|other| app.shares_image_with(other));
+        checks.push(Box::pin(async move {
+            if is_shared { None } else { unchanged(global, spec, app, vault).await }
+        }));
+    }
+    let found: Vec<Option<String>> = stream::iter(checks).buffered(CHECKS_AT_ONCE).collect().await;
+
+    // Builds go one after the other: each may need all the memory, and a failure ends the deploy.
     let mut images: Vec<String> = Vec::new();
-    for app in apps {
+    for (app, found) in apps.iter().zip(found) {
         let same = apps.iter().zip(&images).find(|(other, _)| app.shares_image_with(other));
-        let image = match same {
-            Some((_, image)) => image.clone(),
-            None => make(global, spec, app, vault).await?,
+        let image = match (same, found) {
+            (Some((_, image)), _) => image.clone(),
+            (None, Some(image)) => {
+                say_with_time(&format!("{}: its source has not changed", app.name));
+                image
+            }
+            (None, None) => make(global, spec, app, vault).await?,
         };
         images.push(image);
     }
     Ok(images)
+}
+
+/// Returns the local ID of an application's last image, if a build would give the same. Errors are
+/// dropped, because [`make`] then meets them too, and reports them in the applications' order.
+async fn unchanged(
+    global: &Global,
+    spec: &Spec,
+    app: &App,
+    vault: Option<&Vault>,
+) -> Option<String> {
+    let (Ok(Builder::Buildah), AppSource::Build(source)) = (Builder::chosen(), &app.source) else {
+        return None;
+    };
+
+    let job = job(global, spec, app, source, vault).ok()?;
+    let store = paths::builder(spec, app, &job.context);
+    let image = buildah::current(&job, &store).await.ok()??;
+    accept(Builder::Buildah, app, &image).await.ok()
 }
 
 /// Builds or pulls the image of an application on this machine, and returns its local ID.
@@ -56,6 +91,12 @@ pub async fn make(
     let builder = Builder::chosen()?;
     let image = match &app.source {
         AppSource::Build(source) => {
+            if source.dir == built_in::SOURCE {
+                say_with_time(&format!("{}: building", app.name));
+            } else {
+                let directory = project(global).join(&source.dir);
+                say_with_time(&format!("{}: building {directory}", app.name));
+            }
             build(builder, &job(global, spec, app, source, vault)?, spec).await?
         }
         AppSource::Image(image) => {
@@ -66,14 +107,23 @@ pub async fn make(
             }
         }
     };
+    accept(builder, app, &image).await
+}
 
+/// Returns the local ID of an image, unless the application must not run it.
+async fn accept(builder: Builder, app: &App, image: &str) -> Result<String, CommandError> {
     let facts = match builder {
-        Builder::Buildah => buildah::inspect(&image).await?,
-        Builder::Docker => docker::inspect(&image).await?,
+        Builder::Buildah => buildah::inspect(image).await?,
+        Builder::Docker => docker::inspect(image).await?,
     };
     refuse_foreign(app, &facts)?;
     refuse_volumes(app, &facts)?;
     Ok(facts.id)
+}
+
+/// Returns the directory to which sources are relative.
+fn project(global: &Global) -> &Utf8Path {
+    global.spec.parent().unwrap_or(".".into())
 }
 
 fn job<'a>(
@@ -84,13 +134,10 @@ fn job<'a>(
     vault: Option<&Vault>,
 ) -> Result<BuildJob<'a>, CommandError> {
     let (context, dockerfile_path, dockerfile) = if source.dir == built_in::SOURCE {
-        say_with_time(&format!("{}: building", app.name));
         let source = Build { dir: ".".to_owned(), ..source.clone() };
         read_dockerfile(spec, app, &source, &built_in::unpack(global.build)?)?
     } else {
-        let project = global.spec.parent().unwrap_or(".".into());
-        say_with_time(&format!("{}: building {}", app.name, project.join(&source.dir)));
-        read_dockerfile(spec, app, source, project)?
+        read_dockerfile(spec, app, source, project(global))?
     };
 
     let name = format!("localhost/{}/{}", spec.platform, app.name);

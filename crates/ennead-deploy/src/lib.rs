@@ -1,7 +1,8 @@
 //! Applications: builds their images, runs them on Kubernetes, and rolls them back.
 //!
-//! `plan.rs` says what a deploy does, `phases.rs` carries it out, and `deploy.rs` has the steps for
-//! each application. `deploy_keys/` does the same for those who have no vault.
+//! `plan.rs` says what a deploy does, and `phases.rs` carries it out. A node of the control plane
+//! compares (`survey.rs`) and rolls out (`deploy.rs`): for operators through `on_node.rs`, and
+//! through `deploy_keys/` for those who have no vault.
 
 mod activity;
 mod balancers;
@@ -26,8 +27,8 @@ pub mod image;
 pub mod listing;
 pub mod migration;
 mod node_ports;
-pub mod objects;
 mod oci;
+pub mod on_node;
 pub mod one_off;
 pub mod open_backups;
 mod origin;
@@ -45,6 +46,7 @@ pub mod routes;
 mod secrets;
 mod settings;
 pub mod stand_ins;
+pub mod survey;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -53,6 +55,7 @@ mod tls_hint;
 pub mod traffic;
 mod upload;
 pub mod versions;
+mod waves;
 
 use ennead_model::{App, AppName};
 use ennead_spec::Spec;
@@ -69,3 +72,4 @@ pub fn find<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError>
 }
 
 pub use buildah::remove_caches;
+pub use ennead_components::kubernetes::objects;

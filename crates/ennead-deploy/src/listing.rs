@@ -7,9 +7,11 @@ use ennead_components::kubernetes::apps::Origin;
 use ennead_model::App;
 use ennead_platform::session::Session;
 use ennead_spec::Spec;
+use jiff::Timestamp;
 use serde::Serialize;
 
-use super::objects::{Kind, Objects, Phase, RunState, Workload};
+use super::objects::prelude::*;
+use super::objects::{Kind, Objects, RunState};
 use super::traffic::{Traffic, traffic};
 
 /// The objects that [`listed`] reads.
@@ -68,47 +70,51 @@ pub async fn all(session: &Session, objects: &Objects) -> Vec<Listed> {
 pub fn listed(app: &App, objects: &Objects, traffic: Option<&Traffic>) -> Listed {
     let name = app.name.as_str();
     let deployment = objects.deployment(name);
-    let cron_job = objects.cron_jobs.iter().find(|it| it.metadata.app() == name);
-    let last_success = cron_job.and_then(|it| it.status.last_successful_time.as_ref());
+    let workload = objects.workloads().find(|it| it.app() == Some(name));
+    let cron_job = objects.cron_jobs.iter().find(|it| it.app() == Some(name));
+    let last_success = cron_job.and_then(|it| it.status.or_empty().last_successful_time.as_ref());
 
     // Evicted and finished pods are still listed.
-    let running = objects.pods.iter().filter(|pod| pod.status.phase == Phase::Running);
-    let pods = running.filter(|pod| pod.metadata.app() == name);
+    let running = objects.pods.iter().filter(|pod| pod.is_running());
+    let pods = running.filter(|pod| pod.app() == Some(name));
 
     Listed {
         app: name.to_owned(),
-        version: deployment.or(cron_job).and_then(Workload::version).cloned(),
-        origin: deployment.or(cron_job).map(Workload::origin).unwrap_or_default(),
-        ready: deployment.map_or(0, |it| it.status.ready_replicas),
-        replicas: deployment.map_or(0, |it| it.spec.replicas),
+        version: workload.and_then(Workload::version).map(str::to_owned),
+        origin: workload.map(Workload::origin).unwrap_or_default(),
+        ready: deployment.map_or(0, |it| it.ready().into()),
+        replicas: deployment.map_or(0, |it| it.wanted().into()),
         finishing: pods.clone().filter(|pod| pod.seconds_to_finish().is_some()).count(),
         schedule: app.schedule.clone(),
-        last_success: last_success.map(String::as_str).map(for_people),
+        last_success: last_success.map(|time| for_people(time.0)),
         last_run: last_run(name, objects),
-        nodes: pods.map(|pod| pod.spec.node_name.clone()).collect(),
+        nodes: pods.map(|pod| pod.node().to_owned()).collect(),
         traffic: app.route.as_ref().and(traffic.copied()),
     }
 }
 
 fn last_run(app: &str, objects: &Objects) -> Option<LastRun> {
-    let jobs = objects.jobs.iter().filter(|job| job.metadata.app() == app);
+    let jobs = objects.jobs.iter().filter(|job| job.app() == Some(app));
     let runs = jobs.filter_map(|job| {
-        let started = for_people(job.status.start_time.as_ref()?);
+        let started = for_people(job.started()?);
         Some(LastRun { started, state: job.run_state() })
     });
     runs.max_by_key(|run| (run.state == RunState::Running, run.started.clone()))
 }
 
-fn for_people(time: &str) -> String {
-    time.replace('T', " ").replace('Z', " UTC")
+/// For example `2026-12-21 14:05:00 UTC`.
+pub fn for_people(time: Timestamp) -> String {
+    time.to_string().replace('T', " ").replace('Z', " UTC")
 }
 
 /// Returns the deployed applications that are not in the spec. They may be in a colleague's spec.
 pub fn unknown(spec: &Spec, objects: &Objects) -> Vec<String> {
+    deployed(objects).into_iter().filter(|name| !spec.fleet.apps.contains_key(&**name)).collect()
+}
+
+/// Returns the applications that ennead has deployed.
+pub(crate) fn deployed(objects: &Objects) -> BTreeSet<String> {
     // Objects that do not belong to ennead may have the same label.
-    let ours =
-        objects.deployments.iter().chain(&objects.cron_jobs).filter(|it| it.version().is_some());
-    let names: BTreeSet<&str> = ours.map(|it| it.metadata.app()).collect();
-    let unknown = names.into_iter().filter(|name| !spec.fleet.apps.contains_key(*name));
-    unknown.map(str::to_owned).collect()
+    let ours = objects.workloads().filter(|it| it.version().is_some());
+    ours.map(|it| it.app().unwrap_or_default().to_owned()).collect()
 }

@@ -1,6 +1,7 @@
 //! Runs a migration while the old version serves requests.
 //!
-//! A migration is never repeated: PostgreSQL does not tell whether a role has committed anything.
+//! One that fails is never repeated: PostgreSQL does not tell what a role has committed.
+//! One that succeeds leaves a stamp in the database, and is skipped while that matches.
 
 pub mod watcher;
 
@@ -9,16 +10,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{self, Release};
-use ennead_host::{Command, clock, one_line};
-use ennead_model::AppName;
+use ennead_components::kubernetes::manifest::{Item, Manifest, annotate};
+use ennead_host::{clock, one_line};
+use ennead_model::{AppName, sha256_hex};
 use ennead_node::migration::{Request, Task};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::cluster::{Awaited, Cluster, Failure};
-use super::objects::{Kind, Objects, Workload};
+use super::cluster::{Awaited, Cluster, Failure, agent};
+use super::objects::prelude::*;
+use super::objects::{Job, Kind, Objects};
 use super::rollout::{Rollout, of_job};
 
 const MIGRATION: Awaited =
@@ -54,15 +57,48 @@ enum Stop {
     Cancelled,
 }
 
-/// Runs a release's migration job once. If users' queries queue up behind it, it is cancelled.
+/// Returns whether a release needs no migration. Returns `None` unless its database, if it has one,
+/// admits its replicas and its migrations, and has its extensions.
+pub(super) async fn is_done(cluster: &Cluster, release: &Release<'_>) -> Option<bool> {
+    let (app, job) = (release.app, apps::migration(release));
+    // Nobody knows whether another database has been restored.
+    let Some(database) = &app.database else { return Some(job.is_none()) };
+    url_of(release)?;
+
+    let url = release.secrets.get(apps::DIRECT_URL)?;
+    let found = ask(cluster, &app.name, url, Task::Describe).await.ok()?;
+    let has_extension = |name: &String| found.contains(&format!("extension {name}"));
+    let has_login = found.contains(&format!("login {:.63}", apps::migration_role(database)));
+    let is_migrated = job.is_none_or(|job| found.contains(&stamp(&app.name, &job)));
+    (has_login && app.extensions.iter().all(has_extension)).then_some(is_migrated)
+}
+
+/// Returns the migration's URL; `None` unless the database is the platform's.
+fn url_of(release: &Release<'_>) -> Option<String> {
+    let has_own_url = release.app.secrets.iter().any(|name| name == apps::DIRECT_URL);
+    apps::migration_url(release).filter(|_| !has_own_url)
+}
+
+/// Returns a digest of a migration's image, command and settings. Its password keeps anybody from
+/// guessing the others.
+fn digest(job: &Manifest) -> String {
+    format!("{:.32}", sha256_hex(json!(job).to_string()))
+}
+
+/// Returns the line of [`Task::Describe`] after this migration.
+fn stamp(app: &AppName, job: &Manifest) -> String {
+    format!("migration {app} {}", digest(job))
+}
+
+/// Runs a release's migration, unless the database's last one was the same. If users' queries queue
+/// up behind it, it is cancelled.
 pub(super) async fn migrate(
     cluster: &Cluster,
     release: &Release<'_>,
-    job: &Value,
+    is_forced: bool,
 ) -> Result<(), CommandError> {
-    let app = release.app;
-    let has_own_url = app.secrets.iter().any(|name| name == apps::DIRECT_URL);
-    let url = apps::migration_url(release).filter(|_| !has_own_url);
+    let (app, url) = (release.app, url_of(release));
+    let Some(job) = &apps::migration(release) else { return Ok(()) };
     let migration = Migration {
         cluster,
         app: &app.name,
@@ -72,12 +108,44 @@ pub(super) async fn migrate(
         lock_timeout_s: app.lock_timeout_s.unwrap_or(LOCK_TIMEOUT_S),
     };
 
+    // If this fails, so do the next requests, which say why.
+    let found = migration.ask(Task::Describe).await.unwrap_or_default();
+    if !is_forced && found.contains(&stamp(&app.name, job)) {
+        say_with_time(&format!("{}: the database has had this migration", app.name));
+        return Ok(());
+    }
+
+    say_with_time(&format!("{}: migrating the database", app.name));
     Box::pin(migration.finish_earlier()).await?;
     migration.start(job).await?;
     if let Err(stop) = migration.follow().await {
         return Err(migration.give_up("the migration", &stop).await);
     }
-    migration.require_valid_indexes().await
+    migration.require_valid_indexes().await?;
+
+    let record = Task::Stamp { app: app.name.to_string(), digest: Some(digest(job)) };
+    if let Err(error) = migration.ask(record).await {
+        say_with_time(&format!("{}; the next deploy migrates again", error.message));
+    }
+    Ok(())
+}
+
+/// Has the node carry out a task in a database.
+async fn ask(
+    cluster: &Cluster,
+    app: &AppName,
+    url: &str,
+    task: Task,
+) -> Result<Vec<String>, CommandError> {
+    let request = json!(Request { url: url.to_owned(), task }).to_string();
+    let command = agent("migration").stdin(request).deadline(REQUEST_MAX);
+    let output = cluster.host.run(&command).await.or_exit(Exit::ApplyFailed)?;
+
+    serde_json::from_slice(&output.stdout).map_err(|_| {
+        let (node, why) = (&cluster.server.name, one_line(&output.stderr_tail()));
+        CommandError::failed(format!("{app}: {node} cannot watch the migration: {why}"))
+            .hint("see `ennead status`")
+    })
 }
 
 impl Migration<'_> {
@@ -85,17 +153,18 @@ impl Migration<'_> {
         format!("job-name={}", self.name)
     }
 
-    async fn job(&self) -> Result<Option<Workload>, CommandError> {
-        Ok(self.cluster.get(&[Kind::Job], &self.selector()).await?.jobs.pop())
+    /// In a box, to keep the futures that hold it small.
+    async fn job(&self) -> Result<Option<Box<Job>>, CommandError> {
+        Ok(self.cluster.get(&[Kind::Job], &self.selector()).await?.jobs.pop().map(Box::new))
     }
 
     /// Fails unless the jobs of earlier deploys succeed: this application's, and those of others
     /// with the same database. A deploy deletes a job after reporting its failure, so if a failed
     /// job still exists, nobody has checked what it left behind.
     async fn finish_earlier(&self) -> Result<(), CommandError> {
-        for job in self.cluster.get(&[Kind::Job], "").await?.jobs {
-            let (name, annotations) = (job.metadata.name, job.metadata.annotations);
-            let database = annotations.get(DATABASE).map(String::as_str);
+        let jobs = self.cluster.get(&[Kind::Job], "").await?.jobs;
+        for job in &jobs {
+            let (name, database) = (job.name().to_owned(), job.annotation(DATABASE));
             let subject = if name == self.name {
                 "the migration of an interrupted deploy".to_owned()
             } else if database.is_some() && database == self.database {
@@ -105,9 +174,9 @@ impl Migration<'_> {
             };
 
             let earlier = Self { name, ..self.clone() };
-            let ended = if annotations.contains_key(CANCELLED) {
+            let ended = if job.annotation(CANCELLED).is_some() {
                 Err(Stop::Cancelled)
-            } else if job.status.succeeded > 0 {
+            } else if job.has_succeeded() {
                 Ok(())
             } else {
                 say_with_time(&format!("{}: waiting for {subject}", self.app));
@@ -121,14 +190,17 @@ impl Migration<'_> {
     }
 
     /// Starts the job, which is the last item of `objects`.
-    async fn start(&self, objects: &Value) -> Result<(), CommandError> {
+    async fn start(&self, objects: &Manifest) -> Result<(), CommandError> {
         let Self { cluster, app, name, .. } = self;
-        cluster.kubectl(&["delete", "job", name, "--ignore-not-found", "--wait"]).await?;
+        cluster.delete(Kind::Job, name).await?;
 
         let waiting = format!("{app}: waiting for open transactions");
         if !tell_while(&waiting, self.ask(Task::WaitForTransactions)).await?.is_empty() {
             say_with_time(&format!("{app}: a transaction stays open; migrating anyway"));
         }
+
+        // If it fails halfway, the last migration no longer describes the database.
+        self.ask(Task::Stamp { app: app.to_string(), digest: None }).await?;
 
         if self.is_watched() {
             let unit = watcher::unit(app, self.lock_timeout_s);
@@ -136,11 +208,10 @@ impl Migration<'_> {
         }
 
         let mut objects = objects.clone();
-        let job = objects["items"].as_array_mut().and_then(|items| items.last_mut());
-        if let Some((job, database)) = job.zip(self.database) {
-            job["metadata"]["annotations"][DATABASE] = database.into();
+        if let Some((Item::Job(job), database)) = objects.items.last_mut().zip(self.database) {
+            annotate(&mut job.metadata, DATABASE, database);
         }
-        cluster.apply(&objects).await
+        cluster.apply(&json!(objects)).await
     }
 
     fn is_watched(&self) -> bool {
@@ -154,7 +225,7 @@ impl Migration<'_> {
         // A job that the node's watcher has cancelled can end with any status.
         let was_cancelled = AtomicBool::new(false);
         let judge = |objects: &Objects| {
-            if objects.jobs.iter().any(|job| job.metadata.annotations.contains_key(CANCELLED)) {
+            if objects.jobs.iter().any(|job| job.annotation(CANCELLED).is_some()) {
                 was_cancelled.store(true, Ordering::Relaxed);
                 return Rollout::Done;
             }
@@ -244,7 +315,7 @@ impl Migration<'_> {
         error.hint(NOT_REPLACED)
     }
 
-    /// Shows the log, and removes the job and its sessions. Returns whether they are gone.
+    /// Shows the log, and ends the job's pod and sessions. Returns whether they are gone.
     async fn end(&self, stop: &Stop) -> bool {
         let Self { cluster, app, name, .. } = self;
         match stop {
@@ -256,8 +327,11 @@ impl Migration<'_> {
         }
 
         // While the job exists, the next deploy starts no other migration.
-        let delete = ["delete", "job", name, "--ignore-not-found", "--wait=false"];
-        self.stop().await && cluster.kubectl(&delete).await.is_ok()
+        let has_ended = self.stop().await;
+        if has_ended {
+            cluster.add_failed_job(name);
+        }
+        has_ended
     }
 
     /// Marks the job as cancelled, and lets the queries pass. Returns whether it is marked.
@@ -269,8 +343,7 @@ impl Migration<'_> {
     }
 
     async fn mark(&self) -> bool {
-        let mark = format!("{CANCELLED}=true");
-        self.cluster.kubectl(&["annotate", "job", &self.name, &mark, "--overwrite"]).await.is_ok()
+        self.cluster.annotate(Kind::Job, &self.name, (CANCELLED, Some("true"))).await.is_ok()
     }
 
     /// Ends the job's pod and its sessions. Returns whether they are gone.
@@ -285,21 +358,8 @@ impl Migration<'_> {
     }
 
     async fn ask(&self, task: Task) -> Result<Vec<String>, CommandError> {
-        let Some(url) = self.url.clone() else { return Ok(Vec::new()) };
-
-        let command = Command::new("/usr/local/bin/ennead").args(["node", "migration"]);
-        let command = command.stdin(json!(Request { url, task }).to_string()).deadline(REQUEST_MAX);
-        let output = self.cluster.host.run(&command).await.or_exit(Exit::ApplyFailed)?;
-
-        serde_json::from_slice(&output.stdout).map_err(|_| {
-            let (app, node) = (self.app, &self.cluster.server.name);
-            let message = format!(
-                "{app}: {node} cannot watch the migration: {}",
-                one_line(&output.stderr_tail())
-            );
-            CommandError::failed(message)
-                .hint("see `ennead status`; after an upgrade of ennead, run `ennead up` first")
-        })
+        let Some(url) = &self.url else { return Ok(Vec::new()) };
+        ask(self.cluster, self.app, url, task).await
     }
 }
 

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::watcher::watch;
 use super::{CANCELLED, DATABASE};
-use crate::tests::{cluster, count, deploy};
+use crate::objects::Kind;
+use crate::tests::{cluster, count, deploy, listing};
 
 const SETTINGS: &str = "database = \"shop\"\nmigrate = \"migrate\"";
 /// The exit status and the output of `ennead node migration`.
@@ -47,16 +48,13 @@ fn control_plane(
         }
 
         is_started.set(is_started.get() || ran.line.contains("delete job"));
-        let items = |url: &str| match url.split_once('?')?.0.rsplit('/').next()? {
-            "jobs" if is_started.get() => Some(json!([new])),
-            "jobs" => Some(json!(earlier.as_slice())),
-            "deployments" => Some(json!([deployment])),
-            "secrets" => Some(json!([secret])),
-            _ => Some(json!([])),
-        };
-        let lists = ran.line.split(' ').filter_map(items);
-        let lists: Vec<String> = lists.map(|it| json!({ "items": it }).to_string()).collect();
-        Some(output(0, &lists.concat(), ""))
+        Some(listing(ran, |kind| match kind {
+            Kind::Job if is_started.get() => json!([new]),
+            Kind::Job => json!(earlier.as_slice()),
+            Kind::Deployment => json!([deployment]),
+            Kind::Secret => json!([secret]),
+            _ => json!([]),
+        }))
     }))
 }
 
@@ -78,7 +76,7 @@ async fn a_cancelled_migration_is_neither_repeated_nor_a_success() {
             let error = deploy(&host, SETTINGS).await.unwrap_err();
 
             assert_eq!(started(&host), (1, 0), "{status}");
-            assert_eq!((count(&host, "annotate job"), count(&host, "delete pod")), (1, 1));
+            assert_eq!((count(&host, "patch job"), count(&host, "delete pod")), (1, 1));
             assert!(error.message.starts_with("shop: the migration was cancelled"), "{error:?}");
             assert_eq!(format!("{error:?}").contains("may still be running"), answers.len() == 2);
         }
@@ -114,6 +112,18 @@ async fn a_migration_starts_only_if_that_of_an_interrupted_deploy_has_succeeded(
 }
 
 #[tokio::test]
+async fn only_a_migration_that_has_succeeded_leaves_a_stamp() {
+    for (status, answers, stamps) in
+        [("succeeded", &[][..], 1), ("failed", &[], 0), ("succeeded", &[("ListInvalid", FINDS)], 0)]
+    {
+        let host = control_plane(None, job(status), answers);
+        let _ = deploy(&host, SETTINGS).await;
+        assert_eq!(inputs_with(&host, r#""digest":null"#).len(), 1, "the old one is removed");
+        assert_eq!(inputs_with(&host, r#""digest":""#).len(), stamps, "{status}");
+    }
+}
+
+#[tokio::test]
 async fn an_invalid_index_fails_a_migration_that_succeeded() {
     let host = control_plane(None, job("succeeded"), &[("ListInvalidIndexes", FINDS)]);
 
@@ -145,7 +155,7 @@ async fn the_nodes_watcher_cancels_without_a_deploy_and_leaves_the_job() {
 
         watch(&cluster(&host), &app, 3).await;
 
-        let counts = ["annotate job", "delete pod", "delete job"].map(|it| count(&host, it));
+        let counts = ["patch job", "delete pod", "delete job"].map(|it| count(&host, it));
         assert_eq!(counts, [cancelled, cancelled, 0], "{status}");
         assert_eq!(inputs_with(&host, r#""EndSessions""#).len(), ended, "{status}");
     }

@@ -7,13 +7,13 @@ use ennead_model::{Backends, Fleet};
 use ennead_terminal::error::CommandError;
 
 use super::objects::Service;
+use super::objects::prelude::*;
 
 /// Fails if the fleet gives an application another port than its running service has.
 pub(super) fn refuse_to_move(fleet: &Fleet, services: &[Service]) -> Result<(), CommandError> {
     let mut moved = Vec::new();
     for service in services {
-        let Some(running) = service.spec.health_check_node_port.checked_sub(1) else { continue };
-        let name = service.metadata.app();
+        let Some((name, running)) = service.app().zip(service.node_port()) else { continue };
         let route = fleet.apps.get(name).and_then(|app| app.route.as_ref());
         if route.is_some_and(|route| route.backends != Backends::App(running)) {
             moved.push((name, running));
@@ -53,8 +53,7 @@ mod tests {
     }
 
     fn services(fleet: &Fleet) -> Vec<Service> {
-        let all = fleet.apps.values().filter_map(service);
-        all.map(|it| serde_json::from_value(it).unwrap()).collect()
+        fleet.apps.values().filter_map(service).collect()
     }
 
     #[test]

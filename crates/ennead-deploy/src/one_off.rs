@@ -3,17 +3,22 @@
 
 use std::time::Duration;
 
+use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::{run_prefix, verbatim};
+use ennead_components::kubernetes::manifest::{self, Item, labelled, once, words};
 use ennead_components::kubernetes::{kubectl, shell};
 use ennead_host::{Command, clock};
 use ennead_model::{AppName, PersonName, sha256_hex};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
+use k8s_openapi::api::core::v1::Container;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::cluster::{Awaited, Cluster, Failure};
-use super::objects::{Kind, Objects, Phase, RunState, Template};
+use super::objects::prelude::*;
+use super::objects::{Kind, Objects, RunState, Template};
 use super::rollout::{Rollout, of_job};
 
 /// The label of a run that names its application.
@@ -53,13 +58,12 @@ pub async fn start(
         cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Job], &format!("app={app}")).await?;
     let name = format!("{}{:.6}", run_prefix(app), sha256_hex(clock::now().to_string()));
 
-    let scheduled =
-        objects.cron_jobs.first().map(|cron_job| &cron_job.spec.job_template.spec.template);
+    let scheduled = objects.cron_jobs.first().map(Workload::template);
     if scheduled.is_some() && run.command.is_empty() && run.memory_mib.is_none() {
         return start_scheduled(cluster, run, &objects, &name).await.map(|()| None);
     }
 
-    let deployed = objects.deployments.first().map(|it| &it.spec.template);
+    let deployed = objects.deployments.first().map(Workload::template);
     let Some(template) = deployed.or(scheduled) else {
         return Err(CommandError::usage(format!("{app} is not deployed"))
             .hint(format!("run `ennead deploy {app}`")));
@@ -69,14 +73,14 @@ pub async fn start(
             .hint(format!("ennead app run {app} --detach -- COMMAND")));
     }
 
-    cluster.send("create", &job(&name, template, run, key)).await?;
+    cluster.write(Write::Create, &json!(job(&name, template, run, key))).await?;
     let has_started = |objects: &Objects| match objects.pods.first() {
-        Some(pod) if pod.status.phase == Phase::Running => Rollout::Done,
+        Some(pod) if pod.is_running() => Rollout::Done,
         _ => of_job(objects),
     };
     let (kinds, selector) = ([Kind::Job, Kind::Pod], format!("job-name={name}"));
     if let Err(failure) = cluster.follow(app, &kinds, &selector, START, has_started).await {
-        cluster.kubectl(&["delete", "job", &name, "--wait=false"]).await?;
+        cluster.delete(Kind::Job, &name).await?;
         return Err(failed(run, &failure));
     }
 
@@ -128,44 +132,48 @@ fn failed(run: &Run, failure: &Failure) -> CommandError {
     CommandError::failed(format!("the run of {} failed: {}", run.app, failure.why))
 }
 
-fn job(name: &str, template: &Template, run: &Run, key: Option<&PersonName>) -> Value {
-    let mut pod = template.spec.clone();
-    let container = &mut pod["containers"][0];
-    if let Some(fields) = container.as_object_mut() {
-        let of_replicas = ["args", "lifecycle", "ports"];
-        fields.retain(|key, _| !key.ends_with("Probe") && !of_replicas.contains(&key.as_str()));
+fn job(name: &str, template: &Template, run: &Run, key: Option<&PersonName>) -> Item {
+    let mut pod = template.spec.or_empty().clone();
+    if let Some(container) = pod.containers.first_mut() {
+        adapt(container, run);
     }
-    if let Some(mib) = run.memory_mib {
-        for kind in ["requests", "limits"] {
-            container["resources"][kind]["memory"] = format!("{mib}Mi").into();
-        }
-    }
-
-    // Attaching to the command itself could miss its first lines, so the container only waits.
-    container["command"] = if run.detach {
-        run.command.iter().map(|word| verbatim(word)).collect()
-    } else {
-        json!([shell::IN_CONTAINER, "sleep", DAY.as_secs().to_string()])
-    };
-
-    pod["restartPolicy"] = "Never".into();
-    pod["terminationGracePeriodSeconds"] = 1.into();
-    pod["topologySpreadConstraints"] = Value::Null;
+    pod.termination_grace_period_seconds = Some(1);
+    pod.topology_spread_constraints = None;
     // It runs beside the replica whose volumes it shares.
-    pod["affinity"]["podAntiAffinity"] = Value::Null;
+    pod.affinity.get_or_insert_default().pod_anti_affinity = None;
 
     // With the label `app`, it would get requests and count as a replica.
-    let mut labels = template.metadata.labels.clone();
+    let mut labels = template.metadata.or_empty().labels.or_empty().clone();
     labels.remove("app");
     labels.insert(APP.to_owned(), run.app.to_string());
     labels.extend(key.map(|key| (KEY.to_owned(), key.to_string())));
 
-    json!({
-        "apiVersion": "batch/v1", "kind": "Job",
-        "metadata": { "name": name, "labels": labels },
-        "spec": {
-            "backoffLimit": 0, "activeDeadlineSeconds": DAY.as_secs(), "ttlSecondsAfterFinished": DAY.as_secs(),
-            "template": { "metadata": { "labels": labels }, "spec": pod },
-        },
-    })
+    let mut spec = once(labels.clone(), pod);
+    spec.active_deadline_seconds = DAY.as_secs().try_into().ok();
+    spec.ttl_seconds_after_finished = DAY.as_secs().try_into().ok();
+    manifest::job(labelled(name, labels), spec)
+}
+
+/// Makes the container of a replica that of a run.
+fn adapt(container: &mut Container, run: &Run) {
+    container.args = None;
+    container.lifecycle = None;
+    container.ports = None;
+    container.startup_probe = None;
+    container.readiness_probe = None;
+    container.liveness_probe = None;
+
+    if let Some(mib) = run.memory_mib {
+        let resources = container.resources.get_or_insert_default();
+        for amounts in [&mut resources.requests, &mut resources.limits] {
+            amounts.get_or_insert_default().insert("memory".into(), Quantity(format!("{mib}Mi")));
+        }
+    }
+
+    // Attaching to the command itself could miss its first lines, so the container only waits.
+    container.command = Some(if run.detach {
+        run.command.iter().map(|word| verbatim(word)).collect()
+    } else {
+        words(&[shell::IN_CONTAINER, "sleep", &DAY.as_secs().to_string()])
+    });
 }

@@ -1,8 +1,11 @@
-//! The phases of a deploy: plan, build, prepare, roll out, switch routes, clean up. A dry run ends
-//! after the plan.
+//! The phases of a deploy: plan, build, compare, prepare, roll out, switch routes, clean up. A dry
+//! run ends after the plan, and a deploy with nothing to do after the comparison.
 
+use std::collections::BTreeSet;
+
+use ennead_components::kubernetes::apps::Origin;
 use ennead_host::clock;
-use ennead_model::{App, AppName, NodeName, RunningApp};
+use ennead_model::{App, AppName, Inventory, NodeName, RunningApp};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
 use ennead_platform::{Global, partial, supabase, volumes};
@@ -16,23 +19,16 @@ use jiff::Timestamp;
 use crate::cluster::Cluster;
 use crate::deploy_keys::Grant;
 use crate::objects::Kind;
-use crate::plan::{DeployPlan, comes_first};
+use crate::on_node::{self, Order};
+use crate::plan::{DeployPlan, Options, comes_first};
 use crate::preview::Preview;
+use crate::registries::{self, known_name};
+use crate::release::{IfUnchanged, Version};
 use crate::routes::{self, Stages};
-use crate::{bucket, build_secrets, deploy, find, image, listing, open_backups, prune, registries};
-
-/// What the operator asks of a deploy.
-#[derive(Debug, Clone, Copy)]
-pub struct Options<'a> {
-    /// The applications to deploy; all if there is none.
-    pub apps: &'a [AppName],
-    /// Whether to remove running applications that the spec lacks.
-    pub prune: bool,
-    /// Whether to skip the test that the applications' keys do not open the backups.
-    pub allow_open_backups: bool,
-    /// Whether the plan is only shown.
-    pub dry_run: bool,
-}
+use crate::survey::{self, Survey};
+use crate::{
+    bucket, build_secrets, deploy, find, image, listing, open_backups, origin, prune, stand_ins,
+};
 
 /// Chooses the applications and plans their deploy. Lists their secrets that were created after
 /// `begun`, the time just before the session was opened.
@@ -61,17 +57,42 @@ pub async fn carry_out(
 ) -> Result<(), CommandError> {
     // Building needs no lock, so others can change the platform in the meantime.
     let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
-    crate::stand_ins::refuse(session.spec(), &plan.apps, &built).await?;
+    stand_ins::refuse(global, session.spec(), &plan.apps, &built).await?;
+    let mut versions = Vec::new();
+    for (app, image) in plan.apps.iter().zip(&built) {
+        let (settings, image) = (deploy::settings(session, app)?, known_name(&app.name, image));
+        versions.push(Version { settings, image, origin: Origin::default() });
+    }
 
     say_with_time("checking the platform and its registries");
-    let _lock = session.lock("deploy", true).await?;
-    partial::refuse_deploy(session, &plan.apps).await?;
-    let mut cluster = Cluster::open(session).await?;
-    bucket::try_all(session, &cluster, &plan.apps).await?;
-    if !options.allow_open_backups {
-        open_backups::refuse(session, cluster.host.as_ref(), Some("nobody"), &plan.apps).await?;
+    if Box::pin(is_done(session, plan, &versions, options)).await? {
+        return Ok(());
     }
-    plan_pruning(session, &cluster, plan, options).await?;
+
+    // Others may have deployed until now, so compare again.
+    let _lock = session.lock("deploy", true).await?;
+    let (mut cluster, survey, routes_may_differ) =
+        compare(session, session.find_nodes().await?, &versions).await?;
+    // A database is prepared again if its share of the connections may have changed.
+    let is_prepared = |app: &&App| {
+        app.database.is_some() && survey.prepared.contains(&app.name) && !routes_may_differ
+    };
+    let unprepared: Vec<&App> = plan.apps.iter().copied().filter(|it| !is_prepared(it)).collect();
+    tokio::try_join!(
+        Box::pin(partial::refuse_deploy(session, &unprepared)),
+        Box::pin(test_buckets(session, &cluster, &plan.apps, options))
+    )?;
+    plan_pruning(session, &survey.deployed, plan, options)?;
+
+    let mut changes = Vec::new();
+    for ((app, built), version) in plan.apps.iter().copied().zip(&built).zip(versions) {
+        let must_migrate = options.migrate && app.migrate.is_some();
+        if survey.unchanged.contains(&app.name) && !must_migrate {
+            say_with_time(&format!("{}: unchanged", app.name));
+        } else {
+            changes.push(Change { app, built, version });
+        }
+    }
 
     let plan = &*plan;
     let cancel = cancelled_by_ctrl_c()?;
@@ -80,26 +101,92 @@ pub async fn carry_out(
     let command = format!("deploy {}", names.join(" "));
     let deployed = session.audited_with(&command, plan.apps.len(), async |audit| {
         let stages = Stages { session, audit, cancel: &cancel };
-        let phases = Phases { session, cluster: &cluster, plan, stages };
+        let phases = Phases { session, cluster: &cluster, plan, stages, options };
 
-        let prepared = phases.prepare(&built).await?;
-        let supabase_primary = phases.roll_out(&prepared.images).await?;
+        let prepared = phases.prepare(&mut changes, routes_may_differ).await?;
+        let supabase_primary = phases.roll_out(&changes, &unprepared).await?;
         phases.switch_routes(&prepared).await?;
         phases.clean_up(&prepared.to_prune, supabase_primary).await
     });
     deployed.await.map_err(with_default_hint)
 }
 
-/// Adds the running applications that the spec lacks to the plan. A deploy looks for them only once
-/// it has the lock, because others may deploy while it builds. Fails if there is nothing to do.
-async fn plan_pruning(
+/// Returns whether the platform already is as the deploy would leave it. This takes no lock, and
+/// changes nothing but the objects with which buckets are tested.
+async fn is_done(
+    session: &Session,
+    plan: &mut DeployPlan<'_>,
+    versions: &[Version],
+    options: Options<'_>,
+) -> Result<bool, CommandError> {
+    // An image that this machine has never exported is new. A project's files and settings are
+    // compared while they are applied.
+    let has_new_image = versions.iter().any(|version| version.image.is_empty());
+    if has_new_image || versions.is_empty() || options.migrate || plan.project.is_some() {
+        return Ok(false);
+    }
+
+    // Kubernetes may be silent because of another change, for which the lock waits.
+    let cloud = session.observe_cloud().await?;
+    let Ok((cluster, survey, false)) = compare(session, cloud, versions).await else {
+        return Ok(false);
+    };
+    let has_others =
+        survey.deployed.iter().any(|it| !session.spec().fleet.apps.contains_key(&**it));
+    if survey.is_locked || survey.unchanged.len() < versions.len() || options.prune && has_others {
+        return Ok(false);
+    }
+
+    plan_pruning(session, &survey.deployed, plan, options)?;
+    tokio::try_join!(
+        Box::pin(routes::wait_for_requests(&cluster, &plan.apps)),
+        Box::pin(test_buckets(session, &cluster, &plan.apps, options))
+    )?;
+    for app in &plan.apps {
+        say_with_time(&format!("{}: unchanged", app.name));
+    }
+    Ok(true)
+}
+
+/// Compares the versions with Kubernetes, and at the same time the spec with the nodes. The last
+/// value is [`routes::may_differ`].
+async fn compare(
+    session: &Session,
+    cloud: Inventory,
+    versions: &[Version],
+) -> Result<(Cluster, Survey, bool), CommandError> {
+    let (surveyed, routes_may_differ) = tokio::join!(
+        Box::pin(survey::ask(session, versions)),
+        Box::pin(routes::may_differ(session, cloud))
+    );
+    surveyed.map(|(cluster, survey)| (cluster, survey, routes_may_differ))
+}
+
+/// Fails unless the applications' keys open their own buckets, and not that of the backups.
+async fn test_buckets(
     session: &Session,
     cluster: &Cluster,
+    apps: &[&App],
+    options: Options<'_>,
+) -> Result<(), CommandError> {
+    let tested = if options.allow_open_backups { &[] } else { apps };
+    let (own, backups) = tokio::join!(
+        bucket::try_all(session, cluster, apps),
+        open_backups::refuse(session, cluster.host.as_ref(), Some("nobody"), tested)
+    );
+    own.and(backups)
+}
+
+/// Adds the `deployed` applications that the spec lacks to the plan. Fails if there is nothing to
+/// do.
+fn plan_pruning(
+    session: &Session,
+    deployed: &BTreeSet<String>,
     plan: &mut DeployPlan<'_>,
     options: Options<'_>,
 ) -> Result<(), CommandError> {
-    let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
-    let unknown = listing::unknown(session.spec(), &running);
+    let unknown = deployed.iter().filter(|name| !session.spec().fleet.apps.contains_key(&***name));
+    let unknown: Vec<String> = unknown.cloned().collect();
     if options.prune {
         plan.to_prune = unknown;
     } else if !unknown.is_empty() {
@@ -124,7 +211,8 @@ pub async fn dry_run(
     options: Options<'_>,
 ) -> Result<String, CommandError> {
     let cluster = Cluster::open(session).await?;
-    plan_pruning(session, &cluster, &mut plan, options).await?;
+    let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
+    plan_pruning(session, &listing::deployed(&running), &mut plan, options)?;
 
     Ok(Preview::of(session, &cluster, &plan).await?.text())
 }
@@ -135,43 +223,70 @@ struct Phases<'a> {
     cluster: &'a Cluster,
     plan: &'a DeployPlan<'a>,
     stages: Stages<'a>,
+    options: Options<'a>,
+}
+
+/// An application that is rolled out.
+struct Change<'a> {
+    app: &'a App,
+    /// Its image's ID on this machine.
+    built: &'a str,
+    version: Version,
 }
 
 /// What [`Phases::prepare`] leaves for the later phases.
 struct Prepared {
-    /// The name of each application's image in the registries.
-    images: Vec<String>,
     routes_differ: bool,
     to_prune: Vec<RunningApp>,
 }
 
 impl Phases<'_> {
-    /// Prepares the nodes while it pushes the images. Ctrl-C or a failed preparation ends the push,
-    /// but the steps that change nodes are never dropped halfway.
-    async fn prepare(&self, built: &[String]) -> Result<Prepared, CommandError> {
-        let Self { session, cluster, plan, stages } = self;
+    /// Prepares the nodes while it pushes the images, and completes the versions. Ctrl-C or a
+    /// failed preparation ends the push, but the steps that change nodes are never dropped halfway.
+    async fn prepare(
+        &self,
+        changes: &mut [Change<'_>],
+        routes_may_differ: bool,
+    ) -> Result<Prepared, CommandError> {
+        let Self { session, cluster, plan, stages, .. } = self;
         let to_prune = prune::describe(cluster, &plan.to_prune).await?;
 
         let stop = stages.cancel.child_token();
-        let preparing = Box::pin(stages.prepare(cluster, &plan.not_in_spec, &to_prune));
-        let preparing = async { preparing.await.inspect_err(|_| stop.cancel()) };
-        let pushing = Box::pin(registries::push_each(session, &plan.apps, built));
+        let preparing = async {
+            if !routes_may_differ {
+                return Ok(false);
+            }
+            let prepared = Box::pin(stages.prepare(cluster, &plan.not_in_spec, &to_prune)).await;
+            prepared.inspect_err(|_| stop.cancel())
+        };
+        // One after the other, so that layers which several images share are sent once.
+        let pushing = Box::pin(async {
+            for Change { app, built, version } in changes {
+                let origin = origin::of(session.spec_path(), app);
+                let (image, origin) = tokio::join!(registries::push(session, app, built), origin);
+                (version.image, version.origin) = (image?, origin);
+            }
+            Ok::<(), CommandError>(())
+        });
         let (prepared, pushed) = tokio::join!(preparing, stop.run_until_cancelled(pushing));
 
         let routes_differ = prepared?;
-        let images = pushed.ok_or_else(|| {
+        pushed.ok_or_else(|| {
             CommandError::failed("stopped before all images were pushed")
                 .hint("run the same command again to continue")
         })??;
-        Ok(Prepared { images, routes_differ, to_prune })
+        Ok(Prepared { routes_differ, to_prune })
     }
 
-    /// Migrates, and replaces the running versions. Returns the primary if the applications use
-    /// Supabase's database.
-    async fn roll_out(&self, images: &[String]) -> Result<Option<NodeName>, CommandError> {
-        let Self { session, cluster, plan, stages } = self;
-        let apps = plan.apps.iter().copied().zip(images.iter().map(String::as_str));
-        let (first, others): (Vec<_>, Vec<_>) = apps.partition(|(app, _)| comes_first(app));
+    /// Creates the databases of the `unprepared` applications, migrates, and replaces the running
+    /// versions. Returns the primary if the applications use Supabase's database.
+    async fn roll_out(
+        &self,
+        changes: &[Change<'_>],
+        unprepared: &[&App],
+    ) -> Result<Option<NodeName>, CommandError> {
+        let Self { session, plan, stages, .. } = self;
+        let (first, others): (Vec<_>, Vec<_>) = changes.iter().partition(|it| comes_first(it.app));
         let (early, late): (Vec<_>, Vec<_>) =
             plan.apps.iter().copied().partition(|app| comes_first(app));
 
@@ -179,13 +294,38 @@ impl Phases<'_> {
         // that must not block deploys of other applications.
         let primary =
             if plan.project.is_some() { supabase::ensure(session, &early).await? } else { None };
-        deploy::all(session, cluster, &first, stages.cancel).await?;
+        // Not earlier: an extension's schema would make Supabase's database look finished.
+        deploy::ensure_databases(session, unprepared).await?;
+
         if let Some((project, primary)) = plan.project.as_ref().zip(primary.as_ref()) {
+            self.send(&[first]).await?;
             Box::pin(project.apply(session, primary, stages.cancel)).await?;
             supabase::set_passwords(session, primary, &late).await?;
+            self.send(&[others]).await?;
+        } else {
+            self.send(&[first, others]).await?;
         }
-        deploy::all(session, cluster, &others, stages.cancel).await?;
         Ok(primary)
+    }
+
+    /// Has the platform roll out these stages.
+    async fn send(&self, stages: &[Vec<&Change<'_>>]) -> Result<(), CommandError> {
+        let apps: Vec<&App> = stages.iter().flatten().map(|change| change.app).collect();
+        if apps.is_empty() {
+            return Ok(());
+        }
+
+        let versions =
+            |stage: &Vec<&Change<'_>>| stage.iter().map(|it| it.version.clone()).collect();
+        let if_unchanged =
+            if self.options.migrate { IfUnchanged::Migrate } else { IfUnchanged::Keep };
+        let order = Order::Deploy { stages: stages.iter().map(versions).collect(), if_unchanged };
+
+        let sent = on_node::require(self.session, self.cluster, &order).await;
+        if sent.is_err() {
+            routes::wait_after_downtime(self.cluster, &apps).await;
+        }
+        sent
     }
 
     /// Moves the routes, and waits until requests reach the applications.
@@ -193,10 +333,7 @@ impl Phases<'_> {
         if prepared.routes_differ {
             self.stages.switch(!prepared.to_prune.is_empty()).await?;
         }
-        for app in &self.plan.apps {
-            routes::wait_for_requests(self.cluster, app).await?;
-        }
-        Ok(())
+        routes::wait_for_requests(self.cluster, &self.plan.apps).await
     }
 
     /// Prunes applications, warns of what Supabase leaves unprotected, and has old images deleted.
@@ -216,9 +353,12 @@ impl Phases<'_> {
             supabase::warnings(&open).for_each(ui::say);
         }
 
-        let nodes = session.spec().fleet.running(ennead_components::registry::NAME);
-        let addresses: Vec<_> = nodes.map(|node| node.address).collect();
-        registries::report_in_use(cluster, &addresses).await;
+        // The rollout has reported, but before these were removed.
+        if !to_prune.is_empty() {
+            let nodes = session.spec().fleet.running(ennead_components::registry::NAME);
+            let addresses: Vec<_> = nodes.map(|node| node.address).collect();
+            registries::report_in_use(cluster, &addresses).await;
+        }
         Ok(())
     }
 }

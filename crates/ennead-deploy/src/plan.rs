@@ -1,9 +1,24 @@
 //! The plan of a deploy. `phases.rs` carries it out, and `preview.rs` shows it.
 
-use ennead_model::App;
+use ennead_model::{App, AppName};
 use ennead_platform::session::Session;
 use ennead_platform::supabase;
 use ennead_terminal::error::CommandError;
+
+/// What the operator asks of a deploy.
+#[derive(Debug, Clone, Copy)]
+pub struct Options<'a> {
+    /// The applications to deploy; all if there is none.
+    pub apps: &'a [AppName],
+    /// Whether to remove running applications that the spec lacks.
+    pub prune: bool,
+    /// Whether to skip the test that the applications' keys do not open the backups.
+    pub allow_open_backups: bool,
+    /// Whether to run migrations that the databases have had already.
+    pub migrate: bool,
+    /// Whether the plan is only shown.
+    pub dry_run: bool,
+}
 
 /// What a deploy builds, migrates, rolls out and prunes.
 pub struct DeployPlan<'s> {

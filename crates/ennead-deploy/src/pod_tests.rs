@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::apps::{self, Origin, Release};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::listing::listed;
@@ -11,7 +12,7 @@ use super::rollout::{Rollout, of_job};
 use super::settings::Settings;
 
 /// Returns the objects that `make` makes for an application with these settings.
-fn objects(keys: &str, make: impl Fn(&Release<'_>) -> Value) -> Value {
+fn objects<T: Serialize>(keys: &str, make: impl Fn(&Release<'_>) -> T) -> Value {
     let spec = crate::testing::spec(&format!("[apps.shop]\nimage = \"shop\"\n{keys}"));
     let settings = Settings {
         app: spec.fleet.apps["shop"].clone(),
@@ -20,7 +21,7 @@ fn objects(keys: &str, make: impl Fn(&Release<'_>) -> Value) -> Value {
         authorities: String::new(),
         secrets: BTreeMap::new(),
     };
-    make(&settings.release("shop", Origin::default()))
+    json!(make(&settings.release("shop", Origin::default())))
 }
 
 #[test]
@@ -72,7 +73,7 @@ fn failed_run(hour: u8) -> Value {
 }
 
 fn jobs(items: &[Value]) -> Objects {
-    Objects::read(&[Kind::Job], &json!({ "items": items }).to_string()).unwrap()
+    crate::tests::objects([(Kind::Job, json!(items))])
 }
 
 #[test]
@@ -84,7 +85,7 @@ fn a_run_has_failed_only_after_its_last_attempt() {
 #[test]
 fn a_run_that_ends_before_it_is_seen_running_is_done() {
     let pods = json!({ "items": [{ "status": { "phase": "Succeeded" } }] });
-    assert_eq!(of_job(&Objects::read(&[Kind::Pod], &pods.to_string()).unwrap()), Rollout::Done);
+    assert_eq!(of_job(&crate::tests::objects([(Kind::Pod, pods["items"].clone())])), Rollout::Done);
 }
 
 #[test]
@@ -104,7 +105,7 @@ fn the_list_shows_the_run_that_goes_on_or_else_the_newest() {
 fn a_replica_gets_its_time_to_stop_unless_it_hangs() {
     let spec = crate::tests::spec("stop_seconds = 3600");
     let settings = crate::tests::settings_of(&spec.fleet.apps["shop"]);
-    let deployment = apps::deployment(&settings.release("shop", Origin::default()));
+    let deployment = json!(apps::deployment(&settings.release("shop", Origin::default())));
 
     let pod = &deployment["spec"]["template"]["spec"];
     assert_eq!(pod["terminationGracePeriodSeconds"], 3603);
@@ -119,7 +120,7 @@ fn other_applications_reach_port_80_and_the_own_port() {
         ("port = 8000\nports = [8000]", json!([80, 8000])),
     ] {
         let spec = crate::testing::spec(&format!("[apps.shop]\nimage = \"shop\"\n{keys}"));
-        let service = apps::service(&spec.fleet.apps["shop"]).unwrap();
+        let service = json!(apps::service(&spec.fleet.apps["shop"]));
         let ports = service["spec"]["ports"].as_array().unwrap().iter();
         assert_eq!(ports.map(|it| it["port"].clone()).collect::<Value>(), expected);
     }

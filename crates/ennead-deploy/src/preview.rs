@@ -9,9 +9,9 @@ use ennead_platform::session::Session;
 use ennead_platform::volumes;
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
-use serde_json::Value;
 
 use super::cluster::Cluster;
+use super::objects::prelude::*;
 use super::objects::{Kind, Objects};
 use super::plan::{DeployPlan, comes_first};
 use super::settings::Settings;
@@ -127,7 +127,11 @@ impl<'a> Preview<'a> {
     fn migrations(&self) -> Vec<Row> {
         let of_app = |app: &App| {
             let command = app.migrate.as_ref()?;
-            Some(Row::new('~', &app.name, format!("run `{command}`")))
+            Some(Row::new(
+                '~',
+                &app.name,
+                format!("run `{command}`, unless the database has had it"),
+            ))
         };
         let apps = self.plan.apps.iter().copied();
         let (first, others): (Vec<&App>, Vec<&App>) = apps.partition(|app| comes_first(app));
@@ -172,8 +176,7 @@ impl<'a> Preview<'a> {
     }
 
     fn is_deployed(&self, app: &App) -> bool {
-        let mut workloads = self.running.deployments.iter().chain(&self.running.cron_jobs);
-        workloads.any(|it| it.metadata.app() == app.name.as_str())
+        self.running.workloads().any(|it| it.app() == Some(app.name.as_str()))
     }
 
     /// Returns whether a deploy would keep the replicas, assuming that the build produces the image
@@ -181,8 +184,7 @@ impl<'a> Preview<'a> {
     fn runs_with(&self, wanted: &Settings) -> bool {
         let name = wanted.app.name.as_str();
         let Some(deployment) = self.running.deployment(name) else { return false };
-        let image = deployment.spec.template.spec.pointer("/containers/0/image");
-        let Some(image) = image.and_then(Value::as_str) else { return false };
+        let Some(image) = deployment.template().image() else { return false };
 
         let objects = Objects {
             deployments: vec![deployment.clone()],

@@ -1,7 +1,5 @@
 //! Removes applications that run, but are no longer in the spec.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::migration_name;
 use ennead_components::{SecretKind, valkey};
 use ennead_model::{Backends, Route, RunningApp};
@@ -11,6 +9,7 @@ use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 
 use super::cluster::Cluster;
+use super::objects::prelude::*;
 use super::objects::{Kind, Objects};
 
 /// Finds out the port, the cache and the database of running applications.
@@ -28,12 +27,12 @@ pub(crate) async fn describe(
 
 fn running_app(objects: &Objects, name: &str) -> Option<RunningApp> {
     let variable = |key: &str| {
-        let mut secrets = objects.secrets.iter().filter(|it| it.metadata.app() == name);
-        String::from_utf8(STANDARD.decode(secrets.find_map(|it| it.data.get(key))?).ok()?).ok()
+        let mut secrets = objects.secrets.iter().filter(|it| it.app() == Some(name));
+        secrets.find_map(|it| it.text(key))
     };
-    let service = objects.services.iter().find(|it| it.metadata.app() == name);
+    let service = objects.services.iter().find(|it| it.app() == Some(name));
     let route = service.and_then(|service| {
-        let port = service.spec.health_check_node_port.checked_sub(1)?;
+        let port = service.node_port()?;
         Some(Route::new(name.parse().ok()?, Vec::new(), String::new(), Backends::App(port)))
     });
 
@@ -53,10 +52,10 @@ pub(crate) async fn remove(
 ) -> Result<(), CommandError> {
     let name = &app.name;
     say_with_time(&format!("{name}: removing it, because it is no longer in the spec"));
-    cluster
-        .kubectl(&["delete", "job", &migration_name(name), "--ignore-not-found", "--wait=false"])
-        .await?;
-    cluster.remove("deployment,cronjob,service,pdb,secret", name.as_str()).await?;
+    cluster.delete(Kind::Job, &migration_name(name)).await?;
+    let kinds =
+        [Kind::Deployment, Kind::CronJob, Kind::Service, Kind::PodDisruptionBudget, Kind::Secret];
+    cluster.remove(&kinds, name.as_str()).await?;
     super::one_off::end(cluster, super::one_off::APP, name.as_str()).await?;
 
     let others = || session.spec().fleet.apps.values();

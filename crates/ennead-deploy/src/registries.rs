@@ -4,10 +4,11 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_components::kubernetes::PUSHER;
+use ennead_components::kubernetes::api::Selector;
 use ennead_components::leaf::CA_PATH;
 use ennead_components::registry::{self, IN_USE_REPOSITORY, IN_USE_TYPE, PORT};
-use ennead_host::{Command, clock};
-use ennead_model::{App, Node};
+use ennead_host::{Command, Host, clock};
+use ennead_model::{App, AppName, Node};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -17,10 +18,13 @@ use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use reqwest::Client;
+use serde_json::Value;
 use tokio::time::timeout;
 
 use super::cluster::Cluster;
 use super::export::Export;
+use super::objects::Kind;
+use super::oci::{Manifest, recall};
 use super::upload::{self, Repository};
 
 const PUSH_MAX: Duration = Duration::from_mins(30);
@@ -46,26 +50,20 @@ pub async fn push(session: &Session, app: &App, image: &str) -> Result<String, C
         let nodes = session.spec().fleet.running(registry::NAME).collect();
         match push_to_all(app, nodes, LATE_MAX, |node| push.to(node)).await {
             // The digest comes from this machine, so a registry cannot substitute another image.
-            Ok(()) => {
-                return Ok(format!("{}/{}@{}", registry::HOST, app.name, export.manifest.digest()));
-            }
+            Ok(()) => return Ok(name(&app.name, &export.manifest.digest())),
             Err(error) => export = export.corrected().ok_or(error)?,
         }
     }
 }
 
-/// Pushes each application's image, and returns their names in the same order. They go one after
-/// the other, so that layers which several images share are sent once.
-pub(crate) async fn push_each(
-    session: &Session,
-    apps: &[&App],
-    images: &[String],
-) -> Result<Vec<String>, CommandError> {
-    let mut names = Vec::new();
-    for (app, image) in apps.iter().zip(images) {
-        names.push(push(session, app, image).await?);
-    }
-    Ok(names)
+/// Returns the name that [`push`] would return; empty if this machine has never exported the image.
+pub(crate) fn known_name(app: &AppName, image: &str) -> String {
+    recall(image).map(|manifest: Manifest| name(app, &manifest.digest())).unwrap_or_default()
+}
+
+/// Returns the name under which workers pull an image.
+pub(crate) fn name(app: &AppName, digest: &str) -> String {
+    format!("{}/{app}@{digest}", registry::HOST)
 }
 
 /// Runs `push` for all nodes at once. Once one has the image, the others get `late_max`.
@@ -151,19 +149,52 @@ pub(crate) fn curl() -> Command {
         .args(["--cert", PUSHER.cert_path().as_str(), "--key", PUSHER.key_path().as_str()])
 }
 
+/// Returns whether a registry has each of these URLs; `None` if it does not answer.
+pub(crate) async fn exist(
+    host: &dyn Host,
+    urls: Vec<String>,
+    media_type: &str,
+) -> Option<Vec<bool>> {
+    let head = curl().args(["--head", "--fail-early", "--max-time", "10", "--header"]);
+    let head = head.arg(format!("Accept: {media_type}")).args(urls);
+    let text = host.run_ok(&head).await.ok()?.stdout_text();
+    let statuses = text.lines().filter(|line| line.starts_with("HTTP/"));
+    Some(statuses.map(|status| status.contains(" 200")).collect())
+}
+
+/// Adds the images that an object names anywhere, each followed by a space.
+fn add_images(value: &Value, to: &mut String) {
+    if let Some(image) = value["image"].as_str() {
+        to.extend([image, " "]);
+    }
+    let fields = value.as_object().into_iter().flat_map(|fields| fields.values());
+    for part in fields.chain(value.as_array().into_iter().flatten()) {
+        add_images(part, to);
+    }
+}
+
 /// Tells the registries which images Kubernetes uses, so that they delete the others. Running
 /// versions have an object there, as do the versions that `ennead app rollback` can return to.
 /// Only prints failures, because they must not change the result of a deploy.
 pub(crate) async fn report_in_use(cluster: &Cluster, registries: &[Ipv4Addr]) {
-    let kinds = "deployments,replicasets,statefulsets,daemonsets,cronjobs,jobs,pods";
-    let get = ["get", kinds, "--all-namespaces", "-o", "jsonpath={..image}"];
-    let list = match cluster.kubectl(&get).await {
-        Ok(images) => registry::in_use_list(&images),
+    let kinds = [
+        Kind::Deployment,
+        Kind::ReplicaSet,
+        Kind::StatefulSet,
+        Kind::DaemonSet,
+        Kind::CronJob,
+        Kind::Job,
+        Kind::Pod,
+    ];
+    let mut images = String::new();
+    match cluster.list(&kinds, Selector::EVERYWHERE).await {
+        Ok(objects) => add_images(&objects.into(), &mut images),
         Err(error) => {
             say_with_time(&format!("old images stay until the next deploy: {}", error.message));
             return;
         }
-    };
+    }
+    let list = registry::in_use_list(&images);
 
     let report = async |address: &Ipv4Addr| {
         let put = curl()

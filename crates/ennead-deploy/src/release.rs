@@ -1,86 +1,106 @@
 //! Replaces the running version of an application: migrates, starts the new one, and rolls back if
 //! it fails.
 
+use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::{self, Origin, Release};
+use ennead_components::kubernetes::manifest::{Item, annotate};
 use ennead_model::sha256_hex;
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::cluster::Cluster;
 use super::downtime::{Downtime, is_up, wait_for_image};
 use super::migration::migrate;
-use super::objects::{Kind, Objects, Workload};
+use super::objects::prelude::*;
+use super::objects::{Kind, Objects};
 use super::rollout::{Rollout, of_deployment};
 use super::secrets::{Secrets, forget_old};
 use super::settings::Settings;
 use super::versions::Versions;
+use super::waves::Waves;
 
 /// Annotation of a deployment with its [`fingerprint`].
 const FINGERPRINT: &str = "ennead/fingerprint";
 
-/// What happens to replicas that already run the release's image with its settings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What an application without a schedule has, besides its Secrets.
+const RUNNING: &[Kind] = &[Kind::Deployment, Kind::Service, Kind::PodDisruptionBudget];
+/// A worker reports at most this many images. Source: `nodeStatusMaxImages` of kubelet.
+const REPORTED_IMAGES_MAX: usize = 50;
+
+/// What happens if the release's image already runs with its settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IfUnchanged {
     Keep,
+    /// Its migration runs again.
+    Migrate,
+    /// Also, its replicas are replaced.
     Replace,
 }
 
-impl Settings {
-    /// Replaces the running version with an image from the registries.
-    pub(crate) async fn roll_out(
-        &self,
-        cluster: &Cluster,
-        image: &str,
-        origin: Origin,
-        if_unchanged: IfUnchanged,
-    ) -> Result<(), CommandError> {
-        roll_out(cluster, &self.release(image, origin), if_unchanged).await
+/// A version that is to run.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Version {
+    pub(crate) settings: Settings,
+    /// Its name in the registries; empty until that is known.
+    pub(crate) image: String,
+    pub(crate) origin: Origin,
+}
+
+impl Version {
+    pub(crate) fn release(&self) -> Release<'_> {
+        self.settings.release(&self.image, self.origin.clone())
     }
 }
 
-/// Replaces the running version with a release. The migration always runs, because the database may
-/// have been restored.
+/// Replaces the running version with a release.
 pub(super) async fn roll_out(
     cluster: &Cluster,
     release: &Release<'_>,
     if_unchanged: IfUnchanged,
+    waves: Waves,
 ) -> Result<(), CommandError> {
     let (app, name) = (release.app, release.app.name.as_str());
-    let prepare = async {
-        if let Some(job) = apps::migration(release) {
-            say_with_time(&format!("{name}: migrating the database"));
-            migrate(cluster, release, &job).await?;
+    let migrating = Box::pin(migrate(cluster, release, if_unchanged != IfUnchanged::Keep));
+    let (pulling, migrated) = tokio::join!(pull_everywhere(cluster, release), migrating);
+    migrated.and(pulling)?;
+
+    let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Service, Kind::CronJob];
+    let objects = cluster.get(&kinds, &format!("app={name}")).await?;
+    let mut manifest = apps::manifest(release);
+    for item in &mut manifest.items {
+        if let Item::CronJob(cron_job) = item {
+            set_fingerprint(&mut cron_job.metadata, release, objects.cron_jobs.first());
         }
-        cluster.apply(&apps::manifest(release)).await
-    };
-    let (pulling, prepared) = tokio::join!(pull_everywhere(cluster, release), Box::pin(prepare));
-    prepared.and(pulling)?;
+    }
+    cluster.apply(&json!(manifest)).await?;
 
     let secrets = Secrets::of(app, &release.secrets);
     if app.schedule.is_some() {
         // Kubernetes starts it on schedule.
         forget_old(cluster, &app.name, &secrets).await;
-        return cluster.remove("deployment,service,pdb", name).await;
+        return cluster.remove(RUNNING, name).await;
     }
 
     let versions = Versions::of(cluster, &app.name);
-    // Listing two more kinds is much cheaper than starting `kubectl` to delete nothing.
-    let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Service, Kind::CronJob];
-    let objects = cluster.get(&kinds, &format!("app={name}")).await?;
     versions.mark_serving_among(&objects).await?;
 
     let mut downtime = None;
-    if if_unchanged == IfUnchanged::Keep && runs(&objects, release) {
+    if if_unchanged != IfUnchanged::Replace && runs(&objects, release) {
         say_with_time(&format!("{name}: unchanged"));
     } else {
-        downtime = Box::pin(replace(cluster, release, &objects)).await?;
+        downtime = Box::pin(replace(cluster, release, &objects, waves)).await?;
     }
 
     // Only now do all replicas have the port that the service uses.
-    match apps::service(app) {
+    let service = apps::service(app).map(|service| json!(service));
+    match service {
         Some(service) => cluster.apply(&service).await?,
         None if objects.services.is_empty() => {}
-        None => cluster.remove("service", name).await?,
+        None => cluster.remove(&[Kind::Service], name).await?,
     }
     // Not a failure: the route may have yet to move, and a deploy tests it after that.
     if let Some(downtime) = downtime
@@ -90,7 +110,7 @@ pub(super) async fn roll_out(
     }
 
     if !objects.cron_jobs.is_empty() {
-        cluster.remove("cronjob", name).await?;
+        cluster.remove(&[Kind::CronJob], name).await?;
     }
     forget_old(cluster, &app.name, &secrets).await;
     Ok(())
@@ -99,39 +119,84 @@ pub(super) async fn roll_out(
 /// Makes all schedulable workers pull the image, without waiting for them. Otherwise, a replica
 /// that replaces a lost one would spend most of its startup pulling.
 async fn pull_everywhere(cluster: &Cluster, release: &Release<'_>) -> Result<(), CommandError> {
-    if release.app.schedule.is_some() || release.app.replicas == 0 {
+    let objects = cluster.get(&[Kind::Node], "").await?;
+    let workers = workers_without_image(&objects, release);
+    if workers.is_empty() {
         return Ok(());
     }
-
-    let columns = r#"{range .items[*]}{.metadata.name}|{.spec.taints[*].key}|{.status.images[*].names[*]}{"\n"}{end}"#;
-    let workers =
-        cluster.kubectl(&["get", "nodes", &format!("--output=jsonpath={columns}")]).await?;
-
-    let untainted = workers.lines().filter_map(|line| line.split_once("||"));
-    let lacking = untainted.filter(|(_, images)| !images.split(' ').any(|it| it == release.image));
-    let lacking: Vec<&str> = lacking.map(|(worker, _)| worker).collect();
-    if lacking.is_empty() {
-        return Ok(());
-    }
-
-    cluster.create_all(&apps::pull_jobs(release, &lacking)).await
+    cluster.write(Write::Create, &json!(apps::pull_jobs(release, &workers))).await
 }
 
-/// Returns a digest of a release's deployment, ignoring when and by whom it is deployed. Kubernetes
-/// increments the generation with every later change, so the digest no longer matches after a
-/// rollback, `scale` or a manual edit.
-fn fingerprint(release: &Release<'_>, generation: u64) -> String {
+/// Returns the schedulable workers among `objects` that should pull a release's image.
+pub(super) fn workers_without_image<'a>(
+    objects: &'a Objects,
+    release: &Release<'_>,
+) -> Vec<&'a str> {
+    let mut workers = Vec::new();
+    for node in objects.nodes.iter().filter(|node| node.accepts_pods()) {
+        let images = node.status.or_empty().images.iter().flatten();
+        let mut names = images.flat_map(|image| image.names.iter().flatten());
+        let has_replicas = release.app.schedule.is_none() && release.app.replicas > 0;
+        if has_replicas && !names.any(|name| name == release.image) {
+            workers.push(node.name());
+        }
+    }
+    workers
+}
+
+/// Returns whether all workers among `objects` report all their images.
+pub(super) fn are_images_known(objects: &Objects) -> bool {
+    let mut lists = objects.nodes.iter().filter_map(|node| node.status.or_empty().images.as_ref());
+    lists.all(|images| images.len() < REPORTED_IMAGES_MAX)
+}
+
+/// Returns a digest of a release's deployment or cron job, without its time and its author.
+/// Kubernetes increments the generation with every later change, so the digest no longer matches
+/// after a rollback, `scale` or a manual edit.
+fn fingerprint(release: &Release<'_>, generation: i64) -> String {
     let anonymous =
         Release { version: String::new(), origin: Origin::default(), ..release.clone() };
-    sha256_hex(format!("{generation} {} {}", release.authorities, apps::deployment(&anonymous)))
+    // As a `Value`, it has sorted keys, whatever the order of its type's fields.
+    let object = if release.app.schedule.is_some() {
+        json!(apps::manifest(&anonymous))
+    } else {
+        json!(apps::deployment(&anonymous))
+    };
+    sha256_hex(format!("{generation} {} {object}", release.authorities))
 }
 
-/// Returns whether all replicas are ready, and run a release that is the same as this one.
+/// Adds the fingerprint to an object that is about to replace `live`.
+fn set_fingerprint(object: &mut ObjectMeta, release: &Release<'_>, live: Option<&impl Object>) {
+    let generation = live.and_then(|it| it.meta().generation).unwrap_or(0) + 1;
+    annotate(object, FINGERPRINT, &fingerprint(release, generation));
+}
+
+/// Returns the deployment that replaces the one in `objects`, as it is sent.
+fn next_deployment(release: &Release<'_>, objects: &Objects, waves: Waves) -> Value {
+    let mut deployment = apps::deployment(release);
+    set_fingerprint(&mut deployment.metadata, release, objects.deployments.first());
+
+    // Not part of the fingerprint: room on the workers is no reason to replace replicas.
+    let strategy = deployment.spec.as_mut().and_then(|spec| spec.strategy.as_mut());
+    if let Some(rolling) = strategy.and_then(|it| it.rolling_update.as_mut()) {
+        rolling.max_surge = Some(IntOrString::String(waves.surge().to_owned()));
+    }
+    json!(deployment)
+}
+
+/// Returns whether a release that is the same as this one is scheduled, or runs with all replicas
+/// ready.
 pub(super) fn runs(objects: &Objects, release: &Release<'_>) -> bool {
-    let is_same = objects.deployments.first().is_some_and(|Workload { metadata, .. }| {
-        metadata.annotations.get(FINGERPRINT) == Some(&fingerprint(release, metadata.generation))
-    });
-    is_same && of_deployment(objects) == Rollout::Done
+    if release.app.schedule.is_some() {
+        return objects.cron_jobs.first().is_some_and(|it| is_same(it, release));
+    }
+    let is_deployed = objects.deployments.first().is_some_and(|it| is_same(it, release));
+    is_deployed && of_deployment(objects) == Rollout::Done
+}
+
+fn is_same(live: &impl Object, release: &Release<'_>) -> bool {
+    let generation = live.meta().generation.unwrap_or(0);
+    live.annotation(FINGERPRINT) == Some(fingerprint(release, generation).as_str())
 }
 
 /// Starts a release instead of the deployment in `objects`, and waits until only it is running.
@@ -140,6 +205,7 @@ async fn replace(
     cluster: &Cluster,
     release: &Release<'_>,
     objects: &Objects,
+    waves: Waves,
 ) -> Result<Option<Downtime>, CommandError> {
     let (app, was_up) = (release.app, is_up(objects));
     let name = &app.name;
@@ -158,12 +224,9 @@ async fn replace(
     }
 
     cluster.limit_finishing(app).await;
-    let before = objects.deployments.first().map(|it| it.metadata.generation);
-    let mut deployment = apps::deployment(release);
-    deployment["metadata"]["annotations"][FINGERPRINT] =
-        fingerprint(release, before.unwrap_or(0) + 1).into();
+    let how = if objects.deployments.is_empty() { Write::Create } else { Write::Replace };
     let downtime = goes_down.then(Downtime::begin);
-    cluster.send(if before.is_some() { "replace" } else { "create" }, &deployment).await?;
+    cluster.write(how, &next_deployment(release, objects, waves)).await?;
 
     let versions = Versions::of(cluster, name);
     let Err(failure) = versions.wait_until_serving(downtime).await else { return Ok(downtime) };
@@ -175,7 +238,7 @@ async fn replace(
     let restored = match Box::pin(versions.undo_deploy()).await {
         Ok(Some(secrets)) => secrets,
         Ok(None) => {
-            cluster.remove("deployment,service,pdb", name.as_str()).await?;
+            cluster.remove(RUNNING, name.as_str()).await?;
             let hint = "it was removed, because no earlier version has served requests";
             return Err(error.hint(hint));
         }

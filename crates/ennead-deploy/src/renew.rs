@@ -24,6 +24,7 @@ use serde_json::json;
 use super::cluster::Cluster;
 use super::deploy::{PARALLEL, authorities, variables};
 use super::objects::Kind;
+use super::objects::prelude::*;
 use super::secrets::{Renewal, Secrets, Values, forget_old};
 use super::settings::Settings;
 use super::versions::Versions;
@@ -101,9 +102,8 @@ async fn wait_for_old_replicas(cluster: &Cluster) -> Result<(), CommandError> {
 /// Returns the settings of all applications that ennead has deployed.
 async fn deployed(session: &Session, cluster: &Cluster) -> Result<Vec<Settings>, CommandError> {
     let objects = cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Secret], "app").await?;
-    let workloads = objects.deployments.iter().chain(&objects.cron_jobs);
     let names: BTreeSet<AppName> =
-        workloads.filter_map(|it| it.metadata.app().parse().ok()).collect();
+        objects.workloads().filter_map(|it| it.app()?.parse().ok()).collect();
 
     let mut all = Vec::new();
     for name in names {
@@ -135,9 +135,8 @@ pub(super) async fn one(
     }
 
     let objects = cluster.get(&[Kind::Deployment, Kind::CronJob], &format!("app={name}")).await?;
-    let deployments = objects.deployments.iter().map(|it| ("deployment", &it.spec.template));
-    let scheduled = objects.cron_jobs.iter();
-    let scheduled = scheduled.map(|it| ("cronjob", &it.spec.job_template.spec.template));
+    let deployments = objects.deployments.iter().map(|it| (Kind::Deployment, it.template()));
+    let scheduled = objects.cron_jobs.iter().map(|it| (Kind::CronJob, it.template()));
 
     // Many programs read the CAs only when they start.
     let mut texts = settings.secrets.values().chain(settings.app.environment.values());
@@ -148,21 +147,21 @@ pub(super) async fn one(
         error.hint(format!("repair it, or stop it with `ennead app scale {name} 0`"))
     };
     for (kind, running) in deployments.chain(scheduled) {
-        let mut template = running.clone();
+        let mut template = Box::new(running.clone());
         Renewal::of(cluster, &name, running).await?.apply(cluster, &name, &mut template).await?;
         if needs_cas {
-            template.metadata.annotations.insert(AUTHORITIES.to_owned(), authorities.to_owned());
+            template.annotate(AUTHORITIES, authorities);
         }
 
-        if json!(template) != json!(running) {
+        if *template != *running {
             say_with_time(&format!("{name}: starting the same version with new secrets"));
-            if kind == "deployment" {
+            if kind == Kind::Deployment {
                 versions.mark_serving().await?;
-                Box::pin(versions.restart_with(template)).await.map_err(with_hint)?;
+                Box::pin(versions.restart_with(&template)).await.map_err(with_hint)?;
             } else {
                 let path = "/spec/jobTemplate/spec/template";
                 let patch = json!([{ "op": "replace", "path": path, "value": template }]);
-                cluster.patch(&format!("{kind}/{name}"), &patch).await?;
+                cluster.patch(kind, name.as_str(), &patch).await?;
             }
         }
     }

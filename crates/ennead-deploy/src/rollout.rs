@@ -1,6 +1,9 @@
 //! Determines the state of a rollout from Kubernetes objects.
 
-use super::objects::{Cause, Metadata, Objects, Phase, Pod, RunState, Workload};
+use k8s_openapi::api::core::v1::ContainerStateTerminated;
+
+use super::objects::prelude::*;
+use super::objects::{Job, Objects, Pod, count};
 
 /// Reasons of waiting containers that do not resolve themselves. Not `CreateContainerConfigError`
 /// and `CreateContainerError`: a busy kubelet also reports its own timeouts that way, and tries
@@ -72,49 +75,48 @@ fn judge(objects: &Objects, failure: fn(&Pod) -> Option<Rollout>) -> Rollout {
     let Some(deployment) = objects.deployments.first() else {
         return Rollout::Waits(Wait::of("Kubernetes does not know it yet"));
     };
-    let (wanted, status) = (deployment.spec.replicas, &deployment.status);
+    let (wanted, status) = (deployment.wanted(), deployment.status.or_empty());
     if status.observed_generation < deployment.metadata.generation {
         return Rollout::Waits(Wait::of("Kubernetes has not processed it yet"));
     }
 
-    let available = status.available_replicas;
-    if [status.updated_replicas, available, status.replicas] == [wanted; 3] {
+    let (all, updated) = (count(status.replicas), count(status.updated_replicas));
+    if [updated, deployment.available(), all] == [wanted; 3] {
         return Rollout::Done;
     }
 
-    let hash = |object: &Metadata| object.labels.get(TEMPLATE_HASH).cloned();
     let current = objects.replica_sets.iter().find(|set| objects.is_current(set));
-    let newest = current.and_then(|set| hash(&set.metadata));
+    let newest = current.and_then(|set| set.label(TEMPLATE_HASH));
     // A pod that was told to stop may end with any status. And the restarts of a pod that is ready
     // are over: each reboot of its worker counts as one.
-    let is_starting = |pod: &&Pod| {
-        pod.metadata.deletion_timestamp.is_none() && pod.condition("Ready", "True").is_none()
-    };
+    let is_starting = |pod: &&Pod| pod.ends().is_none() && pod.condition("Ready", "True").is_none();
     let pods =
-        || objects.pods.iter().filter(|pod| hash(&pod.metadata) == newest).filter(is_starting);
+        || objects.pods.iter().filter(|pod| pod.label(TEMPLATE_HASH) == newest).filter(is_starting);
     if let Some(failed) = pods().find_map(failure) {
         return failed;
     }
 
-    let is_stopping = |pod: &&Pod| pod.metadata.deletion_timestamp.is_some();
-    let is_held_up = objects.stops_first() && pods().all(|pod| pod.spec.node_name.is_empty());
+    let is_stopping = |pod: &&Pod| pod.ends().is_some();
+    let is_held_up = objects.stops_first() && pods().all(|pod| pod.node().is_empty());
     if let Some(old) = objects.pods.iter().find(is_stopping).filter(|_| is_held_up) {
         return stopping(old, "the old replica is stopping");
     }
 
     // The deployment's own count includes old replicas.
-    let ready = current.map_or(0, |set| set.status.available_replicas);
+    let ready = current.map_or(0, Replicas::available);
     if ready >= wanted {
-        return Rollout::Waits(Wait::of(match status.replicas.saturating_sub(wanted) {
+        return Rollout::Waits(Wait::of(match all.saturating_sub(wanted) {
             0 => "Kubernetes has yet to count the replicas".to_owned(),
             1 => "1 old replica has yet to stop".to_owned(),
             surplus => format!("{surplus} old replicas have yet to stop"),
         }));
     }
 
-    let mut wait = pods().find_map(unready).unwrap_or_else(|| Wait::of("it is being started"));
+    // A pod without a worker may only be waiting for the room that another one's start frees.
+    let next = pods().filter_map(unready).min_by_key(|wait| wait.state == PodState::Unscheduled);
+    let mut wait = next.unwrap_or_else(|| Wait::of("it is being started"));
     if wanted > 1 {
-        let new = if status.replicas > status.updated_replicas { "new " } else { "" };
+        let new = if all > updated { "new " } else { "" };
         wait.why = format!("{ready} of {wanted} {new}replicas are ready; the next: {}", wait.why);
     }
     Rollout::Waits(wait)
@@ -123,13 +125,10 @@ fn judge(objects: &Objects, failure: fn(&Pod) -> Option<Rollout>) -> Rollout {
 /// Returns the state of a deployment that should have no replicas. Its own count leaves out those
 /// that are stopping, although they may still write. `objects` contains its pods.
 pub(super) fn of_stop(objects: &Objects) -> Rollout {
-    let lives = |pod: &&Pod| {
-        pod.metadata.labels.contains_key(TEMPLATE_HASH)
-            && !matches!(pod.status.phase, Phase::Succeeded | Phase::Failed)
-    };
+    let lives = |pod: &&Pod| pod.label(TEMPLATE_HASH).is_some() && !pod.has_ended();
     let Some(pod) = objects.pods.iter().find(lives) else { return Rollout::Done };
 
-    stopping(pod, &format!("one is stopping on {}", pod.spec.node_name))
+    stopping(pod, &format!("one is stopping on {}", pod.node()))
 }
 
 fn stopping(pod: &Pod, what: &str) -> Rollout {
@@ -137,7 +136,7 @@ fn stopping(pod: &Pod, what: &str) -> Rollout {
         Some(left) => (PodState::Finishes, format!("{what}; it has {left} s left to exit")),
         None => (PodState::Stops, what.to_owned()),
     };
-    Rollout::Waits(Wait { why, pod: pod.metadata.name.clone(), state })
+    Rollout::Waits(Wait { why, pod: pod.name().to_owned(), state })
 }
 
 /// The label with which Kubernetes ties pods to their replica set.
@@ -146,27 +145,26 @@ pub(super) const TEMPLATE_HASH: &str = "pod-template-hash";
 /// Returns the state of a job. `objects` contains it and its pods.
 pub(super) fn of_job(objects: &Objects) -> Rollout {
     // A selector may find only the pods: a job with labels of its own lacks `job-name`.
-    let has_succeeded = |pod: &Pod| pod.status.phase == Phase::Succeeded;
-    if objects.jobs.iter().any(|job| job.status.succeeded > 0)
+    let has_succeeded = |pod: &Pod| pod.phase() == "Succeeded";
+    if objects.jobs.iter().any(Job::has_succeeded)
         || (objects.jobs.is_empty() && objects.pods.iter().any(has_succeeded))
     {
         return Rollout::Done;
     }
 
-    let may_retry =
-        |job: &Workload| job.spec.backoff_limit > 0 && job.run_state() == RunState::Running;
+    let may_retry = |job: &Job| count(job.spec.or_empty().backoff_limit) > 0 && !job.has_ended();
     if !objects.jobs.iter().any(may_retry) {
         if let Some(failed) = objects.pods.iter().find_map(permanent_failure) {
             return failed;
         }
-        if objects.jobs.iter().any(|job| job.status.failed > 0) {
+        if objects.jobs.iter().any(|job| count(job.status.or_empty().failed) > 0) {
             return Rollout::Failed { pod: String::new(), why: "it failed".to_owned() };
         }
     }
 
     let runs = || Wait {
         state: PodState::Runs { probe: Vec::new() },
-        pod: objects.pods.first().map(|pod| pod.metadata.name.clone()).unwrap_or_default(),
+        pod: objects.pods.first().map(|pod| pod.name().to_owned()).unwrap_or_default(),
         ..Wait::of("its command is still running")
     };
     Rollout::Waits(objects.pods.iter().find_map(unready).unwrap_or_else(runs))
@@ -174,19 +172,21 @@ pub(super) fn of_job(objects: &Objects) -> Rollout {
 
 /// Returns why a pod is not ready; `None` if it is ready.
 pub(super) fn unready(pod: &Pod) -> Option<Wait> {
-    let wait = |state, why| Some(Wait { why, pod: pod.metadata.name.clone(), state });
+    let wait = |state, why| Some(Wait { why, pod: pod.name().to_owned(), state });
     if let Some(condition) = pod.condition("PodScheduled", "False") {
-        return wait(PodState::Unscheduled, format!("no worker takes it: {}", condition.message));
+        let cause = condition.message.or_empty();
+        return wait(PodState::Unscheduled, format!("no worker takes it: {cause}"));
     }
 
-    let state = &pod.status.container_statuses.first()?.state;
+    let state = pod.statuses().first()?.state.or_empty();
     if state.running.is_some() {
         pod.condition("Ready", "False")?;
-        let probe = pod.spec.containers.first()?.liveness_probe.exec.command.clone();
+        let probe = pod.probe().to_vec();
         return wait(PodState::Runs { probe }, "its process runs, but is not ready".to_owned());
     }
 
-    let Cause { reason, message, .. } = state.waiting.as_ref()?;
+    let waiting = state.waiting.as_ref()?;
+    let (reason, message) = (waiting.reason.or_empty(), waiting.message.or_empty());
     // The cause comes last, after addresses in quotes.
     match message.rsplit("\": ").next().unwrap_or_default() {
         "" => wait(PodState::Starts, "its container is starting".to_owned()),
@@ -197,48 +197,50 @@ pub(super) fn unready(pod: &Pod) -> Option<Wait> {
 /// Returns why a pod has failed for good: it exited twice, exited and is not restarted, or cannot
 /// start. Otherwise returns `None`.
 fn permanent_failure(pod: &Pod) -> Option<Rollout> {
-    let container = pod.status.container_statuses.first().cloned().unwrap_or_default();
-    let waiting =
-        container.state.waiting.filter(|waiting| PERMANENT.contains(&waiting.reason.as_str()));
-    let ended = container.state.terminated.or(container.last_state.terminated).as_ref().map(end);
+    let container = pod.statuses().first().cloned().unwrap_or_default();
+    let (state, last_state) = (container.state.or_empty(), container.last_state.or_empty());
+    let waiting = state.waiting.as_ref().map(|it| (it.reason.or_empty(), it.message.or_empty()));
+    let ended = state.terminated.as_ref().or(last_state.terminated.as_ref()).map(end);
 
-    let why = match waiting {
-        Some(Cause { reason, message, .. }) if reason != "CrashLoopBackOff" => {
-            ended.filter(|_| message.is_empty()).unwrap_or_else(|| cannot_start(&reason, &message))
+    let why = match waiting.filter(|(reason, _)| PERMANENT.contains(&reason.as_str())) {
+        Some((reason, message)) if reason != "CrashLoopBackOff" => {
+            ended.filter(|_| message.is_empty()).unwrap_or_else(|| cannot_start(reason, message))
         }
-        None if container.restart_count < 2 && pod.status.phase != Phase::Failed => return None,
+        None if container.restart_count < 2 && pod.phase() != "Failed" => return None,
         _ => ended.unwrap_or_else(|| "it does not stay up".to_owned()),
     };
-    Some(Rollout::Failed { pod: pod.metadata.name.clone(), why })
+    Some(Rollout::Failed { pod: pod.name().to_owned(), why })
 }
 
 /// Returns why a pod's first attempt has failed; `None` if it has not.
 fn first_failure(pod: &Pod) -> Option<Rollout> {
-    let failed = |why| Some(Rollout::Failed { pod: pod.metadata.name.clone(), why });
-    let fillers = pod.status.init_container_statuses.iter().map(|it| (it, true));
+    let failed = |why| Some(Rollout::Failed { pod: pod.name().to_owned(), why });
+    let fillers =
+        pod.status.or_empty().init_container_statuses.iter().flatten().map(|it| (it, true));
 
-    for (container, may_end) in fillers.chain(pod.status.container_statuses.iter().zip([false])) {
-        let ended = container.state.terminated.as_ref();
-        if let Some(cause) = ended.or(container.last_state.terminated.as_ref())
+    for (container, may_end) in fillers.chain(pod.statuses().iter().zip([false])) {
+        let (state, last_state) = (container.state.or_empty(), container.last_state.or_empty());
+        if let Some(cause) = state.terminated.as_ref().or(last_state.terminated.as_ref())
             && !(may_end && cause.exit_code == 0)
         {
             return failed(end(cause));
         }
-        if let Some(cause) = &container.state.waiting
-            && cause.reason == "ImagePullBackOff"
+        if let Some(cause) = &state.waiting
+            && cause.reason.or_empty() == "ImagePullBackOff"
         {
-            return failed(format!("its image cannot be pulled: {}", cause.message));
+            return failed(format!("its image cannot be pulled: {}", cause.message.or_empty()));
         }
     }
     None
 }
 
 /// Returns how a container ended.
-fn end(Cause { reason, message, exit_code }: &Cause) -> String {
+fn end(cause: &ContainerStateTerminated) -> String {
+    let (reason, message) = (cause.reason.or_empty(), cause.message.or_empty());
     match reason.as_str() {
         "OOMKilled" => "it needs more memory than `memory_mib` gives it".to_owned(),
         "StartError" | "ContainerCannotRun" => cannot_start(reason, message),
-        _ => format!("it ended with status {exit_code}"),
+        _ => format!("it ended with status {}", cause.exit_code),
     }
 }
 

@@ -10,24 +10,28 @@ use ennead_components::{
     Context, cache_proxy, find, kubelet, order_for, pgbouncer, pooler, prometheus, valkey,
     volume_backup, volumes,
 };
+use ennead_model::inventory::Scope;
 use ennead_model::{
     App, CloudAction, ComponentName, Fleet, Inventory, Node, NodeName, NodeOrder, Plan, RunningApp,
-    Step, StepAction, StepId, components,
+    ServerFacts, Step, StepAction, StepId, components,
 };
-use ennead_planner::plan::{PlanInput, plan};
+use ennead_planner::plan::{PlanInput, needed_orders, plan};
 use ennead_platform::operation::failed;
-use ennead_platform::progress::say_with_time;
+use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{AuditRun, Session};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
+use futures::future::join_all;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
+use super::downtime::is_up;
 use super::listing::unknown;
 use super::node_ports::refuse_to_move;
-use super::objects::{Kind, Metadata};
+use super::objects::Kind;
+use super::objects::prelude::*;
 
 pub(super) const BALANCER: &ComponentName = components::HAPROXY;
 /// These depend on the applications' extensions or volumes, but changing them may restart the
@@ -122,6 +126,27 @@ impl Stages<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns whether [`Stages`] may have something to do. This asks the nodes only about the
+/// components that know applications, which takes a fraction of a whole observation.
+pub(crate) async fn may_differ(session: &Session, mut inventory: Inventory) -> bool {
+    let names = [KNOW_APPS.as_slice(), &[components::PROMETHEUS]].concat();
+    let (fleet, scope) = (&session.spec().fleet, Scope::only(names.iter().copied()));
+    let nodes = names.iter().flat_map(|component| fleet.running(component));
+    let is_on = |name: &&NodeName| {
+        inventory.cloud.servers.get(name.as_str()).is_some_and(ServerFacts::is_running)
+    };
+    let nodes: BTreeSet<&NodeName> = nodes.map(|node| &node.name).filter(is_on).collect();
+
+    let asked = nodes.iter().map(|node| session.pool().observe_scope(node, &scope));
+    let facts = tell_while("waiting for the nodes", join_all(asked.collect::<Vec<_>>())).await;
+    inventory.nodes.extend(nodes.into_iter().cloned().zip(facts));
+
+    let components: Vec<_> = names.iter().filter_map(|name| find(name.as_str())).collect();
+    let orders = session.decide(&inventory, &[], |input| needed_orders(input, &components));
+    orders.iter().any(|order| knows_apps(order, &inventory) && inventory.answers(&order.node))
+        || session.plan(&inventory, &[]).steps.iter().any(|step| is_alias(step, &inventory))
 }
 
 /// Returns the steps of all [`Stages`], or why a deploy would refuse them. Changes nothing.
@@ -266,10 +291,9 @@ async fn known_to_nodes(cluster: &Cluster, apps: &[String]) -> Result<Vec<String
     }
 
     let objects = cluster.get(&[Kind::Service, Kind::Secret], "app").await?;
-    let routed = objects.services.iter().filter(|service| service.spec.r#type == "LoadBalancer");
-    let cached = objects.secrets.iter().filter(|secret| secret.data.contains_key("REDIS_URL"));
-    let metadata = routed.map(|it| &it.metadata).chain(cached.map(|it| &it.metadata));
-    let names: BTreeSet<&str> = metadata.map(Metadata::app).collect();
+    let routed = objects.services.iter().filter(|it| it.has_route()).filter_map(Object::app);
+    let cached = objects.secrets.iter().filter(|secret| secret.text("REDIS_URL").is_some());
+    let names: BTreeSet<&str> = routed.chain(cached.filter_map(Object::app)).collect();
     Ok(apps.iter().filter(|app| names.contains(app.as_str())).cloned().collect())
 }
 
@@ -286,12 +310,23 @@ fn refuse_to_cut_off(unknown: &[String]) -> Result<(), CommandError> {
         .hint("`ennead up --allow-older` removes their routes and cache access"))
 }
 
-/// Waits until the load balancers send requests to an application, if it should get any.
-pub async fn wait_for_requests(cluster: &Cluster, app: &App) -> Result<(), CommandError> {
-    if app.route.is_none() || app.replicas == 0 {
-        return Ok(());
+/// Waits until the load balancers send requests to those of these applications that should get any.
+pub async fn wait_for_requests(cluster: &Cluster, apps: &[&App]) -> Result<(), CommandError> {
+    let routed = apps.iter().filter(|app| app.route.is_some() && app.replicas > 0);
+    cluster.wait_for_requests(&routed.map(|app| &app.name).collect::<Vec<_>>()).await
+}
+
+/// Waits until requests reach those of these applications that stop before they start again, and
+/// run now. The node that has restarted them can ask only its own load balancer.
+pub(crate) async fn wait_after_downtime(cluster: &Cluster, apps: &[&App]) {
+    for app in apps.iter().filter(|app| !app.volumes.is_empty()) {
+        let objects = cluster.get(&[Kind::Deployment], &format!("app={}", app.name)).await;
+        if objects.is_ok_and(|objects| is_up(&objects))
+            && let Err(error) = wait_for_requests(cluster, &[app]).await
+        {
+            say_with_time(&error.message);
+        }
     }
-    cluster.wait_for_requests(&app.name).await
 }
 
 /// Prometheus counts only if rules change, so that a broken one blocks no other deploy.

@@ -1,17 +1,18 @@
 # shellcheck shell=bash
 # Runs `buildah build` where the operator's secrets are not. A Dockerfile can make the builder read and write every file
 # that it sees, so the builder has a root folder, a network and user IDs of its own, and an image store for this
-# application alone. Base images are copied in, and the result is copied out.
+# application alone. Base images are copied in, and the result's new layers are copied out.
 #
-#   sandbox.sh STORE WORK CONTEXT IMAGE [BASE...] -- OPTION...
+#   sandbox.sh [--check] STORE WORK CONTEXT IMAGE [BASE...] -- OPTION...
 #
 # Runs as root or under `buildah unshare`. Writes the image's ID to WORK/id. Build steps can mount the secrets in
 # WORK/secrets/values. The image must not contain the texts in WORK/secrets/searched. Lists the base
-# images that cannot be pulled in WORK/not-pulled.
+# images that cannot be pulled in WORK/not-pulled. With --check, it neither pulls nor builds, and writes the ID only if
+# the last image is still current.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 stage=outside
-[ "$1" != --build ] || { stage=build; shift; }
+case $1 in --build | --check) stage=${1#--}; shift ;; esac
 store=$1 work=$2 context=$3 image=$4
 root=$work/root
 
@@ -22,28 +23,43 @@ if ! grep -q '^ *0 *0 *4294967295$' /proc/self/uid_map; then
     first=0 users=$(awk '{ print $1, $1, $3 }' /proc/self/uid_map)
 fi
 
-has_image() { buildah inspect --type image -- "$1" &> /dev/null; }
+# Prints the ID of the image with exactly this name. It uses one listing, because each start of buildah takes its time.
+listed() { name=$1 awk '$2 == ENVIRON["name"] || $2 == ENVIRON["name"] ":latest" { print substr($1, 8); exit }' <<< "$listing"; }
 
-# Copies the base images that this machine has, or can pull with the operator's logins; but no application's image.
-bring_bases() {
-    local platform=()
+has_image() { [[ $listing == */"${1##*/}"* ]] && buildah inspect --type image -- "$1" &> /dev/null; }
+
+is_application() { [ -n "$(buildah inspect --type image --format '{{index .OCIv1.Config.Labels "ennead"}}' "$1")" ]; }
+
+# Finds the base images that this machine has, or can pull with the operator's logins; but no application's image.
+find_bases() {
+    local platform=() policy=missing
     [ "$(uname -m)" = x86_64 ] || platform=(--platform=linux/amd64)
+    [ "$stage" != check ] || policy=never
     while [ "$1" != -- ]; do
         # `scripts/base-images` may have built a stand-in. It counts unless the original is here.
         local name=$1 short=${1#docker.io/}
         local stand_in=localhost/ennead-stand-in-${short#library/}
-        if has_image "$stand_in" && ! has_image "$name"; then name=$stand_in; fi
+        if [ "$(listed "$stand_in")" ] && ! has_image "$name"; then name=$stand_in; fi
 
-        if ! id=$(buildah pull --quiet --policy=missing "${platform[@]}" "docker://$name"); then
+        if ! id=$(buildah pull --quiet --policy=$policy "${platform[@]}" "docker://$name"); then
+            [ "$stage" != check ] || exit 0
             echo "$1" >> "$work/not-pulled"
-        elif [ -z "$(buildah inspect --type image --format '{{index .OCIv1.Config.Labels "ennead"}}' "$id")" ]; then
+        elif [ -e "$store/has-$id" ] || ! is_application "$id"; then
             options+=("--build-context=$1=container-image://localhost/base:$id")
-            [ -e "$store/has-$id" ] || buildah push --quiet "$id" "dir:$store/exchange/$id"
             bases+=("$id")
         fi
         shift
     done
     options+=("${@:2}")
+}
+
+# Copies the base images that the builder lacks. Their layers need not come back, unless they must be searched.
+bring_bases() {
+    for id in "${bases[@]}"; do
+        [ ! -e "$store/has-$id" ] || continue
+        buildah push --quiet --disable-compression "$id" "dir:$store/exchange/$id"
+        [ -e "$work/secrets/searched" ] || find "$store/exchange/$id" -regex '.*/[0-9a-f]+' -type f -printf '%f %s\n' >> "$known"
+    done
 }
 
 # Prints a digest of everything that decides the result. Of the context it reads only names, sizes and times, and follows
@@ -82,7 +98,7 @@ show() {
 }
 
 make_root() {
-    mkdir "$root"
+    mkdir -p "$root"
     mount -t tmpfs -o mode=755 builder "$root"
     mkdir -p "$root"/{etc/containers,dev/shm,proc,run,tmp,root,var}
     for path in "$root"/{dev/shm,run,tmp,root,var}; do mount -t tmpfs -o "uid=$first,gid=$first" builder "$path"; done
@@ -130,15 +146,13 @@ build() {
     # Without a session of its own, the builder could type into the terminal.
     mapfile -t proxies < <(env | grep -iE '^(https?|no)_proxy=')
     nsenter --target "$network" --net nsenter --target "$builder" --user --mount \
-        setsid --wait env -i "${proxies[@]}" last="$last" PATH=/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin HOME=/root XDG_RUNTIME_DIR=/run \
+        setsid --wait env -i "${proxies[@]}" PATH=/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin HOME=/root XDG_RUNTIME_DIR=/run \
         _CONTAINERS_USERNS_CONFIGURED=done _CONTAINERS_ROOTLESS_UID=1 STORAGE_DRIVER="$driver" \
         bash -euc "$(declare -f inside); inside \"\$@\"" builder "$@"
 }
 
 inside() {
     buildah() { command buildah --root /store --runroot /run/store "$@"; }
-    # Layers may be compressed or not.
-    holds() { gzip -cdf "${@:2}" | LC_ALL=C grep -qaFf "$1"; }
     for base in /exchange/*/manifest.json; do
         [ ! -e "$base" ] || buildah tag "$(buildah pull --quiet "dir:${base%/*}")" "localhost/base:$(basename "${base%/*}")"
     done
@@ -150,10 +164,23 @@ inside() {
         set -- "$@" "--secret=id=${secret##*/},env=SECRET_$#"
     done
     # The name keeps the image as a cache for the next build.
-    buildah build --label ennead=application --tag localhost/built --iidfile /exchange/id --file /Dockerfile "$@" /context
-    [ "$(cat /exchange/id)" = "sha256:$last" ] || buildah push --quiet localhost/built dir:/exchange/built
+    buildah build --label ennead=application --tag localhost/built --file /Dockerfile "$@" /context
+    touch /exchange/has-image
+
+    # buildah skips a layer for which an OCI layout has a file, even an empty one. It writes the others only as gzip.
+    # With --compression-format, version 1.39 would skip none.
+    if [ -d /exchange/layout ]; then
+        buildah push --quiet --compression-level=0 localhost/built oci:/exchange/layout
+        for blob in /exchange/layout/blobs/sha256/*; do
+            [ ! -s "$blob" ] || gzip -cdf < "$blob" > "/exchange/built/${blob##*/}"
+        done
+    else
+        buildah push --quiet --disable-compression localhost/built dir:/exchange/built
+    fi
+    # The layout has the configuration in another format, with which the image would get another ID.
+    buildah inspect --type image --format '{{.Config}}' localhost/built > /exchange/built/config
     for secret in /run/ennead-secrets/searched/*; do
-        if [ -e "$secret" ] && [ -e /exchange/built ] && holds "$secret" /exchange/built/*; then
+        if [ -e "$secret" ] && LC_ALL=C grep -rqaFf "$secret" /exchange/built; then
             touch /exchange/has-secret
             echo "a step wrote the secret ${secret##*/} into the image: remove it in the same step, or use build_args if it is public"
             return 1
@@ -161,50 +188,108 @@ inside() {
     done
 }
 
-if [ $stage = build ]; then
-    driver=$5 last=$6
-    build "${@:7}"
+# run_builder new|whole
+# Runs the builder, which leaves the image's configuration, and its layers that are not known, in exchange/built.
+run_builder() {
+    local status=0 driver=overlay blobs=$store/exchange/layout/blobs/sha256
+    [ "$(stat -f -c %T "$store")" != overlayfs ] || driver=vfs
+    rm -rf "$store/exchange"
+    mkdir -p "$store/images" "$store"/exchange/{tmp,built}
+    bring_bases
+    if [ "$1" = new ] && [ -s "$known" ]; then
+        mkdir -p "$blobs"
+        cut -d ' ' -f 1 "$known" | (cd "$blobs" && xargs touch)
+    fi
+    chown -R "$first:$first" "$store/exchange"
+    chown "$first:$first" "$store/images"
+
+    unshare --pid --fork --kill-child --mount-proc bash "$0" --build "$store" "$work" "$context" "$image" \
+        "$driver" "${options[@]}" {lock}>&- || status=$?
+    [ ! -e "$store/exchange/has-bases" ] || for id in "${bases[@]}"; do touch "$store/has-$id"; done
+    if [ -e "$store/exchange/has-secret" ]; then
+        # Cached layers have the secret too, and nobody would search for it after it has changed.
+        rm -rf "$store/images" "$store"/has-*
+        exit 1
+    fi
+    # If only the short copy has failed, the whole image is tried. Nothing is imported without the search for secrets.
+    [ $status = 0 ] || { [ -e "$store/exchange/has-image" ] && [ "$1" != whole ]; } || exit $status
+    [ $status = 0 ] || rm -rf "$store/exchange/built"
+}
+
+descriptor() { printf '{"mediaType":"application/vnd.docker.%s","digest":"sha256:%s","size":%s}' "$@"; }
+
+# Imports what the builder has left, and sets `last` to the image's ID. A caller tests its status, which turns `set -e` off.
+#
+# buildah takes a layer that this machine has without looking at its file, even if it is another application's. So the
+# manifest is written here, and names only layers that are known, or whose content the builder has shown.
+import() {
+    local built=$store/exchange/built to=$store/import/built layers=() config file layer size
+    [ -z "$(find "$built" ! -type f ! -type d -print -quit 2>&1)" ] || { echo "the builder has left no plain files"; return 1; }
+    rm -rf "$store/import" && mkdir -p "$to" && touch "$store/import/known" || return
+
+    # take FILE: moves it under the name of its digest, and prints that.
+    take() { local sum; sum=$(sha256sum < "$1") && mv "$1" "$to/${sum%% *}" && echo "${sum%% *}"; }
+    config=$(take "$built/config") || return
+    for file in "$built"/*; do [ ! -f "$file" ] || take "$file" > /dev/null || return; done
+
+    # The image's ID is its configuration's digest. With the layers from there, no image can take the ID of another.
+    while read -r layer; do
+        size=$(stat -c %s "$to/$layer" 2> /dev/null || sed -n "/^$layer /{s///p;q}" "$known")
+        [ "$size" ] || { echo "the builder has not delivered the layer $layer"; return 1; }
+        echo "$layer $size" >> "$store/import/known"
+        layers+=("$(descriptor image.rootfs.diff.tar "$layer" "$size")")
+    done < <(grep -ao '"diff_ids":\[[^]]*' "$to/$config" | grep -aoE '[0-9a-f]{64}')
+
+    printf '{"schemaVersion":2,"mediaType":"application/vnd.docker.distribution.manifest.v2+json","config":%s,"layers":[%s]}' \
+        "$(descriptor container.image.v1+json "$config" "$(stat -c %s "$to/$config")")" "$(IFS=,; echo "${layers[*]}")" > "$to/manifest.json"
+    # Unlike an archive, a folder cannot bring names that replace other images.
+    last=$(cd "$store/import" && buildah pull --quiet dir:built) && buildah tag "$last" "$image" || return
+    rm -f "$store"/layers-*
+    mv "$store/import/known" "$known"
+}
+
+if [ "$stage" = build ]; then
+    driver=$5
+    build "${@:6}"
     exit
 fi
 
-mkdir -p "$store"
-chmod 700 "$store"
-exec {lock}> "$store/lock"
-flock $lock
-clean() { rm -rf "$store/exchange" "$store/context"; }
-clean
-trap clean EXIT
-mkdir -p "$store/images" "$store/exchange/tmp"
+if [ "$stage" != check ]; then
+    mkdir -p "$store"
+    chmod 700 "$store"
+    exec {lock}> "$store/lock"
+    flock $lock
+    clean() { rm -rf "$store/exchange" "$store/import" "$store/context"; }
+    clean
+    trap clean EXIT
+fi
+listing=$(buildah images --no-trunc --format '{{.ID}} {{.Name}}:{{.Tag}}') || true
 options=() bases=()
-bring_bases "${@:5}"
-last=$(buildah images --quiet --no-trunc "$image" 2> /dev/null) || true
-last=${last#sha256:} status=0
+find_bases "${@:5}"
+last=$(listed "$image")
 inputs=$(inputs)
 if [ "$last" ] && [ "$(cat "$store/built-$last" 2> /dev/null)" = "$inputs" ]; then
     echo "$last" > "$work/id"
     exit
 fi
+[ "$stage" != check ] || exit 0
+
 umask 022
-chown -R "$first:$first" "$store/exchange"
-chown "$first:$first" "$store/images"
 # The builder of root is another user, which may need a copy.
 if [ $first != 0 ] && [ -n "$(find "$context/" ! -perm -o=r -print -quit -o -type d ! -perm -o=x -print -quit)" ]; then
     cp -a --reflink=auto "$context/." "$store/context"
     chown -hR "$first:$first" "$store/context"
     context=$store/context
 fi
-driver=overlay
-[ "$(stat -f -c %T "$store")" != overlayfs ] || driver=vfs
-unshare --pid --fork --kill-child --mount-proc bash "$0" --build "$store" "$work" "$context" "$image" \
-    "$driver" "$last" "${options[@]}" {lock}>&- || status=$?
-[ ! -e "$store/exchange/has-bases" ] || for id in "${bases[@]}"; do touch "$store/has-$id"; done
-# Cached layers have the secret too, and nobody would search for it after it has changed.
-[ ! -e "$store/exchange/has-secret" ] || rm -rf "$store/images" "$store"/has-*
-[ $status = 0 ] || exit $status
-# Unlike an archive, a folder cannot bring names that replace other images.
-if [ -e "$store/exchange/built" ]; then
-    last=$(cd "$store/exchange" && buildah pull --quiet dir:built)
-    buildah tag "$last" "$image"
+# The digests and sizes of the known layers, which need not leave the sandbox: this machine has them, this application
+# may have them, and they were searched for these secrets. Other secrets lead to another list.
+known=$store/layers-$({ echo "$store"; grep -rsah '' "$work/secrets/searched" || true; } | sort | sha256sum | cut -c 1-16)
+touch "$known"
+# The short way fails if a known layer was removed from this machine. The second build finds everything in its cache.
+run_builder new
+if ! import; then
+    run_builder whole
+    import
 fi
 echo "$inputs" > "$store/built-$last"
 echo "$last" > "$work/id"

@@ -5,18 +5,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::file_key;
 use ennead_components::kubernetes::database_tls::SWITCHES;
+use ennead_components::kubernetes::manifest::{self, Item, Manifest};
 use ennead_components::kubernetes::variables::COPY_PREFIX;
 use ennead_components::leaf::CA_PATH;
 use ennead_model::{App, AppName, sha256_hex};
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::cluster::Cluster;
+use super::objects::prelude::*;
 use super::objects::{Kind, Objects, Template};
 use super::settings::Settings;
 
@@ -63,7 +64,7 @@ impl Settings {
 
         let secrets = Secrets::of(&stored.app, &stored.secrets).renew(&today).new;
         if secrets == stored.secrets {
-            return Ok(Self::stored_text(&objects, name) == Some(&self.text()));
+            return Ok(Self::stored_text(&objects, name) == Some(self.text().as_str()));
         }
         Self { secrets, ..stored }.store(cluster).await?;
         Ok(false)
@@ -79,20 +80,14 @@ impl Secrets {
 
     /// Reads the secrets of a template's pods; `None` if they have no Secret among `objects`.
     fn of_pods(template: &Template, objects: &Objects) -> Option<Self> {
-        let name = template.secret()?;
-        let secret = objects.secrets.iter().find(|it| it.metadata.name == name)?;
-        let decode = |(key, value): (&String, &String)| {
-            Some((key.clone(), String::from_utf8(STANDARD.decode(value).ok()?).ok()?))
-        };
+        let secret = objects.secret(template.secret()?)?;
+        let keys = secret.data.iter().flat_map(BTreeMap::keys);
+        let values = keys.filter_map(|key| Some((key.clone(), secret.text(key)?.to_owned())));
 
-        let mounts =
-            template.spec["containers"][0]["volumeMounts"].as_array().into_iter().flatten();
-        let file = |mount: &Value| {
-            let key = mount["subPath"].as_str().filter(|_| mount["name"] == "files")?;
-            Some((key.to_owned(), mount["mountPath"].as_str()?.to_owned()))
-        };
-        let values = secret.data.iter().filter_map(decode).collect();
-        Some(Self { values, files: mounts.filter_map(file).collect() })
+        let mounts = template.container()?.volume_mounts.iter().flatten();
+        let files = mounts.filter(|mount| mount.name == "files");
+        let files = files.filter_map(|it| Some((it.sub_path.clone()?, it.mount_path.clone())));
+        Some(Self { values: values.collect(), files: files.collect() })
     }
 
     /// Returns the names of the variables that have other values there.
@@ -167,13 +162,8 @@ impl Renewal {
 
         let name = format!("{app}-{:.DIGITS$}", sha256_hex(json!(self.new).to_string()));
         template.set_secret(&name);
-        cluster.apply(&object(app, &name, &self.new)).await
+        cluster.apply(&json!(manifest::secret(app, &name, &self.new))).await
     }
-}
-
-fn object(app: &AppName, name: &str, values: &Values) -> Value {
-    let metadata = json!({ "name": name, "labels": { "app": app } });
-    json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": values })
 }
 
 /// Removes replaced values from Kubernetes, once today's are in use. Only prints a failure, because
@@ -193,52 +183,70 @@ async fn try_to_forget(
     today: &Secrets,
 ) -> Result<(), CommandError> {
     let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::CronJob, Kind::Secret];
-    let objects = cluster.get(&kinds, &format!("app={app}")).await?;
+    let mut objects = cluster.get(&kinds, &format!("app={app}")).await?;
     // Migrations and one-off commands lack the label.
-    let jobs = cluster.get(&[Kind::Job], "").await?.jobs;
+    objects.jobs = cluster.get(&[Kind::Job], "").await?.jobs;
 
-    let sets = objects.replica_sets.iter().filter(|set| set.spec.replicas > 0);
-    let running = sets.chain(&objects.deployments).chain(jobs.iter().filter(|it| !it.has_ended()));
-    let scheduled = objects.cron_jobs.iter().map(|it| &it.spec.job_template.spec.template);
-    let templates = running.map(|it| &it.spec.template).chain(scheduled);
-    let in_use: BTreeSet<&str> = templates.filter_map(Template::secret).collect();
-
-    let (mut renewed, mut unused) = (Vec::new(), Vec::new());
-    for name in objects.secrets.iter().map(|secret| secret.metadata.name.as_str()) {
-        if !is_of_version(app, name) || in_use.contains(name) {
-            continue;
-        }
-
-        let mut templates = objects.replica_sets.iter().map(|set| &set.spec.template);
-        let template = templates.find(|template| template.secret() == Some(name));
-        let Some(old) = template.and_then(|it| Secrets::of_pods(it, &objects)) else {
-            unused.push(name);
-            continue;
-        };
-
-        // A variable keeps its name, so that a rollback knows that the version needs it.
-        let Renewal { mut new, lacking, .. } = old.renew(today);
-        for key in lacking.into_keys() {
-            new.remove(&key);
-            if !old.files.contains_key(&key) {
-                new.insert(key, String::new());
-            }
-        }
-        if new != old.values {
-            renewed.push(object(app, name, &new));
-        }
-    }
-
+    let Leftovers { renewed, unused } = Leftovers::of(&objects, app, today);
     if !renewed.is_empty() {
-        // Unlike `apply`, this also drops the annotation with a copy of the old values.
-        let list = json!({ "apiVersion": "v1", "kind": "List", "items": renewed });
-        cluster.send("replace", &list).await?;
+        // Unlike `kubectl apply`, this also drops the annotation with a copy of the old values.
+        let list = json!(Manifest::of(renewed));
+        cluster.write(Write::Replace, &list).await?;
     }
-    if !unused.is_empty() {
-        let delete = vec!["delete", "secret", "--ignore-not-found", "--wait=false"];
-        cluster.kubectl(&[delete, unused].concat()).await?;
+    for name in unused {
+        cluster.delete(Kind::Secret, name).await?;
     }
     Ok(())
+}
+
+/// The Secrets of an application that have values which are no longer needed.
+pub(super) struct Leftovers<'a> {
+    /// Those of earlier versions, with today's values.
+    renewed: Vec<Item>,
+    /// The names of those that no version has.
+    unused: Vec<&'a str>,
+}
+
+impl<'a> Leftovers<'a> {
+    /// `objects` has the application's workloads and Secrets, and all jobs.
+    pub(super) fn of(objects: &'a Objects, app: &AppName, today: &Secrets) -> Self {
+        let sets =
+            objects.replica_sets.iter().filter(|set| set.wanted() > 0).map(Workload::template);
+        let jobs = objects.jobs.iter().filter(|it| !it.has_ended()).map(Workload::template);
+        let templates = objects.workloads().map(Workload::template).chain(sets).chain(jobs);
+        let in_use: BTreeSet<&str> = templates.filter_map(Template::secret).collect();
+
+        let (mut renewed, mut unused) = (Vec::new(), Vec::new());
+        for name in objects.secrets.iter().map(Object::name) {
+            if !is_of_version(app, name) || in_use.contains(name) {
+                continue;
+            }
+
+            let mut templates = objects.replica_sets.iter().map(Workload::template);
+            let template = templates.find(|template| template.secret() == Some(name));
+            let Some(old) = template.and_then(|it| Secrets::of_pods(it, objects)) else {
+                unused.push(name);
+                continue;
+            };
+
+            // A variable keeps its name, so that a rollback knows that the version needs it.
+            let Renewal { mut new, lacking, .. } = old.renew(today);
+            for key in lacking.into_keys() {
+                new.remove(&key);
+                if !old.files.contains_key(&key) {
+                    new.insert(key, String::new());
+                }
+            }
+            if new != old.values {
+                renewed.push(manifest::secret(app, name, &new));
+            }
+        }
+        Self { renewed, unused }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.renewed.is_empty() && self.unused.is_empty()
+    }
 }
 
 /// Returns whether ennead has made a Secret for a version. Others may have the same label.

@@ -2,14 +2,18 @@
 
 use std::sync::{Arc, Mutex};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{Origin, Release};
 use ennead_host::FakeHost;
 use ennead_host::fake::{Ran, output};
+use serde_json::Value;
 
 use super::*;
 use crate::release::{IfUnchanged, roll_out};
-use crate::tests::cluster;
+use crate::tests::{cluster, listing};
 use crate::versions::Versions;
+use crate::waves::Waves;
 
 const FILE: &str = "ENNEAD_FILE_0";
 
@@ -88,26 +92,18 @@ impl Kubernetes {
             serde_json::from_str(ran.stdin.as_deref().unwrap_or_default()).unwrap_or_default();
         match &words[3..] {
             ["apply" | "create" | "replace", ..] => self.store(&input),
+            ["patch", "replicasets", name, ..] => {
+                let own = &mut self.sets[name.parse::<usize>().unwrap()]["metadata"]["annotations"];
+                own["ennead/served"] = input["metadata"]["annotations"]["ennead/served"].clone();
+                own.as_object_mut().unwrap().retain(|_, value| !value.is_null());
+            }
             ["patch", ..] => self.start(&input[0]["value"]),
-            ["delete", "secret", names @ ..] => {
-                self.secrets.retain(|name, _| !names.contains(&name.as_str()));
-            }
-            ["annotate", "replicaset", names @ .., _] => {
-                for index in names.iter().map(|name| name.parse::<usize>().unwrap()) {
-                    let annotations = &mut self.sets[index]["metadata"]["annotations"];
-                    annotations.as_object_mut().unwrap().remove("ennead/served");
-                }
-            }
-            ["annotate", "--overwrite", "replicaset", name, mark] => {
-                let set = &mut self.sets[name.parse::<usize>().unwrap()];
-                set["metadata"]["annotations"]["ennead/served"] = (*mark).into();
+            ["delete", "secrets", selector, ..] => {
+                self.secrets.retain(|name, _| !selector.ends_with(&format!("={name}")));
             }
             _ => {}
         }
-
-        let kinds = words.iter().filter_map(|url| url.split_once('?')?.0.rsplit('/').next());
-        let lists = kinds.map(|kind| json!({ "items": self.list(kind) }).to_string());
-        lists.collect::<Vec<_>>().concat()
+        listing(ran, |kind| self.list(&kind.plural()).into()).stdout_text()
     }
 }
 
@@ -136,7 +132,7 @@ impl Platform {
         let release = Release { version, ..settings.release(image, Origin::default()) };
 
         let are_stored = settings.store_secrets(&self.cluster).await?;
-        roll_out(&self.cluster, &release, IfUnchanged::Keep).await?;
+        roll_out(&self.cluster, &release, IfUnchanged::Keep, Waves::Two).await?;
         if are_stored { Ok(()) } else { settings.store(&self.cluster).await }
     }
 

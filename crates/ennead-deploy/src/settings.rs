@@ -3,21 +3,23 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use ennead_components::kubernetes::apps::{Origin, Release};
+use ennead_components::kubernetes::apps::{self, Origin, Release};
+use ennead_components::kubernetes::manifest::{app_labels, labelled};
 use ennead_host::clock;
 use ennead_model::{App, AppName, Home};
 use ennead_terminal::error::CommandError;
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::cluster::Cluster;
+use super::objects::prelude::*;
 use super::objects::{Kind, Objects};
 
 const KEY: &str = "settings";
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Settings {
     pub(crate) app: App,
     pub(crate) host: String,
@@ -31,7 +33,7 @@ pub(crate) struct Settings {
 impl Settings {
     /// Returns the version that runs an image with these settings.
     pub(super) fn release<'a>(&'a self, image: &'a str, origin: Origin) -> Release<'a> {
-        let version = clock::now().strftime("%Y-%m-%d %H:%M:%S UTC").to_string();
+        let version = apps::version_at(clock::now());
         let (host, secrets) = (self.host.clone(), self.secrets.clone());
         let (app, home, authorities) = (&self.app, self.home.as_ref(), &self.authorities);
         Release { app, image, version, origin, host, home, authorities, secrets }
@@ -39,17 +41,20 @@ impl Settings {
 
     /// Returns these settings as their Secret holds them.
     pub(super) fn text(&self) -> String {
-        STANDARD.encode(json!(self).to_string())
+        json!(self).to_string()
     }
 
     pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {
+        let secret = json!(self.secret());
+        cluster.apply(&secret).await
+    }
+
+    fn secret(&self) -> Secret {
         let name = &self.app.name;
         // No application has a dot in its name.
-        let metadata = json!({ "name": format!("{name}.{KEY}"), "labels": { "app": name } });
-        let data = json!({ KEY: self.text() });
-        let secret =
-            json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
-        cluster.apply(&secret).await
+        let metadata = labelled(&format!("{name}.{KEY}"), app_labels(name));
+        let data = BTreeMap::from([(KEY.to_owned(), ByteString(self.text().into_bytes()))]);
+        Secret { metadata, data: Some(data), ..Default::default() }
     }
 
     pub(crate) async fn load(cluster: &Cluster, app: &AppName) -> Result<Self, CommandError> {
@@ -64,12 +69,11 @@ impl Settings {
 
     /// Finds the settings that an operator's last deploy stored.
     pub(super) fn find(objects: &Objects, app: &AppName) -> Option<Self> {
-        serde_json::from_slice(&STANDARD.decode(Self::stored_text(objects, app)?).ok()?).ok()
+        serde_json::from_str(Self::stored_text(objects, app)?).ok()
     }
 
-    pub(super) fn stored_text<'a>(objects: &'a Objects, app: &AppName) -> Option<&'a String> {
-        let name = format!("{app}.{KEY}");
-        objects.secrets.iter().find(|it| it.metadata.name == name)?.data.get(KEY)
+    pub(super) fn stored_text<'a>(objects: &'a Objects, app: &AppName) -> Option<&'a str> {
+        objects.secret(&format!("{app}.{KEY}"))?.text(KEY)
     }
 
     /// Returns the keys in which an application in a spec differs from these settings, ignoring its

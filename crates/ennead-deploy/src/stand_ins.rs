@@ -3,6 +3,7 @@
 
 use ennead_database::Text;
 use ennead_model::App;
+use ennead_platform::Global;
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use futures::future::try_join_all;
@@ -15,8 +16,14 @@ const LABEL: &str = "ennead.stand-in";
 
 /// Fails if the cloud is real, and an application's image is a stand-in or was built from one.
 /// `images` are the local IDs, in the order of `apps`.
-pub async fn refuse(spec: &Spec, apps: &[&App], images: &[String]) -> Result<(), CommandError> {
-    if !spec.cloud.is_real() {
+pub async fn refuse(
+    global: &Global,
+    spec: &Spec,
+    apps: &[&App],
+    images: &[String],
+) -> Result<(), CommandError> {
+    let is_real = global.endpoint.as_ref().map(|endpoint| endpoint.starts_with("https://"));
+    if !is_real.unwrap_or_else(|| spec.cloud.is_real()) {
         return Ok(());
     }
 

@@ -8,8 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin, Release};
 use ennead_components::kubernetes::variables::keep_replaced;
-use ennead_host::fake::output;
-use ennead_host::{FakeHost, Host};
+use ennead_host::fake::{Ran, output};
+use ennead_host::{FakeHost, Output};
 use ennead_model::{App, Fingerprints, Inventory, Node, RunningApp, Step, components};
 use ennead_planner::plan::{PlanInput, plan};
 use ennead_spec::Spec;
@@ -24,6 +24,7 @@ use super::registries::{push_to_all, report_in_use};
 use super::release::{IfUnchanged, roll_out};
 use super::rollout::{Rollout, of_deployment, of_job};
 use super::settings::Settings;
+use super::waves::Waves;
 
 pub(super) fn spec(settings: &str) -> Spec {
     crate::testing::spec(&format!(
@@ -40,8 +41,8 @@ fn metadata(name: &str, revision: &str, served: Option<&str>) -> Value {
 }
 
 fn replica_set(name: &str, revision: &str, served: Option<&str>) -> Value {
-    let template =
-        json!({ "metadata": { "labels": { "pod-template-hash": name } }, "spec": { "of": name } });
+    let pod = json!({ "containers": [{ "name": name }] });
+    let template = json!({ "metadata": { "labels": { "pod-template-hash": name } }, "spec": pod });
     json!({ "metadata": metadata(name, revision, served), "spec": { "template": template } })
 }
 
@@ -74,26 +75,49 @@ fn control_plane(pod: Option<Value>, served: bool, probe: &'static str) -> Arc<F
     let pods: Vec<Value> = [crashed("crashed")].into_iter().chain(pod).collect();
 
     Arc::new(FakeHost::new("control").respond(move |ran| {
-        let line = ran.line.as_str();
-        let list = |url: &str| match url.split('?').next()?.rsplit('/').next()? {
-            "deployments" => Some(json!([deployment])),
-            "replicasets" => Some(sets.clone()),
-            "pods" => Some(json!(pods)),
-            _ => None,
+        let list = |kind: Kind| match kind {
+            Kind::Deployment => json!([deployment]),
+            Kind::ReplicaSet => sets.clone(),
+            Kind::Pod => json!(pods),
+            _ => json!([]),
         };
-        let lists: Vec<String> =
-            line.split(' ').filter_map(list).map(|it| json!({ "items": it }).to_string()).collect();
-        let text = match words_of(line).nth(3) {
-            Some("exec") => probe,
-            _ => &lists.concat(),
-        };
-        Some(output(0, text, ""))
+        let is_exec = words_of(&ran.line).nth(3) == Some("exec");
+        Some(if is_exec { output(0, probe, "") } else { listing(ran, list) })
     }))
 }
 
 /// Returns the words of a command, without the shell that starts `kubectl`.
 pub(super) fn words_of(line: &str) -> impl Iterator<Item = &str> {
     line.split_once(ennead_model::order::ARTIFACTS).map_or(line, |(_, rest)| rest).split(' ')
+}
+
+/// Returns what `kubectl get` prints if `items` has the objects of each kind. Other commands
+/// succeed.
+pub(super) fn listing(ran: &Ran, mut items: impl FnMut(Kind) -> Value) -> Output {
+    use Kind::{CronJob, Deployment, Job, Pod, ReplicaSet, Secret, Service};
+    let words: Vec<&str> = words_of(&ran.line).skip(3).collect();
+    let ["get", asked, ..] = words[..] else { return output(0, "", "") };
+
+    let kinds = [Deployment, ReplicaSet, Pod, Job, CronJob, Service, Secret].into_iter();
+    let kinds = kinds.filter(|kind| asked.split(',').any(|it| it == kind.plural()));
+    let lists: Vec<_> = kinds.map(|kind| (kind, items(kind))).collect();
+    output(0, &json!({ "items": with_kinds(lists) }).to_string(), "")
+}
+
+fn with_kinds(lists: impl IntoIterator<Item = (Kind, Value)>) -> Vec<Value> {
+    let mut all = Vec::new();
+    for (kind, mut list) in lists {
+        for item in list.as_array_mut().unwrap() {
+            item["kind"] = json!(kind);
+            all.push(item.take());
+        }
+    }
+    all
+}
+
+/// Returns objects from a list for each kind.
+pub(super) fn objects(lists: impl IntoIterator<Item = (Kind, Value)>) -> Objects {
+    Objects::of(&with_kinds(lists))
 }
 
 pub(super) fn settings_of(app: &App) -> Settings {
@@ -104,15 +128,19 @@ pub(super) fn settings_of(app: &App) -> Settings {
 
 pub(super) fn cluster(host: &Arc<FakeHost>) -> Cluster {
     let server = spec("").fleet.nodes.values().next().unwrap().clone();
-    let timing = Timing { look: Duration::ZERO, stuck: Duration::ZERO, retry: Duration::ZERO };
-    let balancer: Arc<dyn Host> = host.clone();
-    Cluster { host: host.clone(), balancers: vec![balancer], timing, ..Cluster::here(server) }
+    let mut cluster = Cluster::new(host.clone(), server);
+    let zero = Duration::ZERO;
+    cluster.timing = Timing { look: zero, stuck: zero, retry: zero, poll: zero };
+    cluster.balancers.push(host.clone());
+    cluster
 }
 
 pub(super) async fn deploy(host: &Arc<FakeHost>, settings: &str) -> Result<(), CommandError> {
-    let settings = settings_of(&spec(settings).fleet.apps["shop"]);
+    let (settings, cluster) = (settings_of(&spec(settings).fleet.apps["shop"]), cluster(host));
     let release = settings.release("shop", Origin::default());
-    roll_out(&cluster(host), &release, IfUnchanged::Keep).await
+    let deployed = roll_out(&cluster, &release, IfUnchanged::Keep, Waves::One).await;
+    cluster.delete_jobs(&cluster.take_failed_jobs()).await;
+    deployed
 }
 
 pub(super) fn count(host: &FakeHost, words: &str) -> usize {
@@ -126,11 +154,12 @@ async fn a_crash_rolls_back_to_the_version_that_served_last() {
     let error = deploy(&host, "").await.unwrap_err();
     assert_eq!(error.message, "shop: the new version does not run: it ended with status 3");
 
-    let patch = host.ran().into_iter().find(|ran| ran.line.contains(" patch ")).unwrap();
+    let patch =
+        host.ran().into_iter().find(|ran| ran.line.contains(" patch deployments ")).unwrap();
     let patch: Value = serde_json::from_str(&patch.stdin.unwrap()).unwrap();
     assert_eq!(
         patch[0]["value"],
-        json!({ "metadata": { "labels": {}, "annotations": {} }, "spec": { "of": "second" } })
+        json!({ "metadata": { "labels": {} }, "spec": { "containers": [{ "name": "second" }] } })
     );
 }
 
@@ -154,7 +183,7 @@ async fn a_first_version_that_cannot_serve_is_removed_with_the_reason() {
         let host = control_plane(Some(pod), false, probe);
         let error = deploy(&host, "").await.unwrap_err();
         assert!(error.message.ends_with(why), "{error:?}");
-        assert_eq!(count(&host, "delete deployment,service,pdb"), 1, "{why}");
+        assert_eq!(count(&host, "delete deployments,services,poddisruptionbudgets"), 1, "{why}");
     }
 }
 
@@ -166,16 +195,16 @@ async fn a_rollout_ends_after_the_last_old_replica_has_stopped_serving() {
     let looks = std::cell::Cell::new(0);
     let host = Arc::new(FakeHost::new("control").respond(move |ran| {
         let pods = if looks.replace(looks.get() + 1) < 2 { json!([old]) } else { json!([]) };
-        let lists = [("/deployments", json!([deployment])), ("/replicasets", json!([]))];
-        let wanted =
-            lists.into_iter().chain([("/pods", pods)]).filter(|it| ran.line.contains(it.0));
-        let lists: Vec<String> = wanted.map(|it| json!({ "items": it.1 }).to_string()).collect();
-        Some(output(0, &lists.concat(), ""))
+        Some(listing(ran, |kind| match kind {
+            Kind::Deployment => json!([deployment]),
+            Kind::Pod => pods.clone(),
+            _ => json!([]),
+        }))
     }));
 
     let spec = spec("");
     assert!(cluster(&host).rolled_out(&spec.fleet.apps["shop"].name).await.is_ok());
-    assert_eq!(count(&host, "/pods"), 3);
+    assert_eq!(count(&host, "pods --selector"), 3);
 }
 
 /// Returns the deployment that a deploy leaves, with all replicas ready. A generation above 1 means
@@ -200,8 +229,7 @@ async fn replicas_are_replaced_only_if_the_release_or_the_deployment_has_changed
     for (settings, generation, replaced) in [("", 1, 0), ("memory_mib = 99", 1, 1), ("", 2, 1)] {
         let live = live_deployment(generation).await;
         let host = Arc::new(FakeHost::new("control").respond(move |ran| {
-            let items = if ran.line.contains("/deployments") { json!([live]) } else { json!([]) };
-            Some(output(0, &json!({ "items": items }).to_string(), ""))
+            Some(listing(ran, |it| if it == Kind::Deployment { json!([live]) } else { json!([]) }))
         }));
 
         deploy(&host, settings).await.unwrap();
@@ -214,15 +242,11 @@ async fn a_former_schedule_is_removed_only_if_there_is_one() {
     for (schedules, removed) in [(json!([]), 0), (json!([{}]), 1)] {
         let live = live_deployment(1).await;
         let host = Arc::new(FakeHost::new("control").respond(move |ran| {
-            let list = |url: &str| {
-                let items = match url.split_once('?')?.0.rsplit('/').next()? {
-                    "deployments" => json!([live]),
-                    "cronjobs" => schedules.clone(),
-                    _ => json!([]),
-                };
-                Some(json!({ "items": items }).to_string())
-            };
-            Some(output(0, &ran.line.split(' ').filter_map(list).collect::<String>(), ""))
+            Some(listing(ran, |kind| match kind {
+                Kind::Deployment => json!([live]),
+                Kind::CronJob => schedules.clone(),
+                _ => json!([]),
+            }))
         }));
 
         deploy(&host, "").await.unwrap();
@@ -240,14 +264,13 @@ async fn preview<'a>(wanted: &'a Spec, plan: &'a DeployPlan<'a>, generation: u64
     let stored = json!(settings_of(&spec("").fleet.apps["shop"])).to_string();
     let data = json!({ "settings": STANDARD.encode(stored) });
     let secret = json!({ "metadata": { "name": "shop.settings" }, "data": data });
-    let lists = [live_deployment(generation).await, secret];
-    let lists = lists.map(|item| json!({ "items": [item] }).to_string());
+    let deployments = json!([live_deployment(generation).await]);
 
     Preview {
         spec: wanted,
         plan,
         left_to_up: Vec::new(),
-        running: Objects::read(&[Kind::Deployment, Kind::Secret], &lists.concat()).unwrap(),
+        running: objects([(Kind::Deployment, deployments), (Kind::Secret, json!([secret]))]),
         settings: plan.apps.iter().copied().map(settings_of).collect(),
         pending_files: Vec::new(),
         to_prune: Vec::new(),
@@ -299,7 +322,7 @@ build (2)
 
 migrate (2)
   + supabase  apply 1_tables.sql
-  ~ wiki      run `./migrate`
+  ~ wiki      run `./migrate`, unless the database has had it
 
 roll out (2)
   ~ shop  replace the running version; changed: memory_mib
@@ -348,9 +371,8 @@ fn a_drained_pod_and_earlier_restarts_do_not_fail_a_rollout() {
         let (metadata, spec) = (metadata("shop", "1", None), json!({ "replicas": 2 }));
         let deployment = json!({ "metadata": metadata, "spec": spec, "status": status });
         let lists = [deployment, replica_set("new", "1", None), pod.clone()];
-        let lists = lists.map(|item| json!({ "items": [item] }).to_string()).concat();
         let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Pod];
-        of_deployment(&Objects::read(&kinds, &lists).unwrap())
+        of_deployment(&objects(kinds.into_iter().zip(lists.map(|item| json!([item])))))
     };
 
     assert!(matches!(rollout(&drained, 1), Rollout::Waits(_)));
@@ -376,8 +398,8 @@ fn progress_counts_only_the_newest_version_as_ready() {
         let mut set = replica_set("new", "1", None);
         set["status"] = json!({ "availableReplicas": ready });
 
-        let lists = [deployment, set].map(|item| json!({ "items": [item] }).to_string()).concat();
-        let objects = Objects::read(&[Kind::Deployment, Kind::ReplicaSet], &lists).unwrap();
+        let objects =
+            objects([(Kind::Deployment, json!([deployment])), (Kind::ReplicaSet, json!([set]))]);
         assert!(matches!(of_deployment(&objects), Rollout::Waits(it) if it.why == why), "{why}");
     }
 }
@@ -386,10 +408,9 @@ fn progress_counts_only_the_newest_version_as_ready() {
 fn a_timeout_of_a_busy_kubelet_is_waited_for() {
     let message = "failed to sync secret cache: timed out waiting for the condition";
     let waiting = json!({ "reason": "CreateContainerConfigError", "message": message });
-    let pods = json!({ "items": [pod("new", &json!({ "state": { "waiting": waiting } }))] });
+    let pods = json!([pod("new", &json!({ "state": { "waiting": waiting } }))]);
 
-    let objects = Objects::read(&[Kind::Pod], &pods.to_string());
-    let rollout = of_job(&objects.unwrap());
+    let rollout = of_job(&objects([(Kind::Pod, pods)]));
     assert!(matches!(rollout, Rollout::Waits(wait) if wait.why.ends_with(message)));
 }
 
@@ -424,7 +445,8 @@ fn a_migration_builds_a_replaced_url_from_its_own_login_and_gets_no_args() {
     let release =
         Release { app, image: "shop", version, origin, host, home: None, authorities: "", secrets };
 
-    let [secret, job] = [0, 1].map(|at| apps::migration(&release).unwrap()["items"][at].take());
+    let objects = json!(apps::migration(&release));
+    let (secret, job) = (&objects["items"][0], &objects["items"][1]);
     let container = &job["spec"]["template"]["spec"]["containers"][0];
     let original = "ENNEAD_PLATFORM_DATABASE_URL";
     assert_eq!(secret["stringData"][original], "postgresql://shop_migrate:p@h/shop");
@@ -436,7 +458,9 @@ fn a_migration_builds_a_replaced_url_from_its_own_login_and_gets_no_args() {
 #[tokio::test]
 async fn registries_learn_of_the_images_in_use_only_if_kubernetes_has_listed_them() {
     for (status, sent) in [(0, 2), (1, 0)] {
-        let host = FakeHost::new("control").answer("", status, "r/shop@sha256:a r/wiki@sha256:b");
+        let pod = json!({ "spec": { "containers": [{ "image": "r/shop@sha256:a" }] } });
+        let list = json!({ "items": [pod, { "image": "r/wiki@sha256:b" }] });
+        let host = FakeHost::new("control").answer("", status, &list.to_string());
         let host = Arc::new(host);
 
         report_in_use(&cluster(&host), &[[10, 0, 0, 2].into(), [10, 0, 0, 3].into()]).await;

@@ -26,7 +26,7 @@ const CHUNK_MAX: Duration = Duration::from_mins(30);
 const REQUEST_MAX: Duration = Duration::from_mins(5);
 /// Bytes of a registry's list of repositories: enough for a thousand.
 const CATALOG_MAX: usize = 100_000;
-const BLOBS_AT_ONCE: usize = 3;
+pub(crate) const BLOBS_AT_ONCE: usize = 3;
 
 /// An application's repository in one registry.
 pub(super) struct Repository<'a> {

@@ -16,7 +16,8 @@ use serde::Serialize;
 use super::cluster::{Cluster, Failure};
 use super::downtime::Downtime;
 use super::find;
-use super::objects::{Kind, Objects, Workload};
+use super::objects::prelude::*;
+use super::objects::{Kind, Objects, ReplicaSet};
 
 /// Annotation with the time when a version was last known to serve requests.
 const SERVED: &str = "ennead/served";
@@ -26,7 +27,7 @@ const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
 
 /// The versions of an application that Kubernetes has.
 pub struct Versions<'a> {
-    cluster: &'a Cluster,
+    pub(crate) cluster: &'a Cluster,
     app: &'a AppName,
     /// Whether a rollback may change only the image.
     keeps_settings: bool,
@@ -53,12 +54,10 @@ impl<'a> Versions<'a> {
 
     /// Like [`Self::mark_serving`], with replica sets that were just read.
     pub(super) async fn mark_serving_among(&self, objects: &Objects) -> Result<(), CommandError> {
-        let serving = objects.replica_sets.iter().filter(|set| set.status.available_replicas > 0);
-        let names: Vec<&str> = serving.map(|set| set.metadata.name.as_str()).collect();
-        if !names.is_empty() {
-            let mark = format!("{SERVED}={}", clock::now());
-            let annotate = ["annotate", "--overwrite", "replicaset"];
-            self.cluster.kubectl(&[&annotate, names.as_slice(), &[&mark]].concat()).await?;
+        let serving = objects.replica_sets.iter().filter(|set| set.available() > 0);
+        let now = clock::now().to_string();
+        for set in serving {
+            self.cluster.annotate(Kind::ReplicaSet, set.name(), (SERVED, Some(&now))).await?;
         }
         Ok(())
     }
@@ -82,10 +81,10 @@ impl<'a> Versions<'a> {
     async fn wait_until_reached(&self) -> Result<(), CommandError> {
         let selector = format!("app={}", self.app);
         let objects = self.cluster.get(&[Kind::Deployment, Kind::Service], &selector).await?;
-        let has_route = objects.services.iter().any(|it| it.spec.r#type == "LoadBalancer");
-        let has_replica = objects.deployments.iter().any(|it| it.spec.replicas > 0);
+        let has_route = objects.services.iter().any(ServiceExt::has_route);
+        let has_replica = objects.deployments.iter().any(|it| it.wanted() > 0);
         if has_route && has_replica && objects.stops_first() {
-            self.cluster.wait_for_requests(self.app).await?;
+            self.cluster.wait_for_requests(&[self.app]).await?;
         }
         Ok(())
     }
@@ -121,30 +120,20 @@ impl<'a> Versions<'a> {
     }
 }
 
-/// Rolls an application back to a version, or else to the last one that served requests.
-pub async fn roll_back(
-    session: &Session,
-    app: &AppName,
-    version: Option<&str>,
-) -> Result<(), CommandError> {
-    let work = async |versions: &Versions<'_>| Box::pin(versions.return_to(version)).await;
-    change(session, app, "rollback", work).await
-}
-
 /// Replaces an application's replicas with new ones of the same version, as a deploy would.
 pub async fn restart(session: &Session, app: &AppName) -> Result<(), CommandError> {
     let work = async |versions: &Versions<'_>| {
         let objects = versions.fetch().await?;
-        let Some(running) = objects.deployments.first().filter(|it| it.spec.replicas > 0) else {
+        let Some(running) = objects.deployments.first().filter(|it| it.wanted() > 0) else {
             return Err(CommandError::usage(format!("{app} has no replicas to restart"))
                 .hint(format!("start it with `ennead deploy {app}`")));
         };
         versions.mark_serving_among(&objects).await?;
         versions.cluster.limit_finishing(find(session.spec(), app)?).await;
 
-        let mut template = running.spec.template.clone();
-        template.metadata.annotations.insert(RESTARTED.to_owned(), clock::now().to_string());
-        Box::pin(versions.restart_with(template)).await
+        let mut template = Box::new(running.template().clone());
+        template.annotate(RESTARTED, &clock::now().to_string());
+        Box::pin(versions.restart_with(&template)).await
     };
     Box::pin(change(session, app, "restart", work)).await
 }
@@ -171,7 +160,7 @@ pub async fn scale(session: &Session, app: &AppName, replicas: u32) -> Result<()
 }
 
 /// Changes a deployment under the platform's lock, and records that.
-async fn change(
+pub(crate) async fn change(
     session: &Session,
     app: &AppName,
     what: &str,
@@ -217,8 +206,8 @@ impl KeptVersion {
 
 /// Returns the versions of an application among deployments and replica sets, newest first.
 pub fn kept(objects: &Objects, app: &str) -> Vec<KeptVersion> {
-    let version = |set: &Workload| {
-        let (version, served) = (set.version()?.clone(), served(set).cloned());
+    let version = |set: &ReplicaSet| {
+        let (version, served) = (set.version()?.to_owned(), served(set).map(str::to_owned));
         let (origin, is_current) = (set.origin(), objects.is_current(set));
         Some(KeptVersion { version, origin, is_current, served })
     };
@@ -227,15 +216,18 @@ pub fn kept(objects: &Objects, app: &str) -> Vec<KeptVersion> {
 
 /// Returns one replica set for each version, newest first. A version has several after a restart,
 /// or after it got new secrets.
-fn distinct<'o>(objects: &Objects, sets: impl Iterator<Item = &'o Workload>) -> Vec<&'o Workload> {
-    let mut sets: Vec<&Workload> = sets.collect();
+fn distinct<'o>(
+    objects: &Objects,
+    sets: impl Iterator<Item = &'o ReplicaSet>,
+) -> Vec<&'o ReplicaSet> {
+    let mut sets: Vec<&ReplicaSet> = sets.collect();
     sets.sort_by_key(|&set| Reverse((set.version(), objects.is_current(set), served(set))));
     sets.dedup_by(|one, other| one.version() == other.version());
     sets
 }
 
-fn served(set: &Workload) -> Option<&String> {
-    set.metadata.annotations.get(SERVED)
+fn served(set: &ReplicaSet) -> Option<&str> {
+    set.annotation(SERVED)
 }
 
 /// Waits until the deployed applications of a volume run again.

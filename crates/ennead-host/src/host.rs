@@ -114,6 +114,11 @@ pub trait Host: Send + Sync {
     /// Returns the name used in errors and logs.
     fn name(&self) -> &str;
 
+    /// Returns whether this process runs on it.
+    fn is_local(&self) -> bool {
+        false
+    }
+
     /// Runs a program and waits until it ends. Any exit status is `Ok`.
     async fn run(&self, command: &Command) -> Result<Output, HostError>;
 

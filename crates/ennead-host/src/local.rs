@@ -197,6 +197,10 @@ impl Host for LocalHost {
         &self.name
     }
 
+    fn is_local(&self) -> bool {
+        true
+    }
+
     async fn run(&self, command: &Command) -> Result<Output, HostError> {
         let start = |source| HostError::Start {
             host: self.name.clone(),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ennead_components::backup::partial::MARK;
 use ennead_components::leaf::CA_PATH;
+use ennead_database::superuser::MIGRATED;
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_host::{files, with_causes};
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,17 @@ const INVALID: &str = "SELECT indexrelid::regclass::text FROM pg_index JOIN pg_c
             AND relation = indrelid AND mode = 'ShareUpdateExclusiveLock' AND usesysid IS NOT NULL)
     ORDER BY 1";
 
+/// The extensions, the roles that log in as the owner, and the schema of an import.
+const CONTENTS: &str = "SELECT 'extension ' || extname FROM pg_extension
+    UNION ALL SELECT 'login ' || rolname FROM pg_roles, pg_database
+        WHERE datname = current_database() AND rolcanlogin AND pg_has_role(pg_roles.oid, datdba, 'MEMBER')
+    UNION ALL SELECT nspname FROM pg_namespace WHERE nspname = 'ennead_import'";
+
+/// The database's OID, and its comment.
+const COMMENT: &str =
+    "SELECT unnest(ARRAY[oid::text, coalesce(shobj_description(oid, 'pg_database'), '')])
+    FROM pg_database WHERE datname = current_database()";
+
 /// The input of `ennead node migration`. Its output is a list of texts.
 #[derive(Serialize, Deserialize)]
 pub struct Request {
@@ -64,7 +76,7 @@ pub struct Request {
     pub task: Task,
 }
 
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Task {
     /// Waits a while for the transactions that are open now. Lists those that are still open. Fails
     /// during a restore into the database, which could undo the migration.
@@ -77,6 +89,14 @@ pub enum Task {
     /// Ends the migration's sessions. Lists those that are left.
     EndSessions,
     ListInvalidIndexes,
+    /// Lists what the database has: `extension NAME`, `login NAME` and `migration APP DIGEST`. Any
+    /// of its roles may ask. Fails during a restore or an import.
+    Describe,
+    /// Records the digest of an application's last successful migration; `None` removes it.
+    Stamp {
+        app: String,
+        digest: Option<String>,
+    },
 }
 
 /// Carries out a request.
@@ -87,12 +107,9 @@ pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
     let connected = timeout(CONNECT_MAX, connect(&request.url)).await;
     let client = &connected.map_err(|_| "it does not answer".to_owned())??;
 
-    match request.task {
+    match &request.task {
         Task::WaitForTransactions => {
-            if !query(client, RESTORING, &[&MARK]).await?.is_empty() {
-                return Err("its database is being restored; deploy again afterwards".to_owned());
-            }
-
+            refuse_restoring(client).await?;
             let open = query(client, OPEN, &[]).await?;
             let still_open = || async {
                 let mut current = query(client, OPEN, &[]).await?;
@@ -108,7 +125,7 @@ pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
         Task::Watch { lock_timeout_s } => {
             let watch = Stopwatch::start();
             loop {
-                let blocking = query(client, BLOCKING, &[&f64::from(lock_timeout_s)]).await?;
+                let blocking = query(client, BLOCKING, &[&f64::from(*lock_timeout_s)]).await?;
                 if !blocking.is_empty() || watch.elapsed() >= WATCH {
                     return Ok(blocking);
                 }
@@ -122,7 +139,52 @@ pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
             if ended.await.is_ok() { Ok(Vec::new()) } else { query(client, END, &[]).await }
         }
         Task::ListInvalidIndexes => query(client, INVALID, &[]).await,
+        Task::Describe => describe(client).await,
+        Task::Stamp { app, digest } => stamp(client, app, digest.as_deref()).await,
     }
+}
+
+async fn refuse_restoring(client: &Client) -> Result<(), String> {
+    if query(client, RESTORING, &[&MARK]).await?.is_empty() {
+        return Ok(());
+    }
+    Err("its database is being restored; deploy again afterwards".to_owned())
+}
+
+/// Returns how this database's stamps end, and its comment. A dump may bring another's stamps.
+async fn read_comment(client: &Client) -> Result<(String, String), String> {
+    let mut texts = query(client, COMMENT, &[]).await?.into_iter();
+    Ok((format!(" in {}", texts.next().unwrap_or_default()), texts.next().unwrap_or_default()))
+}
+
+async fn describe(client: &Client) -> Result<Vec<String>, String> {
+    refuse_restoring(client).await?;
+    let mut lines = query(client, CONTENTS, &[]).await?;
+    if lines.iter().any(|line| line == "ennead_import") {
+        return Err("its database is being imported".to_owned());
+    }
+
+    let (end, comment) = read_comment(client).await?;
+    let stamps = comment.lines().filter_map(|it| it.strip_prefix(MIGRATED)?.strip_suffix(&end));
+    lines.extend(stamps.map(|stamp| format!("migration {stamp}")));
+    Ok(lines)
+}
+
+/// Replaces an application's line in the database's comment, and keeps all other lines.
+async fn stamp(client: &Client, app: &str, digest: Option<&str>) -> Result<Vec<String>, String> {
+    let (end, old) = read_comment(client).await?;
+    let start = format!("{MIGRATED}{app} ");
+    let new = digest.map(|digest| format!("{start}{digest}{end}"));
+    let others = old.split_terminator('\n').filter(|line| !line.starts_with(&start));
+    let comment = others.chain(new.as_deref()).collect::<Vec<_>>().join("\n");
+
+    if comment != old.trim_end_matches('\n') {
+        // The session's default role is the owner.
+        let write = "SELECT format('RESET ROLE; COMMENT ON DATABASE %I IS %L', current_database(), $1::text)";
+        let write = query(client, write, &[&comment]).await?.concat();
+        client.batch_execute(&write).await.map_err(|error| with_causes(&error))?;
+    }
+    Ok(Vec::new())
 }
 
 async fn connect(url: &str) -> Result<Client, String> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::prometheus;
 use ennead_terminal::error::CommandError;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::session::Session;
@@ -81,20 +81,6 @@ fn read(answer: &[u8]) -> Result<Option<BTreeSet<Alert>>, serde_json::Error> {
     // The alert that always fires has no severity.
     let has_level = |alert: &ActiveAlert| alert.labels.contains_key("severity");
     Ok(Some(active.into_iter().filter(has_level).map(Alert::from).collect()))
-}
-
-/// Parses a time as Prometheus writes it, for example `2h` or `1h30m`.
-pub fn parse_duration(text: &str) -> Option<SignedDuration> {
-    const UNITS: [(char, i64); 5] =
-        [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400), ('w', 604_800)];
-
-    let mut seconds: i64 = 0;
-    for part in text.split_inclusive(char::is_alphabetic) {
-        let (unit, length) = UNITS.into_iter().find(|(unit, _)| part.ends_with(*unit))?;
-        let count: u32 = part.strip_suffix(unit)?.parse().ok()?;
-        seconds = seconds.checked_add(i64::from(count) * length)?;
-    }
-    Some(SignedDuration::from_secs(seconds))
 }
 
 #[cfg(test)]

@@ -7,10 +7,9 @@ use ennead_components::prometheus;
 use ennead_host::files;
 use ennead_model::{App, AppSource, Finding};
 use ennead_spec::Spec;
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-use crate::alerts::parse_duration;
 
 /// The code of the finding about a wrong file.
 pub(crate) const CODE: &str = "app-alerts";
@@ -81,6 +80,20 @@ pub(crate) fn load(spec: &mut Spec, project: &Utf8Path) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Parses a time as Prometheus writes it, for example `2h` or `1h30m`.
+pub fn parse_duration(text: &str) -> Option<SignedDuration> {
+    const UNITS: [(char, i64); 5] =
+        [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400), ('w', 604_800)];
+
+    let mut seconds: i64 = 0;
+    for part in text.split_inclusive(char::is_alphabetic) {
+        let (unit, length) = UNITS.into_iter().find(|(unit, _)| part.ends_with(*unit))?;
+        let count: u32 = part.strip_suffix(unit)?.parse().ok()?;
+        seconds = seconds.checked_add(i64::from(count) * length)?;
+    }
+    Some(SignedDuration::from_secs(seconds))
 }
 
 fn read(project: &Utf8Path, path: &Utf8Path) -> Result<String, String> {

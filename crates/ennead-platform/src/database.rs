@@ -146,7 +146,7 @@ async fn run_request(
 }
 
 /// Returns the error for a node that has not understood what ennead has asked.
-pub(crate) fn other_version(node: &NodeName) -> CommandError {
+pub fn other_version(node: &NodeName) -> CommandError {
     CommandError::failed(format!("{node} runs another version of ennead"))
         .hint("`ennead status` says which; use that version, or run `ennead up` first")
 }

@@ -19,6 +19,8 @@ pub struct Global {
     pub build: Build,
     /// What the command does if the platform runs another version.
     pub version_rule: VersionRule,
+    /// Whether an application's wrong alert rules stop the command. They must not stop a rescue.
+    pub needs_alert_rules: bool,
 }
 
 /// The platforms on which a command works, by their version of ennead.

@@ -5,7 +5,7 @@
 //! result; progress, warnings and questions go to standard error.
 
 pub mod alerts;
-mod app_rules;
+pub mod app_rules;
 pub mod artifacts;
 pub mod backups;
 pub mod copy;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ennead_components::backup::repository::Target;
 use ennead_components::backup::restore::{Restore, goal, in_use, report};
 use ennead_components::kubernetes::apps::database_secret;
-use ennead_database::superuser::OldPassword;
+use ennead_database::superuser::{OldPassword, Request};
 use ennead_model::{Plan, Step};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use ennead_terminal::error::{CommandError, OrExit};
@@ -105,10 +105,11 @@ pub async fn execute(
 }
 
 /// Makes the applications' current passwords the only ones that work: the restored database may
-/// still have revoked ones.
+/// still have revoked ones. Also makes the next deploy migrate.
 async fn set_passwords(session: &Session) -> Result<(), CommandError> {
     let apps = session.spec().fleet.apps.values();
     let primary = database::primary(session).await?;
+    database::ask(session, &primary, &Request::forget_migrations(None)).await?;
     for name in apps.filter_map(|app| app.database.as_ref()).collect::<BTreeSet<_>>() {
         let password = session.secret(&database_secret(name))?;
         database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;

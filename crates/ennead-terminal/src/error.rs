@@ -8,7 +8,7 @@ pub use ennead_host::with_causes as chain;
 use crate::exit_code::Exit;
 
 /// Why a command failed.
-#[derive(Debug)]
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub struct CommandError {
     /// The exit code.
     pub exit: Exit,

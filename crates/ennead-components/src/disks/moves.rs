@@ -121,6 +121,7 @@ mod tests {
     fn no_secret_is_written_before_its_directory_is_encrypted() {
         let (fleet, mut options) = (everything(), Options::default());
         options.disks.encrypted = true;
+        options.elasticsearch.url = Some("https://logs.example.com".to_owned());
         let shared = ["/etc/ennead", "/etc/default", "/etc/systemd"];
 
         for distribution in [Distribution::Kube, Distribution::K3s] {

@@ -10,13 +10,15 @@ use ennead_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::action::{file, secret_file, unit};
+use crate::action::{directory, file, secret_file, unit};
 use crate::status::{observed, warnings};
 use crate::{Component, Context, Declaration, SecretKind, SecretRequest};
 
 const NAME: &ComponentName = components::ELASTICSEARCH;
 pub const SETTINGS_PATH: &str = "/etc/ennead/elasticsearch.json";
-pub const SECRET_PATH: &str = "/etc/ennead/elasticsearch.secret";
+/// A secret's directory is encrypted as a whole, so it must hold nothing else.
+const SECRET_DIRECTORY: &str = "/etc/ennead/elasticsearch";
+pub const SECRET_PATH: &str = "/etc/ennead/elasticsearch/secret";
 const SECRET: &str = "elasticsearch";
 const UNIT: &str = "ennead-elasticsearch.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-elasticsearch.service";
@@ -30,7 +32,8 @@ const MEMORY_MIB: u32 = 48;
 pub struct Options {
     /// The address of your Elasticsearch or OpenSearch, such as `https://logs.example.com:9200`.
     /// With it, every node sends its logs there. Default none. Effect of a change: new lines go to
-    /// the new address; without one, the senders are removed.
+    /// the new address; without one, the senders are removed. Setting or removing it restarts
+    /// kubelet, because pods get the memory that the sender leaves.
     pub url: Option<String>,
     /// The user whose password is the secret `elasticsearch`. Without it, that secret is an encoded
     /// API key of Elasticsearch. Default none. Effect of a change: restart; no logs are lost.
@@ -88,6 +91,7 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     Declaration {
         packages: vec!["ca-certificates".to_owned()],
         users: vec![NodeAction::User { name, home, groups: Vec::new() }],
+        directories: vec![directory(SECRET_DIRECTORY, "root", USER, 0o750)],
         secrets: vec![SecretRequest {
             name: SECRET.to_owned(),
             kind: SecretKind::Issued(purpose.to_owned()),

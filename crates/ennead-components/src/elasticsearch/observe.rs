@@ -42,6 +42,10 @@ impl Status {
     fn since(&self, time_s: i64) -> i64 {
         self.observed_s.saturating_sub(time_s)
     }
+
+    fn is_recent(&self, time_s: i64) -> bool {
+        time_s > 0 && self.since(time_s) < REPORTED_S
+    }
 }
 
 impl InstanceStatus for Status {
@@ -63,13 +67,13 @@ impl InstanceStatus for Status {
             ));
         }
 
-        if self.since(self.refused_s) < REPORTED_S {
+        if self.is_recent(self.refused_s) {
             warnings.push(format!(
                 "Elasticsearch has refused lines of {node} in the last hour, and has them with \
                  fewer fields or only as a note; {log} says why"
             ));
         }
-        if self.since(self.skipped_s) < REPORTED_S {
+        if self.is_recent(self.skipped_s) {
             warnings.push(format!(
                 "the journal of {node} has deleted lines before they reached Elasticsearch; {log} \
                  says from which time"
@@ -79,7 +83,7 @@ impl InstanceStatus for Status {
     }
 
     fn metrics(&self, to: &mut Metrics) {
-        let is_recent = |time_s: i64| u8::from(self.since(time_s) < REPORTED_S);
+        let is_recent = |time_s: i64| u8::from(self.is_recent(time_s));
         to.add("ennead_elasticsearch_behind_seconds", &[], self.since(self.current_s));
         to.add("ennead_elasticsearch_refused", &[], is_recent(self.refused_s));
         to.add("ennead_elasticsearch_skipped", &[], is_recent(self.skipped_s));

@@ -5,7 +5,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use camino::Utf8PathBuf;
 use ennead_host::Command;
-use ennead_model::Node;
 
 use crate::artifact::KUBE;
 use crate::leaf::{CA_PATH, Purpose};
@@ -98,16 +97,6 @@ const OR_NEWEST: &str = r#"kube=$0; [ -x "$0" ] || kube=$(ls -v "${0%/*/*}"/kube
 pub fn kubectl() -> Command {
     let login = format!("--kubeconfig={ADMIN_PATH}");
     Command::new("sh").args(["-c", OR_NEWEST, program().as_str(), "kubectl", &login])
-}
-
-/// Returns a command that prints paths of the node's own API server, such as `/readyz`, and fails
-/// on an HTTP error. Use it in loops: `kubectl` needs a tenth of a second of CPU time to start.
-pub fn read(node: &Node, paths: impl IntoIterator<Item = String>) -> Command {
-    let url = |path| format!("https://{}:{}{path}", node.address, kubernetes::API_PORT);
-    Command::new("curl")
-        .args(["--silent", "--show-error", "--fail", "--fail-early", "--cacert", CA_PATH])
-        .args(["--cert", ADMIN.cert_path().as_str(), "--key", ADMIN.key_path().as_str()])
-        .args(paths.into_iter().map(url))
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ use ennead_host::clock::wait_until;
 use ennead_model::NodeName;
 
 use super::action::Action;
+use super::api::{Api, Kind, Selector};
+use super::objects::prelude::*;
 use super::plan::{ACCESS_PATH, ADMISSION_PATH};
 use super::spread::{Returned, spread};
 use super::{NAME, finishing, keys, killed, kubectl};
@@ -76,10 +78,10 @@ async fn access(host: &dyn Host) -> Result<bool, ComponentError> {
 pub async fn drain(host: &dyn Host, worker: &str) -> Result<bool, ComponentError> {
     let cordoned = host.run_ok(&kubectl().args(["cordon", worker])).await?.stdout_text();
 
-    let ready = r#"jsonpath={.status.conditions[?(@.type=="Ready")].status}"#;
-    let ready = host.run_ok(&kubectl().args(["get", "node", worker, "-o", ready])).await?;
+    let name = format!("metadata.name={worker}");
+    let nodes = Api::of(host)?.get(&[Kind::Node], Selector::fields(&name)).await?.nodes;
     // A dead worker cannot stop its pods, and Kubernetes replaces them anyway.
-    if ready.stdout_text() != "True" {
+    if !nodes.iter().any(NodeExt::is_ready) {
         return Ok(!cordoned.contains("already"));
     }
 
@@ -114,17 +116,13 @@ pub async fn drain(host: &dyn Host, worker: &str) -> Result<bool, ComponentError
 
 /// Removes workers that are no longer in the spec, with their pods.
 async fn forget(host: &dyn Host, workers: &[NodeName]) -> Result<bool, ComponentError> {
-    let listed = host.run_ok(&kubectl().args(["get", "nodes", "--output=name"])).await?;
-    let listed = listed.stdout_text();
-    let names = listed.lines().filter_map(|line| line.strip_prefix("node/"));
+    let api = Api::of(host)?;
+    let mut gone = api.get(&[Kind::Node], Selector::default()).await?.nodes;
+    gone.retain(|node| workers.iter().all(|worker| worker.as_str() != node.name()));
 
-    let is_wanted = |name: &str| workers.iter().any(|worker| worker.as_str() == name);
-    let gone: Vec<&str> = names.filter(|name| !is_wanted(name)).collect();
-    if gone.is_empty() {
-        return Ok(false);
+    for node in &gone {
+        let name = format!("metadata.name={}", node.name());
+        api.delete(&[Kind::Node], Selector::fields(&name)).await?;
     }
-
-    let delete = kubectl().args(["delete", "nodes", "--ignore-not-found", "--wait=false"]);
-    host.run_ok(&delete.args(gone)).await?;
-    Ok(true)
+    Ok(!gone.is_empty())
 }

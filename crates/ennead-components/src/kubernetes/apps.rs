@@ -1,4 +1,5 @@
-//! The spec's applications as Kubernetes objects.
+//! The spec's applications in Kubernetes: their versions, variables and names. `app_objects.rs`
+//! builds their objects.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +7,10 @@ use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::reference::references;
 use ennead_model::{App, AppName, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use super::container::{self, Resources, pod};
-use super::service::PORT_NAME;
+pub use super::app_objects::{deployment, manifest, migration, pull_jobs};
+use super::database_tls;
 pub use super::service::service;
-use super::variables::{self, Piece};
-use super::{database_tls, init, placement, pod_volumes, shell};
 use crate::leaf::{CA_PATH, database_name, sessions_name};
 use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
@@ -23,36 +21,14 @@ pub const ORIGIN: &str = "ennead/origin";
 /// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers
 /// and workers stop sending them within one second.
 pub const DRAIN_S: u32 = 3;
-const FILES_VOLUME: &str = "files";
-/// Label of the pods of internal applications.
-const INTERNAL: &str = "ennead/internal";
-/// Timeout of a scheduled run, in seconds.
-const RUN_MAX_S: u32 = 86_400;
-/// Timeout of a run that is scheduled hourly or more often, in seconds.
-const HOURLY_RUN_MAX_S: u32 = 3_600;
-/// Timeout for pulling an image ahead of its use, in seconds.
-const PULL_MAX_S: u32 = 600;
 /// Label of the pods that pull an application's image. With `app`, they would count as replicas.
 pub const PULL: &str = "ennead/pull";
-/// Nothing is reserved for a pull, so that it fits on a full worker and takes no room from
-/// replicas.
-const PULL_RESOURCES: Resources = Resources {
-    cpu_request_millis: 0,
-    memory_request_mib: 0,
-    memory_limit_mib: 32,
-    disk_limit_gib: 1,
-};
 /// URL of the application's database.
 pub const DATABASE_URL: &str = "DATABASE_URL";
 /// URL of the same database through the load balancers, without a pooler.
 pub const DIRECT_URL: &str = "DIRECT_DATABASE_URL";
 /// The parts of `DATABASE_URL`, under libpq's names.
 const PARTS: [&str; 5] = ["PGHOST", "PGPORT", "PGUSER", "PGPASSWORD", "PGDATABASE"];
-/// How long a replica of an application without a port must run before it counts as started, in
-/// seconds.
-const WORKER_STEADY_S: u32 = 10;
-/// Number of earlier versions that `ennead app rollback` can return to.
-const VERSIONS_KEPT: u32 = 10;
 
 /// One version of an application: its entry in the spec, and what a deploy adds.
 #[derive(Debug, Clone)]
@@ -93,10 +69,9 @@ impl Origin {
     }
 }
 
-impl Release<'_> {
-    fn annotations(&self) -> Value {
-        json!({ VERSION: self.version, ORIGIN: json!(self.origin).to_string() })
-    }
+/// Returns the name of a version that is deployed at this time. Such names sort by age.
+pub fn version_at(time: jiff::Timestamp) -> String {
+    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 /// Returns the host name that requests to an application contain. Many frameworks reject requests
@@ -218,135 +193,6 @@ pub fn platform_variables(
     variables
 }
 
-/// Returns the objects that a release needs before its deployment. A release with a schedule has no
-/// deployment: these are all its objects.
-pub fn manifest(release: &Release<'_>) -> Value {
-    if let Some(schedule) = &release.app.schedule {
-        return list(&[secret(release), cron_job(release, schedule)]);
-    }
-
-    let name = &release.app.name;
-    let labels = json!({ "app": name });
-    let budget = json!({
-        "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-        "metadata": { "name": name, "labels": labels },
-        "spec": { "maxUnavailable": 1, "selector": { "matchLabels": labels } },
-    });
-
-    let mut objects = vec![secret(release), budget];
-    objects.extend(release.app.internal.then(internal_policy));
-    list(&objects)
-}
-
-/// Blocks connections to internal applications from the pods of all applications that are not
-/// internal. Nodes can still connect, because load balancers run there.
-fn internal_policy() -> Value {
-    let internal = json!({ "matchLabels": { INTERNAL: "true" } });
-    let nodes = json!({ "cidr": "0.0.0.0/0", "except": [super::cluster_prefix().to_string()] });
-    json!({
-        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
-        "metadata": { "name": "internal" },
-        "spec": {
-            "podSelector": internal, "policyTypes": ["Ingress"],
-            "ingress": [{ "from": [{ "podSelector": internal }, { "ipBlock": nodes }] }],
-        },
-    })
-}
-
-/// Adds the label of internal applications to a pod's labels, if the application is internal.
-fn mark_internal(app: &App, mut labels: Value) -> Value {
-    if app.internal {
-        labels[INTERNAL] = "true".into();
-    }
-    labels
-}
-
-/// Returns the deployment of a release that runs all the time.
-pub fn deployment(release: &Release<'_>) -> Value {
-    let Release { app, version, .. } = release;
-    let name = app.name.as_str();
-    let labels = json!({ "app": name });
-
-    let mut container = release_container(release);
-    let seconds = json!({ "sleep": { "seconds": DRAIN_S } });
-    container["lifecycle"] = json!({ "preStop": seconds });
-    if let Some(port) = app.port {
-        container["ports"] = json!([{ "containerPort": port, "name": PORT_NAME }]);
-        shell::add_probes(&mut container, app, port, &release.host);
-    } else if let Some(port) = app.ports.first() {
-        shell::add_tcp_probes(&mut container, *port);
-    }
-    shell::limit_restarts(&mut container, app);
-
-    // A changed secret makes a new version.
-    let mut annotations = release.annotations();
-    annotations["ennead/secrets"] = digest(&release.secrets).into();
-    if let Some(route) = app.route.as_ref().filter(|it| !it.strip_path && it.path != "/") {
-        annotations[crate::scripts::PATH_ANNOTATION] = route.path.as_str().into();
-    }
-    if let Some((path, port)) = app.metrics.as_ref().zip(app.port) {
-        annotations["prometheus.io/scrape"] = "true".into();
-        annotations["prometheus.io/path"] = path.as_str().into();
-        annotations["prometheus.io/port"] = port.to_string().into();
-    }
-
-    let mut pod = release_pod(release, &container);
-    pod["terminationGracePeriodSeconds"] = (DRAIN_S + app.stop_seconds).into();
-    let metadata =
-        json!({ "labels": mark_internal(app, labels.clone()), "annotations": annotations });
-    let mut template = json!({ "metadata": metadata, "spec": pod });
-    placement::spread(&mut template, app, release.home);
-
-    let mut deployment = json!({
-        "apiVersion": "apps/v1", "kind": "Deployment",
-        "metadata": {
-            "name": name, "labels": labels,
-            "annotations": { "kubernetes.io/change-cause": version },
-        },
-        "spec": {
-            "replicas": app.replicas, "revisionHistoryLimit": VERSIONS_KEPT,
-            // Without a port there is no health check, so a replica counts as started if it does
-            // not exit at once.
-            "minReadySeconds": if app.port.is_some() { 0 } else { WORKER_STEADY_S },
-            "strategy": { "rollingUpdate": { "maxSurge": "50%", "maxUnavailable": 0 } },
-            "selector": { "matchLabels": labels },
-            "template": template,
-        },
-    });
-
-    pod_volumes::one_at_a_time(&mut deployment, app);
-    deployment
-}
-
-/// Returns the `CronJob` that runs a release on its schedule, never twice at the same time.
-fn cron_job(release: &Release<'_>, schedule: &str) -> Value {
-    let labels = mark_internal(release.app, json!({ "app": release.app.name }));
-    let mut pod = release_pod(release, &release_container(release));
-    pod["terminationGracePeriodSeconds"] = release.app.stop_seconds.into();
-    pod["restartPolicy"] = "Never".into();
-
-    let annotations = release.annotations();
-    let metadata = json!({ "labels": labels, "annotations": annotations });
-    let is_hourly = schedule.split_whitespace().nth(1).is_some_and(|hour| hour == "*");
-
-    let job = json!({
-        "backoffLimit": release.app.retries,
-        // Otherwise, an evicted run counts as failed, and is repeated, while it is still stopping.
-        "podReplacementPolicy": "Failed",
-        "activeDeadlineSeconds": if is_hourly { HOURLY_RUN_MAX_S } else { RUN_MAX_S },
-        "template": { "metadata": metadata, "spec": pod },
-    });
-
-    json!({
-        "apiVersion": "batch/v1", "kind": "CronJob",
-        "metadata": { "name": release.app.name, "labels": labels, "annotations": annotations },
-        "spec": {
-            "schedule": schedule, "timeZone": "Etc/UTC", "concurrencyPolicy": "Forbid",
-            "jobTemplate": { "spec": job },
-        },
-    })
-}
-
 /// Returns the name of the job that migrates an application's database.
 pub fn migration_name(app: &AppName) -> String {
     format!("{app}-migrate")
@@ -377,209 +223,12 @@ pub fn migration_url(release: &Release<'_>) -> Option<String> {
     Some(format!("postgresql://{role}:{password_and_address}"))
 }
 
-/// Returns the job that runs a release's migration; `None` if it has none.
-pub fn migration(release: &Release<'_>) -> Option<Value> {
-    let command = release.app.migrate.as_ref()?;
-    let mut release = release.clone();
-
-    if let Some((name, url)) = release.app.database.as_ref().zip(migration_url(&release)) {
-        // Migrations use session-level locks and settings, which the pooler does not keep.
-        let host = url.rsplit('@').next().and_then(|it| it.split(':').next());
-        let direct = [
-            ("PGUSER", migration_role(name)),
-            ("PGHOST", host.unwrap_or_default().to_owned()),
-            ("PGPORT", haproxy::DIRECT_PORT.to_string()),
-            (DATABASE_URL, url.clone()),
-            (DIRECT_URL, url),
-        ];
-
-        for (name, value) in direct {
-            if !release.app.secrets.iter().any(|it| it == name) {
-                release.secrets.insert(variables::key(&release.secrets, name), value);
-            }
-        }
-    }
-
-    let release = &release;
-    let mut container = release_container(release);
-    container["command"] = json!(shell::run(&verbatim(command)));
-    container["args"] = json!([]);
-    let mut pod = release_pod(release, &container);
-    pod["restartPolicy"] = "Never".into();
-
-    let job = json!({
-        "apiVersion": "batch/v1", "kind": "Job",
-        "metadata": { "name": migration_name(&release.app.name) },
-        "spec": {
-            "backoffLimit": 0,
-            "template": { "metadata": { "labels": mark_internal(release.app, json!({})) }, "spec": pod },
-        },
-    });
-    Some(list(&[secret(release), job]))
-}
-
-/// Returns jobs that make workers pull a release's image, and then remove themselves.
-pub fn pull_jobs(release: &Release<'_>, workers: &[&str]) -> Value {
-    let mut container = container::new("pull", release.image, &PULL_RESOURCES, Vec::new());
-    // With links, an image can put its own binary at any path, even where ours is mounted. But `/`
-    // is always a directory, so the container fails to start, and none of the image's code runs.
-    container["command"] = json!(["/"]);
-    let labels = mark_internal(release.app, json!({ PULL: release.app.name }));
-
-    let job = |worker: &&str| {
-        let mut pod = pod(&container);
-        pod["restartPolicy"] = "Never".into();
-        pod["nodeName"] = (*worker).into();
-        json!({
-            "apiVersion": "batch/v1", "kind": "Job", "metadata": { "generateName": "pull-" },
-            "spec": {
-                "backoffLimit": 0, "activeDeadlineSeconds": PULL_MAX_S, "ttlSecondsAfterFinished": 0,
-                "template": { "metadata": { "labels": labels }, "spec": pod },
-            },
-        })
-    };
-    list(&workers.iter().map(job).collect::<Vec<_>>())
-}
-
-fn list(items: &[Value]) -> Value {
-    json!({ "apiVersion": "v1", "kind": "List", "items": items })
-}
-
-fn digest(secrets: &BTreeMap<String, String>) -> String {
-    let lines: Vec<String> =
-        secrets.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    sha256_hex(lines.join("\n").as_bytes()).chars().take(16).collect()
-}
-
-/// Returns the name of a release's Secret. Other values get another name, so that running replicas
-/// keep theirs until the new ones are ready.
-fn secret_object_name(release: &Release<'_>) -> String {
-    format!("{}-{}", release.app.name, digest(&release.secrets))
-}
-
-fn secret(release: &Release<'_>) -> Value {
-    json!({
-        "apiVersion": "v1", "kind": "Secret",
-        "metadata": { "name": secret_object_name(release), "labels": { "app": release.app.name } },
-        "stringData": release.secrets,
-    })
-}
-
-fn release_container(release: &Release<'_>) -> Value {
-    let app = release.app;
-    let variable =
-        |name: &str, value: &str| json!({ "name": name, "value": for_kubernetes(release, value) });
-    // Values that refer to secrets are in the release's Secret instead.
-    let plain = app.environment.iter().filter(|(_, value)| !value.contains("@{"));
-    let plain = plain.map(|(name, value)| variable(name, value));
-
-    let is_set = |name| app.environment.contains_key(name) || release.secrets.contains_key(name);
-    // Many programs read their port from this variable, because other platforms set it.
-    let port = app.port.filter(|_| !is_set("PORT"));
-    let port = port.map(|port| variable("PORT", &port.to_string()));
-
-    // Otherwise, Python's servers ignore `X-Forwarded-Proto`. The load balancers remove forged
-    // headers.
-    let trusts = app.port.is_some() && !is_set("FORWARDED_ALLOW_IPS");
-    let trusts = trusts.then(|| variable("FORWARDED_ALLOW_IPS", "*"));
-
-    // Otherwise, Python holds back what it prints until a buffer is full.
-    let prints = (!is_set("PYTHONUNBUFFERED")).then(|| variable("PYTHONUNBUFFERED", "1"));
-
-    // The Secret has the files too, but they do not belong in the environment.
-    let hidden = (0..app.files.len()).map(|index| variable(&file_key(index), ""));
-    let variables: Vec<Value> =
-        plain.chain(port).chain(trusts).chain(prints).chain(hidden).collect();
-
-    let files = app.files.keys().enumerate().map(|(index, path)| {
-        json!({ "name": FILES_VOLUME, "mountPath": path, "subPath": file_key(index), "readOnly": true })
-    });
-    let mounts = files.chain(pod_volumes::mounts(app)).chain([init::mount()]);
-    let mounts = mounts.chain(database_tls::mount(app)).collect();
-    let mut container = container::new(app.name.as_str(), release.image, &resources(app), mounts);
-    container["env"] = variables.into();
-    container["envFrom"] = json!([{ "secretRef": { "name": secret_object_name(release) } }]);
-
-    if let Some(command) = &app.command {
-        container["command"] = json!(shell::run(&verbatim(&stoppable(command))));
-    } else if !app.args.is_empty() {
-        container["args"] = app.args.iter().map(|word| verbatim(word)).collect();
-    }
-    container
-}
-
-fn resources(app: &App) -> Resources {
-    Resources {
-        cpu_request_millis: app.cpu_millis,
-        memory_request_mib: app.memory_mib,
-        memory_limit_mib: app.memory_mib,
-        disk_limit_gib: app.disk_gib,
-    }
-}
-
-/// Returns a value in which Kubernetes fills in the variables, so that passwords stay in the
-/// Secret.
-fn for_kubernetes(release: &Release<'_>, value: &str) -> String {
-    let convert = |piece| match (piece, release.app.port) {
-        (Piece::Text(text), _) => verbatim(text),
-        (Piece::Variable(variables::PORT), Some(port)) => port.to_string(),
-        (Piece::Variable(name), _) => format!("$({})", variables::key(&release.secrets, name)),
-    };
-    variables::pieces(value).into_iter().map(convert).collect()
-}
-
 /// Returns the key under which a release's secrets hold the text of one of its `files`.
 pub fn file_key(index: usize) -> String {
     format!("ENNEAD_FILE_{index}")
 }
 
-/// Returns the spec of a pod with a container of a release.
-fn release_pod(release: &Release<'_>, container: &Value) -> Value {
-    let mut pod = pod(container);
-    if let Some(volumes) = pod["volumes"].as_array_mut() {
-        volumes.push(init::volume());
-        if !release.app.files.is_empty() {
-            // Some of them are scripts.
-            let secret = json!({ "secretName": secret_object_name(release), "defaultMode": 0o555 });
-            volumes.push(json!({ "name": FILES_VOLUME, "secret": secret }));
-        }
-    }
-
-    if let Some(home) = release.home {
-        placement::prefer(&mut pod, home);
-    }
-
-    pod_volumes::add_to(&mut pod, release.app, |mounts| {
-        container::new("ennead-fill-volumes", release.image, &resources(release.app), mounts)
-    });
-    pod
-}
-
-/// Wraps a shell command so that SIGTERM reaches its processes: a shell does not pass the signal
-/// on, and the container ends as soon as the shell does.
-fn stoppable(command: &str) -> String {
-    let sets_variable = command.split_whitespace().next().is_some_and(|word| word.contains('='));
-    if sets_variable || command.contains(['&', '|', ';', '(', '{', '\n']) {
-        format!("trap 'trap \"\" TERM; kill -TERM 0; wait' TERM; ({command}\n) & wait $!")
-    } else {
-        format!("exec {command}")
-    }
-}
-
 /// Escapes `$`, because Kubernetes replaces `$(NAME)` and `$$`.
 pub fn verbatim(text: &str) -> String {
     text.replace('$', "$$")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn both_parts_of_a_command_run() {
-        assert_eq!(stoppable("gunicorn shop:app -w 4"), "exec gunicorn shop:app -w 4");
-        for command in ["./migrate && ./serve", "PORT=80 ./serve", "./serve | tee log"] {
-            assert!(stoppable(command).contains(&format!("({command}\n) & wait")), "{command}");
-        }
-    }
 }

@@ -2,8 +2,13 @@
 //! get the same restrictions, and the cluster refuses containers without them.
 
 use askama::Template;
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{
+    Capabilities, ConfigMapVolumeSource, Container, KeyToPath, PodSpec, ResourceRequirements,
+    SecurityContext, Volume, VolumeMount,
+};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
+use super::manifest::{read_only, words};
 use super::shell;
 use crate::leaf::CA_PATH;
 use crate::registry;
@@ -29,44 +34,59 @@ pub(super) fn admission_policies() -> String {
 }
 
 /// Returns a container for [`pod`]. `mounts` are added to those that every container has.
-pub(super) fn new(name: &str, image: &str, resources: &Resources, mounts: Vec<Value>) -> Value {
-    let platform = json!({ "name": "platform", "mountPath": "/etc/ennead", "readOnly": true });
-    let mounts = [vec![platform, shell::mount()], mounts].concat();
+pub(super) fn new(
+    name: &str,
+    image: &str,
+    resources: &Resources,
+    mounts: Vec<VolumeMount>,
+) -> Container {
+    let amount = |name: &str, amount: u32, unit: &str| {
+        (name.to_owned(), Quantity(format!("{amount}{unit}")))
+    };
+    let requests = [
+        amount("cpu", resources.cpu_request_millis, "m"),
+        amount("memory", resources.memory_request_mib, "Mi"),
+        // Most containers write next to nothing, so no disk is set aside for them.
+        amount("ephemeral-storage", 0, ""),
+    ];
+    let limits = [
+        amount("memory", resources.memory_limit_mib, "Mi"),
+        amount("ephemeral-storage", resources.disk_limit_gib, "Gi"),
+    ];
+    let usual = vec![read_only("platform", "/etc/ennead"), shell::mount()];
 
-    json!({
-        "name": name, "image": image, "volumeMounts": mounts,
-        "resources": {
-            "requests": {
-                "cpu": format!("{}m", resources.cpu_request_millis),
-                "memory": format!("{}Mi", resources.memory_request_mib),
-                // Most containers write next to nothing, so no disk is set aside for them.
-                "ephemeral-storage": "0",
-            },
-            "limits": {
-                "memory": format!("{}Mi", resources.memory_limit_mib),
-                "ephemeral-storage": format!("{}Gi", resources.disk_limit_gib),
-            },
-        },
-        "securityContext": {
-            "allowPrivilegeEscalation": false,
+    Container {
+        name: name.to_owned(),
+        image: Some(image.to_owned()),
+        volume_mounts: Some([usual, mounts].concat()),
+        resources: Some(ResourceRequirements {
+            requests: Some(requests.into()),
+            limits: Some(limits.into()),
+            claims: None,
+        }),
+        security_context: Some(SecurityContext {
+            allow_privilege_escalation: Some(false),
             // With raw sockets, a pod could use its neighbours' addresses, and so get round the
             // limits for each pod.
-            "capabilities": { "drop": ["NET_RAW"] },
-        },
-    })
+            capabilities: Some(Capabilities { drop: Some(words(&["NET_RAW"])), add: None }),
+            ..Default::default()
+        }),
+        ..Default::default()
+    }
 }
 
 /// Returns the spec of a pod. Its volume `platform` has the platform's CA.
-pub(super) fn pod(container: &Value) -> Value {
-    let ca_file = CA_PATH.rsplit('/').next();
-    let items = json!([{ "key": "ca.crt", "path": ca_file }]);
+pub(super) fn pod(container: Container) -> PodSpec {
+    let path = CA_PATH.rsplit('/').next().unwrap_or_default().to_owned();
+    let items = Some(vec![KeyToPath { key: "ca.crt".into(), path, mode: None }]);
+    let ca = ConfigMapVolumeSource { name: "kube-root-ca.crt".into(), items, ..Default::default() };
+    let platform = Volume { name: "platform".into(), config_map: Some(ca), ..Default::default() };
 
-    json!({
-        "automountServiceAccountToken": false, "enableServiceLinks": false,
-        "containers": [container],
-        "volumes": [
-            { "name": "platform", "configMap": { "name": "kube-root-ca.crt", "items": items } },
-            shell::volume(),
-        ],
-    })
+    PodSpec {
+        automount_service_account_token: Some(false),
+        enable_service_links: Some(false),
+        containers: vec![container],
+        volumes: Some(vec![platform, shell::volume()]),
+        ..Default::default()
+    }
 }

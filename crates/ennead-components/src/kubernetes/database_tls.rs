@@ -7,8 +7,9 @@
 //! all other ports would undo the operator's own.
 
 use ennead_model::App;
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::VolumeMount;
 
+use super::manifest::read_only;
 use crate::leaf::CA_PATH;
 
 /// The variables that turn TLS on or off. They must match the pod's mount, so an earlier version
@@ -30,8 +31,6 @@ pub(super) fn variables(app: &App) -> Vec<(&'static str, &'static str)> {
 }
 
 /// Returns the mount that marks a container of an application without TLS. Only its path counts.
-pub(super) fn mount(app: &App) -> Option<Value> {
-    let mount =
-        json!({ "name": "platform", "mountPath": "/ennead/no-database-tls", "readOnly": true });
-    (!app.database_tls).then_some(mount)
+pub(super) fn mount(app: &App) -> Option<VolumeMount> {
+    (!app.database_tls).then(|| read_only("platform", "/ennead/no-database-tls"))
 }

@@ -11,8 +11,11 @@ use ennead_host::{Command, Host};
 use ennead_model::App;
 use jiff::Timestamp;
 
+use super::api::{Api, Kind, Selector};
 use super::apps::DRAIN_S;
-use super::objects::{self, Object};
+use super::objects::prelude::*;
+use super::objects::{Node, Objects, Pod};
+use super::room::{self, Room};
 use super::shell::IN_CONTAINER;
 use super::{NAME, killed, kubectl};
 use crate::component::ComponentError;
@@ -42,7 +45,7 @@ pub enum Hurry<'a> {
 /// Kills the replicas that are in the way, if they have had the default time. Returns a sentence
 /// about each, also if that failed.
 pub async fn hurry(host: &dyn Host, why: Hurry<'_>) -> Result<Vec<String>, ComponentError> {
-    let all = objects::list(host, &["pods,nodes"]).await?;
+    let all = Api::of(host)?.get(&[Kind::Pod, Kind::Node], Selector::EVERYWHERE).await?;
     let reason = match why {
         Hurry::Room => "another replica needs its memory or CPUs",
         Hurry::Connections(_) => "newer replicas need its connections to the database",
@@ -51,17 +54,17 @@ pub async fn hurry(host: &dyn Host, why: Hurry<'_>) -> Result<Vec<String>, Compo
 
     let mut sentences = Vec::new();
     for pod in in_the_way(&all, why, now()) {
-        let name = pod.metadata.name.as_str();
+        let name = pod.name();
         let line = format!("ERROR: killing {name} before it has finished, because {reason}");
         let inside = kubectl().args(["exec", name, "--", IN_CONTAINER, "sh", "-c", KILL, &line]);
         let mut outcome = kill(host, inside, KILLED).await;
 
         // Also after a success, which the application can feign.
         if let Hurry::Lockout(workers) = why
-            && let Some(worker) = workers.get(&pod.spec.node_name)
-            && let Some(container) = pod.status.container_statuses.first()
+            && let Some(worker) = workers.get(pod.node())
+            && let Some(container) = pod.statuses().first()
         {
-            let id = container.id.trim_start_matches("containerd://");
+            let id = container.container_id.or_empty().trim_start_matches("containerd://");
             let args = ["--namespace", "k8s.io", "tasks", "kill", "--all", "--signal", "9", id];
             outcome = outcome.or(kill(&**worker, Command::new("ctr").args(args), 0).await);
         }
@@ -69,7 +72,7 @@ pub async fn hurry(host: &dyn Host, why: Hurry<'_>) -> Result<Vec<String>, Compo
         // A worker that does not answer must not keep the other replicas alive.
         sentences.push(match outcome {
             Ok(()) => {
-                killed::raise_alert(host, pod.app().map_or("", String::as_str)).await;
+                killed::raise_alert(host, pod.app().unwrap_or_default()).await;
                 format!("{name} was killed before it had finished, because {reason}")
             }
             Err(error) => format!("{name} could not be killed: {error}"),
@@ -85,10 +88,10 @@ async fn kill(host: &dyn Host, command: Command, success: i32) -> Result<(), Str
 
 /// Returns the names of the replicas that still have time to finish, on one worker or on all.
 pub async fn names(host: &dyn Host, worker: Option<&str>) -> Result<Vec<String>, ComponentError> {
-    let mut pods = objects::list(host, &["pods"]).await?;
-    pods.retain(|pod| worker.is_none_or(|worker| pod.spec.node_name == worker));
+    let mut pods = Api::of(host)?.get(&[Kind::Pod], Selector::default()).await?.pods;
+    pods.retain(|pod| worker.is_none_or(|worker| pod.node() == worker));
     pods.retain(|pod| stopping_for_s(pod, now()).is_some());
-    Ok(pods.into_iter().map(|pod| pod.metadata.name).collect())
+    Ok(pods.iter().map(|pod| pod.name().to_owned()).collect())
 }
 
 /// Makes room for replicas that wait for it. For the timer, which has more to do after a failure.
@@ -100,22 +103,22 @@ pub(super) async fn make_room(host: &dyn Host) {
 }
 
 /// Returns how long ago a pod was told to stop; `None` if it is not a finishing replica.
-fn stopping_for_s(pod: &Object, now: Timestamp) -> Option<i64> {
-    let grace_s = pod.metadata.deletion_grace_period_seconds;
-    let left_s = pod.metadata.deletion_timestamp?.as_second() - now.as_second();
-    (pod.app().is_some() && grace_s > USUAL_GRACE_S && left_s > -REMOVAL_S)
-        .then_some(i64::from(grace_s) - left_s)
+fn stopping_for_s(pod: &Pod, now: Timestamp) -> Option<i64> {
+    let grace_s = pod.metadata.deletion_grace_period_seconds?;
+    let left_s = pod.ends()?.as_second() - now.as_second();
+    (pod.app().is_some() && grace_s > i64::from(USUAL_GRACE_S) && left_s > -REMOVAL_S)
+        .then_some(grace_s - left_s)
 }
 
-fn in_the_way<'a>(all: &'a [Object], why: Hurry<'_>, now: Timestamp) -> Vec<&'a Object> {
-    let mut pods: Vec<&Object> = all.iter().filter(|pod| pod.status.phase == "Running").collect();
+fn in_the_way<'a>(all: &'a Objects, why: Hurry<'_>, now: Timestamp) -> Vec<&'a Pod> {
+    let mut pods: Vec<&Pod> = all.pods.iter().filter(|pod| pod.is_running()).collect();
     pods.retain(|pod| stopping_for_s(pod, now).is_some());
     pods.sort_by_key(|pod| std::cmp::Reverse(stopping_for_s(pod, now)));
 
     match why {
         Hurry::Room => pods = for_room(all, pods),
         Hurry::Connections(app) => {
-            pods.retain(|pod| pod.app().is_some_and(|name| name == app.name.as_str()));
+            pods.retain(|pod| pod.app() == Some(app.name.as_str()));
             let kept = app.replicas * app.finishing_versions().saturating_sub(1);
             pods.truncate(pods.len().saturating_sub(kept.try_into().unwrap_or(usize::MAX)));
         }
@@ -127,21 +130,15 @@ fn in_the_way<'a>(all: &'a [Object], why: Hurry<'_>, now: Timestamp) -> Vec<&'a 
 }
 
 /// Returns the first of the `finishing` pods without which waiting replicas fit on a worker.
-fn for_room<'a>(all: &'a [Object], mut finishing: Vec<&'a Object>) -> Vec<&'a Object> {
-    let mut workers: Vec<(&Object, Room)> = Vec::new();
-    for node in all.iter().filter(|it| it.kind == "Node" && it.spec.taints.is_empty()) {
-        let pods = all.iter().filter(|pod| pod.is_on(node));
-        let taken = pods.fold(Room::default(), |sum, pod| sum.plus(Room::of_pod(pod)));
-        workers.push((node, Room::of(&node.status.allocatable).minus(taken)));
-    }
-
+fn for_room<'a>(all: &'a Objects, mut finishing: Vec<&'a Pod>) -> Vec<&'a Pod> {
+    let mut workers = room::of_workers(all);
     let mut chosen = Vec::new();
-    for waiting in all.iter().filter(|pod| pod.app().is_some() && pod.is_unschedulable()) {
+    for waiting in all.pods.iter().filter(|pod| pod.app().is_some() && is_unschedulable(pod)) {
         let options = workers.iter_mut().filter_map(|(node, free)| {
             let (node, mut left) = (*node, free.minus(Room::of_pod(waiting)));
             let mut here = finishing.iter().copied().filter(|pod| pod.is_on(node));
             let mut pods = Vec::new();
-            while left.memory < 0 || left.cpu < 0 {
+            while left.is_lacking() {
                 let pod = here.next()?;
                 left = left.plus(Room::of_pod(pod));
                 pods.push(pod);
@@ -149,65 +146,33 @@ fn for_room<'a>(all: &'a [Object], mut finishing: Vec<&'a Object>) -> Vec<&'a Ob
             // A large one may have made earlier ones needless.
             for index in (0..pods.len()).rev() {
                 let spared = left.minus(Room::of_pod(pods[index]));
-                if spared.memory >= 0 && spared.cpu >= 0 {
+                if !spared.is_lacking() {
                     left = spared;
                     pods.remove(index);
                 }
             }
             // If it fits as things are, something else keeps it from this worker.
-            (waiting.selects(node) && !pods.is_empty()).then_some((pods, free, left))
+            (selects(waiting, node) && !pods.is_empty()).then_some((pods, free, left))
         });
 
         let best = options.min_by_key(|(pods, ..)| pods.len());
         let Some((pods, free, left)) = best else { continue };
         *free = left;
-        finishing.retain(|pod| pods.iter().all(|it| it.metadata.name != pod.metadata.name));
+        finishing.retain(|pod| pods.iter().all(|it| it.name() != pod.name()));
         chosen.extend(pods);
     }
     chosen
 }
 
-/// Thousandths of bytes and of cores.
-#[derive(Clone, Copy, Default)]
-struct Room {
-    memory: i128,
-    cpu: i128,
+fn is_unschedulable(pod: &Pod) -> bool {
+    let mut conditions = pod.status.or_empty().conditions.iter().flatten();
+    conditions.any(|it| it.reason.or_empty() == "Unschedulable")
 }
 
-impl Room {
-    fn of(amounts: &objects::Amounts) -> Self {
-        Self { memory: thousandths(&amounts.memory), cpu: thousandths(&amounts.cpu) }
-    }
-
-    fn of_pod(pod: &Object) -> Self {
-        let requests = pod.spec.containers.iter().map(|it| Self::of(&it.resources.requests));
-        requests.fold(Self::default(), Self::plus)
-    }
-
-    fn plus(self, other: Self) -> Self {
-        Self { memory: self.memory + other.memory, cpu: self.cpu + other.cpu }
-    }
-
-    fn minus(self, other: Self) -> Self {
-        Self { memory: self.memory - other.memory, cpu: self.cpu - other.cpu }
-    }
-}
-
-/// Reads a quantity as the API writes it, such as `50m` or `2Gi`.
-fn thousandths(quantity: &str) -> i128 {
-    let number = quantity.trim_end_matches(char::is_alphabetic);
-    let factor: i128 = match quantity.trim_start_matches(char::is_numeric) {
-        "m" => 1,
-        "k" => 1_000_000,
-        "M" => 1_000_000_000,
-        "G" => 1_000_000_000_000,
-        "Ki" => 1000 << 10,
-        "Mi" => 1000 << 20,
-        "Gi" => 1000 << 30,
-        "Ti" => 1000 << 40,
-        _ => 1000,
-    };
-    i128::from(number.parse::<i64>().unwrap_or(0)) * factor
+/// Returns whether a node has the labels that a pod asks for, such as those of its volumes.
+fn selects(pod: &Pod, node: &Node) -> bool {
+    let mut wanted = pod.spec.or_empty().node_selector.iter().flatten();
+    wanted.all(|(key, value)| node.label(key) == Some(value.as_str()))
 }
 
 #[cfg(test)]
@@ -219,6 +184,7 @@ mod tests {
     fn pod(name: &str, memory: &str) -> Value {
         let container = json!({ "resources": { "requests": { "memory": memory, "cpu": "50m" } } });
         json!({
+            "kind": "Pod",
             "metadata": { "namespace": "default", "name": name, "labels": { "app": "agent" } },
             "spec": { "nodeName": "a1", "containers": [container] },
             "status": { "phase": "Running" },
@@ -243,9 +209,9 @@ mod tests {
             all.push(pod);
         }
 
-        let all: Vec<Object> = serde_json::from_value(all.into()).unwrap();
+        let all = Objects::of(&all);
         let pods = in_the_way(&all, why, Timestamp::UNIX_EPOCH);
-        pods.iter().map(|pod| pod.metadata.name.as_str()).collect::<Vec<_>>().join(" ")
+        pods.into_iter().map(Pod::name).collect::<Vec<_>>().join(" ")
     }
 
     #[test]

@@ -3,19 +3,23 @@
 //! Both are derived from one secret of the platform. While that changes, API servers also accept
 //! the keys of its other value: first the next one, then the previous one.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_host::clock::wait_until;
-use ennead_host::{FileWrite, Host, HostError};
+use ennead_host::{FileWrite, Host};
 use ennead_model::sha256_hex;
 use serde_json::json;
 
+use super::NAME;
+use super::api::{Api, Kind, Selector};
+use super::client::ApiError;
+use super::objects::prelude::*;
 use super::plan::{
     ACCOUNTS_PATH, ENCRYPTION_PATH, OTHER_ACCOUNTS_PATH, OTHER_SECRET_PATH, SECRET_PATH,
 };
-use super::{NAME, kubectl};
 use crate::component::ComponentError;
 
 /// A private P-256 key in DER, without the public key, has these bytes before and after the 32
@@ -27,9 +31,6 @@ const KEY_TAIL: [u8; 12] = [0xa0, 0x0a, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d
 const ENCRYPT_MAX: Duration = Duration::from_secs(280);
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(300);
-/// What `kubectl` prints of each Secret. Nothing of it is secret.
-const COLUMNS: &str =
-    "--output=custom-columns=:.metadata.namespace,:.metadata.name,:.metadata.resourceVersion";
 
 /// Writes the files with the keys.
 pub(super) async fn derive_all(host: &dyn Host) -> Result<bool, ComponentError> {
@@ -65,29 +66,19 @@ pub(super) async fn encrypt_again(host: &dyn Host) -> Result<bool, ComponentErro
 
 /// Sends an empty patch for every Secret, and returns how many got a new version. An API server
 /// writes only those that the store has with another key than the one in use.
-async fn touch_all(host: &dyn Host) -> Result<usize, HostError> {
-    let list = kubectl().args(["get", "secrets", "--all-namespaces", "--no-headers", COLUMNS]);
-    let listed = host.run_ok(&list).await?.stdout_text();
-    let before = rows(&listed);
-    if before.is_empty() {
-        return Ok(0);
+async fn touch_all(host: &dyn Host) -> Result<usize, ApiError> {
+    let (api, empty) = (Api::of(host)?, json!({}));
+    let before = api.get(&[Kind::Secret], Selector::EVERYWHERE).await?.secrets;
+    for secret in &before {
+        let namespace = secret.metadata.namespace.or_empty();
+        api.patch_in(namespace, Kind::Secret, secret.name(), &empty).await?;
     }
 
-    let mut items = Vec::new();
-    for row in &before {
-        let metadata = json!({ "namespace": row.first(), "name": row.get(1) });
-        items.push(json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata }));
-    }
-    let items = json!({ "apiVersion": "v1", "kind": "List", "items": items });
-    let patch = kubectl().args(["patch", "--filename=-", "--type=merge", "--patch={}"]);
-    host.run_ok(&patch.stdin(items.to_string()).deadline(ENCRYPT_MAX)).await?;
-
-    let listed = host.run_ok(&list).await?.stdout_text();
-    Ok(rows(&listed).iter().filter(|row| !before.contains(row)).count())
-}
-
-fn rows(table: &str) -> Vec<Vec<&str>> {
-    table.lines().map(|line| line.split_whitespace().collect()).collect()
+    // The store never gives two Secrets the same version.
+    let known: BTreeSet<Option<String>> =
+        before.into_iter().map(|it| it.metadata.resource_version).collect();
+    let after = api.get(&[Kind::Secret], Selector::EVERYWHERE).await?.secrets;
+    Ok(after.iter().filter(|it| !known.contains(&it.metadata.resource_version)).count())
 }
 
 async fn read(host: &dyn Host, path: &str) -> Result<String, ComponentError> {

@@ -2,9 +2,12 @@
 
 mod access;
 mod action;
+pub mod api;
+mod app_objects;
 mod apply;
 pub mod apps;
 mod check;
+pub mod client;
 mod container;
 pub mod database_tls;
 pub mod deploy_keys;
@@ -13,20 +16,25 @@ mod init;
 pub(crate) mod k3s;
 mod keys;
 mod killed;
+pub mod manifest;
 pub mod minor;
-mod objects;
+pub mod objects;
 mod observe;
 pub(crate) mod placement;
 mod plan;
 pub mod pod_volumes;
+pub mod room;
 mod secrets;
 mod service;
 pub mod shell;
 mod spec;
 mod spread;
+#[cfg(test)]
+mod types_tests;
 pub mod variables;
+mod workloads;
 
-pub use access::{ADMIN, PUSHER, administrator, kubectl, read};
+pub use access::{ADMIN, PUSHER, administrator, kubectl};
 pub(crate) use access::{Login, program};
 pub use action::Action;
 pub use apply::{drain, uncordon};

@@ -8,7 +8,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
-use super::objects::{self, Object};
+use super::api::{Api, Kind, Selector};
+use super::objects::prelude::*;
+use super::objects::{Objects, Pod};
 use crate::component::ComponentError;
 use crate::status::{InstanceStatus, Metrics};
 
@@ -47,74 +49,88 @@ struct PodStatus {
 }
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
-    let all = objects::list(host, &["pods,deployments,cronjobs,jobs"]).await?;
-    let mut status = Status::default();
-    for object in &all {
-        let Object { kind, metadata, spec, status: state, .. } = object;
-        let (name, ready, wanted) = (&metadata.name, state.ready_replicas, spec.replicas);
-        if kind == "Deployment" && ready < wanted {
-            status.short_of_replicas.push(format!("{name} ({ready} of {wanted} ready)"));
-        }
-        if let Some(why) = why_unhealthy(object).filter(|_| kind == "Pod") {
-            status.unhealthy_pods.push(format!("{}/{name} ({why})", metadata.namespace));
-        }
-        if let Some(app) = object.app() {
-            status.apps.entry(app.clone()).or_default().add(object, &all);
-        }
-    }
+    let (api, kinds) = (Api::of(host)?, [Kind::Pod, Kind::Deployment, Kind::CronJob, Kind::Job]);
+    let mut status = Status::from_objects(&api.get(&kinds, Selector::EVERYWHERE).await?);
 
-    // Starting kubectl is expensive, and only an unfinished run makes others be skipped.
+    // Events are many, and only an unfinished run makes others be skipped.
     if status.apps.values().any(|app| app.run_failed.is_some() && !app.runs.is_empty()) {
-        let skips = ["events", "--field-selector=reason=JobAlreadyActive"];
-        for event in objects::list(host, &skips).await? {
-            let app = status.apps.entry(event.about.name).or_default();
-            app.skipped.extend(event.last_timestamp.map(|time| (event.metadata.name, time)));
+        let skips = Selector { fields: "reason=JobAlreadyActive", ..Selector::EVERYWHERE };
+        for event in api.get(&[Kind::Event], skips).await?.events {
+            let name = event.name().to_owned();
+            let app =
+                status.apps.entry(event.involved_object.name.unwrap_or_default()).or_default();
+            app.skipped.extend(event.last_timestamp.map(|time| (name, time.0)));
         }
     }
     Ok(status)
 }
 
-fn why_unhealthy(pod: &Object) -> Option<&str> {
+fn why_unhealthy(pod: &Pod) -> Option<&str> {
     // It need not be ready while it finishes its work.
-    if pod.metadata.deletion_timestamp.is_some_and(|end| end > ennead_host::clock::now()) {
+    if pod.ends().is_some_and(|end| end > ennead_host::clock::now()) {
         return None;
     }
 
-    match pod.status.phase.as_str() {
+    match pod.phase() {
         "Succeeded" => None,
-        "Running" if pod.status.container_statuses.iter().all(|it| it.ready) => None,
+        "Running" if pod.statuses().iter().all(|it| it.ready) => None,
         "Running" => Some("not ready"),
         other => Some(other),
     }
 }
 
-impl AppStatus {
-    fn add(&mut self, object: &Object, all: &[Object]) {
-        let (name, state) = (object.metadata.name.clone(), &object.status);
-        match object.kind.as_str() {
-            "Deployment" => {
-                *self.replicas.get_or_insert(0) += object.spec.replicas;
-                *self.available.get_or_insert(0) += state.available_replicas;
+impl Status {
+    fn from_objects(all: &Objects) -> Self {
+        let mut status = Self::default();
+        for pod in &all.pods {
+            let (namespace, name) = (pod.metadata.namespace.or_empty(), pod.name());
+            let unhealthy = why_unhealthy(pod).map(|why| format!("{namespace}/{name} ({why})"));
+            status.unhealthy_pods.extend(unhealthy);
+            let Some(app) = status.app_of(pod) else { continue };
+            app.pods.insert(name.to_owned(), PodStatus::of(pod));
+        }
+
+        for deployment in &all.deployments {
+            let (name, ready, wanted) =
+                (deployment.name(), deployment.ready(), deployment.wanted());
+            if ready < wanted {
+                status.short_of_replicas.push(format!("{name} ({ready} of {wanted} ready)"));
             }
-            "CronJob" => {
-                let failed = all.iter().filter(|it| it.is_failed_job() && it.app() == Some(&name));
-                let last_failure = failed.filter_map(|job| job.status.start_time).max();
-                self.run_failed = Some(last_failure > state.last_successful_time);
-            }
-            "Job" if state.succeeded == 0 && !object.is_failed_job() => {
-                self.runs.extend(state.start_time.map(|time| (name, time)));
-            }
-            "Pod" => {
-                let containers = &state.container_statuses;
-                let mut ends = containers.iter().flat_map(|it| it.last_state.values());
-                let pod = PodStatus {
-                    restarts: containers.iter().map(|it| it.restart_count).sum(),
-                    is_evicted: state.reason == "Evicted",
-                    ran_out_of_memory: ends.any(|end| end.reason == "OOMKilled"),
-                };
-                self.pods.insert(name, pod);
-            }
-            _ => {}
+            let Some(app) = status.app_of(deployment) else { continue };
+            *app.replicas.get_or_insert(0) += wanted;
+            *app.available.get_or_insert(0) += deployment.available();
+        }
+
+        for cron_job in &all.cron_jobs {
+            let Some(app) = status.app_of(cron_job) else { continue };
+            let runs = all.jobs.iter().filter(|job| job.app() == Some(cron_job.name()));
+            let last_failure =
+                runs.filter(|job| job.has_failed()).filter_map(JobExt::started).max();
+            let last_success = cron_job.status.or_empty().last_successful_time.as_ref();
+            app.run_failed = Some(last_failure > last_success.map(|time| time.0));
+        }
+
+        for job in all.jobs.iter().filter(|job| !job.has_ended()) {
+            let Some(app) = status.app_of(job) else { continue };
+            app.runs.extend(job.started().map(|time| (job.name().to_owned(), time)));
+        }
+        status
+    }
+
+    fn app_of(&mut self, object: &dyn Object) -> Option<&mut AppStatus> {
+        Some(self.apps.entry(object.app()?.to_owned()).or_default())
+    }
+}
+
+impl PodStatus {
+    fn of(pod: &Pod) -> Self {
+        let containers = pod.statuses();
+        let mut ends =
+            containers.iter().filter_map(|it| it.last_state.or_empty().terminated.as_ref());
+        Self {
+            restarts: containers.iter().map(|it| it.restart_count.unsigned_abs()).sum(),
+            is_evicted: pod.status.or_empty().reason.or_empty() == "Evicted",
+            ran_out_of_memory: ends.any(|end| end.reason.or_empty() == "OOMKilled"),
         }
     }
 }
@@ -178,18 +194,17 @@ mod tests {
     async fn one_list_gives_the_warnings_and_the_metrics() {
         let at = |second| Timestamp::from_second(second).unwrap();
         let killed = json!([{ "restartCount": 3, "lastState": { "terminated": { "reason": "OOMKilled" } } }]);
+        let failed = json!({ "type": "Failed", "status": "True" });
         let items = [
             object("Deployment", "web", &json!({ "readyReplicas": 1, "availableReplicas": 1 })),
             object("Pod", "web-1", &json!({ "phase": "Running", "containerStatuses": killed })),
             object("CronJob", "mail", &json!({ "lastSuccessfulTime": at(1) })),
-            object(
-                "Job",
-                "mail-2",
-                &json!({ "startTime": at(2), "conditions": [{ "type": "Failed" }] }),
-            ),
+            object("Job", "mail-2", &json!({ "startTime": at(2), "conditions": [failed] })),
             object("Job", "mail-3", &json!({ "startTime": at(3) })),
         ];
-        let event = json!({ "involvedObject": { "name": "mail" }, "lastTimestamp": at(4) });
+        let event = json!({
+            "kind": "Event", "involvedObject": { "name": "mail" }, "lastTimestamp": at(4),
+        });
         let host = FakeHost::new("n1").answer("sh", 0, &json!({ "items": items }).to_string());
         let host = host.answer("sh", 0, &json!({ "items": [event] }).to_string());
 

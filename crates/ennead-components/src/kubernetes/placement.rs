@@ -1,15 +1,21 @@
 //! Where an application's pods run.
 
 use ennead_model::{App, Home};
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{
+    NodeAffinity, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, PreferredSchedulingTerm,
+    TopologySpreadConstraint,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-const SITE: &str = "topology.kubernetes.io/zone";
-const NODE: &str = "kubernetes.io/hostname";
+use super::manifest::{annotate, app_labels, selector, words};
+
+pub(super) const SITE: &str = "topology.kubernetes.io/zone";
+pub(super) const NODE: &str = "kubernetes.io/hostname";
 /// The annotation of pods that tells `spread.rs` their home site.
-const HOME_ANNOTATION: &str = "ennead/home";
+pub(super) const HOME_ANNOTATION: &str = "ennead/home";
 /// The annotation that tells `spread.rs` the `maxSkew` of the sites, if one of the pods is a
 /// standby in another site.
-const SKEW_ANNOTATION: &str = "ennead/site-skew";
+pub(super) const SKEW_ANNOTATION: &str = "ennead/site-skew";
 
 /// Returns whether one of an application's replicas runs outside its home site, in case all others
 /// are lost.
@@ -19,36 +25,41 @@ pub fn has_standby(home: &Home, app: &App) -> bool {
 
 /// Makes a pod start at home if a worker there has room. `scheduler.yaml` lets this outweigh
 /// everything else.
-pub(super) fn prefer(pod: &mut Value, home: &Home) {
-    let site =
-        json!({ "matchExpressions": [{ "key": SITE, "operator": "In", "values": [home.site] }] });
-    let preferred = json!([{ "weight": 100, "preference": site }]);
-    pod["affinity"] =
-        json!({ "nodeAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": preferred } });
+pub(super) fn prefer(pod: &mut PodSpec, home: &Home) {
+    let values = Some(words(&[home.site.as_str()]));
+    let site = NodeSelectorRequirement { key: SITE.into(), operator: "In".into(), values };
+    let preference = NodeSelectorTerm { match_expressions: Some(vec![site]), match_fields: None };
+    let preferred = vec![PreferredSchedulingTerm { weight: 100, preference }];
+    pod.affinity.get_or_insert_default().node_affinity = Some(NodeAffinity {
+        preferred_during_scheduling_ignored_during_execution: Some(preferred),
+        ..Default::default()
+    });
 }
 
 /// Spreads the replicas of a pod's template over workers, and over sites unless they have a home.
-pub(super) fn spread(template: &mut Value, app: &App, home: Option<&Home>) {
-    let over = |key: &str| {
-        json!({
-            "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway",
-            "labelSelector": { "matchLabels": { "app": app.name } }, "matchLabelKeys": ["pod-template-hash"],
-        })
+pub(super) fn spread(metadata: &mut ObjectMeta, pod: &mut PodSpec, app: &App, home: Option<&Home>) {
+    let over = |key: &str| TopologySpreadConstraint {
+        max_skew: 1,
+        topology_key: key.to_owned(),
+        when_unsatisfiable: "ScheduleAnyway".into(),
+        label_selector: Some(selector(app_labels(&app.name))),
+        match_label_keys: Some(words(&["pod-template-hash"])),
+        ..Default::default()
     };
 
     let mut sites = over(SITE);
     if let Some(home) = home {
-        template["metadata"]["annotations"][HOME_ANNOTATION] = home.site.as_str().into();
+        annotate(metadata, HOME_ANNOTATION, home.site.as_str());
         if has_standby(home, app) {
             // This only keeps the replicas from all being in one site. A site without a usable
             // worker does not count.
             let skew = app.replicas - 1;
-            template["metadata"]["annotations"][SKEW_ANNOTATION] = skew.to_string().into();
-            sites["maxSkew"] = skew.into();
-            sites["whenUnsatisfiable"] = "DoNotSchedule".into();
-            sites["nodeTaintsPolicy"] = "Honor".into();
+            annotate(metadata, SKEW_ANNOTATION, &skew.to_string());
+            sites.max_skew = skew.cast_signed();
+            sites.when_unsatisfiable = "DoNotSchedule".into();
+            sites.node_taints_policy = Some("Honor".into());
         }
     }
 
-    template["spec"]["topologySpreadConstraints"] = json!([over(NODE), sites]);
+    pod.topology_spread_constraints = Some(vec![over(NODE), sites]);
 }

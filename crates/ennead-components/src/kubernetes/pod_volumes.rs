@@ -3,9 +3,14 @@
 //! A worker has a label for each volume that it has mounted, and pods select those labels.
 
 use ennead_model::{App, VolumeName};
-use serde_json::{Value, json};
+use k8s_openapi::api::apps::v1::{DeploymentSpec, DeploymentStrategy};
+use k8s_openapi::api::core::v1::{
+    Container, PodAffinityTerm, PodAntiAffinity, PodSpec, VolumeMount,
+};
 
 use super::apps::verbatim;
+use super::manifest::{annotate, app_labels, host_volume, selector, writable};
+use super::placement::NODE;
 use super::shell::IN_CONTAINER;
 
 /// Contains a symbolic link to the files of each volume. Pods mount these links. While a volume is
@@ -27,55 +32,63 @@ fn in_pod(index: usize) -> String {
 }
 
 /// Returns the `volumeMounts` of an application's container.
-pub(super) fn mounts(app: &App) -> impl Iterator<Item = Value> {
+pub(super) fn mounts(app: &App) -> impl Iterator<Item = VolumeMount> {
     let mounts = app.volumes.values().enumerate();
-    mounts.map(|(index, mount)| json!({ "name": in_pod(index), "mountPath": mount.path }))
+    mounts.map(|(index, mount)| writable(&in_pod(index), &mount.path))
 }
 
 /// Gives a pod the application's volumes, and ties it to their worker. `filler` makes a container
 /// of the application's image, with further mounts.
-pub(super) fn add_to(pod: &mut Value, app: &App, filler: impl FnOnce(Vec<Value>) -> Value) {
+pub(super) fn add_to(
+    pod: &mut PodSpec,
+    app: &App,
+    filler: impl FnOnce(Vec<VolumeMount>) -> Container,
+) {
     if app.volumes.is_empty() {
         return;
     }
 
     let (mut mounts, mut pairs) = (Vec::new(), Vec::new());
     for (index, (name, mount)) in app.volumes.iter().enumerate() {
-        let source = json!({ "path": format!("{LINKS}/{name}"), "type": "Directory" });
-        let volume = json!({ "name": in_pod(index), "hostPath": source });
-        pod["volumes"].as_array_mut().into_iter().for_each(|all| all.push(volume.clone()));
-        pod["nodeSelector"][label(name)] = "".into();
+        let volume = host_volume(&in_pod(index), "Directory", &format!("{LINKS}/{name}"));
+        pod.volumes.get_or_insert_default().push(volume);
+        pod.node_selector.get_or_insert_default().insert(label(name), String::new());
 
         let unfilled = format!("{UNFILLED}/{name}");
-        mounts.push(json!({ "name": in_pod(index), "mountPath": unfilled }));
+        mounts.push(writable(&in_pod(index), &unfilled));
         pairs.extend([mount.path.clone(), unfilled]);
     }
 
     let shell = [IN_CONTAINER, "sh", "-ec", include_str!("fill.sh"), "fill"];
     let words = shell.map(str::to_owned).into_iter().chain(pairs);
     let mut filler = filler(mounts);
-    filler["command"] = words.map(|word| verbatim(&word)).collect();
-    filler["securityContext"]["runAsUser"] = 0.into();
-    pod["initContainers"] = json!([filler]);
+    filler.command = Some(words.map(|word| verbatim(&word)).collect());
+    filler.security_context.get_or_insert_default().run_as_user = Some(0);
+    pod.init_containers = Some(vec![filler]);
 }
 
 /// Makes the deployment of an application with volumes stop its replica before it starts the next.
-pub(super) fn one_at_a_time(deployment: &mut Value, app: &App) {
+pub(super) fn one_at_a_time(deployment: &mut DeploymentSpec, app: &App) {
     if app.volumes.is_empty() {
         return;
     }
 
     // Otherwise, kubectl mentions the container that fills the volumes in every `ennead app exec`.
-    let annotations = &mut deployment["spec"]["template"]["metadata"]["annotations"];
-    annotations["kubectl.kubernetes.io/default-container"] = app.name.as_str().into();
+    let metadata = deployment.template.metadata.get_or_insert_default();
+    annotate(metadata, "kubectl.kubernetes.io/default-container", app.name.as_str());
 
-    deployment["spec"]["strategy"] = json!({ "type": "Recreate" });
+    deployment.strategy =
+        Some(DeploymentStrategy { type_: Some("Recreate".into()), rolling_update: None });
     // The strategy covers only new versions: an evicted replica would get its successor while it is
     // still stopping.
-    let replica = json!({
-        "labelSelector": { "matchLabels": { "app": app.name } },
-        "topologyKey": "kubernetes.io/hostname",
+    let replica = PodAffinityTerm {
+        label_selector: Some(selector(app_labels(&app.name))),
+        topology_key: NODE.into(),
+        ..Default::default()
+    };
+    let pod = deployment.template.spec.get_or_insert_default();
+    pod.affinity.get_or_insert_default().pod_anti_affinity = Some(PodAntiAffinity {
+        required_during_scheduling_ignored_during_execution: Some(vec![replica]),
+        ..Default::default()
     });
-    deployment["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"] =
-        json!({ "requiredDuringSchedulingIgnoredDuringExecution": [replica] });
 }

@@ -3,7 +3,12 @@
 //! The shell is the worker's own busybox, which is mounted read-only into each container.
 
 use ennead_model::App;
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{
+    Container, ExecAction, HTTPGetAction, HTTPHeader, Probe, TCPSocketAction, Volume, VolumeMount,
+};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+
+use super::manifest::{host_volume, read_only, words};
 
 /// The path of busybox on a worker, from the package `busybox-static`.
 const ON_WORKER: &str = "/usr/bin/busybox";
@@ -70,72 +75,74 @@ pub fn report(probe: &[String]) -> Vec<&str> {
         .collect()
 }
 
-/// Returns the port and the host name to which a container's health checks go.
-pub fn target(container: &Value) -> Option<(u16, &str)> {
-    let command = &container["livenessProbe"]["exec"]["command"];
-    Some((command[4].as_str()?.parse().ok()?, command[6].as_str()?))
+/// Returns the port and the host name to which a container's probe goes.
+pub fn target(probe: &[String]) -> Option<(u16, &str)> {
+    Some((probe.get(4)?.parse().ok()?, probe.get(6)?.as_str()))
 }
 
-pub(super) fn volume() -> Value {
-    json!({ "name": VOLUME, "hostPath": { "path": ON_WORKER, "type": "File" } })
+pub(super) fn volume() -> Volume {
+    host_volume(VOLUME, "File", ON_WORKER)
 }
 
-pub(super) fn mount() -> Value {
-    json!({ "name": VOLUME, "mountPath": IN_CONTAINER, "readOnly": true })
+pub(super) fn mount() -> VolumeMount {
+    read_only(VOLUME, IN_CONTAINER)
 }
 
 /// Adds health checks to the container of an application that serves HTTP.
-pub(super) fn add_probes(container: &mut Value, app: &App, port: u16, host: &str) {
+pub(super) fn add_probes(container: &mut Container, app: &App, port: u16, host: &str) {
     let (path, name) = (app.health(), port.to_string());
     let status_below = |limit: u32, wait: Option<&str>| {
         let limit = limit.to_string();
-        let command = [IN_CONTAINER, "sh", "-c", PROBE, &name, path, host, &limit];
-        let command: Vec<&str> = command.into_iter().chain(wait).collect();
-        json!({ "exec": { "command": command } })
+        let mut command = words(&[IN_CONTAINER, "sh", "-c", PROBE, &name, path, host, &limit]);
+        command.extend(wait.map(str::to_owned));
+        Probe { exec: Some(ExecAction { command: Some(command) }), ..Default::default() }
     };
-    let headers = json!([{ "name": "Host", "value": host }]);
-    let get = json!({ "httpGet": { "path": path, "port": port, "httpHeaders": headers } });
-    let connect = json!({ "tcpSocket": { "port": port } });
+    let request = HTTPGetAction {
+        path: Some(path.to_owned()),
+        port: IntOrString::Int(port.into()),
+        http_headers: Some(vec![HTTPHeader { name: "Host".into(), value: host.to_owned() }]),
+        ..Default::default()
+    };
+    let get = Probe { http_get: Some(request), ..Default::default() };
 
     // An application may have no page at `/`, or require a login there.
     let (start, period, ready) = if app.health.is_some() {
         (get.clone(), HTTP_START_PERIOD_S, get)
     } else {
-        (status_below(500, Some(SHORT_WAIT_S)), SHELL_START_PERIOD_S, connect)
+        (status_below(500, Some(SHORT_WAIT_S)), SHELL_START_PERIOD_S, connect(port))
     };
 
-    let timed = |mut probe: Value, period: u32, timeout: u32, failures: u32| {
-        probe["periodSeconds"] = period.into();
-        probe["timeoutSeconds"] = timeout.into();
-        probe["failureThreshold"] = failures.into();
-        probe
-    };
-    container["startupProbe"] = timed(start, period, PROBE_MAX_S, START_MAX_S / period);
-    container["readinessProbe"] = timed(ready, 1, BUSY_MAX_S, 3);
+    container.startup_probe = Some(timed(start, period, PROBE_MAX_S, START_MAX_S / period));
+    container.readiness_probe = Some(timed(ready, 1, BUSY_MAX_S, 3));
     // Error responses do not restart the replica, because the database may be down. Two minutes
     // without a response do.
-    container["livenessProbe"] = timed(status_below(ANY_STATUS, None), 40, BUSY_MAX_S + 10, 3);
+    container.liveness_probe = Some(timed(status_below(ANY_STATUS, None), 40, BUSY_MAX_S + 10, 3));
 }
 
 /// Keeps a replica that hangs from getting a long `stop_seconds` before its restart.
-pub(super) fn limit_restarts(container: &mut Value, app: &App) {
-    for name in ["startupProbe", "livenessProbe"] {
-        if let Some(probe) = container.get_mut(name).filter(|_| app.extra_stop_seconds() > 0) {
-            probe["terminationGracePeriodSeconds"] = App::STOP_SECONDS.into();
+pub(super) fn limit_restarts(container: &mut Container, app: &App) {
+    if app.extra_stop_seconds() > 0 {
+        for probe in container.startup_probe.iter_mut().chain(&mut container.liveness_probe) {
+            probe.termination_grace_period_seconds = Some(App::STOP_SECONDS.into());
         }
     }
 }
 
 /// Adds health checks to the container of an application that has only TCP ports.
-pub(super) fn add_tcp_probes(container: &mut Value, port: u16) {
-    let connect = |period: u32, failures: u32| {
-        json!({
-            "tcpSocket": { "port": port }, "timeoutSeconds": 2,
-            "periodSeconds": period, "failureThreshold": failures,
-        })
-    };
-
-    container["startupProbe"] = connect(1, START_MAX_S);
+pub(super) fn add_tcp_probes(container: &mut Container, port: u16) {
+    container.startup_probe = Some(timed(connect(port), 1, 2, START_MAX_S));
     // Infrequent, because many servers log each connection that ends without a login.
-    container["readinessProbe"] = connect(10, 3);
+    container.readiness_probe = Some(timed(connect(port), 10, 2, 3));
+}
+
+fn connect(port: u16) -> Probe {
+    let socket = TCPSocketAction { port: IntOrString::Int(port.into()), host: None };
+    Probe { tcp_socket: Some(socket), ..Default::default() }
+}
+
+fn timed(mut probe: Probe, period_s: u32, timeout_s: u32, failures: u32) -> Probe {
+    probe.period_seconds = Some(period_s.cast_signed());
+    probe.timeout_seconds = Some(timeout_s.cast_signed());
+    probe.failure_threshold = Some(failures.cast_signed());
+    probe
 }

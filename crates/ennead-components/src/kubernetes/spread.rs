@@ -12,9 +12,12 @@ use ennead_host::Host;
 use ennead_host::clock::now;
 use ennead_model::OnChange;
 use jiff::Timestamp;
-use serde_json::json;
 
-use super::{NAME, kubectl};
+use super::NAME;
+use super::api::{Api, Kind, Selector};
+use super::objects::Objects;
+use super::objects::prelude::*;
+use super::placement::{HOME_ANNOTATION, SKEW_ANNOTATION};
 use crate::Declaration;
 use crate::action::{file, unit};
 use crate::component::ComponentError;
@@ -25,15 +28,6 @@ const SETTLED: Duration = Duration::from_mins(10);
 
 const SERVICE_PATH: &str = "/etc/systemd/system/ennead-spread.service";
 const TIMER_PATH: &str = "/etc/systemd/system/ennead-spread.timer";
-
-/// Columns for nodes and pods: kind, name, whether it is ready. For nodes also: site and taints.
-/// For pods also: the owner's ID and kind, the node, the times of creation and deletion, and the
-/// annotations from `placement.rs`.
-const COLUMNS: &str = "custom-columns=:.kind,:.metadata.name,:.status.conditions[?(@.type==\"Ready\")].status,\
-                       :.metadata.labels.topology\\.kubernetes\\.io/zone,:.spec.taints[*].effect,\
-                       :.metadata.ownerReferences[0].uid,:.metadata.ownerReferences[0].kind,:.spec.nodeName,\
-                       :.metadata.creationTimestamp,:.metadata.deletionTimestamp,\
-                       :.metadata.annotations.ennead/home,:.metadata.annotations.ennead/site-skew";
 
 /// Adds a timer that checks every minute whether replicas have to move.
 pub(super) fn declare(declaration: &mut Declaration) {
@@ -59,23 +53,16 @@ pub(super) async fn spread(
     host: &dyn Host,
     returned: Returned<'_>,
 ) -> Result<bool, ComponentError> {
-    let get = ["get", "nodes,pods", "--no-headers", "--output", COLUMNS];
-    let table = host.run_ok(&kubectl().args(get)).await?.stdout_text();
-    let crowded = crowded(&table, returned, now());
+    let api = Api::of(host)?;
+    let all = api.get(&[Kind::Node, Kind::Pod], Selector::default()).await?;
+    let crowded = crowded(&all, returned, now());
 
-    let has_no_worker = |line: &str| line.split_whitespace().nth(7) == Some("<none>");
-    if table.lines().any(|line| line.starts_with("Pod ") && has_no_worker(line)) {
+    if all.pods.iter().any(|pod| pod.node().is_empty()) {
         super::finishing::make_room(host).await;
     }
 
     for pod in &crowded {
-        let url = format!("/api/v1/namespaces/default/pods/{pod}/eviction");
-        let eviction = json!({
-            "apiVersion": "policy/v1", "kind": "Eviction",
-            "metadata": { "name": pod, "namespace": "default" },
-        });
-        let create = kubectl().args(["create", "--raw", &url, "--filename=-"]);
-        host.run_ok(&create.stdin(eviction.to_string())).await?;
+        api.evict(pod).await?;
         tracing::info!(%pod, component = %NAME, "moves to a worker or site without a replica");
     }
     Ok(!crowded.is_empty())
@@ -96,29 +83,30 @@ struct Pod<'a> {
 
 /// Returns one pod of each application that has no replica on one worker or site, but several on
 /// another.
-fn crowded<'a>(table: &'a str, returned: Returned<'_>, now: Timestamp) -> Vec<&'a str> {
+fn crowded<'a>(all: &'a Objects, returned: Returned<'_>, now: Timestamp) -> Vec<&'a str> {
     let mut nodes = BTreeMap::new();
-    let mut apps: BTreeMap<&str, Vec<Pod<'_>>> = BTreeMap::new();
-    for line in table.lines() {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        match words[..] {
-            // Kubernetes removes the taint of a returned worker only after a moment.
-            ["Node", name, "True", site, taints, ..]
-                if taints == "<none>" || returned == Returned::Worker(name) =>
-            {
-                nodes.insert(name, site);
-            }
-            ["Pod", name, ready, _, _, owner, "ReplicaSet", node, begun, end, home, skew] => {
-                let age = begun.parse().map(|begun: Timestamp| now.duration_since(begun));
-                let is_old = age.is_ok_and(|age| age.as_secs_f64() >= SETTLED.as_secs_f64());
-                let is_settled =
-                    ready == "True" && end == "<none>" && (is_old || returned != Returned::None);
-                let (home, skew_max) =
-                    (Some(home).filter(|site| *site != "<none>"), skew.parse().ok());
-                apps.entry(owner).or_default().push(Pod { name, node, is_settled, home, skew_max });
-            }
-            _ => {}
+    for node in all.nodes.iter().filter(|it| it.is_ready()) {
+        let name = node.name();
+        // Kubernetes removes the taint of a returned worker only after a moment.
+        if node.accepts_pods() || returned == Returned::Worker(name) {
+            nodes.insert(name, node.site());
         }
+    }
+
+    let mut apps: BTreeMap<&str, Vec<Pod<'_>>> = BTreeMap::new();
+    for pod in &all.pods {
+        let owner = pod.metadata.owner_references.iter().flatten().next();
+        let Some(owner) = owner.filter(|it| it.kind == "ReplicaSet") else { continue };
+
+        let age = pod.metadata.creation_timestamp.as_ref().map(|begun| now.duration_since(begun.0));
+        let is_old = age.is_some_and(|age| age.as_secs_f64() >= SETTLED.as_secs_f64());
+        apps.entry(owner.uid.as_str()).or_default().push(Pod {
+            name: pod.name(),
+            node: pod.node(),
+            is_settled: pod.serves() && (is_old || returned != Returned::None),
+            home: pod.annotation(HOME_ANNOTATION),
+            skew_max: pod.annotation(SKEW_ANNOTATION).and_then(|it| it.parse().ok()),
+        });
     }
 
     let settled = apps.values().filter(|pods| pods.iter().all(|pod| pod.is_settled));
@@ -179,21 +167,40 @@ fn from_fullest<'a>(places: &BTreeMap<&str, Vec<&'a str>>) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
+    use super::super::placement::SITE;
     use super::*;
 
-    const NODES: &str = "\
-Node a1 True ash <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
-Node a2 True ash <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
-Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
-";
+    /// Each has a name, a site, whether it is ready, and perhaps a taint.
+    const NODES: &str = "a1 ash True, a2 ash True, h1 hil True";
 
-    fn pods(places: &[(&str, &str)], annotations: &str) -> String {
-        let pod = |(number, (node, begun)): (usize, &(&str, &str))| {
-            format!(
-                "Pod web-{number} True <none> <none> 7 ReplicaSet {node} 2026-01-01T{begun}Z <none> {annotations}\n"
-            )
-        };
-        places.iter().enumerate().map(pod).collect()
+    fn ready(status: &str) -> Value {
+        json!({ "conditions": [{ "type": "Ready", "status": status }] })
+    }
+
+    fn cluster(nodes: &str, places: &[(&str, &str)], annotations: &Value) -> Objects {
+        let mut all = Vec::new();
+        for node in nodes.split(", ") {
+            let words: Vec<&str> = node.split(' ').collect();
+            let taints = Vec::from_iter(words.get(3).map(|it| json!({ "effect": it })));
+            all.push(json!({
+                "kind": "Node", "metadata": { "name": words[0], "labels": { SITE: words[1] } },
+                "spec": { "taints": taints }, "status": ready(words[2]),
+            }));
+        }
+        for (number, (node, begun)) in places.iter().enumerate() {
+            let metadata = json!({
+                "name": format!("web-{number}"), "annotations": annotations,
+                "ownerReferences": [{ "kind": "ReplicaSet", "uid": "7" }],
+                "creationTimestamp": format!("2026-01-01T{begun}Z"),
+            });
+            all.push(json!({
+                "kind": "Pod", "metadata": metadata,
+                "spec": { "nodeName": node }, "status": ready("True"),
+            }));
+        }
+        Objects::of(&all)
     }
 
     fn moved(nodes: &str, places: &[(&str, &str)]) -> Vec<String> {
@@ -202,8 +209,8 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
 
     fn moved_to(returned: Returned<'_>, nodes: &str, places: &[(&str, &str)]) -> Vec<String> {
         let now = "2026-01-01T12:00:00Z".parse().unwrap();
-        let table = format!("{nodes}{}", pods(places, "<none> <none>"));
-        crowded(&table, returned, now).into_iter().map(str::to_owned).collect()
+        let all = cluster(nodes, places, &json!({}));
+        crowded(&all, returned, now).into_iter().map(str::to_owned).collect()
     }
 
     const OLD: &str = "11:00:00";
@@ -219,38 +226,32 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
 
     #[test]
     fn replicas_return_home_except_for_a_standby() {
-        let moved = |nodes: &str, annotations: &str, places: &[&str]| {
+        let moved = |nodes: &str, skew: &str, places: &[&str]| {
             let places: Vec<_> = places.iter().map(|node| (*node, OLD)).collect();
-            let table = format!("{nodes}{}", pods(&places, annotations));
-            crowded(&table, Returned::None, "2026-01-01T12:00:00Z".parse().unwrap()).join(" ")
+            let annotations = json!({ HOME_ANNOTATION: "ash", SKEW_ANNOTATION: skew });
+            let all = cluster(nodes, &places, &annotations);
+            crowded(&all, Returned::None, "2026-01-01T12:00:00Z".parse().unwrap()).join(" ")
         };
 
-        assert_eq!(moved(NODES, "ash <none>", &["a1", "a2", "a1"]), "");
-        assert_eq!(moved(NODES, "ash <none>", &["a1", "h1"]), "web-1");
-        assert_eq!(moved(NODES, "ash <none>", &["a1", "a1"]), "web-0");
+        assert_eq!(moved(NODES, "", &["a1", "a2", "a1"]), "");
+        assert_eq!(moved(NODES, "", &["a1", "h1"]), "web-1");
+        assert_eq!(moved(NODES, "", &["a1", "a1"]), "web-0");
 
-        assert_eq!(moved(NODES, "ash 1", &["a1", "h1"]), "");
-        assert_eq!(moved(NODES, "ash 1", &["a1", "a2"]), "web-0", "none stands by");
-        assert_eq!(moved(NODES, "ash 1", &["h1", "h1"]), "web-1");
-        assert_eq!(moved(NODES, "ash 1", &["h1"]), "web-0", "after `ennead app scale`");
-        assert_eq!(moved(NODES, "ash 3", &["a1", "a2", "h1", "h1"]), "web-3");
-        assert_eq!(
-            moved(NODES, "ash 1", &["a1", "a2", "h1", "h1"]),
-            "",
-            "it would start there again"
-        );
+        assert_eq!(moved(NODES, "1", &["a1", "h1"]), "");
+        assert_eq!(moved(NODES, "1", &["a1", "a2"]), "web-0", "none stands by");
+        assert_eq!(moved(NODES, "1", &["h1", "h1"]), "web-1");
+        assert_eq!(moved(NODES, "1", &["h1"]), "web-0", "after `ennead app scale`");
+        assert_eq!(moved(NODES, "3", &["a1", "a2", "h1", "h1"]), "web-3");
+        assert_eq!(moved(NODES, "1", &["a1", "a2", "h1", "h1"]), "", "it would start there again");
 
-        assert_eq!(
-            moved(&NODES.replace("True ash", "Unknown ash"), "ash <none>", &["h1", "h1"]),
-            ""
-        );
+        assert_eq!(moved(&NODES.replace("ash True", "ash Unknown"), "", &["h1", "h1"]), "");
     }
 
     #[test]
     fn nothing_moves_while_something_changes_or_a_worker_takes_no_pods() {
         assert!(moved(NODES, &[("a1", OLD), ("a1", "11:55:00")]).is_empty());
 
-        let busy = NODES.replace("h1 True hil <none>", "h1 True hil NoSchedule");
+        let busy = NODES.replace("hil True", "hil True NoSchedule");
         assert!(moved(&busy, &[("a1", OLD), ("a2", OLD)]).is_empty());
         let new = [("a1", "11:55:00"), ("a2", "11:55:00")];
         assert_eq!(
@@ -259,7 +260,7 @@ Node h1 True hil <none> <none> <none> <none> 2026-01-01T00:00:00Z <none>
             "its taint goes a moment later"
         );
 
-        let lost = NODES.replace("h1 True", "h1 Unknown");
+        let lost = NODES.replace("hil True", "hil Unknown");
         assert!(moved(&lost, &[("a1", OLD), ("a2", OLD)]).is_empty());
     }
 }

@@ -36,8 +36,7 @@ pub struct Settings {
     /// The nodes that keep backups, the nearest first.
     pub repositories: Vec<(NodeName, Ipv4Addr)>,
     pub retention_days: u32,
-    /// The URL of the worker's Kubernetes API, and kubelet's certificate and key for it.
-    pub api: String,
+    /// Kubelet's certificate for Kubernetes, and its key.
     pub login: [Utf8PathBuf; 2],
 }
 

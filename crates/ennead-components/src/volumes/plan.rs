@@ -4,7 +4,6 @@ use ennead_model::{Condition, Node, OnChange, Ref, RefKind, components};
 
 use super::{KEY_PATH, PORT, SETTINGS_PATH, Settings, VolumeSettings};
 use crate::action::{directory, file, peers, secret_file, succeeds, tcp, unit};
-use crate::kubernetes::API_PORT;
 use crate::kubernetes::pod_volumes::LINKS;
 use crate::{Context, Declaration, Priority, SecretRequest, kubelet};
 
@@ -75,7 +74,6 @@ fn settings(context: &Context<'_>, node: &Node) -> Settings {
         volumes: volumes.collect(),
         repositories: repositories.iter().map(|it| (it.name.clone(), it.address)).collect(),
         retention_days: context.options.backup.retention_days,
-        api: format!("https://127.0.0.1:{API_PORT}"),
         login: [kubelet::KUBELET.cert_path(), kubelet::KUBELET.key_path()],
     }
 }

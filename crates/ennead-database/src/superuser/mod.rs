@@ -18,6 +18,7 @@ mod roles;
 mod sessions;
 mod settings;
 mod slots;
+mod stamps;
 mod subscriptions;
 mod supabase;
 mod survey;
@@ -43,6 +44,7 @@ pub use self::kept_wal::{DROP_QUEUE, RESCUED_WAL};
 pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
 pub use self::settings::{ApiRole, ApiSetting, AppSetting, RoleSetting, allow_app_settings};
+pub use self::stamps::MIGRATED;
 pub use self::subscriptions::Followed;
 pub use self::supabase::Open;
 pub use self::survey::{Risks, Surveyed, Unlogged};
@@ -148,6 +150,8 @@ pub enum Request {
     /// Gives a restored database `pg_cron` with the jobs of its owner, or with all if `trusts_all`.
     /// Answers with a line for each job that it leaves out.
     RestoreJobs { database: DatabaseName, blueprint: Blueprint, trusts_all: bool },
+    /// Makes the next deploys migrate one database again, or all.
+    ForgetMigrations(Option<Identifier>),
     /// Answers with the size of a database, in bytes.
     Size(DatabaseName),
 }
@@ -214,9 +218,7 @@ impl Request {
             Self::OpenObjects(schemas) => {
                 reply::<answer::OpenObjects>(supabase::open_objects(instance, schemas).await)
             }
-            Self::UnloggedTables => {
-                reply::<answer::UnloggedTables>(survey::unlogged(instance).await)
-            }
+            Self::UnloggedTables => reply::<answer::Unlogged>(survey::unlogged(instance).await),
             Self::Risks => reply::<answer::Risks>(survey::risks(instance).await),
             Self::KeepSlots => Ok(Value::Null),
             Self::ImportState(database) => {
@@ -242,6 +244,7 @@ impl Request {
             Self::RestoreJobs { database, blueprint, trusts_all } => reply::<answer::RestoreJobs>(
                 jobs::restore(instance, database, blueprint, *trusts_all).await,
             ),
+            Self::ForgetMigrations(only) => done(stamps::forget(instance, only.as_ref()).await),
             Self::Size(database) => reply::<answer::Size>(instance.size(database).await),
         }
     }

@@ -15,7 +15,7 @@ use crate::{Identifier, Password};
 /// The type of each answer that is not `()`. The functions below and [`Request::execute`] both use
 /// these, so the compiler checks that a caller reads what a node writes.
 pub(super) mod answer {
-    use crate::superuser::{self, Blueprint, Open, Room, Surveyed, Unlogged};
+    use crate::superuser::{self, Blueprint, Open, Room, Surveyed};
     use crate::{Identifier, SlotName, Text};
 
     pub(crate) type Exists = bool;
@@ -25,7 +25,7 @@ pub(super) mod answer {
     pub(crate) type TableOwner = Option<Identifier>;
     pub(crate) type EnsureSupabase = Vec<Text>;
     pub(crate) type OpenObjects = Vec<Open>;
-    pub(crate) type UnloggedTables = Vec<Surveyed<Unlogged>>;
+    pub(crate) type Unlogged = Vec<Surveyed<superuser::Unlogged>>;
     pub(crate) type Risks = Vec<Surveyed<superuser::Risks>>;
     pub(crate) type ImportState = superuser::ImportState;
     pub(crate) type ImportRoom = Room;
@@ -169,7 +169,7 @@ impl Request {
     }
 
     /// See [`Self::UnloggedTables`].
-    pub fn unlogged_tables() -> TypedRequest<answer::UnloggedTables> {
+    pub fn unlogged_tables() -> TypedRequest<answer::Unlogged> {
         TypedRequest::new(Self::UnloggedTables)
     }
 
@@ -248,6 +248,11 @@ impl Request {
         trusts_all: bool,
     ) -> TypedRequest<answer::RestoreJobs> {
         TypedRequest::new(Self::RestoreJobs { database, blueprint, trusts_all })
+    }
+
+    /// See [`Self::ForgetMigrations`].
+    pub fn forget_migrations(only: Option<Identifier>) -> TypedRequest<()> {
+        TypedRequest::new(Self::ForgetMigrations(only))
     }
 
     /// See [`Self::Size`].

@@ -1,15 +1,16 @@
 //! Executes the requests of deploy keys, on a control plane node.
 
+use std::collections::BTreeMap;
+use std::io::Write as _;
 use std::time::Duration;
 
 use ennead_audit::Verdict;
 use ennead_components::home::{HOLDER_PATH, LOCK_PATH};
 use ennead_components::kubernetes::apps::Origin;
 use ennead_components::kubernetes::deploy_keys::Gateway;
-use ennead_components::registry;
 use ennead_host::clock::{self, pause_for, wait_until};
 use ennead_host::{Command, Host as _, LocalHost, environment, files, terminal};
-use ennead_model::App;
+use ennead_model::{App, AppName};
 use ennead_platform::progress::tell_while;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
@@ -21,10 +22,11 @@ use super::uses::Use;
 use super::{Grant, Request, VERSION, id, images, require_same_version};
 use crate::cluster::{Cluster, logs_command, open_here};
 use crate::listing::{self, Listed};
-use crate::release::IfUnchanged;
+use crate::release::{IfUnchanged, Version};
 use crate::settings::Settings;
+use crate::survey::Survey;
 use crate::versions::{KeptVersion, Versions};
-use crate::{oci, one_off, registries};
+use crate::{deploy, oci, one_off, registries};
 
 /// How often a running request checks that its key is still valid.
 const RECHECK: Duration = Duration::from_secs(10);
@@ -34,8 +36,8 @@ const LOCK_MAX: Duration = Duration::from_hours(2);
 pub enum Answer {
     /// Nothing but success.
     Done,
-    /// The blobs that each registry lacks.
-    MissingBlobs(Value),
+    /// Data for the key's client.
+    Json(Value),
     /// The versions of one application.
     Versions { versions: Vec<KeptVersion>, json: bool },
     /// The state of the key's applications.
@@ -128,17 +130,20 @@ impl Handler<'_> {
             }
             Request::MissingBlobs { app, digests } => {
                 let missing = images::missing_blobs(self.gateway, &app, &digests).await?;
-                return Ok(Answer::MissingBlobs(json!(missing)));
+                return Ok(Answer::Json(json!(missing)));
             }
             Request::Put { app, registry, blob } => {
                 let put = images::put(self.gateway, &app, registry, blob.as_deref())?;
                 return Ok(Answer::HandOver(put));
             }
-            Request::Deploy { app, digest, origin } => self.deploy(&app, &digest, &origin).await?,
+            Request::Unchanged { digests } => return self.unchanged(&digests).await,
+            Request::Deploy { app, digest, origin, migrate } => {
+                self.deploy(&app, &digest, &origin, migrate).await?;
+            }
             Request::Rollback { app, version } => {
                 let versions = Versions::of(cluster, &app).keeping_settings();
                 let change = Box::pin(versions.return_to(version.as_deref()));
-                self.change(format!("rollback {app}"), change).await?;
+                self.change(&app, format!("rollback {app}"), change).await?;
             }
             Request::Apps { app: Some(app), json } => {
                 let versions = Versions::of(cluster, &app).list().await?;
@@ -172,9 +177,28 @@ impl Handler<'_> {
         Ok(Answer::Done)
     }
 
-    async fn deploy(&self, app: &App, digest: &str, origin: &Origin) -> Result<(), CommandError> {
+    /// The settings are the stored ones, so the answer tells nothing about their secrets.
+    async fn unchanged(&self, digests: &BTreeMap<AppName, String>) -> Result<Answer, CommandError> {
+        let mut versions = Vec::new();
+        for (app, digest) in digests {
+            let image = registries::name(app, oci::digest(digest)?);
+            let settings = Settings::load(self.cluster, app).await?;
+            versions.push(Version { settings, image, origin: Origin::default() });
+        }
+        let survey =
+            Box::pin(Survey::of(self.cluster, &self.gateway.registries, &versions)).await?;
+        Ok(Answer::Json(if survey.is_locked { json!([]) } else { json!(survey.unchanged) }))
+    }
+
+    async fn deploy(
+        &self,
+        app: &App,
+        digest: &str,
+        origin: &Origin,
+        migrate: bool,
+    ) -> Result<(), CommandError> {
         let name = &app.name;
-        let image = format!("{}/{name}@{}", registry::HOST, oci::digest(digest)?);
+        let image = registries::name(name, oci::digest(digest)?);
         let origin = attributed(origin, &self.grant);
         let command = format!("deploy {name} {}", origin.revision()).trim_end().to_owned();
 
@@ -182,9 +206,16 @@ impl Handler<'_> {
             // Read the settings under the lock: an operator may just have changed them.
             let settings = Settings::load(self.cluster, name).await?;
             settings.require_same(app)?;
-            settings.roll_out(self.cluster, &image, origin, IfUnchanged::Keep).await
+            let if_unchanged = if migrate { IfUnchanged::Migrate } else { IfUnchanged::Keep };
+            deploy::all(self.cluster, &[Version { settings, image, origin }], if_unchanged).await
         };
-        let deployed = self.change(command, Box::pin(change)).await;
+        let deployed = self.change(name, command, Box::pin(change)).await;
+
+        // If the key's holder is gone, the next deploy has to report a failed migration.
+        let failed_jobs = self.cluster.take_failed_jobs();
+        if !failed_jobs.is_empty() && is_connected() {
+            self.cluster.delete_jobs(&failed_jobs).await;
+        }
 
         // Also after a failure, because the image has been pushed.
         registries::report_in_use(self.cluster, &self.gateway.registries).await;
@@ -198,6 +229,7 @@ impl Handler<'_> {
     /// Makes a change under the platform's lock, and records it.
     async fn change(
         &self,
+        app: &AppName,
         command: String,
         change: impl Future<Output = Result<(), CommandError>>,
     ) -> Result<(), CommandError> {
@@ -217,6 +249,7 @@ impl Handler<'_> {
         let who = format!("`{}` by {} since {since}", used.command, used.who);
         files::write(HOLDER_PATH.into(), who).or_exit(Exit::Internal)?;
         used.store(self.cluster).await?;
+        used.announce(app);
 
         let done = change.await;
         used.ended =
@@ -226,6 +259,12 @@ impl Handler<'_> {
         }
         done
     }
+}
+
+/// Returns whether the key's holder still gets this process's messages.
+fn is_connected() -> bool {
+    // It fails once the SSH server has closed its end.
+    std::io::stderr().write_all(b"\n").is_ok()
 }
 
 /// Returns the origin that a key claims, attributed to the key and without control characters.

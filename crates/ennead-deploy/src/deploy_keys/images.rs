@@ -9,7 +9,7 @@ use ennead_terminal::error::CommandError;
 use futures::future::join_all;
 
 use crate::oci::digest;
-use crate::registries::curl;
+use crate::registries::{curl, exist};
 
 /// Sends its input to a registry: as the blob with a digest, or else as the manifest with a tag.
 const PUT: &str = r#"set -eu; registry=$0 app=$1 digest=$2 tag=$3; shift 3
@@ -38,10 +38,8 @@ pub(super) async fn missing_blobs<'a>(
 
         let urls =
             digests.iter().map(|blob| format!("https://{registry}:{PORT}/v2/{app}/blobs/{blob}"));
-        let head = curl().args(["--head", "--fail-early"]).args(urls);
-        let text = host.run_ok(&head).await.ok()?.stdout_text();
-        let statuses = text.lines().filter(|line| line.starts_with("HTTP/"));
-        let missing = digests.iter().zip(statuses).filter(|(_, status)| !status.contains(" 200"));
+        let exist = exist(&host, urls.collect(), "*/*").await?;
+        let missing = digests.iter().zip(exist).filter(|(_, exists)| !exists);
         Some(missing.map(|(digest, _)| *digest).collect())
     };
     Ok(join_all(gateway.registries.iter().map(ask)).await)

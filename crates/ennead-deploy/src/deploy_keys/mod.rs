@@ -11,9 +11,13 @@ mod images;
 mod tests;
 pub mod uses;
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::Origin;
+use ennead_components::kubernetes::manifest::config_map;
 use ennead_host::SshTarget;
 use ennead_model::{App, AppName, PersonName, sha256_hex};
 use ennead_planner::version;
@@ -80,10 +84,17 @@ pub enum Request {
         registry: usize,
         blob: Option<String>,
     },
+    /// Prints which of these applications already run the images with these digests, as JSON.
+    Unchanged {
+        digests: BTreeMap<AppName, String>,
+    },
     Deploy {
         app: Box<App>,
         digest: String,
         origin: Origin,
+        /// Whether to run a migration that the database has had already.
+        #[serde(default)]
+        migrate: bool,
     },
     Rollback {
         app: AppName,
@@ -112,6 +123,7 @@ impl Request {
         match self {
             Self::Check { .. } | Self::Deploy { .. } | Self::Run(_) => true,
             Self::MissingBlobs { .. }
+            | Self::Unchanged { .. }
             | Self::Put { .. }
             | Self::Rollback { .. }
             | Self::Apps { .. }
@@ -123,6 +135,7 @@ impl Request {
     fn apps(&self) -> Vec<&AppName> {
         match self {
             Self::Check { apps } => apps.iter().map(|app| &app.name).collect(),
+            Self::Unchanged { digests } => digests.keys().collect(),
             Self::Deploy { app, .. } => vec![&app.name],
             Self::Apps { app, .. } => app.iter().collect(),
             Self::MissingBlobs { app, .. }
@@ -180,7 +193,7 @@ impl Grant {
         for mut grant in grants.into_iter().filter(|grant| grant.apps.contains(app)) {
             grant.apps.retain(|it| it != app);
             let patch = json!([{ "op": "replace", "path": "/data/grant", "value": json!(grant).to_string() }]);
-            cluster.patch(&format!("configmap/{}", Self::object(&grant.name)), &patch).await?;
+            cluster.patch(Kind::ConfigMap, &Self::object(&grant.name), &patch).await?;
         }
         Ok(())
     }
@@ -211,18 +224,16 @@ impl Grant {
 
     /// Creates the grant in Kubernetes, for the key with this [`id`].
     pub async fn store(&self, cluster: &Cluster, id: &str) -> Result<(), CommandError> {
-        let metadata = json!({ "name": Self::object(&self.name), "labels": { LABEL: id } });
-        let data = json!({ "grant": json!(self).to_string() });
-        let object =
-            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data });
-        cluster.send("create", &object).await
+        let (name, text) = (Self::object(&self.name), json!(self).to_string());
+        let object = json!(config_map(&name, (LABEL, id), ("grant", text.as_str())));
+        cluster.write(Write::Create, &object).await
     }
 
     /// Returns the grant of one key, or of all.
     pub async fn find(cluster: &Cluster, id: Option<&str>) -> Result<Vec<Self>, CommandError> {
         let selector = id.map_or_else(|| LABEL.to_owned(), |id| format!("{LABEL}={id}"));
         let objects = cluster.get(&[Kind::ConfigMap], &selector).await?.config_maps;
-        let texts = objects.iter().filter_map(|object| object.data.get("grant"));
+        let texts = objects.iter().filter_map(|object| object.data.as_ref()?.get("grant"));
         Ok(texts.filter_map(|text| serde_json::from_str(text).ok()).collect())
     }
 }

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use ennead_audit::{Event, Tally, Verdict, Who};
 use ennead_components::kubernetes;
+use ennead_components::kubernetes::manifest::config_map;
+use ennead_components::status::Metrics;
 use ennead_executor::audit::Recorder;
-use ennead_host::{Command, Host as _, LocalHost, clock};
-use ennead_model::Digest;
+use ennead_host::{Command, Host as _, LocalHost, clock, files};
+use ennead_model::{AppName, Digest};
 use ennead_platform::Global;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::{OperatorVault, Session};
@@ -21,6 +23,7 @@ use serde_json::json;
 use super::Grant;
 use crate::cluster::Cluster;
 use crate::objects::Kind;
+use crate::objects::prelude::*;
 
 const LABEL: &str = "ennead/key-use";
 const CONNECT_MAX: Duration = Duration::from_secs(15);
@@ -45,19 +48,30 @@ impl Use {
         !(has_key && is_open) || now.duration_since(self.began) > CHANGE_MAX
     }
 
-    pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {
-        let name = format!("key-use.{}", self.began.as_nanosecond());
-        let metadata = json!({ "name": name, "labels": { LABEL: "true" } });
-        let data = json!({ "use": json!(self).to_string() });
+    /// Raises the alert `PlatformChanged`, as the audit log does for an operator's change. Only
+    /// logs a failure: a platform may have no metrics.
+    pub(super) fn announce(&self, app: &AppName) {
+        // With the last label, the series differs from the one that the audit log gives it later.
+        let labels = [("command", self.command.as_str()), ("who", &self.who), ("by", "key")];
+        let mut metrics = Metrics::default();
+        metrics.add("ennead_change_time_seconds", &labels, self.began.as_second());
 
+        let path = format!("/var/lib/ennead-metrics/changed-{app}.prom");
+        if let Err(error) = files::write(path.as_str().into(), metrics.to_string()) {
+            tracing::debug!(%error, "the change is not announced");
+        }
+    }
+
+    pub(super) async fn store(&self, cluster: &Cluster) -> Result<(), CommandError> {
         let run = self.ended.map_or_else(|| json!("began"), |(_, verdict)| json!(verdict));
         let line = json!({ "who": self.who, "command": self.command, "run": run });
         let logger = Command::new("logger").args(["--tag", "ennead-audit"]).stdin(line.to_string());
         // The journal only gets a copy: the record is the object below.
         let _ = LocalHost::new("this node").run(&logger).await;
 
-        let object =
-            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data });
+        let name = format!("key-use.{}", self.began.as_nanosecond());
+        let text = json!(self).to_string();
+        let object = json!(config_map(&name, (LABEL, "true"), ("use", text.as_str())));
         cluster.apply(&object).await
     }
 }
@@ -68,10 +82,11 @@ pub async fn collect(session: &Session, cluster: &Cluster) -> Result<(), Command
     let mut done = Vec::new();
     let grants = Grant::find(cluster, None).await?;
     for object in &objects {
-        let used = object.data.get("use").and_then(|text| serde_json::from_str::<Use>(text).ok());
+        let text = object.data.or_empty().get("use");
+        let used = text.and_then(|text| serde_json::from_str::<Use>(text).ok());
         if let Some(used) = used.filter(|used| used.is_over(&grants, clock::now())) {
             tell_while("copying what deploy keys did", Box::pin(record(session, &used))).await?;
-            done.push(object.metadata.name.as_str());
+            done.push(object.name());
         }
     }
 

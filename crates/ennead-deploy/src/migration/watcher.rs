@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{DIRECT_URL, migration_name};
 use ennead_components::kubernetes::variables::COPY_PREFIX;
 use ennead_host::Command;
@@ -17,7 +15,8 @@ use ennead_terminal::error::CommandError;
 
 use super::Migration;
 use crate::cluster::{Cluster, open_here};
-use crate::objects::{Kind, Workload};
+use crate::objects::prelude::*;
+use crate::objects::{Job, Kind};
 
 /// How long the deploy may take to create the job. It starts the watcher first, so that no kill
 /// leaves a job without one.
@@ -68,7 +67,7 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
     let until_ended = async {
         loop {
             match own_job().await {
-                Ok(job) if job.as_ref().is_none_or(Workload::has_ended) => return job,
+                Ok(job) if job.as_deref().is_none_or(Job::has_ended) => return job,
                 _ => pause_for(cluster.timing.retry).await,
             }
         }
@@ -79,7 +78,7 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
         () = migration.until_queries_queue_up() => {}
         job = until_ended => {
             // A statement outlives a client that was killed.
-            if job.is_some_and(|job| job.status.succeeded == 0)
+            if job.is_some_and(|job| !job.has_succeeded())
                 && let Err(error) = migration.ask(Task::EndSessions).await
             {
                 tracing::warn!(%app, "a failed migration may still have sessions: {}", error.message);
@@ -98,7 +97,10 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
 
     let marked = wait_until(MARK_MAX, PAUSE, || async {
         let is_gone = own_job().await.map_err(|error| error.message)?.is_none();
-        (is_gone || migration.mark().await).then_some(()).ok_or_else(String::new)
+        if is_gone || migration.mark().await {
+            return Ok(());
+        }
+        Err("the job is not marked yet".to_owned())
     });
     if let Err(error) = marked.await {
         tracing::warn!(%error, %app, "cannot mark the migration as cancelled");
@@ -106,11 +108,11 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
 }
 
 /// Reads the URL of a migration from its job's Secret: anybody could see a unit's arguments.
-async fn url_of(cluster: &Cluster, app: &AppName, job: &Workload) -> Option<String> {
-    let name = job.spec.template.secret()?;
-    let secrets = cluster.get(&[Kind::Secret], &format!("app={app}")).await.ok()?.secrets;
-    let data = &secrets.iter().find(|secret| secret.metadata.name == name)?.data;
+async fn url_of(cluster: &Cluster, app: &AppName, job: &Job) -> Option<String> {
+    let name = job.template().secret()?;
+    let objects = cluster.get(&[Kind::Secret], &format!("app={app}")).await.ok()?;
+    let secret = objects.secret(name)?;
 
-    let url = data.get(&format!("{COPY_PREFIX}{DIRECT_URL}")).or(data.get(DIRECT_URL))?;
-    String::from_utf8(STANDARD.decode(url).ok()?).ok()
+    let url = secret.text(&format!("{COPY_PREFIX}{DIRECT_URL}")).or(secret.text(DIRECT_URL));
+    url.map(str::to_owned)
 }

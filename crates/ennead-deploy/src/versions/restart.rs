@@ -7,6 +7,7 @@ use ennead_terminal::error::CommandError;
 
 use super::Versions;
 use crate::downtime::{Downtime, is_up};
+use crate::objects::prelude::*;
 use crate::objects::{Objects, Template};
 use crate::rollout::TEMPLATE_HASH;
 
@@ -15,7 +16,7 @@ const FAILED_STOP_MAX_S: u32 = DRAIN_S + 5;
 
 impl Versions<'_> {
     /// Starts replicas of a template, and waits until only they serve requests.
-    pub(crate) async fn restart_with(&self, template: Template) -> Result<(), CommandError> {
+    pub(crate) async fn restart_with(&self, template: &Template) -> Result<(), CommandError> {
         let (app, before) = (self.app, self.fetch().await?);
         let goes_down = before.stops_first() && is_up(&before);
         let Some(running) = before.deployments.first().filter(|_| goes_down) else {
@@ -34,7 +35,7 @@ impl Versions<'_> {
 
         let undo = async {
             self.end_failed_replica(&self.fetch().await?).await;
-            self.switch_to(running.spec.template.clone()).await?;
+            self.switch_to(running.template()).await?;
             self.settle().await
         };
         Err(match Box::pin(undo).await {
@@ -47,8 +48,8 @@ impl Versions<'_> {
     /// switch: once it is stopping, a worker may ignore a shorter grace period.
     pub(super) async fn end_failed_replica(&self, objects: &Objects) {
         let newest = objects.replica_sets.iter().find(|set| objects.is_current(set));
-        let failed = newest.filter(|set| objects.stops_first() && set.status.ready_replicas == 0);
-        let Some(hash) = failed.and_then(|set| set.metadata.labels.get(TEMPLATE_HASH)) else {
+        let failed = newest.filter(|set| objects.stops_first() && set.ready() == 0);
+        let Some(hash) = failed.and_then(|set| set.label(TEMPLATE_HASH)) else {
             return;
         };
 
@@ -65,7 +66,7 @@ impl Versions<'_> {
     pub(crate) fn did_not_return(&self, error: CommandError, cause: &CommandError) -> CommandError {
         let app = self.app;
         error
-            .hint(format!("the return to the previous version failed too: {}", cause.message))
+            .hint(format!("the rollback also failed: {}", cause.message))
             .hint(format!("{app} may be down: see `ennead app list` and `ennead logs {app}`"))
     }
 }

@@ -4,18 +4,24 @@ use std::collections::BTreeSet;
 
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{SERVED, Versions, distinct, served};
-use crate::objects::{Objects, Template, Workload};
+use crate::objects::prelude::*;
+use crate::objects::{Kind, Objects, ReplicaSet, Template};
 use crate::rollout::TEMPLATE_HASH;
 use crate::secrets::{Renewal, Secrets, Values, forget_old};
 use crate::settings::Settings;
+use crate::waves::Waves;
 
 impl Versions<'_> {
     /// Returns the version whose time of deployment or commit starts with this text.
-    fn choose<'o>(&self, objects: &'o Objects, wanted: &str) -> Result<&'o Workload, CommandError> {
-        let fits = |set: &&Workload| {
+    fn choose<'o>(
+        &self,
+        objects: &'o Objects,
+        wanted: &str,
+    ) -> Result<&'o ReplicaSet, CommandError> {
+        let fits = |set: &&ReplicaSet| {
             let commit = set.origin().commit;
             let is_commit =
                 !commit.is_empty() && (commit.starts_with(wanted) || wanted.starts_with(&commit));
@@ -34,9 +40,8 @@ impl Versions<'_> {
 
     /// Makes later rollbacks skip the current version.
     async fn mark_faulty(&self, objects: &Objects) -> Result<(), CommandError> {
-        let unset = format!("{SERVED}-");
         for set in objects.replica_sets.iter().filter(|set| has_current_version(objects, set)) {
-            self.cluster.kubectl(&["annotate", "replicaset", &set.metadata.name, &unset]).await?;
+            self.cluster.annotate(Kind::ReplicaSet, set.name(), (SERVED, None)).await?;
         }
         Ok(())
     }
@@ -51,13 +56,13 @@ impl Versions<'_> {
         self.mark_faulty(&objects).await?;
 
         // No problem with the secrets may keep the application from returning.
-        let template = &good.spec.template;
+        let template = good.template();
         let renewal = Renewal::of(cluster, app, template).await.unwrap_or_default();
-        let failed = objects.deployments.first().map(|it| settings(&it.spec.template, &[]));
+        let failed = objects.deployments.first().map(|it| settings(it.template()));
         self.end_failed_replica(&objects).await;
 
         // If nothing else differs, the new secrets have just failed.
-        if renewal.new != renewal.old && failed != Some(settings(template, &[])) {
+        if renewal.new != renewal.old && failed != Some(settings(template)) {
             say_with_time(&format!("{app}: starting the previous version with the new secrets"));
             match self.switch_and_settle(template, &renewal).await {
                 Ok(()) => return Ok(Some(renewal.new)),
@@ -66,7 +71,7 @@ impl Versions<'_> {
         }
 
         say_with_time(&format!("{app}: returning to the previous version"));
-        self.switch_to(template.clone()).await?;
+        self.switch_to(template).await?;
         self.settle().await?;
         Ok(Some(renewal.old))
     }
@@ -84,7 +89,7 @@ impl Versions<'_> {
             })?,
         };
 
-        let renewal = Renewal::of(self.cluster, app, &set.spec.template).await?;
+        let renewal = Renewal::of(self.cluster, app, set.template()).await?;
         self.permit(&objects, set, &renewal)?;
         if version.is_none() {
             self.mark_faulty(&objects).await?;
@@ -92,7 +97,7 @@ impl Versions<'_> {
         if let Ok(today) = Settings::load(self.cluster, app).await {
             self.cluster.limit_finishing(&today.app).await;
         }
-        self.switch_and_settle(&set.spec.template, &renewal).await
+        self.switch_and_settle(set.template(), &renewal).await
     }
 
     async fn switch_and_settle(
@@ -100,9 +105,9 @@ impl Versions<'_> {
         template: &Template,
         renewal: &Renewal,
     ) -> Result<(), CommandError> {
-        let mut template = template.clone();
+        let mut template = Box::new(template.clone());
         renewal.apply(self.cluster, self.app, &mut template).await?;
-        Box::pin(self.restart_with(template)).await?;
+        Box::pin(self.restart_with(&template)).await?;
 
         if renewal.new != renewal.old
             && let Ok(today) = Settings::load(self.cluster, self.app).await
@@ -116,7 +121,7 @@ impl Versions<'_> {
     fn permit(
         &self,
         objects: &Objects,
-        set: &Workload,
+        set: &ReplicaSet,
         renewal: &Renewal,
     ) -> Result<(), CommandError> {
         let app = self.app;
@@ -130,9 +135,8 @@ impl Versions<'_> {
             )));
         }
 
-        let images = ["/containers/0/image", "/initContainers/0/image"];
-        let current = objects.deployments.first().map(|it| settings(&it.spec.template, &images));
-        let is_same = current == Some(settings(&set.spec.template, &images));
+        let current = objects.deployments.first().map(|it| settings(&without_image(it.template())));
+        let is_same = current == Some(settings(&without_image(set.template())));
         if !self.keeps_settings || is_same && !renewal.differs_from_today {
             return Ok(());
         }
@@ -143,31 +147,50 @@ impl Versions<'_> {
             .hint("deploy its commit again, or ask an operator to roll back"))
     }
 
-    pub(super) async fn switch_to(&self, mut template: Template) -> Result<(), CommandError> {
-        template.metadata.labels.remove(TEMPLATE_HASH);
-        let patch = json!([{ "op": "replace", "path": "/spec/template", "value": template }]);
-        self.cluster.patch(&format!("deployment/{}", self.app), &patch).await
+    pub(super) async fn switch_to(&self, template: &Template) -> Result<(), CommandError> {
+        let mut template = Box::new(template.clone());
+        template.remove_label(TEMPLATE_HASH);
+        let mut patch =
+            vec![json!({ "op": "replace", "path": "/spec/template", "value": template })];
+
+        // The workers may have less room than at the last deploy.
+        let kinds = [Kind::Deployment, Kind::Secret];
+        let objects = self.cluster.get(&kinds, &format!("app={}", self.app)).await?;
+        if let Some(settings) =
+            Settings::find(&objects, self.app).filter(|_| !objects.stops_first())
+        {
+            let surge = Waves::of(self.cluster, &[&settings]).await.surge();
+            patch.push(json!({ "op": "replace", "path": Waves::PATH, "value": surge }));
+        }
+        self.cluster.patch(Kind::Deployment, self.app.as_str(), &patch.into()).await
     }
 }
 
-fn has_current_version(objects: &Objects, set: &Workload) -> bool {
+fn has_current_version(objects: &Objects, set: &ReplicaSet) -> bool {
     let current = objects.deployments.first().and_then(Workload::version);
     objects.is_current(set) || current.is_some() && set.version() == current
 }
 
 /// Returns the version that served requests last, except for the current one.
-fn last_good(objects: &Objects) -> Option<&Workload> {
+fn last_good(objects: &Objects) -> Option<&ReplicaSet> {
     let others = objects.replica_sets.iter().filter(|set| !has_current_version(objects, set));
     others.filter(|set| served(set).is_some()).max_by_key(|&set| served(set))
 }
 
-/// Returns a template for a comparison: without its Secret, and without the `ignored` parts.
-fn settings(template: &Template, ignored: &[&str]) -> serde_json::Value {
+/// Returns a template for a comparison: without its Secret and its annotations.
+fn settings(template: &Template) -> Value {
     let mut template = template.clone();
-    template.metadata.labels.remove(TEMPLATE_HASH);
+    template.remove_label(TEMPLATE_HASH);
     template.set_secret("");
-    for part in ignored {
-        template.spec.pointer_mut(part).map(serde_json::Value::take);
+    json!([template.metadata.or_empty().labels, template.spec])
+}
+
+fn without_image(template: &Template) -> Template {
+    let mut template = template.clone();
+    let pod = template.spec.get_or_insert_default();
+    let filler = pod.init_containers.iter_mut().flatten().take(1);
+    for container in pod.containers.iter_mut().take(1).chain(filler) {
+        container.image = None;
     }
-    json!([template.metadata.labels, template.spec])
+    template
 }

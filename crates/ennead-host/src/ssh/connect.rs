@@ -258,6 +258,10 @@ pub async fn open_shell(
     key: &Identity,
     argv: &[String],
 ) -> Result<i32, HostError> {
+    // A person has typed the arguments, which may be secret.
+    let program = crate::Command::new(argv.first().map_or("a shell", String::as_str));
+    let _timed = super::timing::Timed::begin(&target.name, &program);
+
     let directory = control_directory();
     drop(session(&directory, target, key).await?);
     let control = control_path(&directory, target, key);

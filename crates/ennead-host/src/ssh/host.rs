@@ -14,6 +14,7 @@ use tokio::sync::Mutex;
 
 use super::connect::{self, Identity, SshTarget};
 use super::quote;
+use super::timing::Timed;
 use crate::causes::with_causes;
 use crate::command::{Command, Output};
 use crate::host::{FileFacts, FileWrite, Host, HostError};
@@ -52,6 +53,7 @@ struct Login {
 #[derive(Debug)]
 pub struct Conversation {
     child: Child<Arc<Session>>,
+    timed: Option<Timed>,
     /// Its standard input.
     pub stdin: Option<ChildStdin>,
     /// Its standard output.
@@ -97,6 +99,11 @@ impl<Local: Into<Socket<'static>>> Forward<Local> {
 }
 
 impl Conversation {
+    /// Logs the time until now as the program's, because nobody waits for the rest of its life.
+    pub fn has_answered(&mut self) {
+        self.timed = None;
+    }
+
     /// Closes the program's input if it is still open, waits until the program ends and returns its
     /// exit status; 255 if a signal killed it or the connection broke.
     pub async fn wait(mut self) -> i32 {
@@ -157,7 +164,8 @@ impl SshHost {
     /// Starts a program and returns its standard streams. The command's deadline is ignored.
     pub async fn spawn(&self, command: &Command) -> Result<Conversation, HostError> {
         let line = format!("exec {}", quote::bare_line(command));
-        self.start(&line).await
+        let timed = Some(Timed::begin(&self.name, command));
+        Ok(Conversation { timed, ..self.start(&line).await? })
     }
 
     /// sshd allows ten sessions on a connection (`MaxSessions`), which all programs of this user
@@ -191,7 +199,7 @@ impl SshHost {
 
         let (stdin, stdout) = (child.stdin().take(), child.stdout().take());
         let stderr = child.stderr().take();
-        Ok(Conversation { child, stdin, stdout, stderr })
+        Ok(Conversation { child, timed: None, stdin, stdout, stderr })
     }
 
     /// Forwards a free port on this machine to an address that the remote machine can reach. Uses
@@ -238,7 +246,7 @@ impl SshHost {
         command: &Command,
         input: &[u8],
     ) -> Result<Output, HostError> {
-        let pipes = Streams::default();
+        let (pipes, _timed) = (Streams::default(), Timed::begin(&self.name, command));
         let exchange = self.exchange(quote::line(command), input, &pipes);
         pipes.in_time(&self.name, command, exchange).await?
     }
@@ -249,7 +257,7 @@ impl SshHost {
         input: &[u8],
         pipes: &Streams,
     ) -> Result<Output, HostError> {
-        let Conversation { child, stdin, stdout, stderr } = self.start(&line).await?;
+        let Conversation { child, stdin, stdout, stderr, .. } = self.start(&line).await?;
         let master = self.master();
         let (mut out, mut err) = (Vec::new(), Vec::new());
         tokio::join!(

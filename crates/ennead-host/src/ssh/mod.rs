@@ -12,6 +12,7 @@
 mod connect;
 mod host;
 mod quote;
+mod timing;
 
 pub use connect::{Identity, PERSIST_SECONDS, SshTarget, close, control_directory, open_shell};
 pub use host::{Conversation, Forward, SshHost};

@@ -7,15 +7,14 @@
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
-use ennead_components::kubernetes::API_PORT;
+use ennead_components::kubernetes::client::{ApiError, Client};
+use ennead_components::kubernetes::objects::{Kind, List, Objects};
 use ennead_host::{Command, files};
-use serde_json::Value;
+use reqwest::Method;
 use tokio::sync::watch::{self, Receiver, Sender};
 
 use super::rules::{self, Services};
 use super::{CLOSE, State, States, are_well, execute, wait_for_change};
-use crate::guard::etcd::TlsFiles;
-use crate::problem::chain;
 
 /// Where containerd keeps the pods' network namespaces.
 const NAMESPACES: &str = "/run/netns";
@@ -48,17 +47,16 @@ async fn follow(login: &[Utf8PathBuf; 2], mut changes: Receiver<States>, to: &Se
     }
 }
 
-async fn list(login: &[Utf8PathBuf; 2]) -> Result<Services, String> {
-    let http = TlsFiles::of_login(login)?.http(ANSWER_MAX)?;
+async fn list(login: &[Utf8PathBuf; 2]) -> Result<Services, ApiError> {
+    let client = Client::of_worker(login, ANSWER_MAX)?;
 
-    let get = |path: &str| {
-        // With this version, the API server answers from its memory.
-        let request = http.get(format!("https://127.0.0.1:{API_PORT}/{path}?resourceVersion=0"));
-        async move { request.send().await?.error_for_status()?.json::<Value>().await }
-    };
-    let both =
-        tokio::try_join!(get("api/v1/services"), get("apis/discovery.k8s.io/v1/endpointslices"));
-    let (services, slices) = both.map_err(|error| chain(&error))?;
+    // With this version, the API server answers from its memory.
+    let query = [("resourceVersion", "0")];
+    let get = |path: &'static str| client.send::<List>(Method::GET, path, &query, None);
+    let (services, slices) =
+        tokio::try_join!(get("/api/v1/services"), get("/apis/discovery.k8s.io/v1/endpointslices"))?;
+    let services = Objects::of_kind(Kind::Service, &services.items).services;
+    let slices = Objects::of_kind(Kind::EndpointSlice, &slices.items).endpoint_slices;
     Ok(rules::services(&services, &slices))
 }
 

@@ -4,43 +4,38 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use ennead_components::bypass::TABLE;
-use serde_json::Value;
+use ennead_components::kubernetes::objects::prelude::*;
+use ennead_components::kubernetes::objects::{EndpointSlice, Service};
 
 use super::{State, States, silent};
 
 /// The ready replicas behind each TCP port of a service.
 pub(super) type Services = BTreeMap<SocketAddrV4, BTreeSet<SocketAddrV4>>;
 
-fn each(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-fn socket(address: &Value, port: &Value) -> Option<SocketAddrV4> {
-    format!("{}:{}", address.as_str()?, port["port"]).parse().ok()
+fn socket(address: &str, port: i32) -> Option<SocketAddrV4> {
+    Some(SocketAddrV4::new(address.parse().ok()?, port.try_into().ok()?))
 }
 
 /// Reads Kubernetes' lists of services and of their endpoints.
-pub(super) fn services(services: &Value, slices: &Value) -> Services {
-    // A port without a name has an empty one in a slice.
-    let name = |port: &Value| port["name"].as_str().unwrap_or_default().to_owned();
+pub(super) fn services(services: &[Service], slices: &[EndpointSlice]) -> Services {
     let mut found = Services::new();
-
-    for slice in each(&slices["items"]) {
-        let about = &slice["metadata"];
-        let owner = each(&services["items"]).find(|it| {
-            it["metadata"]["namespace"] == about["namespace"]
-                && it["metadata"]["name"] == about["labels"]["kubernetes.io/service-name"]
+    for slice in slices {
+        let name = slice.label("kubernetes.io/service-name");
+        let owner = services.iter().find(|it| {
+            it.metadata.namespace == slice.metadata.namespace && Some(it.name()) == name
         });
-        let Some(spec) = owner.map(|it| &it["spec"]) else { continue };
+        let Some(spec) = owner.and_then(|it| it.spec.as_ref()) else { continue };
 
-        for port in each(&slice["ports"]).filter(|it| it["protocol"] == "TCP") {
-            let outer = each(&spec["ports"]).find(|it| name(it) == name(port));
-            let Some(service) = outer.and_then(|it| socket(&spec["clusterIP"], it)) else {
-                continue;
-            };
-            let ready = each(&slice["endpoints"])
-                .filter(|it| it["conditions"]["ready"].as_bool().unwrap_or(true));
-            let replicas = ready.filter_map(|it| socket(&it["addresses"][0], port));
+        for port in slice.ports.iter().flatten().filter(|it| it.protocol.or_empty() == "TCP") {
+            // Without a name, the service leaves it out, but the slice has an empty one.
+            let outer =
+                spec.ports.iter().flatten().find(|it| it.name.or_empty() == port.name.or_empty());
+            let service = outer.and_then(|it| socket(spec.cluster_ip.or_empty(), it.port));
+            let Some(service) = service else { continue };
+            let endpoints = slice.endpoints.iter().flatten();
+            let ready = endpoints
+                .filter(|it| it.conditions.as_ref().and_then(|it| it.ready).unwrap_or(true));
+            let replicas = ready.filter_map(|it| socket(it.addresses.first()?, port.port?));
             found.entry(service).or_default().extend(replicas);
         }
     }
@@ -116,6 +111,7 @@ pub(super) fn hanging(line: &str, states: &States, detours: &Services) -> Option
 #[cfg(test)]
 mod tests {
     use ennead_components::bypass::Worker;
+    use ennead_components::kubernetes::objects::{Kind, Objects};
     use ennead_model::fleet::Prefix;
     use serde_json::json;
 
@@ -139,14 +135,18 @@ mod tests {
         let endpoints = ["1.2", "2.2", "2.9", "3.2"].map(|end| {
             json!({ "addresses": [format!("100.64.{end}")], "conditions": { "ready": end != "2.9" } })
         });
-        let list = json!({ "items": [{
+        let service = json!({
             "metadata": { "name": "shop" },
             "spec": { "clusterIP": "100.127.0.5", "ports": [{ "port": 80 }] },
-        }] });
-        let slices = json!({ "items": [{
-            "metadata": { "labels": { "kubernetes.io/service-name": "shop" } },
-            "ports": [{ "name": "", "port": 8000, "protocol": "TCP" }], "endpoints": endpoints,
-        }] });
+        });
+        let list = Objects::of_kind(Kind::Service, &[service]).services;
+        let metadata = json!({ "labels": { "kubernetes.io/service-name": "shop" } });
+        let ports = json!([{ "name": "", "port": 8000, "protocol": "TCP" }]);
+        let slices = [
+            json!({ "metadata": metadata, "ports": ports, "endpoints": endpoints }),
+            json!({ "metadata": metadata, "ports": null, "endpoints": null }),
+        ];
+        let slices = Objects::of_kind(Kind::EndpointSlice, &slices).endpoint_slices;
 
         for (of, expected) in [
             ([Well, Well, Well], "{}"),

@@ -28,6 +28,8 @@ pub(super) async fn restore(
     })?;
     let stand_in = ask(&Request::stand_in(database.clone(), Some(owner))).await?;
     let role = acting(stand_in, client.order.wanted.is_superuser)?;
+    // The table may be the one in which a migration tool keeps its version.
+    ask(&Request::forget_migrations(Some(database.clone()))).await?;
 
     client.log.begin(format!("copying {table} into {database} on {}", client.node()));
     let (room, Table { schema, name }) = (client.room().await, table.clone());

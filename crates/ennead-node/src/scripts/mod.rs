@@ -14,15 +14,18 @@ use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::kubernetes::{API_PORT, shell};
+use ennead_components::kubernetes::client::Client;
+use ennead_components::kubernetes::objects::prelude::*;
+use ennead_components::kubernetes::objects::{Kind, Objects, Pod};
+use ennead_components::kubernetes::shell;
 use ennead_components::scripts::{PATH_ANNOTATION, PORT, SETTINGS_PATH, STORE_PATH, Settings};
 use ennead_host::clock::pause_for;
 use ennead_model::AppName;
+use reqwest::Method;
 use serde_json::Value;
 use tokio::net::TcpSocket;
 
 use crate::disks::read_json;
-use crate::guard::etcd::TlsFiles;
 use crate::problem::chain;
 use store::Store;
 
@@ -48,23 +51,22 @@ struct Replica {
 }
 
 impl Replica {
-    fn of(pod: &Value) -> Option<Self> {
-        let (about, status) = (&pod["metadata"], &pod["status"]);
-        let container = &status["containerStatuses"][0];
-        let id = container["containerID"].as_str()?.strip_prefix("containerd://")?;
-        let version = about["labels"]["pod-template-hash"].as_str()?;
+    fn of(pod: &Pod) -> Option<Self> {
+        let container = pod.statuses().first()?;
+        let id = container.container_id.or_empty().strip_prefix("containerd://")?;
+        let version = pod.label("pod-template-hash")?;
         if !is_word(id) || !is_word(version) {
             return None;
         }
 
-        let (port, host) = shell::target(&pod["spec"]["containers"][0])?;
+        let (port, host) = shell::target(pod.probe())?;
         Some(Self {
-            app: about["labels"]["app"].as_str()?.parse().ok()?,
+            app: pod.app()?.parse().ok()?,
             version: version.to_owned(),
-            is_ready: container["ready"].as_bool()?,
-            address: SocketAddrV4::new(status["podIP"].as_str()?.parse().ok()?, port),
+            is_ready: container.ready,
+            address: SocketAddrV4::new(pod.status.or_empty().pod_ip.or_empty().parse().ok()?, port),
             host: host.to_owned(),
-            base: about["annotations"][PATH_ANNOTATION].as_str().unwrap_or_default().to_owned(),
+            base: pod.annotation(PATH_ANNOTATION).unwrap_or_default().to_owned(),
             files: Utf8Path::new(CONTAINERS).join(id).join("rootfs"),
         })
     }
@@ -109,14 +111,14 @@ type Attempts = BTreeMap<Utf8PathBuf, u8>;
 
 /// Follows this worker's pods for a while. It learns of a ready one when kube-proxy does.
 async fn watch(settings: &Settings, store: &Store, attempts: &mut Attempts) -> Result<(), String> {
-    let http = TlsFiles::of_login(&settings.login)?.http(Duration::from_secs(WATCH_S + 10))?;
-    let url = format!(
-        "https://127.0.0.1:{API_PORT}/api/v1/namespaces/default/pods?watch=true&resourceVersion=0\
+    let client = Client::of_worker(&settings.login, Duration::from_secs(WATCH_S + 10));
+    let client = client.map_err(|it| chain(&it))?;
+    let path = format!(
+        "/api/v1/namespaces/default/pods?watch=true&resourceVersion=0\
          &timeoutSeconds={WATCH_S}&labelSelector=app&fieldSelector=spec.nodeName%3D{}",
         settings.node
     );
-    let response = http.get(url).send().await.and_then(reqwest::Response::error_for_status);
-    let mut response = response.map_err(|it| chain(&it))?;
+    let mut response = client.open(Method::GET, &path, &[], None).await.map_err(|it| chain(&it))?;
 
     let mut unread: Vec<u8> = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(|it| chain(&it))? {
@@ -127,7 +129,8 @@ async fn watch(settings: &Settings, store: &Store, attempts: &mut Attempts) -> R
             if event["type"] == "ERROR" {
                 return Err(event["object"]["message"].to_string());
             }
-            if let Some(replica) = Replica::of(&event["object"]) {
+            let pods = Objects::of_kind(Kind::Pod, std::slice::from_ref(&event["object"])).pods;
+            if let Some(replica) = pods.first().and_then(Replica::of) {
                 notice(store, replica, attempts).await;
             }
         }

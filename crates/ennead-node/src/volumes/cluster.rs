@@ -4,52 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use camino::Utf8Path;
+use ennead_components::kubernetes::client::Client;
+use ennead_components::kubernetes::objects::prelude::*;
+use ennead_components::kubernetes::objects::{Kind, List, Objects};
 use ennead_components::kubernetes::pod_volumes::{LABEL_PREFIX, label};
-use ennead_components::leaf::CA_PATH;
 use ennead_components::volumes::Settings;
-use ennead_host::files;
 use ennead_model::VolumeName;
 use reqwest::Method;
-use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 
-use crate::guard::etcd::TlsFiles;
-use crate::problem::chain;
-
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 const PODS: &str = "/api/v1/namespaces/default/pods";
-
-type Labels = BTreeMap<String, String>;
-
-#[derive(Deserialize)]
-struct Object {
-    metadata: Metadata,
-    #[serde(default)]
-    spec: Spec,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Metadata {
-    name: String,
-    #[serde(default)]
-    labels: Labels,
-    deletion_timestamp: Option<jiff::Timestamp>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Spec {
-    #[serde(default)]
-    node_selector: Labels,
-}
-
-#[derive(Deserialize)]
-struct List {
-    items: Vec<Object>,
-}
 
 /// A pod on this worker that has not ended.
 pub(super) struct Pod {
@@ -71,8 +37,9 @@ impl<'a> Cluster<'a> {
 
     /// Returns the volumes for which the worker gets pods.
     pub(super) async fn labelled(&self) -> Result<BTreeSet<VolumeName>, String> {
-        let node: Object = self.send(Method::GET, &self.node_path(), None).await?;
-        Ok(volumes_in(&node.metadata.labels))
+        let node: Value = self.send(Method::GET, &self.node_path(), None).await?;
+        let nodes = Objects::of_kind(Kind::Node, &[node]).nodes;
+        Ok(nodes.iter().flat_map(|node| volumes_in(node.metadata.labels.or_empty())).collect())
     }
 
     /// Makes the worker get the pods of exactly these volumes.
@@ -87,7 +54,7 @@ impl<'a> Cluster<'a> {
 
         if !labels.is_empty() {
             let patch = json!({ "metadata": { "labels": labels } });
-            self.send::<IgnoredAny>(Method::PATCH, &self.node_path(), Some(patch)).await?;
+            self.send::<IgnoredAny>(Method::PATCH, &self.node_path(), Some(&patch)).await?;
         }
         Ok(())
     }
@@ -98,10 +65,11 @@ impl<'a> Cluster<'a> {
         let list: List =
             self.send(Method::GET, &format!("{PODS}?fieldSelector={selector}"), None).await?;
 
-        let pods = list.items.into_iter().map(|Object { metadata, spec }| Pod {
-            name: metadata.name,
-            volumes: volumes_in(&spec.node_selector),
-            ends: metadata.deletion_timestamp,
+        let pods = Objects::of_kind(Kind::Pod, &list.items).pods;
+        let pods = pods.iter().map(|pod| Pod {
+            name: pod.name().to_owned(),
+            volumes: volumes_in(pod.spec.or_empty().node_selector.or_empty()),
+            ends: pod.ends(),
         });
         Ok(pods.collect())
     }
@@ -120,30 +88,17 @@ impl<'a> Cluster<'a> {
         &self,
         method: Method,
         path: &str,
-        patch: Option<Value>,
+        patch: Option<&Value>,
     ) -> Result<T, String> {
         // The files are read each time, because requests are rare and certificates are renewed
         // while the daemon runs.
-        let read = |path: &Utf8Path| {
-            let content = files::read(path).map_err(|error| chain(&error))?;
-            content.ok_or_else(|| format!("{path} is missing"))
-        };
-        let [cert, key] = &self.settings.login;
-        let tls = TlsFiles { ca: read(CA_PATH.into())?, cert: read(cert)?, key: read(key)? };
-
-        let mut request =
-            tls.http(ANSWER_MAX)?.request(method, format!("{}{path}", self.settings.api));
-        if let Some(patch) = patch {
-            request = request
-                .header("Content-Type", "application/merge-patch+json")
-                .body(patch.to_string());
-        }
-
-        let answer = async { request.send().await?.error_for_status()?.json().await };
-        answer.await.map_err(|error| format!("Kubernetes does not answer: {}", chain(&error)))
+        let client = Client::of_worker(&self.settings.login, ANSWER_MAX);
+        let client = client.map_err(|error| error.to_string())?;
+        let answer = client.send(method, path, &[], patch).await;
+        answer.map_err(|error| format!("Kubernetes does not answer: {error}"))
     }
 }
 
-fn volumes_in(labels: &Labels) -> BTreeSet<VolumeName> {
+fn volumes_in(labels: &BTreeMap<String, String>) -> BTreeSet<VolumeName> {
     labels.keys().filter_map(|label| label.strip_prefix(LABEL_PREFIX)?.parse().ok()).collect()
 }

@@ -62,7 +62,7 @@ use std::collections::BTreeSet;
 
 use ennead_components::{Component, Context, Options};
 use ennead_model::plan::PLAN_FORMAT_VERSION;
-use ennead_model::{Fingerprints, Fleet, Inventory, NodeName, Plan};
+use ennead_model::{Fingerprints, Fleet, Inventory, NodeName, NodeOrder, Plan};
 
 use nodes::Standing;
 
@@ -176,6 +176,13 @@ pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
         }
     }
     upgrade::labels_first(input, next)
+}
+
+/// Returns the orders that instances of these components need, in no particular sequence. The
+/// inventory need not have other components.
+pub fn needed_orders(input: &PlanInput<'_>, components: &[&'static Component]) -> Vec<NodeOrder> {
+    let part = nodes::plan_nodes(input, &input.context(), components, &BTreeSet::new());
+    part.needs.into_iter().map(|need| need.order).collect()
 }
 
 /// Like [`plan`], but with another list of components. Each must come after those that it depends

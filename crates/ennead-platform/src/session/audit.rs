@@ -1,6 +1,7 @@
 //! Writes a run's records to the audit log: one before the first change, one for each further plan,
 //! and one at the end.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_audit::{
@@ -15,6 +16,7 @@ use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use ennead_terminal::units::minute;
 use ennead_vault::VaultFiles;
+use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
 use super::{Purpose, Session};
@@ -31,6 +33,8 @@ pub struct AuditRun<'a> {
     recorder: Recorder,
     command: String,
     begun: Digest,
+    /// The node whose journal has its beginning.
+    witness: Option<NodeName>,
 }
 
 impl Session {
@@ -67,8 +71,10 @@ impl Session {
         begun.notes.iter().for_each(|note| ui::say(format!("audit: {note}")));
 
         let hash = begun.hash.unwrap_or_else(|| Digest(String::new()));
-        let run = AuditRun { session: self, recorder, command: command.to_owned(), begun: hash };
-        run.journal(&begun.copied, json!({ "run": "began" })).await;
+        let (command, witness) = (command.to_owned(), begun.copied.into_iter().next());
+        let run = AuditRun { session: self, recorder, command, begun: hash, witness };
+        // The change need not wait for this.
+        tokio::spawn(run.journal(json!({ "run": "began" })));
         Ok(run)
     }
 
@@ -89,7 +95,8 @@ impl Session {
             return Ok(None);
         }
         let (recorder, command) = (self.recorder()?, command.to_owned());
-        Ok(Some(AuditRun { session: self, recorder, command, begun: hash.clone() }))
+        let (begun, witness) = (hash.clone(), recorder.keepers.first().cloned());
+        Ok(Some(AuditRun { session: self, recorder, command, begun, witness }))
     }
 
     /// Runs a change of `steps` parts between two records of the audit log.
@@ -249,31 +256,41 @@ impl AuditRun<'_> {
         let keepers: &[NodeName] = if nodes { &self.recorder.keepers } else { &[] };
         let event = |_| Event::Ended { run: self.begun.clone(), tally };
         let pool = self.session.pool.as_ref();
-        let written = self.recorder.record(pool, keepers, clock::now(), event).await;
+        let (run, changed, failed) = (tally.verdict, tally.changed, tally.failed);
+        let end = json!({ "run": run, "changed": changed, "failed": failed });
+        let journal = async {
+            if nodes {
+                self.journal(end).await;
+            }
+        };
+
+        let write = self.recorder.record(pool, keepers, clock::now(), event);
+        let (written, ()) = tokio::join!(write, journal);
         let written = written.map_err(|error| {
             let what = format!("the run ended, but its result is not in the audit log: {error}");
             CommandError::new(Exit::Internal, what).hint("see `ennead audit verify`")
         })?;
 
         written.notes.iter().for_each(|note| ui::say(format!("audit: {note}")));
-        let (run, changed, failed) = (tally.verdict, tally.changed, tally.failed);
-        let end = json!({ "run": run, "changed": changed, "failed": failed });
-        self.journal(&written.copied, end).await;
         Ok(())
     }
 
     /// Writes to the systemd journal of a node, so that `ennead logs` finds the change. The audit
     /// log does not depend on this.
-    async fn journal(&self, nodes: &[NodeName], mut what: Value) {
-        let Some(node) = nodes.first() else { return };
+    fn journal(&self, mut what: Value) -> BoxFuture<'static, ()> {
         what["who"] = self.recorder.who.name.as_str().into();
         what["command"] = self.command.as_str().into();
         let write = Command::new("logger").args(["--tag", "ennead-audit"]);
         let write = write.stdin(what.to_string()).deadline(JOURNAL_MAX);
-        // Boxed, because the future is large and part of every command that changes something.
-        if let Err(error) = Box::pin(self.session.pool.run(node, &write)).await {
-            tracing::debug!(%node, %error, "could not write the change to the journal");
-        }
+
+        let (pool, node) = (Arc::clone(&self.session.pool), self.witness.clone());
+        Box::pin(async move {
+            if let Some(node) = node
+                && let Err(error) = pool.run(&node, &write).await
+            {
+                tracing::debug!(%node, %error, "could not write the change to the journal");
+            }
+        })
     }
 }
 

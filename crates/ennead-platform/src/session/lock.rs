@@ -123,23 +123,28 @@ impl Session {
         let here = lock_here(&path, &holder, who)?;
 
         let nodes = nodes_to_lock(&self.spec.fleet, &self.observe_cloud().await?.cloud);
-        // Connect in parallel, because a node that does not answer takes long.
-        let hosts = join_all(nodes.iter().map(|node| self.pool.host(node))).await;
         let arguments = [home::LOCK_PATH, home::HOLDER_PATH, who, home::STAY_PATH];
         let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(arguments);
 
+        // Two operators who begin at the same moment may both be refused, but never both admitted.
+        let answers = join_all(nodes.iter().map(|node| self.hold(node, &hold))).await;
         let mut on_nodes = Vec::new();
-        for host in hosts.into_iter().flatten() {
-            let Ok(mut child) = host.spawn(&hold).await else { continue };
-            let mut output = [0; 512];
-            let Some(stdout) = child.stdout.as_mut() else { continue };
-            let Ok(length @ 1..) = stdout.read(&mut output).await else { continue };
-            match &*String::from_utf8_lossy(&output[..length]) {
-                HELD => on_nodes.push(child),
-                holder => return Err(NotTaken::HeldBy(holder.trim_end().to_owned())),
+        for (child, answer) in answers.into_iter().flatten() {
+            if answer != HELD {
+                return Err(NotTaken::HeldBy(answer.trim_end().to_owned()));
             }
+            on_nodes.push(child);
         }
         Ok(ChangeLock { _here: here, _on_nodes: on_nodes })
+    }
+
+    /// Starts [`HOLD`] on a node, and returns its first output; `None` if the node does not answer.
+    async fn hold(&self, node: &NodeName, hold: &Command) -> Option<(Conversation, String)> {
+        let mut child = self.pool.host(node).await.ok()?.spawn(hold).await.ok()?;
+        let mut output = [0; 512];
+        let Ok(length @ 1..) = child.stdout.as_mut()?.read(&mut output).await else { return None };
+        child.has_answered();
+        Some((child, String::from_utf8_lossy(&output[..length]).into_owned()))
     }
 }
 

@@ -136,12 +136,12 @@ impl Session {
     }
 
     async fn open_with(global: &Global, purpose: Purpose) -> Result<Self, CommandError> {
-        let mut checked = check_spec_live(global).await?;
-        // These install no alert rules, so an application's mistake need not stop them.
-        if matches!(purpose, Purpose::Look | Purpose::Delete) {
-            checked.findings.retain(|finding| finding.code != crate::app_rules::CODE);
-        }
-        let (mut spec, spec_sha256) = checked.accepted()?;
+        let checked = check_spec_live(global).await?;
+        let (mut spec, spec_sha256) = if global.needs_alert_rules {
+            checked.accepted_with_rules()
+        } else {
+            checked.accepted()
+        }?;
 
         let people = People::load(&People::beside(&global.spec));
         let people = people

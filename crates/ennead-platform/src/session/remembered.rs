@@ -2,18 +2,22 @@
 //! response. With it, commands work while the cloud's API is down, and errors can tell where the
 //! secrets are.
 
+use std::net::Ipv4Addr;
+
 use camino::Utf8PathBuf;
 use ennead_hcloud::{Client, CloudError};
 use ennead_host::files;
 use ennead_host::store;
 use ennead_host::{clock, environment};
-use ennead_model::{CloudInventory, NodeName, ServerFacts};
+use ennead_model::{CloudInventory, Inventory, NodeName, ServerFacts};
 use ennead_planner::plan::objects::{is_ours, ssh_key_name};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
+use futures::future::maybe_done;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use super::Session;
 use crate::{Global, paths};
 
 /// How long cached addresses are used. If a server's address changes earlier, the connection fails,
@@ -68,6 +72,40 @@ impl Remembered {
             tracing::warn!(%error, "cannot cache the platform's addresses");
         }
     }
+}
+
+impl Session {
+    /// Observes the cloud, and at the same time the nodes at their last known addresses. Asks the
+    /// nodes again if the cloud has other servers now. Works while the cloud's API is down.
+    pub async fn observe_at_once(&self) -> Result<Inventory, CommandError> {
+        let vault = self.operator_vault.path().canonicalize_utf8().ok();
+        let last = Remembered::load(&self.global, &self.spec);
+        let Some(last) = last.filter(|last| Some(&last.vault) == vault.as_ref()) else {
+            return Ok(self.ask_nodes(self.observe_cloud_or_remember().await?).await);
+        };
+
+        let expected = servers(&last.cloud);
+        let mut early = Box::pin(maybe_done(self.ask_nodes(self.learn(last.cloud))));
+        let mut cloud = Box::pin(self.observe_cloud_or_remember());
+        let mut inventory = tokio::select! {
+            inventory = &mut cloud => inventory?,
+            () = &mut early => cloud.await?,
+        };
+        if servers(&inventory.cloud) != expected {
+            drop(early);
+            return Ok(self.ask_nodes(inventory).await);
+        }
+
+        early.as_mut().await;
+        inventory.nodes = early.as_mut().take_output().map(|it| it.nodes).unwrap_or_default();
+        Ok(inventory)
+    }
+}
+
+/// Returns what decides which nodes are asked, and where.
+fn servers(cloud: &CloudInventory) -> Vec<(String, Option<Ipv4Addr>, String)> {
+    let servers = cloud.servers.iter();
+    servers.map(|(name, it)| (name.clone(), it.public_ip, it.status.clone())).collect()
 }
 
 /// Returns the error for a platform that exists in the cloud, but whose secrets are not in `vault`.

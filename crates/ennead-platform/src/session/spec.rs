@@ -65,7 +65,13 @@ impl Checked {
     }
 
     /// Returns the spec and its digest. If it has errors, prints them and fails.
-    pub fn accepted(self) -> Result<(Spec, String), CommandError> {
+    pub fn accepted(mut self) -> Result<(Spec, String), CommandError> {
+        self.findings.retain(|finding| finding.code != app_rules::CODE);
+        self.accepted_with_rules()
+    }
+
+    /// Like [`Self::accepted`], but also fails if an application's alert rules are wrong.
+    pub(crate) fn accepted_with_rules(self) -> Result<(Spec, String), CommandError> {
         let refused = self.has_errors();
         match self.spec {
             Some(spec) if !refused => Ok((spec, self.sha256)),
@@ -206,6 +212,7 @@ mod tests {
             verbose: 0,
             build,
             version_rule: crate::VersionRule::Same,
+            needs_alert_rules: false,
         };
         let mut cloud = spec("").cloud;
 

@@ -91,6 +91,10 @@ pub(crate) enum AgentCommand {
     },
     /// Try the ports on standard input and print the results
     Reach,
+    /// Compare the versions on standard input with the platform
+    Survey,
+    /// Deploy or roll back, as standard input orders
+    RollOut,
     /// Manage the database of a migration, as requested on standard input
     Migration,
     /// Apply the migration of a Supabase project on standard input, in the sandbox of its owner

@@ -1,7 +1,7 @@
 //! The command line of `ennead alerts`.
 
 use clap::{Args, Subcommand};
-use ennead_platform::alerts::parse_duration;
+use ennead_platform::app_rules::parse_duration;
 use jiff::SignedDuration;
 
 /// The longest silence. After that, a forgotten problem is heard of again.

@@ -5,6 +5,7 @@ use std::str::FromStr;
 use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
 use ennead_deploy::one_off::Run;
+use ennead_deploy::plan::Options;
 use ennead_model::{AppName, PersonName};
 
 /// Arguments of `deploy`.
@@ -16,6 +17,9 @@ pub(crate) struct DeployArgs {
     /// Remove applications that still run but are no longer in the spec
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Run migrations even if the databases have had them
+    #[arg(long)]
+    pub(crate) migrate: bool,
     /// Do not test whether the applications' keys open the bucket with the backups
     #[arg(long)]
     pub(crate) allow_open_backups: bool,
@@ -25,6 +29,13 @@ pub(crate) struct DeployArgs {
     /// Only build the images on this machine, for a later deploy. Needs no running platform
     #[arg(long, conflicts_with = "prune")]
     pub(crate) build_only: bool,
+}
+
+impl DeployArgs {
+    pub(crate) fn options(&self) -> Options<'_> {
+        let Self { prune, allow_open_backups, migrate, dry_run, .. } = *self;
+        Options { apps: &self.apps, prune, allow_open_backups, migrate, dry_run }
+    }
 }
 
 /// What to do with applications.

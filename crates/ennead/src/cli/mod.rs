@@ -119,7 +119,8 @@ impl GlobalArgs {
         let Self { spec, endpoint, lab, lab_state, verbose } = self;
         let build = Build { version: VERSION, source: env!("ENNEAD_SOURCE") };
         let version_rule = command.version_rule();
-        Global { spec, endpoint, lab, lab_state, verbose, build, version_rule }
+        let needs_alert_rules = matches!(command, Command::Up(_) | Command::Deploy(_));
+        Global { spec, endpoint, lab, lab_state, verbose, build, version_rule, needs_alert_rules }
     }
 }
 

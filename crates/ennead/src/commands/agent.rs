@@ -8,6 +8,7 @@ use ennead_components::processes::Processes;
 use ennead_database::superuser::Request;
 use ennead_deploy::deploy_keys::gateway::{self, Answer};
 use ennead_deploy::migration::watcher::run as watch;
+use ennead_deploy::{on_node, survey};
 use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
@@ -53,6 +54,8 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
         AgentCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
         AgentCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
+        AgentCommand::Survey => ui::json(&survey::serve(&read_input::<Vec<_>>()?).await?),
+        AgentCommand::RollOut => ui::json(&Box::pin(on_node::serve()).await?),
         AgentCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
         AgentCommand::MigrateProject { login } => migrate_project(login).await?,
         AgentCommand::Processes => ui::json(&read_input::<Processes>()?.read()),
@@ -70,12 +73,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Elasticsearch => {
             Box::pin(ennead_node::elasticsearch::run()).await.or_exit(Exit::Internal)?;
         }
-        AgentCommand::Import => {
-            let report = |event: Event| ui::line(serde_json::json!(event).to_string());
-            if !Box::pin(job::run(&read_input()?, &report)).await {
-                return Ok(Exit::ApplyFailed.into());
-            }
-        }
+        AgentCommand::Import => return Ok(import().await?.into()),
         AgentCommand::Restore => run_restore().await?,
         AgentCommand::RestoreClient { order } => run_restore_client(order).await?,
         AgentCommand::Tunnel { .. } => {
@@ -101,6 +99,12 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
+}
+
+async fn import() -> Result<Exit, CommandError> {
+    let report = |event: Event| ui::line(serde_json::json!(event).to_string());
+    let is_done = Box::pin(job::run(&read_input()?, &report)).await;
+    Ok(if is_done { Exit::Done } else { Exit::ApplyFailed })
 }
 
 async fn run_probe() -> Result<(), CommandError> {
@@ -306,7 +310,7 @@ async fn serve_key(id: &str) -> Result<ExitCode, CommandError> {
 
     match gateway::serve(id).await? {
         Answer::Done => {}
-        Answer::MissingBlobs(missing) => ui::json(&missing),
+        Answer::Json(data) => ui::json(&data),
         Answer::Versions { versions, json } => print_versions(&versions, json),
         Answer::Apps { listed, json } => print_apps(&listed, json),
         Answer::Logs { of_runs, of_replicas } => {

@@ -6,7 +6,7 @@ use ennead_components::kubernetes::shell;
 use ennead_deploy::cluster::{Cluster, kubectl_on_terminal};
 use ennead_deploy::listing::{KINDS, all, unknown};
 use ennead_deploy::versions::{self, Versions};
-use ennead_deploy::{find, one_off};
+use ennead_deploy::{find, on_node, one_off};
 use ennead_host::terminal;
 use ennead_model::AppName;
 use ennead_platform::Global;
@@ -73,7 +73,7 @@ pub(crate) async fn run(global: &Global, args: &RunArgs) -> Result<ExitCode, Com
 /// Rolls an application back to an earlier version.
 pub(crate) async fn roll_back(global: &Global, args: &RollbackArgs) -> Result<Exit, CommandError> {
     say_with_time(&format!("{}: rolling back", args.app));
-    versions::roll_back(&Session::open(global).await?, &args.app, args.version.as_deref()).await?;
+    on_node::roll_back(&Session::open(global).await?, &args.app, args.version.as_deref()).await?;
     ui::say(match &args.version {
         Some(version) => format!("{} runs version {version}.", args.app),
         None => format!("{} runs its previous version again.", args.app),

@@ -1,7 +1,7 @@
 //! `ennead deploy`: builds or pulls the images of applications, and runs them.
 
 use ennead_components::haproxy::entries;
-use ennead_deploy::phases::{self, Options};
+use ennead_deploy::phases;
 use ennead_host::clock;
 use ennead_model::{App, Node};
 use ennead_platform::Global;
@@ -21,12 +21,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
         return Ok(Exit::Done);
     }
 
-    let options = Options {
-        apps: &args.apps,
-        prune: args.prune,
-        allow_open_backups: args.allow_open_backups,
-        dry_run: args.dry_run,
-    };
+    let options = args.options();
     let begun = clock::now();
     // This also creates passwords for new applications. A dry run does not save them.
     let session = Session::open_to_plan(global, args.dry_run).await?;

@@ -51,13 +51,15 @@ const WATCH_PAUSE: Duration = Duration::from_secs(2);
 pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     loop {
-        let inventory = session.ask_nodes(session.observe_cloud_or_remember().await?).await;
+        let inventory = session.observe_at_once().await?;
         let mut status = status_of(session.spec(), session.endpoint(), &inventory);
         status.certificates = session.vault().certificate_findings(clock::now());
         status.unfinished_lockout = session.vault().lockout().map(Lockout::reminder);
         if let Some(primary) = primary(&inventory) {
-            status.open_objects = supabase::open_objects(&session, primary).await;
-            status.unlogged_tables = unlogged::warnings(&session, primary).await;
+            (status.open_objects, status.unlogged_tables) = tokio::join!(
+                supabase::open_objects(&session, primary),
+                unlogged::warnings(&session, primary)
+            );
         }
         let (remaining, hourly) = session.client().requests_left();
         status.api_requests_left = Some(remaining);

@@ -34,7 +34,7 @@ pub(crate) async fn run(
         cli::Command::Deploy(args) if !args.build_only => {
             let client = Client::connect(&text).await?;
             let print = |app: &AppName| ui::line(format!("{app} is deployed"));
-            let deploy = client::deploy(global, &args.apps, args.prune, &client, print);
+            let deploy = client::deploy(global, args.options(), &client, print);
             return Ok(Some(Box::pin(deploy).await?.into()));
         }
         cli::Command::App(AppCommand::Rollback(args)) => {

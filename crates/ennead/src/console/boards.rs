@@ -5,8 +5,9 @@ use ennead_console::Question;
 use ennead_console::board::{Board, Subject};
 use ennead_console::view::Tone;
 use ennead_deploy::cluster::Cluster;
-use ennead_deploy::listing::listed;
-use ennead_deploy::objects::{RunState, Workload};
+use ennead_deploy::listing::{for_people, listed};
+use ennead_deploy::objects::prelude::*;
+use ennead_deploy::objects::{Job, RunState};
 use ennead_deploy::traffic::slowest;
 use ennead_deploy::versions::kept;
 use ennead_model::{App, NodeName};
@@ -120,9 +121,8 @@ fn dashboard_of(app: &App) -> Value {
     dashboard
 }
 
-fn describe_run(job: &Workload) -> (String, Tone, &'static str) {
-    let began =
-        job.status.start_time.clone().unwrap_or_default().replace('T', " ").replace('Z', " UTC");
+fn describe_run(job: &Job) -> (String, Tone, &'static str) {
+    let began = job.started().map(for_people).unwrap_or_default();
     match job.run_state() {
         RunState::Succeeded => (began, Tone::Good, "succeeded"),
         RunState::Running => (began, Tone::Unknown, "is running"),

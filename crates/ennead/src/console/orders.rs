@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ennead_console::Order;
 use ennead_console::view::{Action, Model, Run, Tone};
-use ennead_deploy::versions::roll_back;
+use ennead_deploy::on_node::roll_back;
 use ennead_model::AppName;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, VersionRule};

@@ -85,3 +85,46 @@ fn a_build_finds_no_image_of_another_application_with_its_context() {
 
     stolen.expect_error("localhost/built").expect_hint("localhost/built cannot be pulled");
 }
+
+#[test]
+fn only_new_layers_leave_the_sandbox() {
+    /// Notes how many KiB each import gets.
+    const SPY: &str = r#"#!/bin/sh
+case "$*" in *dir:built) du -sk built | cut -f1 >> "$HOME/imports" ;; esac
+PATH=${PATH#*:} exec buildah "$@"
+"#;
+
+    require_a_machine_for_servers();
+    let app = "[apps.layered]\nsource = \"app\"\n";
+    let place =
+        Place::new("layers", &[include_str!("../../../../examples/compact.toml"), app].concat());
+    place.put("buildah", SPY);
+    let prepare = "mkdir app spy && install buildah spy && head -c 2M /dev/urandom > app/large";
+    shell(&place, prepare).expect_code(0);
+    place.put("app/Dockerfile", "FROM scratch\nCOPY large /\nCOPY small /\n");
+
+    let path = format!("{}/spy:{}", place.path().display(), std::env::var("PATH").unwrap());
+    let build = || {
+        let mut command = place.command(&["deploy", "--build-only", "layered"]);
+        Answer::from(command.env("PATH", &path).output().unwrap()).expect_code(0).err
+    };
+    let id = || shell(&place, "buildah images --quiet localhost/crm/layered").expect_code(0).out;
+    let remove = |ids: &str| shell(&place, &format!("buildah rmi {}", ids.replace('\n', " ")));
+
+    place.put("app/small", "first");
+    build();
+    let first = id();
+    place.put("app/small", "second");
+    build();
+    assert!(build().contains("layered: its source has not changed"));
+
+    // Without the old layers, the short import fails, and a whole one follows.
+    remove(&[first, id()].concat()).expect_code(0);
+    build();
+    remove(&id()).expect_code(0);
+
+    let imports = place.get("imports");
+    let are_whole: Vec<bool> =
+        imports.lines().map(|kib| kib.parse::<u32>().unwrap() > 1024).collect();
+    assert_eq!(are_whole, [true, false, false, true], "{imports}");
+}

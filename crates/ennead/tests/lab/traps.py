@@ -117,6 +117,7 @@ class Requests(Trapped):
             ask({"stand-in": dict(database=database, preferred=None)})
             ask({"table-owner": dict(database=database, schema="public", table="bait")})
             ask({"size": database})
+            ask({"forget-migrations": database})
         ask({"ensure-own": dict(database="shop", password="p")})
         self.assertIn("already exists", send({"create": dict(database="shop", password="p", shares=SHARES)}).stderr)
         ask({"limit-logins": SHARES})

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import signal
+import ssl
 import stat
 import struct
 import subprocess
@@ -110,12 +111,25 @@ class Kubernetes(http.server.BaseHTTPRequestHandler):
         is_stopped = os.path.exists(f"{ROOT}/encrypted/restoring")
         Kubernetes.has_stopped |= is_stopped
         labels = {} if is_stopped else {"volume.ennead/notes": ""}
+        body = json.dumps({"metadata": {"name": "worker", "labels": labels}, "items": []}).encode()
         self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(json.dumps({"metadata": {"name": "worker", "labels": labels}, "items": []}).encode())
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass
+
+
+def serve_kubernetes(ca, key):
+    """It needs its own certificate, because ennead refuses a server that shows that of a CA."""
+    run("openssl", "req", "-x509", "-config", "/dev/null", "-CA", ca, "-CAkey", key, "-key", key, "-subj", "/CN=api",
+        "-addext", "subjectAltName=IP:127.0.0.1", "-out", "/tmp/api.pem")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain("/tmp/api.pem", key)
+    server = http.server.HTTPServer(("", 6443), Kubernetes)
+    server.socket = tls.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
 
 
 def attach():
@@ -160,11 +174,11 @@ def setUpModule():
     write("/etc/ennead/volume-backup.json", json.dumps({"volumes": ["notes"], "retention_days": 1}))
     write("/etc/ennead/volumes.json", json.dumps({
         "node": "worker", "address": "127.0.0.1", "volumes": {"notes": {"id": "1", "size_gb": 10}}, "retention_days": 1,
-        "repositories": [["first", "127.0.0.1"], ["second", "127.0.0.2"]], "api": "http://127.0.0.1:6443", "login": login}))
+        "repositories": [["first", "127.0.0.1"], ["second", "127.0.0.2"]], "login": login}))
     run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=node",
         "-addext", "subjectAltName=IP:127.0.0.1,IP:127.0.0.2", "-out", login[0], "-keyout", login[1])
     os.chmod(login[1], 0o644)
-    threading.Thread(target=http.server.HTTPServer(("", 6443), Kubernetes).serve_forever, daemon=True).start()
+    serve_kubernetes(*login)
 
     run("install", "-d", "-o", USER, FIRST)
     task("prepare")

@@ -3,6 +3,7 @@
 use super::availability::expect_a_record;
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
+use super::quick_deploys;
 use super::recover::wait_for_a_backup;
 use crate::support::{Answer, Place, as_user, command_output, make_users_directory};
 
@@ -40,10 +41,13 @@ pub(super) fn checks() -> Checks {
         assert_eq!(visit(lab), format!("{next} visits\n"));
         assert_eq!(rows(), next);
     });
-    checks.after(&deployed, "a second deploy pushes and restarts nothing", |lab| {
-        let again = lab.place.ennead(&["deploy"]).expect_code(0).err;
-        assert!(again.contains("visits: unchanged") && !again.contains("pushed to"), "{again}");
-    });
+    checks.after(&deployed, "a second deploy pushes and restarts nothing", quick_deploys::again);
+    checks.after(&deployed, "a deploy repairs what has drifted", quick_deploys::repair);
+    checks.after(
+        &deployed,
+        "a changed line is deployed although its operator is gone",
+        quick_deploys::leave,
+    );
     checks.after(&deployed, "a layer that the registry has is not sent again", push_again);
 
     checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
@@ -177,7 +181,7 @@ fn kill_entry(lab: &TestLab) {
     wait_until("users are served again", || visit(lab).ends_with(" visits\n"));
 }
 
-fn visit(lab: &TestLab) -> String {
+pub(super) fn visit(lab: &TestLab) -> String {
     visit_at(&lab.address(), 60)
 }
 
@@ -235,4 +239,7 @@ fn restore(lab: &TestLab) {
 
     // A restore ends all connections, so the application has to open new ones.
     wait_until("the application writes again", || visit(lab).ends_with(" visits\n"));
+
+    let deployed = lab.place.ennead(&["deploy"]).expect_code(0).err;
+    assert!(deployed.contains("visits: migrating"), "{deployed}");
 }

@@ -54,6 +54,7 @@ mod pods;
 mod power;
 mod previous;
 mod privileges;
+mod quick_deploys;
 mod quiet;
 mod realtime;
 mod recover;

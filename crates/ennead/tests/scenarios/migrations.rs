@@ -106,6 +106,7 @@ pub(super) fn meet_an_open_transaction(lab: &TestLab) {
 
     let duplicates = "CREATE UNIQUE INDEX CONCURRENTLY one_note ON people (note)";
     assert!(lab.on(WORKER, &format!("{psql} -c '{duplicates}'")).err.contains("is duplicated"));
-    lab.place.ennead(&["deploy"]).expect_error("these indexes are invalid: public.one_note");
+    let forced = lab.place.ennead(&["deploy", "--migrate"]);
+    forced.expect_error("these indexes are invalid: public.one_note");
     sql(lab, "DROP INDEX one_note");
 }

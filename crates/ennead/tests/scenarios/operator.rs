@@ -59,7 +59,7 @@ pub(super) fn checks() -> Checks {
     checks
 }
 
-/// Tests a receiver as the guide says: a deploy raises the alert `PlatformChanged`.
+/// Tests a receiver: a change raises the alert `PlatformChanged`.
 fn send_an_alert(lab: &TestLab) {
     let store = ["ssh", MONITOR, "--", "tee", "/root/receiver.py"];
     lab.place.ennead_with_input(&store, RECEIVER).expect_code(0);
@@ -69,7 +69,7 @@ fn send_an_alert(lab: &TestLab) {
     let spec = lab.place.spec();
     lab.place.put("ennead.toml", &format!("{spec}{WEBHOOK}"));
     lab.expect_up();
-    lab.place.ennead(&["deploy", "visits"]).expect_code(0);
+    lab.place.ennead(&["deploy", "visits", "--migrate"]).expect_code(0);
 
     wait_until("the webhook has the alert", || {
         let received = lab.on(MONITOR, "cat /root/received").out;

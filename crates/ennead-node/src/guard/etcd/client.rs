@@ -8,11 +8,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::leaf::CA_PATH;
 use ennead_guard::LeaseId;
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_host::files;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
@@ -100,15 +97,6 @@ pub(crate) struct TlsFiles {
 }
 
 impl TlsFiles {
-    /// Reads the platform's CA, a certificate and its key. Call it for each use, because
-    /// certificates are renewed.
-    pub(crate) fn of_login([cert, key]: &[Utf8PathBuf; 2]) -> Result<Self, String> {
-        let read = |path: &Utf8Path| {
-            files::read(path).map(Option::unwrap_or_default).map_err(|it| chain(&it))
-        };
-        Ok(Self { ca: read(CA_PATH.into())?, cert: read(cert)?, key: read(key)? })
-    }
-
     /// Returns an HTTP client for requests to the platform's own services.
     ///
     /// # Errors

@@ -3,13 +3,14 @@
 use camino::{Utf8Component, Utf8Path};
 use ennead_components::volume_backup::{Backup, Kind, Restore};
 use ennead_components::volumes::backup_unit;
+use ennead_database::superuser::Request;
 use ennead_deploy::versions::wait_for_users;
 use ennead_host::{Command, clock};
 use ennead_model::{Fleet, VolumeName};
-use ennead_platform::Global;
 use ennead_platform::restore_target::parse_time;
 use ennead_platform::session::Session;
 use ennead_platform::volumes::{self, users};
+use ennead_platform::{Global, database};
 use ennead_terminal::confirm::require_name;
 use ennead_terminal::units::size;
 
@@ -168,7 +169,21 @@ async fn restore_backup(
             "What it replaced is the last `before-restore` in `ennead backup list --volume {volume}`."
         ));
     }
+    if let Err(error) = Box::pin(forget_migrations(session, volume)).await {
+        ui::say(format!("{}; `ennead deploy --migrate` runs the migrations again", error.message));
+    }
     wait_for_users(session, volume).await
+}
+
+/// Makes the next deploy migrate, because a migration may also change the files of a volume.
+async fn forget_migrations(session: &Session, volume: &VolumeName) -> Result<(), CommandError> {
+    let apps = session.spec().fleet.apps.values();
+    let apps = apps.filter(|app| app.volumes.contains_key(volume) && app.migrate.is_some());
+    for name in apps.filter_map(|app| app.database.as_ref()) {
+        let request = Request::forget_migrations(Some(name.into()));
+        database::ask(session, &database::primary(session).await?, &request).await?;
+    }
+    Ok(())
 }
 
 /// Returns the components of a path, starting at the volume's root. The path is either relative to

@@ -199,7 +199,7 @@ fn remove(lab: &TestLab) {
     for node in [CONTROL, WORKER] {
         lab.on_ok(
             node,
-            "! systemctl is-active ennead-elasticsearch && ! ls /etc/ennead/elasticsearch.*",
+            "! systemctl is-active ennead-elasticsearch && ! ls /etc/ennead/elasticsearch/secret",
         );
     }
 }

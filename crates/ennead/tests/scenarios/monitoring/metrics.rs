@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::WORKER;
 use crate::checks::Checks;
 use crate::lab::{TestLab, wait_until};
+use crate::support::Answer;
 
 const RULES_FILE: &str = "apps/crm/api/alerts.yml";
 const CRM_RULES: &str = include_str!("../../../../../apps/crm/api/alerts.yml");
@@ -32,6 +33,7 @@ pub(super) fn add(checks: &mut Checks) {
     let fires = checks.run("a deploy adds an application's alert, without a restart", add_rule);
     checks.after(&fires, "a silence hides an alert, is listed and audited, and ends", silence);
     checks.after(&fires, "wrong rules are refused, and the old ones stay", refuse_rules);
+    checks.run("a deploy from CI is announced, and an unchanged one does nothing", deploy_from_ci);
     checks.run("a second Prometheus gets the metrics, and its refusal is noticed", send_metrics);
 }
 
@@ -99,8 +101,29 @@ fn refuse_rules(lab: &TestLab) {
     lab.place.ennead(&["deploy", "crm-api"]).expect_code(0);
     wait_until("the removed rule is gone", || {
         let rules = ask(lab, "rules");
-        rules.contains("CrmPipelineHalved") && !rules.contains("CrmHasDeals")
+        rules.contains("CrmPipelineHalved") && !rules.contains(r#""name":"CrmHasDeals""#)
     });
+}
+
+fn deploy_from_ci(lab: &TestLab) {
+    let add = ["app", "deploy-key", "add", "ci", "--app", "crm-api"];
+    let key = lab.place.ennead(&add).expect_code(0).out;
+    let deploy = || {
+        let mut command = lab.place.command(&["deploy", "-v"]);
+        Answer::from(command.env("ENNEAD_DEPLOY_KEY", &key).output().unwrap()).expect_code(0).err
+    };
+    let path = "apps/crm/api/crm/__main__.py";
+    lab.place.put(path, &(lab.place.get(path) + "# A change.\n"));
+
+    println!("{}", deploy());
+    let again = deploy();
+
+    assert!(again.contains("crm-api: unchanged") && !again.contains("pushing"), "{again}");
+    wait_until("the deploy is announced", || {
+        let alerts = lab.place.ennead(&["alerts", "--json"]).out;
+        alerts.contains("deploy key ci changed the platform: deploy crm-api")
+    });
+    lab.place.ennead(&["app", "deploy-key", "remove", "ci"]).expect_code(0);
 }
 
 fn send_metrics(lab: &TestLab) {
