@@ -137,7 +137,11 @@ impl Session {
 
     async fn open_with(global: &Global, purpose: Purpose) -> Result<Self, CommandError> {
         let checked = check_spec_live(global).await?;
-        let (mut spec, spec_sha256) = checked.accepted()?;
+        let (mut spec, spec_sha256) = if global.needs_alert_rules {
+            checked.accepted_with_rules()
+        } else {
+            checked.accepted()
+        }?;
 
         let people = People::load(&People::beside(&global.spec));
         let people = people

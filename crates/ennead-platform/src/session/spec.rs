@@ -11,7 +11,7 @@ use ennead_terminal::exit_code::Exit;
 use secrecy::SecretString;
 
 use super::server_types;
-use crate::{Global, findings};
+use crate::{Global, app_rules, findings};
 
 /// A spec and its findings.
 pub struct Checked {
@@ -31,8 +31,13 @@ pub fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
         ))
     })?;
 
-    let project = Project::read(&text, path.parent().unwrap_or(".".into()));
-    let parsed = parse_spec_with(&text, &server_types::catalogue(path)?, &project);
+    let directory = path.parent().unwrap_or(".".into());
+    let project = Project::read(&text, directory);
+    let mut parsed = parse_spec_with(&text, &server_types::catalogue(path)?, &project);
+    if let Some(spec) = &mut parsed.spec {
+        parsed.findings.extend(app_rules::load(spec, directory));
+    }
+
     let findings = check(&parsed);
     let (spec, sha256) = (parsed.spec, sha256_hex(&text));
     Ok(Checked { spec, sha256, path: path.to_owned(), findings })
@@ -60,7 +65,13 @@ impl Checked {
     }
 
     /// Returns the spec and its digest. If it has errors, prints them and fails.
-    pub fn accepted(self) -> Result<(Spec, String), CommandError> {
+    pub fn accepted(mut self) -> Result<(Spec, String), CommandError> {
+        self.findings.retain(|finding| finding.code != app_rules::CODE);
+        self.accepted_with_rules()
+    }
+
+    /// Like [`Self::accepted`], but also fails if an application's alert rules are wrong.
+    pub(crate) fn accepted_with_rules(self) -> Result<(Spec, String), CommandError> {
         let refused = self.has_errors();
         match self.spec {
             Some(spec) if !refused => Ok((spec, self.sha256)),
@@ -201,6 +212,7 @@ mod tests {
             verbose: 0,
             build,
             version_rule: crate::VersionRule::Same,
+            needs_alert_rules: false,
         };
         let mut cloud = spec("").cloud;
 

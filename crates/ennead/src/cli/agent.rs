@@ -91,6 +91,10 @@ pub(crate) enum AgentCommand {
     },
     /// Try the ports on standard input and print the results
     Reach,
+    /// Compare the versions on standard input with the platform
+    Survey,
+    /// Deploy or roll back, as standard input orders
+    RollOut,
     /// Manage the database of a migration, as requested on standard input
     Migration,
     /// Apply the migration of a Supabase project on standard input, in the sandbox of its owner
@@ -160,6 +164,8 @@ pub(crate) enum AgentCommand {
     },
     /// Write the lines of containers on standard input to the journal
     Containers,
+    /// Send the journal to Elasticsearch or OpenSearch
+    Elasticsearch,
     /// Run the test client of a drill
     Probe,
     /// Maintain the floating IP, DNS record and certificate of the entry (ingress)
@@ -204,6 +210,7 @@ impl AgentCommand {
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Containers
+                | Self::Elasticsearch
                 | Self::Restore
                 | Self::Realtime
                 | Self::Webhooks
@@ -227,6 +234,7 @@ impl AgentCommand {
                 | Self::Metrics { .. }
                 | Self::Pools { .. }
                 | Self::Containers
+                | Self::Elasticsearch
                 | Self::Processes
                 | Self::Observe
                 | Self::Health

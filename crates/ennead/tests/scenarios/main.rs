@@ -42,6 +42,7 @@ mod laptop;
 mod logs;
 mod maintenance;
 mod migrations;
+mod monitoring;
 mod move_in;
 mod neighbours;
 mod old_keys;
@@ -53,6 +54,7 @@ mod pods;
 mod power;
 mod previous;
 mod privileges;
+mod quick_deploys;
 mod quiet;
 mod realtime;
 mod recover;
@@ -105,6 +107,7 @@ const SCENARIOS: &[Scenario] = &[
     ("drivers", drivers::checks),
     ("examples", examples::checks),
     ("web", web::checks),
+    ("monitoring", monitoring::checks),
     ("first-run", first_run::checks),
     ("harm", harm::checks),
     ("laptop", laptop::checks),
