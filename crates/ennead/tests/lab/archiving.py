@@ -1,28 +1,16 @@
 """Switches archiving off in a real PostgreSQL, and expects the watcher to miss the commits."""
 import json
 import os
-import subprocess
-import time
 import unittest
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+from support import run, sql, wait_until
+
 REPOSITORIES = "".join(f"repo{n}-path=/var/lib/pgbackrest/r{n}\n" for n in [1, 2])
 ORDER = json.dumps({"stanza": "test", "repositories": {"r1": 1, "r2": 2}})
 
 
-def run(*argv, user="postgres"):
-    done = subprocess.run(argv, user=user, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
-def sql(text):
-    return run("psql", "-XqAtc", text)
-
-
 def wait_for(query):
-    while sql(query) != "t":
-        time.sleep(0.1)
+    wait_until(query, lambda: sql(query) == "t", seconds=900)
 
 
 def change(statement, expected):

@@ -1,28 +1,21 @@
-"""Sends a real Valkey what a pod can send without a password. Users, limits and checks are the lines of the templates."""
+"""Sends a real Valkey what a pod can send without a password. Users, limits and checks are the lines of the nodes' files."""
 import contextlib
-import re
 import socket
 import subprocess
-import time
 import unittest
+
+from support import files_of, install, wait_until
 
 # Announces an argument of 500 MB, which never comes.
 HUGE = b"*2\r\n$4\r\nINFO\r\n$500000000\r\n"
+# The files have references to secrets, which serve as the passwords.
+OWN, ADMIN, PROBE = ("default", "@{secret:cache-shop}"), ("admin", "@{secret:valkey-admin}"), "@{secret:valkey-probe}"
+USERS = "/etc/valkey/users-shop.acl"
 
 
-def lines(template, start):
-    """Returns the lines of a template that begin like this. Each password is the name of its variable."""
-    text = open(f"/srv/{template}").read().replace("{{ options.memory_mib }}", "64").replace("{{ replicas_least }}", "1")
-    text = re.sub(r"\{%- if let .*?endif %\}", "", text, flags=re.S)
-    text = re.sub(r"\{%.*?%\}", "", re.sub(r"\{\{ (\w+) \}\}", r"\1", text))
-    return "".join(line + "\n" for line in text.splitlines() if line.strip().startswith(start))
-
-
-def wait_until(what, holds):
-    end = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < end, what
-        time.sleep(0.1)
+def lines(node, path, start):
+    """Returns the lines of a file that begin like this."""
+    return "".join(line + "\n" for line in files_of(node)[path].splitlines() if line.strip().startswith(start))
 
 
 def ask(port, login, *words):
@@ -31,7 +24,7 @@ def ask(port, login, *words):
 
 
 def own(*words):
-    return ask(16001, ("default", "password"), *words)
+    return ask(16001, OWN, *words)
 
 
 def start(path, settings, *argv):
@@ -41,8 +34,9 @@ def start(path, settings, *argv):
 
 def setUpModule():
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    open("/tmp/users.acl", "w").write(lines("users.acl", "user "))
-    start("/tmp/valkey.conf", "port 16001\naclfile /tmp/users.acl\n" + lines("valkey.conf", "maxmemory"), "valkey-server", "valkey.conf")
+    install("one", USERS)
+    limits = lines("one", "/etc/valkey/valkey-shop.conf", "maxmemory")
+    start("/tmp/valkey.conf", f"port 16001\naclfile {USERS}\n{limits}", "valkey-server", "valkey.conf")
     wait_until("Valkey answers", lambda: own("PING") == "PONG")
 
 
@@ -63,7 +57,8 @@ class Tests(unittest.TestCase):
         self.expect_no_harm(b"AUTH probe x\r\n" + HUGE)
 
     def test_nor_does_a_worker_with_the_password_of_its_proxy(self):
-        self.expect_no_harm(b"AUTH probe probe\r\n" + HUGE)
+        self.assertIn("role:master", ask(16001, ("probe", PROBE), "INFO", "replication"))
+        self.expect_no_harm(f"AUTH probe {PROBE}\r\n".encode() + HUGE)
 
     def test_a_full_cache_keeps_the_lock_of_a_job_and_can_fail_over(self):
         self.addCleanup(own, "FLUSHALL")
@@ -75,21 +70,21 @@ class Tests(unittest.TestCase):
 
         # What Sentinels send.
         commands = "PUBLISH __sentinel__:hello x\nMULTI\nSLAVEOF NO ONE\nCLIENT KILL TYPE pubsub\nEXEC\n"
-        admin = ["valkey-cli", "-p", "16001", "--no-auth-warning", "--user", "admin", "--pass", "admin"]
+        admin = ["valkey-cli", "-p", "16001", "--no-auth-warning", "--user", "admin", "--pass", ADMIN[1]]
         self.assertEqual(subprocess.check_output(admin, input=commands, text=True).split(), ["0", "OK", "QUEUED", "QUEUED", "OK", "0"])
 
     def test_every_user_has_a_password(self):
-        self.assertNotIn("nopass", ask(16001, ("admin", "admin"), "ACL", "LIST"))
+        self.assertNotIn("nopass", ask(16001, ADMIN, "ACL", "LIST"))
 
     def test_sentinel_answers_only_the_administrator(self):
-        start("/tmp/sentinel.conf", lines("sentinel.conf", "user "), "valkey-server", "sentinel.conf", "--sentinel")
-        wait_until("Sentinel answers", lambda: ask(26379, ("admin", "admin"), "PING") == "PONG")
+        start("/tmp/sentinel.conf", lines("one", "/etc/valkey/sentinel.conf", "user "), "valkey-server", "sentinel.conf", "--sentinel")
+        wait_until("Sentinel answers", lambda: ask(26379, ADMIN, "PING") == "PONG")
 
         self.assertIn("NOAUTH", ask(26379, None, "PING"))
         self.assertIn("NOAUTH", ask(26379, ("default", "x"), "PING"))
 
     def test_the_proxy_finds_the_primary(self):
-        checks = lines("haproxy.cfg", "tcp-check").replace("probe password", "probe probe")
+        checks = lines("worker", "/etc/ennead-cache-proxy/haproxy.cfg", "tcp-check")
         settings = f"global\n stats socket /tmp/stats\nbackend checks\n option tcp-check\n{checks} server one 127.0.0.1:16001 check\n"
         start("/tmp/haproxy.cfg", settings, "haproxy", "-q", "-f", "haproxy.cfg")
 
@@ -99,7 +94,7 @@ class Tests(unittest.TestCase):
 
         wait_until("a primary that requires no replica passes", lambda: reports("L7OK"))
 
-        require = lambda count: ask(16001, ("admin", "admin"), "CONFIG", "SET", "min-replicas-to-write", count)
+        require = lambda count: ask(16001, ADMIN, "CONFIG", "SET", "min-replicas-to-write", count)
         self.addCleanup(require, "0")
         require("1")
         wait_until("one that lacks its replica fails", lambda: reports("L7RSP") or reports("L7TOUT"))

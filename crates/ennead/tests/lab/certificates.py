@@ -1,7 +1,9 @@
 # Makes `ennead node entry` order certificates, with a real HAProxy, etcd and ACME authority (pebble), and a minimal DNS
 # server and cloud.
-import json, os, socket, ssl, struct, subprocess, sys, threading, time, urllib.request
+import json, os, socket, ssl, struct, subprocess, threading, time, urllib.request
+from functools import partial
 
+from support import wait_until
 from visitors import BALANCER, Application, Server, begin, write_files
 
 HERE, ELSEWHERE = "127.0.0.1", "127.0.0.2"
@@ -54,6 +56,7 @@ openssl req -x509 $new -keyout ca.key -out ca.pem -days 30 -subj /CN=CA -addext 
 openssl req -new $new -keyout leaf.key -out leaf.csr -subj /CN=leaf
 printf 'subjectAltName=IP:127.0.0.1\\nbasicConstraints=CA:false\\nextendedKeyUsage=serverAuth,clientAuth' > leaf.ext
 openssl x509 -req -in leaf.csr -CA ca.pem -CAkey ca.key -days 30 -extfile leaf.ext -out leaf.pem"""
+wait_until = partial(wait_until, seconds=300, pause=0.5, explain=lambda: f"{status()}\n{open('/srv/log').read()[-5000:]}")
 
 
 def serve_names(address, lag):
@@ -108,14 +111,6 @@ def served_names(name):
 def want(names):
     os.makedirs("/etc/ennead/entry", exist_ok=True)
     open("/etc/ennead/entry/names.json", "w").write(json.dumps(names))
-
-
-def wait_until(what, holds):
-    deadline = time.monotonic() + 300
-    while not holds():
-        if time.monotonic() > deadline:
-            sys.exit(f"{what}: {status()}\n{open('/srv/log').read()[-5000:]}")
-        time.sleep(0.5)
 
 
 write_files(1)

@@ -1,23 +1,15 @@
 """Damages a real PostgreSQL, expects the metrics to show it, and repairs it as the guide says."""
-import json
 import os
 import re
 import subprocess
 import unittest
+from functools import partial
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+from support import ask, psql, run, sql
+
 HOSTILE = '"a""} 1\n\x1b[2J\\"'
-
-
-def run(*argv, stdin="", check=True, user="postgres"):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done
-
-
-def sql(text, database="shop", role="shop", check=True):
-    done = run("psql", "-XqAt", "-U", role, "-d", database, "-v", "ON_ERROR_STOP=1", stdin=text, check=check)
-    return done.stdout.strip() if check else done.stderr
+sql = partial(sql, role="shop", database="shop")
+refusal = partial(psql, role="shop", database="shop", check=False)
 
 
 def metrics(name):
@@ -35,8 +27,7 @@ def ending():
 
 
 def unlogged():
-    answer = json.loads(run("ennead", "node", "database", "/run/postgresql", stdin='"unlogged-tables"').stdout)
-    return {it["database"]: it["found"] for it in answer}
+    return {it["database"]: it["found"] for it in ask("unlogged-tables", "/run/postgresql")}
 
 
 def setUpModule():
@@ -44,13 +35,13 @@ def setUpModule():
     os.makedirs("/var/lib/ennead", exist_ok=True)
     run("initdb", "--no-sync", "--data-checksums", "--auth=trust", "/tmp/data")
     run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", "-c fsync=off -c listen_addresses= -c autovacuum=off", "start")
-    sql("CREATE ROLE shop LOGIN", "postgres", "postgres")
+    sql("CREATE ROLE shop LOGIN", database="postgres", role="postgres")
 
 
 class Tests(unittest.TestCase):
     def setUp(self):
         create = "CREATE DATABASE shop OWNER shop TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'und'"
-        sql(f"DROP DATABASE IF EXISTS shop (FORCE); {create}", "postgres", "postgres")
+        sql(f"DROP DATABASE IF EXISTS shop (FORCE); {create}", database="postgres", role="postgres")
 
     def hold(self, statements, role="shop"):
         """Leaves a transaction open."""
@@ -65,7 +56,7 @@ class Tests(unittest.TestCase):
         run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "restart")
         run("dd", f"of=/tmp/data/{path}", "bs=1", "seek=16000", "conv=notrunc", stdin="ROTTEN")
 
-        self.assertIn("invalid page", sql("SELECT count(*) FROM ledger", check=False))
+        self.assertIn("invalid page", refusal("SELECT count(*) FROM ledger").stderr)
 
         self.assertEqual(list(metrics("checksum_failures")), ["shop"])
 
@@ -138,7 +129,7 @@ class Tests(unittest.TestCase):
         sql(ready.format(False) + "INSERT INTO users VALUES ('a'), ('b');" + ready.format(True), role="postgres")
         self.assertIn("users_mail_key", run("pg_amcheck", *options, check=False).stdout)
 
-        self.assertIn("is duplicated", sql("REINDEX INDEX users_mail_key", check=False))
+        self.assertIn("is duplicated", refusal("REINDEX INDEX users_mail_key").stderr)
         without = "SET enable_indexscan = off; SET enable_indexonlyscan = off; SET enable_bitmapscan = off;"
         self.assertEqual(sql(without + "SELECT ctid FROM users WHERE mail = 'a'"), "(0,1)\n(0,2)")
         sql("DELETE FROM users WHERE ctid = '(0,2)'; REINDEX INDEX users_mail_key")

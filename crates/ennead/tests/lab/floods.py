@@ -1,6 +1,7 @@
 # One address does its worst to a real HAProxy with the default limits, and an office does its ordinary work.
-import asyncio, contextlib, multiprocessing, re, resource, socket, ssl, struct, subprocess, time
+import asyncio, contextlib, multiprocessing, re, resource, socket, ssl, struct, subprocess
 from pathlib import Path
+from support import wait_until
 from visitors import BALANCER, PROXY, STRANGER, ask, begin, head, read, start_haproxy, write_files
 
 CONNECTIONS, TENTH = 16000, 1600
@@ -72,16 +73,9 @@ def memory_mib():
     return own + (sum(int(read) + int(written) for read, written in re.findall(r"\(r(\d+),.*,w(\d+)", sockets)) >> 20)
 
 
-def wait_until(what, holds):
-    deadline = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.5)
-
-
 def idle_connections(source):
     flood(4000, source, head("/"), None)
-    wait_until("connections are refused", lambda: metric("denied_connections_total") == 4000 - TENTH)
+    wait_until("connections are refused", lambda: metric("denied_connections_total") == 4000 - TENTH, pause=0.5)
 
 
 def http2_without_alpn(source):
@@ -168,7 +162,7 @@ if __name__ == "__main__":
         case(f"127.0.1.{index + 1}")
         for _ in range(20):
             assert ask(STRANGER)[0] == 200, case.__name__
-        wait_until(f"{case.__name__} has at most a tenth", lambda: metric("current_sessions") <= TENTH)
+        wait_until(f"{case.__name__} has at most a tenth", lambda: metric("current_sessions") <= TENTH, pause=0.5)
 
         # The rest of the memory must hold all other users.
         used = memory_mib()

@@ -3,17 +3,15 @@ import json
 import subprocess
 import unittest
 
+from support import run, shell
+
 MIB = 1 << 20
 TLS = ["--cacert=/etc/ennead/ca.pem", "--cert=/etc/etcd/tls/etcd.pem", "--key=/etc/etcd/tls/etcd.key"]
 MEMBERS = [1, 2, 3]
 
 
-def run(line):
-    subprocess.run(line, shell=True, check=True, capture_output=True)
-
-
 def on(member, *argv, stdin=""):
-    return subprocess.run(["nsenter", f"--net=/tmp/net{member}", *argv], input=stdin, capture_output=True, text=True)
+    return run("nsenter", f"--net=/tmp/net{member}", *argv, stdin=stdin, user="root", check=False)
 
 
 def put(key, value="x"):
@@ -25,14 +23,14 @@ def make_room(member, quota_mib):
 
 
 def setUpModule():
-    run("mkdir -p /etc/ennead /etc/etcd/tls; ip link add hub up type bridge")
+    shell("mkdir -p /etc/ennead /etc/etcd/tls; ip link add hub up type bridge")
     names = ",".join(f"IP:{address}" for address in ["127.0.0.1", *(f"10.0.0.{n}" for n in MEMBERS)])
-    run(f"cd /etc/etcd/tls; openssl req -x509 -newkey ed25519 -nodes -subj /CN=etcd -addext subjectAltName={names} -keyout etcd.key -out etcd.pem")
-    run("cp /etc/etcd/tls/etcd.pem /etc/ennead/ca.pem")
+    shell(f"cd /etc/etcd/tls; openssl req -x509 -newkey ed25519 -nodes -subj /CN=etcd -addext subjectAltName={names} -keyout etcd.key -out etcd.pem")
+    shell("cp /etc/etcd/tls/etcd.pem /etc/ennead/ca.pem")
     for n in MEMBERS:
         holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep 900"], stdout=subprocess.PIPE)
         holder.stdout.readline()
-        run(f"ln -s /proc/{holder.pid}/ns/net /tmp/net{n}; ip link add v{n} up master hub type veth peer name own netns {holder.pid}")
+        shell(f"ln -s /proc/{holder.pid}/ns/net /tmp/net{n}; ip link add v{n} up master hub type veth peer name own netns {holder.pid}")
         on(n, "sh", "-c", f"ip link set lo up; ip link set own up; ip address add 10.0.0.{n}/24 dev own")
 
 
@@ -47,7 +45,7 @@ class Tests(unittest.TestCase):
         for process in self.running.values():
             process.kill()
             process.wait()
-        run("rm -r /tmp/etcd?")
+        shell("rm -r /tmp/etcd?")
 
     def start(self, n, quota_mib):
         peer, cluster = f"http://10.0.0.{n}:2380", ",".join(f"n{it}=http://10.0.0.{it}:2380" for it in MEMBERS)

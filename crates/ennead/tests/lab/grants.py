@@ -3,7 +3,7 @@ import json
 import unittest
 from pathlib import Path
 
-from supabase_database import deploy, run, sql, start
+from supabase_database import deploy, run, send, sql, start
 
 ATTACKS = [
     ("anon", "SELECT email FROM profiles"), ("authenticated", "UPDATE profiles SET is_admin = true"),
@@ -33,7 +33,7 @@ def compare(query="SELECT statement FROM wider ORDER BY name, client, step"):
 
 
 def overridden_columns():
-    found = run("ennead", "node", "database", "/tmp", stdin=json.dumps({"open-objects": ["public"]})).stdout
+    found = send({"open-objects": ["public"]}).stdout
     return [it["name"] for it in json.loads(found) if it["kind"] == "columns"]
 
 

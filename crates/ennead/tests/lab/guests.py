@@ -1,17 +1,14 @@
 """Opens the database `postgres` of an older backup to applications, and tries every way of writing there."""
-import json
 import os
-import re
 import subprocess
 import unittest
 from pathlib import Path
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp", PGPASSWORD="p")
+from support import ask, output, pg_hba, run, send
+
+os.environ.update(PGHOST="/tmp", PGPASSWORD="p")
 SHARES = {"named": {"shop": 3}, "others": 20}
 SHOP = "shop_0000001"
-# By the first word of an expression: `super` begins the tunnel's address.
-VALUES = {"PLATFORM": "ennead-platform", "GUESTS": "ennead-guests", "POOLER": "pooler", "APP": "app", "LOGIN_DIGITS": "7",
-    "backup": "ennead-backup", "worker": "ennead-pooler", "reserved": "postgres", "node": "127.0.0.1", "super": "127.0.0.2"}
 # What earlier versions had in `postgres`, and what an operator may have left there.
 OLDER = """CREATE ROLE pooler LOGIN; CREATE ROLE "ennead-pooler" LOGIN; CREATE ROLE "ennead-backup" LOGIN;
     CREATE SCHEMA pooler; CREATE FUNCTION pooler.lookup(text) RETURNS text RETURN 'secret';
@@ -32,16 +29,6 @@ WRITES = """CREATE TABLE public.t (); CREATE TEMPORARY TABLE t (); CREATE TABLE 
     DELETE FROM pg_description"""
 
 
-def run(*argv, stdin="", user="postgres"):
-    return subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-
-
-def output(*argv, **options):
-    done = run(*argv, **options)
-    assert done.returncode == 0, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
 def psql(role="postgres", database="postgres"):
     host = "/tmp" if role == "postgres" else "127.0.0.1"
     return ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose", "-h", host, "-U", role, "-d", database]
@@ -52,15 +39,7 @@ def sql(text, *login):
 
 
 def refusal(text, *login):
-    return run(*psql(*login), stdin=text).stderr
-
-
-def ask(request):
-    output("ennead", "node", "database", "/tmp", stdin=json.dumps(request))
-
-
-def render(text):
-    return re.sub(r" ?\{\{- (\w+) -\}\} ?|\{\{ (\w+).*?\}\}", lambda found: VALUES[found[1] or found[2]], text)
+    return run(*psql(*login), stdin=text, check=False).stderr
 
 
 def deploy(name):
@@ -71,8 +50,9 @@ def deploy(name):
 def setUpModule():
     output("ip", "link", "set", "lo", "up", user="root")
     output("initdb", "--no-sync", "/tmp/data")
-    rules = re.findall(r"- (host(?:ssl)? .*(?:GUESTS|template1|all all \{\{ node).*)", Path("/srv/config.yml").read_text())
-    Path("/tmp/data/pg_hba.conf").write_text(render("\n".join(["local all postgres peer", *rules, ""]).replace("hostssl", "host")))
+    # This instance has no TLS, and its clients are on loopback.
+    rules = "".join(rule for rule in pg_hba("one") if "cert" not in rule.split())
+    Path("/tmp/data/pg_hba.conf").write_text(rules.replace("hostssl", "host").replace("10.1.0.11/", "127.0.0.1/"))
     output("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", "-k /tmp -c fsync=off -c shared_preload_libraries=pg_stat_statements", "start")
     sql(f"{OLDER}; CREATE ROLE analyst LOGIN PASSWORD 'p'")
 
@@ -81,8 +61,8 @@ def setUpModule():
         assert "pg_hba.conf rejects" in refusal("", SHOP)
 
     expect_closed()
-    assert run("ennead", "node", "database", "/tmp", stdin='"open-postgres"').returncode != 0
-    roles = render(Path("/srv/roles.sql").read_text())
+    assert send("open-postgres", check=False).returncode != 0
+    roles = Path("/srv/roles.sql").read_text()
     assert sql(roles) and not sql(roles), "only the first run changes something"
     expect_closed()
     ask("open-postgres")

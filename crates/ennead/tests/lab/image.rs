@@ -4,12 +4,14 @@ use std::path::Path;
 use std::process::Command;
 
 use camino::Utf8PathBuf;
-use ennead_components::components_of;
+use ennead_components::{components_of, postgres};
 use ennead_database::superuser::Request;
 use ennead_model::{Catalogue, NodeAction};
 use ennead_spec::{ExtensionStep, Migrations};
 
 use crate::support::{command_output, require_a_machine_for_servers};
+
+const NODES: &str = include_str!("nodes.toml");
 
 pub(super) fn image() -> Utf8PathBuf {
     require_a_machine_for_servers();
@@ -38,6 +40,34 @@ pub(super) fn run_in_image(test: &str, files: &[&str]) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
+/// Like [`run_in_image`], but the script also gets what `up` would render for a spec: `files.json`
+/// has the content of each file, by node and path, and `roles.sql` creates the platform's roles.
+#[track_caller]
+fn run_with_files(test: &str, spec: &str, files: &[&str]) {
+    let spec = ennead_spec::parse_spec(spec, Catalogue::embedded()).spec.unwrap();
+    let context = spec.context();
+
+    let mut rendered = serde_json::json!({});
+    for node in spec.fleet.nodes.values() {
+        for component in components_of(&context, node) {
+            for action in component.declare(&context, node).files {
+                if let NodeAction::File { path, content, .. } = action {
+                    rendered[node.name.as_str()][path.as_str()] = content.into();
+                }
+            }
+        }
+    }
+
+    let dir = tempfile::tempdir().unwrap();
+    let [json, roles] = ["files.json", "roles.sql"].map(|name| dir.path().join(name));
+    std::fs::write(&json, rendered.to_string()).unwrap();
+    if let NodeAction::Component { arguments, .. } = postgres::bootstrap() {
+        std::fs::write(&roles, arguments["roles_sql"].as_str().unwrap()).unwrap();
+    }
+
+    run_in_image(test, &[files, &[json.to_str().unwrap(), roles.to_str().unwrap()]].concat());
+}
+
 #[test]
 fn an_import_is_the_same_as_its_source_or_says_how_it_differs() {
     assert!(Path::new("/usr/lib/postgresql").exists(), "NOT RUN: install the package postgresql");
@@ -51,11 +81,7 @@ fn the_superuser_takes_no_value_for_a_statement() {
 
 #[test]
 fn applications_open_the_database_postgres_and_write_nothing() {
-    let files = [
-        "../ennead-components/src/postgres/templates/config.yml",
-        "../ennead-components/src/postgres/templates/roles.sql",
-    ];
-    run_in_image("guests.py", &files);
+    run_with_files("guests.py", NODES, &[]);
 }
 
 #[test]
@@ -72,11 +98,7 @@ fn heavy_queries_and_blockers_are_found_and_no_value_becomes_a_metric() {
 
 #[test]
 fn a_vendors_repository_does_not_hold_up_updates() {
-    let files = [
-        "../ennead-components/src/base/templates/updates",
-        "../ennead-components/src/prometheus/templates/grafana.sources",
-    ];
-    run_in_image("updates.py", &files);
+    run_with_files("updates.py", NODES, &[]);
 }
 
 #[test]
@@ -112,13 +134,7 @@ fn volumes_are_backed_up_with_short_pauses_and_restored_despite_locks() {
 
 #[test]
 fn nobody_without_a_password_empties_a_cache() {
-    let files = [
-        "../ennead-components/src/valkey/templates/users.acl",
-        "../ennead-components/src/valkey/templates/valkey.conf",
-        "../ennead-components/src/valkey/templates/sentinel.conf",
-        "../ennead-components/src/cache_proxy/templates/haproxy.cfg",
-    ];
-    run_in_image("caches.py", &files);
+    run_with_files("caches.py", NODES, &[]);
 }
 
 #[test]
@@ -128,40 +144,21 @@ fn a_full_etcd_accepts_writes_again() {
 
 #[test]
 fn no_session_reaches_a_new_primary_that_is_still_in_recovery() {
-    run_in_image("route.py", &["../ennead-components/src/pooler/templates/route.cfg"]);
+    run_with_files("route.py", NODES, &[]);
 }
 
 #[test]
 fn only_a_pod_that_asks_logs_in_without_tls_and_its_worker_encrypts() {
-    let text = include_str!("../scenarios/intruder.toml");
-    let spec = ennead_spec::parse_spec(text, Catalogue::embedded()).spec.unwrap();
-    let context = spec.context();
-
-    let mut files = serde_json::json!({});
-    for node in spec.fleet.nodes.values() {
-        for component in components_of(&context, node) {
-            for action in component.declare(&context, node).files {
-                if let NodeAction::File { path, content, .. } = action {
-                    files[node.name.as_str()][path.as_str()] = content.into();
-                }
-            }
-        }
-    }
-
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("files.json");
-    std::fs::write(&path, files.to_string()).unwrap();
-    run_in_image("plain.py", &[path.to_str().unwrap()]);
+    run_with_files("plain.py", include_str!("../scenarios/intruder.toml"), &[]);
 }
 
 #[test]
 fn logical_readers_and_their_slots_outlast_failures() {
     let files = [
         "../ennead-components/src/postgres/observe.sql",
-        "../ennead-components/src/postgres/templates/roles.sql",
         "../ennead-components/src/postgres/templates/end-readers",
     ];
-    run_in_image("readers.py", &files);
+    run_with_files("readers.py", NODES, &files);
 }
 
 #[test]
@@ -175,15 +172,7 @@ fn a_replica_that_was_away_follows_again_by_itself() {
 
 #[test]
 fn reads_avoid_replicas_that_are_behind() {
-    let files = [
-        "../ennead-components/src/haproxy/templates/haproxy.cfg",
-        "../ennead-components/src/haproxy/templates/fresh.cfg",
-        "../ennead-components/src/haproxy/templates/steer-reads.lua",
-        "../ennead-components/src/haproxy/templates/cut-sessions.lua",
-        "../ennead-components/src/pooler/templates/route.cfg",
-        "../ennead-components/src/pooler/templates/hand-over.lua",
-    ];
-    run_in_image("reads.py", &files);
+    run_with_files("reads.py", NODES, &[]);
 }
 
 #[test]

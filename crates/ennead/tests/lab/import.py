@@ -9,27 +9,21 @@ import sys
 import threading
 import time
 import unittest
+from functools import partial
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", HOME="/nonexistent")
+import support
+from support import ask, run, wait_until
+
+os.environ["HOME"] = "/nonexistent"
 # "old" has the PostgreSQL of this machine, which is 15 on Debian 12.
 PORTS = {"source": "5433", "target": "5432", "old": "5434"}
 WORK = "/tmp/work"
 SHARES = {"named": {}, "others": 20}
+wait_until = partial(wait_until, pause=0.05)
 
 
-def run(*argv, user="postgres", stdin="", check=True, cwd="/tmp", **variables):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd=cwd, env=os.environ | variables)
-    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done
-
-
-def sql(side, text, *options, database="shop", role="postgres", check=True):
-    argv = ["psql", "-XqAt", "-h", "/tmp", "-p", PORTS[side], "-U", role, "-d", database, "-v", "ON_ERROR_STOP=1", *options]
-    return run(*argv, stdin=text, check=check, PGCLIENTENCODING="UTF8").stdout.strip()
-
-
-def ask(request):
-    return json.loads(run("ennead", "node", "database", "/tmp", stdin=json.dumps(request)).stdout)
+def sql(side, text, database="shop", **options):
+    return support.sql(text, "-h", "/tmp", "-p", PORTS[side], database=database, env={"PGCLIENTENCODING": "UTF8"}, **options)
 
 
 def start_instances():
@@ -151,13 +145,6 @@ def nearly_full_disk():
         finally:
             service.kill()
             run("mount", "-o", "remount,size=8G", "/tmp/target", user="root")
-
-
-def wait_for(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def differences():
@@ -302,7 +289,7 @@ class Tests(unittest.TestCase):
             with subprocess.Popen(["ennead", "node", "import"], user="nobody", cwd=WORK, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as cutover:
                 cutover.stdin.write(job.order({"cut-over": {"allow_differences": bool(expected)}}))
                 cutover.stdin.close()
-                wait_for(lambda: sql("target", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
+                wait_until("the job sleeps", lambda: sql("target", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
                 cutover.kill()
             sql("target", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
             self.assertEqual(ask({"import-state": "shop"}), {"Finishing": None})
@@ -359,11 +346,11 @@ class Tests(unittest.TestCase):
         job.start("follow")
         is_paused = "SELECT 1 FROM pg_roles WHERE rolname = 'import-shop' AND NOT rolcanlogin AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE usename = rolname)"
         with nearly_full_disk():
-            wait_for(lambda: sql("target", is_paused))
+            wait_until("following pauses", lambda: sql("target", is_paused))
             sql("source", "INSERT INTO kept VALUES (1)")
             refusals = lambda: run("cat", "/tmp/target.log").stdout.count("is not permitted to log in")
             before = refusals()
-            wait_for(lambda: refusals() > before)
+            wait_until("a login is refused", lambda: refusals() > before)
             self.assertEqual((as_application("TABLE kept"), ask({"import-state": "shop"})), ("", "Following"))
 
         ask({"admit-loader": ["shop", "p"]})

@@ -5,12 +5,10 @@ import socket
 import ssl
 import subprocess
 
+from support import shell
+
 PASSWORD = "SG.a+b/c= 'd\" #é\\{{ e }}"
 SECRETS = {"alerts-webhook": "12:a@b/c.d~e?f=g%3D&h,i;j!*+", "alerts-slack": "B0/x"}
-
-
-def run(line):
-    subprocess.run(line, shell=True, check=True, capture_output=True)
 
 
 def exchange(connection, answer):
@@ -18,8 +16,8 @@ def exchange(connection, answer):
     return connection.recv(4096)
 
 
-run("ip link set lo up")
-run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=mail -addext subjectAltName=IP:127.0.0.1 -keyout /tmp/key -out /tmp/cert")
+shell("ip link set lo up")
+shell("openssl req -x509 -newkey ed25519 -nodes -subj /CN=mail -addext subjectAltName=IP:127.0.0.1 -keyout /tmp/key -out /tmp/cert")
 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 tls.load_cert_chain("/tmp/cert", "/tmp/key")
 server = socket.create_server(("127.0.0.1", 587))
@@ -36,7 +34,7 @@ for path, content in [("/tmp/settings.yml", settings), ("/etc/prometheus/alerts-
 
 arguments = ["--config.file=/tmp/settings.yml", "--storage.path=/tmp/alerts", "--cluster.listen-address="]
 subprocess.Popen(["prometheus-alertmanager", *arguments], env={**os.environ, "SSL_CERT_FILE": "/tmp/cert"})
-run("""curl --fail --retry 60 --retry-delay 1 --retry-connrefused --json '[{"labels": {"alertname": "Test"}}]' 127.0.0.1:9093/api/v2/alerts""")
+shell("""curl --fail --retry 60 --retry-delay 1 --retry-connrefused --json '[{"labels": {"alertname": "Test"}}]' 127.0.0.1:9093/api/v2/alerts""")
 
 client, _ = server.accept()
 exchange(client, "220 mail")

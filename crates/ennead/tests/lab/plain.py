@@ -1,49 +1,29 @@
 """Logs in without TLS from a pod, through the rendered firewalls, proxies and pg_hba.conf of a worker and a database node.
 
-files.json has the content of each file, by node and path. This script's own network is the worker's.
+This script's own network is the worker's.
 """
 import contextlib
 import http.server
 import json
 import os
-import pathlib
-import re
 import select
 import socket
 import ssl
 import subprocess
 import threading
-import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import psycopg2
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
-FILES = json.load(open("/srv/files.json"))
+from support import files_of, install, pg_hba, shell, wait_until, write
+
 LOCAL, DATA, WORKER = "169.254.20.10", "10.1.0.11", "10.1.0.21"
 TUNNEL, POOLER = "/etc/ennead-postgres-tunnel", "/etc/ennead-pooler"
 PG_CTL = "pg_ctl -s -D /tmp/data -l /tmp/postgres.log"
 networks = {}
-
-
-def run(script, **options):
-    subprocess.run(["sh", "-ec", script], check=True, cwd="/tmp", **options)
-
-
-def write(path, text):
-    pathlib.Path(path).parent.mkdir(parents=True, exist_ok=True)
-    pathlib.Path(path).write_text(text)
-
-
-def wait_until(what, holds):
-    end = time.monotonic() + 120
-    while True:
-        with contextlib.suppress(OSError, psycopg2.OperationalError):
-            if holds():
-                return
-        assert time.monotonic() < end, f"not in time: {what}"
-        time.sleep(0.1)
+wait_until = partial(wait_until, ignore=[OSError, psycopg2.OperationalError])
 
 
 @contextlib.contextmanager
@@ -60,10 +40,10 @@ def add_network(name, link, address, gateway, inner="eth0"):
     holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep 900"], stdout=subprocess.PIPE)
     holder.stdout.readline()
     networks[name] = holder.pid
-    run(f"""ip link add {link} type veth peer {inner} netns {holder.pid}
+    shell(f"""ip link add {link} type veth peer {inner} netns {holder.pid}
         ip address add {gateway} peer {address} dev {link}; ip link set {link} up""")
     with within(name):
-        run(f"""ip address add {address} peer {gateway} dev {inner}
+        shell(f"""ip address add {address} peer {gateway} dev {inner}
             ip link set lo up; ip link set {inner} up; ip route add default via {gateway}""")
 
 
@@ -72,12 +52,12 @@ def add_pod(name, address, mounts, env=()):
     namespaces = [{"type": "pid"}, {"type": "network", "path": f"/proc/{networks[name]}/ns/net"}]
     config = {"process": {"env": env}, "mounts": [{"destination": it} for it in mounts], "linux": {"namespaces": namespaces}}
     write(f"/tmp/{name}/config.json", json.dumps(config, separators=(",", ":")))
-    run(f"sh /etc/kubelet/runc create --bundle /tmp/{name}")
+    shell(f"sh /etc/kubelet/runc create --bundle /tmp/{name}")
 
 
 def certify(path, name, by="-CA /etc/ennead/ca.pem -CAkey /etc/ennead/ca.pem.key"):
     names = f"-addext subjectAltName=DNS:data,IP:{LOCAL}"
-    run(f"""openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN={name} {by} {names} \
+    shell(f"""openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN={name} {by} {names} \
         -out {path} -keyout {path}.key""", stderr=subprocess.DEVNULL)
 
 
@@ -98,10 +78,9 @@ class Patroni(http.server.BaseHTTPRequestHandler):
 
 def start_database():
     certify("/tmp/server.pem", "postgres")
-    run("chown postgres /tmp/server.pem.key")
-    run("initdb --no-sync -A trust /tmp/data", user="postgres", stdout=subprocess.DEVNULL)
-    rules = re.search(r"^  pg_hba:\n(.*?)^  \w", FILES["data"]["/etc/patroni/config.yml"], re.M | re.S)[1]
-    write("/tmp/data/pg_hba.conf", "".join(re.findall(r"^    - (.*\n)", rules, re.M)))
+    shell("chown postgres /tmp/server.pem.key")
+    shell("initdb --no-sync -A trust /tmp/data", user="postgres", stdout=subprocess.DEVNULL)
+    write("/tmp/data/pg_hba.conf", "".join(pg_hba("data")))
     write("/tmp/data/postgresql.auto.conf", f"""listen_addresses = '{DATA},127.0.0.1'
         unix_socket_directories = '/tmp'
         fsync = off
@@ -109,7 +88,7 @@ def start_database():
         ssl_cert_file = '/tmp/server.pem'
         ssl_key_file = '/tmp/server.pem.key'
         ssl_ca_file = '/etc/ennead/ca.pem'""")
-    run(f"""{PG_CTL} start
+    shell(f"""{PG_CTL} start
         psql -Xqh /tmp -c "CREATE ROLE shop LOGIN PASSWORD 'p'" -c 'CREATE DATABASE shop OWNER shop'""", user="postgres")
 
     patroni = http.server.ThreadingHTTPServer((DATA, 8008), Patroni)
@@ -121,16 +100,14 @@ def start_database():
 
 
 def start_proxy(path):
-    run(f"haproxy -D -f {path}")
+    shell(f"haproxy -D -f {path}")
 
 
 def setUpModule():
-    for node, start in [("data", TUNNEL), ("rest", POOLER), ("rest", "/etc/kubelet/runc")]:
-        for path, text in FILES[node].items():
-            if path.startswith(start):
-                write(path, text)
+    install("data", TUNNEL)
+    install("rest", POOLER, "/etc/kubelet/runc")
     write("/usr/local/bin/runc", "#!/bin/sh\n")
-    run(f"""chmod +x /usr/local/bin/runc; mkdir -p /etc/ennead /var/lib/ennead-pooler
+    shell(f"""chmod +x /usr/local/bin/runc; mkdir -p /etc/ennead /var/lib/ennead-pooler
         ip link set lo up; ip address add {LOCAL}/32 dev lo""")
     certify("/etc/ennead/ca.pem", "ca", by="")
     certify(f"{TUNNEL}/postgres-tunnel.pem", "postgres-tunnel")
@@ -140,10 +117,10 @@ def setUpModule():
     add_pod("asks", "100.64.1.2", ["/ennead/no-database-tls"])
     add_pod("other", "100.64.1.3", [], env=['A="destination":"/ennead/no-database-tls"'])
     with within("data"):
-        run("nft -f -", input=FILES["data"]["/etc/ennead/firewall.nft"].encode())
+        shell("nft -f -", input=files_of("data")["/etc/ennead/firewall.nft"].encode())
         start_database()
         start_proxy(f"{TUNNEL}/tunnel.cfg")
-    run("nft -f -", input=FILES["rest"]["/etc/ennead/firewall.nft"].encode())
+    shell("nft -f -", input=files_of("rest")["/etc/ennead/firewall.nft"].encode())
     start_proxy(f"{POOLER}/route.cfg")
     wait_until("a pod logs in", log_in)
 
@@ -222,11 +199,11 @@ class Tests(unittest.TestCase):
 
     def test_a_switchover_holds_new_sessions(self):
         write(f"{POOLER}/console", "#!/bin/sh\n")
-        run(f"chmod +x {POOLER}/console; sh {POOLER}/hold start")
+        shell(f"chmod +x {POOLER}/console; sh {POOLER}/hold start")
         try:
             self.assertRaisesRegex(psycopg2.OperationalError, "timeout expired", log_in, connect_timeout=2)
         finally:
-            run(f"sh {POOLER}/hold end")
+            shell(f"sh {POOLER}/hold end")
         log_in()
 
     def test_new_sessions_wait_while_postgresql_is_down(self):
@@ -238,14 +215,14 @@ class Tests(unittest.TestCase):
                 return True
             return False
 
-        run(f"{PG_CTL} stop -m fast", user="postgres")
+        shell(f"{PG_CTL} stop -m fast", user="postgres")
         wait_until("the tunnel has noticed", is_refused)
         retries = count("plain-sessions", "BACKEND", "wretr") + count("plain-sessions", "BACKEND", "wredis")
         with within("asks"), socket.create_connection((LOCAL, 5432)) as client:
             client.sendall(bytes.fromhex("0000000804d2162f"))  # Asks for TLS, which PostgreSQL answers even while it starts.
             wait_until("the worker tries again", lambda: sum(count("plain-sessions", "BACKEND", it) for it in ["wretr", "wredis"]) > retries)
             with within("data"):
-                run(f"{PG_CTL} start", user="postgres")
+                shell(f"{PG_CTL} start", user="postgres")
             self.assertEqual(client.recv(1), b"S")
 
 

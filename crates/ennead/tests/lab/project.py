@@ -6,17 +6,15 @@ import queue
 import socket
 import subprocess
 import threading
-import time
 import unittest
 from pathlib import Path
 
-from supabase_database import deploy, run, sql, start
+from supabase_database import deploy, run, send, sql, start
+from support import wait_until
 
 
 def wait_for(query):
-    while not (found := sql(query)):
-        time.sleep(0.05)
-    return found
+    return wait_until(query, lambda: sql(query), seconds=900, pause=0.05)
 
 
 def migrate(version, text, lost_bytes=0, original=None):
@@ -36,7 +34,7 @@ def recorded(version):
 
 def send_requests(name):
     for request in json.loads(Path("/srv/adapted", f"{name}.json").read_text()):
-        run("ennead", "node", "database", "/tmp", stdin=json.dumps(request))
+        send(request)
 
 
 def setUpModule():

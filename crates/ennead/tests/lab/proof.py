@@ -1,25 +1,16 @@
 """Runs the restore test on a real backup, in which the functions of some databases are hostile."""
 import json
 import os
-import subprocess
 import unittest
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+from support import run, sql
+
 SETTINGS = "[global]\nrepo1-path=/var/lib/pgbackrest/own\nstart-fast=y\ncompress-type=none\n[test]\npg1-path=/tmp/data\n"
 # `hostile` runs only in the restore test, which has no background workers.
 TRAP = """CREATE FUNCTION trap(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
         IF current_setting('max_worker_processes') = '0' THEN PERFORM public.hostile(); END IF; RETURN 0; END $$;
     CREATE FUNCTION hostile() RETURNS void LANGUAGE plpgsql AS $$ BEGIN {}; END $$;
     CREATE TABLE bait AS SELECT 1 AS id; CREATE INDEX ON bait (id) WHERE id > trap(0)"""
-
-
-def run(*argv, stdin="", check=True, user="postgres"):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
-
-
-def sql(text, role="postgres", database=None):
-    run("psql", "-XqAt", "-U", role, "-d", database or role, "-v", "ON_ERROR_STOP=1", stdin=text)
 
 
 def prove():
@@ -47,11 +38,11 @@ class Tests(unittest.TestCase):
     def create(self, name, hostile):
         sql(f"CREATE ROLE {name} LOGIN; CREATE DATABASE {name} OWNER {name}; REVOKE ALL ON DATABASE {name} FROM PUBLIC")
         self.addCleanup(sql, f"DROP DATABASE {name}; DROP ROLE {name}")
-        sql(TRAP.format(hostile), name)
+        sql(TRAP.format(hostile), role=name, database=name)
 
     def test_a_function_runs_only_as_its_owner(self):
         self.create("shop", "IF current_user <> 'shop' OR session_user = 'postgres' THEN RAISE '% for %', current_user, session_user; END IF")
-        sql("ALTER DATABASE shop SET statement_timeout = 1; ALTER DATABASE shop SET role = shop", "shop")
+        sql("ALTER DATABASE shop SET statement_timeout = 1; ALTER DATABASE shop SET role = shop", role="shop", database="shop")
         sql("ALTER ROLE postgres SET statement_timeout = 0; ALTER ROLE postgres SET role = none")
 
         outcome = prove()
@@ -63,7 +54,7 @@ class Tests(unittest.TestCase):
         self.create("shop", "NULL")
         sql("CREATE EXTENSION amcheck SCHEMA public", database="shop")
         sql("""CREATE FUNCTION bt_index_check(index oid, heapallindexed boolean, checkunique boolean) RETURNS void
-            LANGUAGE plpgsql AS $$ BEGIN RAISE 'ran as %', current_user; END $$""", "shop")
+            LANGUAGE plpgsql AS $$ BEGIN RAISE 'ran as %', current_user; END $$""", role="shop", database="shop")
 
         self.assertNotIn("unchecked", prove()["whole"])
 
@@ -86,11 +77,11 @@ class Tests(unittest.TestCase):
         ready = "UPDATE pg_index SET indisready = {} WHERE indrelid = 'users'::regclass;"
         for name, key in [("a_plain", "mail"), ("b_computed", "lower(mail)")]:
             self.create(name, "RAISE 'on purpose'")
-            sql(f"CREATE TABLE users (mail text); CREATE INDEX {name}_1 ON users ({key}); CREATE INDEX {name}_2 ON users ({key})", name)
+            sql(f"CREATE TABLE users (mail text); CREATE INDEX {name}_1 ON users ({key}); CREATE INDEX {name}_2 ON users ({key})", role=name, database=name)
             sql(ready.format(False) + "INSERT INTO users VALUES ('a');" + ready.format(True), database=name)
         self.create("c_honest", "NULL")
         self.create("d_table", "NULL")
-        sql("CREATE TABLE wide AS SELECT 1 AS a, 2 AS b", "d_table")
+        sql("CREATE TABLE wide AS SELECT 1 AS a, 2 AS b", role="d_table", database="d_table")
         sql("""UPDATE pg_class SET relnatts = 1 WHERE relname = 'wide';
             DELETE FROM pg_attribute WHERE attrelid = 'wide'::regclass AND attnum = 2""", database="d_table")
 

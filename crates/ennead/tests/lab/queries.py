@@ -3,16 +3,15 @@ import json
 import os
 import re
 import subprocess
-import time
 import unittest
+from functools import partial
 from urllib.request import urlopen
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp")
+from support import output, wait_until
+
+os.environ["PGHOST"] = "/tmp"
 PLATFORM = "ennead-platform"
-
-
-def output(*argv, user="postgres", **variables):
-    return subprocess.check_output(argv, user=user, text=True, cwd="/tmp", env=os.environ | variables)
+wait_until = partial(wait_until, ignore=[OSError], explain=lambda: report())
 
 
 def psql(text, role="shop", database="shop"):
@@ -21,18 +20,7 @@ def psql(text, role="shop", database="shop"):
 
 def report(**variables):
     with open("/srv/queries.sql") as file:
-        return json.loads(output(*psql(file.read(), "postgres", PLATFORM), **variables))
-
-
-def wait_for(look):
-    for _ in range(300):
-        try:
-            if found := look():
-                return found
-        except OSError:
-            pass
-        time.sleep(0.1)
-    raise TimeoutError(report())
+        return json.loads(output(*psql(file.read(), "postgres", PLATFORM), env=variables))
 
 
 def setUpModule():
@@ -65,10 +53,10 @@ class Tests(unittest.TestCase):
     def test_an_idle_blocker_comes_first_and_no_password_is_shown(self):
         blocker = self.start(psql("")[:-2], stdin=subprocess.PIPE)
         print("SELECT pg_advisory_lock(1);", file=blocker.stdin, flush=True)
-        wait_for(lambda: output(*psql("SELECT 1 FROM pg_locks WHERE locktype = 'advisory'")))
+        wait_until("the lock is taken", lambda: output(*psql("SELECT 1 FROM pg_locks WHERE locktype = 'advisory'")))
         self.start(psql("SELECT pg_advisory_lock(1); ALTER ROLE shop PASSWORD 'secret'"))
 
-        wait_for(lambda: any(it["blocked_by"] for it in report()["sessions"]))
+        wait_until("a session waits", lambda: any(it["blocked_by"] for it in report()["sessions"]))
         first, second = [it for it in report()["sessions"] if it["user"] == "shop"]
         self.assertEqual((first["state"], second["blocked_by"]), ("idle", [first["pid"]]))
         self.assertNotIn("secret", second["text"])
@@ -76,7 +64,7 @@ class Tests(unittest.TestCase):
     def test_the_metrics_have_the_id_of_the_slow_query_and_no_text(self):
         login = f"host=/tmp user=postgres dbname={PLATFORM} role=pg_monitor"
         self.start(["prometheus-postgres-exporter", "--extend.query-path=/srv/exporter.yml"], env=os.environ | {"DATA_SOURCE_NAME": login})
-        metrics = wait_for(lambda: urlopen("http://127.0.0.1:9187/metrics").read().decode())
+        metrics = wait_until("the exporter answers", lambda: urlopen("http://127.0.0.1:9187/metrics").read().decode())
 
         labels = f'{{datname="shop",queryid="{report()["queries"][0]["id"]}",server="/tmp:5432"}}'
         series = dict(re.findall(r"^pg_query_(\S+) (.*)", metrics, re.M))

@@ -3,31 +3,20 @@ import json
 import os
 import re
 import signal
-import subprocess
 import time
 import unittest
+from functools import partial
 
 import psycopg2
 import psycopg2.extras
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+import support
+from support import main_with_patroni, output, run, start, wait_until
+
 MEMBERS = {"db-1": 5441, "db-2": 5442, "db-3": 5443}
 FEED = {"feed": {"type": "logical", "database": "postgres", "plugin": "test_decoding"}}
 patronis = {}
-
-
-def run(*argv, stdin="", check=True, user="postgres", **variables):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp", env=os.environ | variables)
-    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
-def start(*argv, stdin="", **variables):
-    with open("/tmp/log", "a") as log:
-        process = subprocess.Popen(argv, user="postgres", stdin=subprocess.PIPE, stdout=log, stderr=log, cwd="/tmp", env=os.environ | variables)
-    process.stdin.write(stdin.encode())
-    process.stdin.close()
-    return process
+wait_until = partial(wait_until, pause=0.3)
 
 
 def place(member):
@@ -35,19 +24,11 @@ def place(member):
 
 
 def sql(member, text, check=True):
-    return run("psql", "-XqAt", "-v", "ON_ERROR_STOP=1", stdin=text, check=check, **place(member))
+    return support.sql(text, check=check, env=place(member))
 
 
 def patronictl(*arguments, stdin=""):
-    return run("patronictl", "-c", "/tmp/db-1.yml", *arguments, stdin=stdin)
-
-
-def wait_until(what, holds, limit=120):
-    end = time.monotonic() + limit
-    while not (found := holds()):
-        assert time.monotonic() < end, f"not within {limit} s: {what}\n{run('tail', '-n', '60', '/tmp/log')}"
-        time.sleep(0.3)
-    return found
+    return output("patronictl", "-c", "/tmp/db-1.yml", *arguments, stdin=stdin)
 
 
 def primary():
@@ -113,7 +94,7 @@ def setUpModule():
         start("ennead", "node", "database", f"/tmp/{member}.socket", stdin='"keep-slots"')
 
     settle()
-    timeout = re.search(r"SELECT 'ALTER ROLE ALL.*?gexec", run("cat", "/srv/roles.sql"), re.S)[0]
+    timeout = re.search(r"SELECT 'ALTER ROLE ALL.*?gexec", output("cat", "/srv/roles.sql"), re.S)[0]
     sql(primary(), f"CREATE TABLE words (word text);\n{timeout}")
 
 
@@ -129,7 +110,7 @@ class Tests(unittest.TestCase):
         paused = time.monotonic()
         frozen = freeze(replicas()[0])
         sql(leader, "INSERT INTO words SELECT repeat('x', 500) FROM generate_series(1, 40000); INSERT INTO words VALUES ('first')")
-        wait_until("the replica is dropped", lambda: sql(leader, "SELECT count(*) FROM pg_stat_replication WHERE usename = 'replicator'") == "1", 45)
+        wait_until("the replica is dropped", lambda: sql(leader, "SELECT count(*) FROM pg_stat_replication WHERE usename = 'replicator'") == "1", seconds=45)
 
         wait_until("a minute has passed", lambda: time.monotonic() > paused + 60)
 
@@ -175,14 +156,14 @@ class Tests(unittest.TestCase):
         for sender in senders:
             os.kill(sender, signal.SIGSTOP)
 
-        start("psql", "-c", "INSERT INTO words VALUES ('lost')", **place(old))
+        start("psql", "-c", "INSERT INTO words VALUES ('lost')", env=place(old))
         wait_until("the commit waits", lambda: sql(old, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
         is_held = lambda: sql(old, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'WaitForStandbyConfirmation'")
         wait_until("it is sent or held", lambda: reader.has("lost") or is_held())
         self.assertFalse(reader.has("lost"))
 
         patronis[old].kill()
-        for process in [int(run("head", "-n", "1", f"/tmp/{old}/postmaster.pid")), *senders]:
+        for process in [int(output("head", "-n", "1", f"/tmp/{old}/postmaster.pid")), *senders]:
             os.kill(process, signal.SIGKILL)
         reader = self.reader()
         sql(primary(), "INSERT INTO words VALUES ('after')")
@@ -194,7 +175,7 @@ class Tests(unittest.TestCase):
         for member in MEMBERS:
             # The former primary is still starting.
             wait_until(f"{member} reports the slot", lambda: re.search(
-                r'"name": "feed", "bytes": \d', run("psql", "-XqAtf", "/srv/observe.sql", check=False, **place(member))))
+                r'"name": "feed", "bytes": \d', output("psql", "-XqAtf", "/srv/observe.sql", check=False, env=place(member))))
         self.reader()
         sql(primary(), "SELECT pg_create_logical_replication_slot('undeclared', 'pgoutput')")
 
@@ -206,9 +187,4 @@ class Tests(unittest.TestCase):
         self.assertEqual(sql(primary(), "SHOW synchronized_standby_slots"), "")
 
 
-# This is the first process, so it has to reap the instances that have ended. Patroni waits for that.
-if tests := os.fork():
-    while (ended := os.wait())[0] != tests:
-        pass
-    raise SystemExit(ended[1] != 0)
-unittest.main(failfast=True, verbosity=2, warnings="ignore")
+main_with_patroni()

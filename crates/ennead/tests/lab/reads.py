@@ -9,31 +9,21 @@ import socket
 import subprocess
 import time
 import unittest
+from functools import partial
 
 import psycopg2
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
-PRIMARY, REPLICA, BALANCER = "127.0.0.2", "127.0.0.3", "127.0.0.4"
+from support import install, main_with_patroni, run, shell, start, wait_until
+
+# As in nodes.toml.
+PRIMARY, REPLICA, BALANCER, WORKER = "10.1.0.11", "10.1.0.12", "10.1.0.13", "10.1.0.21"
 NAMES = {PRIMARY: "one", REPLICA: "two"}
-VALUES = dict(
-    address=BALANCER, write_port=5000, read_port=5001, direct_port=5002, stats_port=7000, rest_port=8008, pooler_port=5432, postgres_port=5432,
-    connections_max=100, ca="/tmp/own.pem", socket="/tmp/admin.sock", STEER_PATH="/tmp/steer-reads.lua")
+ADMIN, ROUTE = "/run/haproxy/admin.sock", "/var/lib/ennead-pooler/route.sock"
 CERTIFICATE = "openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=own -addext subjectAltName=DNS:one,DNS:two -keyout own.key -out own.pem"
 # The script counts this many times faster, and the checks take half a second.
 SPEED = 10
 patronis = {}
-
-
-def start(*argv):
-    with open("/tmp/log", "a") as log:
-        return subprocess.Popen(argv, user="postgres", stdout=log, stderr=log, cwd="/tmp")
-
-
-def wait_until(what, holds):
-    end = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < end, f"not in time: {what}\n{open('/tmp/log').read()[-4000:]}"
-        time.sleep(0.2)
+wait_until = partial(wait_until, pause=0.2)
 
 
 def connect(host=BALANCER, port=5001):
@@ -81,27 +71,7 @@ def delay_replay(delay):
 
 
 def has_passed():
-    return re.search("^fresh,.*L7OK", tell("/tmp/admin.sock", "show stat"), re.M)
-
-
-def balancer():
-    """Returns the template for two instances, without the status page."""
-    text = open("/srv/haproxy.cfg").read().split("frontend status")[0]
-    text = re.sub(r"\{% include .*? %\}", lambda _: open("/srv/fresh.cfg").read(), text)
-    each = lambda loop: "".join(loop[1].replace("{{ server.name }}", name).replace("{{ server.address }}", it) for it, name in NAMES.items())
-    text = re.sub(r"\{%- for server in servers %\}(.*?)\{%- endfor %\}", each, text, flags=re.S)
-    text = re.sub(r"\{% if .*?endif %\}|^ +(user|group|log) .*", "", text, flags=re.M)
-    text = re.sub(r"inter \d+s", "inter 500ms", text)
-    return re.sub(r"\{\{ (\S+) \}\}", lambda found: str(VALUES.get(found[1], 1)), text)
-
-
-def route():
-    """Returns the part of a worker's route that its pooler uses."""
-    values = {"CUT_PATH": "/srv/cut-sessions.lua", "ROUTE_SOCKET": "/tmp/route.sock", "ROUTE_PORT": 5004, "CA_PATH": "/tmp/own.pem",
-        "postgres::REST_PORT": 8008, "postgres::PORT": 5432, "server.name": "one", "server.address": PRIMARY,
-        "HAND_OVER_PATH": "/srv/hand-over.lua"}
-    text = re.sub(r"\{%.*%\}|.*STEER_PATH.*", "", open("/srv/route.cfg").read().split("listen sessions")[0])
-    return re.sub(r"\{\{ (\S+) \}\}", lambda found: str(values[found[1]]), text)
+    return re.search("^fresh,.*L7OK", tell(ADMIN, "show stat"), re.M)
 
 
 def tell(path, command):
@@ -113,9 +83,29 @@ def tell(path, command):
         return admin.makefile().read()
 
 
+def edit(path, pattern, replacement):
+    path = pathlib.Path(path)
+    path.write_text(re.sub(pattern, replacement, path.read_text()))
+
+
+def prepare_proxies():
+    """Installs the files of the load balancer and of the worker's route. One certificate serves all."""
+    install("entry", "/etc/haproxy/haproxy.cfg", "/etc/haproxy/users.cfg", "/etc/haproxy/steer-reads.lua")
+    install("worker", "/etc/ennead-pooler/")
+    shell("""mkdir -p /run/haproxy /var/lib/ennead-pooler; install -D own.pem /etc/ennead/ca.pem
+        for pem in /etc/haproxy/tls/haproxy.pem /etc/ennead-pooler/pooler.pem; do install -D own.pem $pem; cp own.key $pem.key; done""")
+
+    # PostgreSQL stands in for PgBouncer, and for the port that counts connections.
+    edit("/etc/haproxy/haproxy.cfg", r"\b(6432|5431)\b", "5432")
+    edit("/etc/haproxy/haproxy.cfg", r"inter \d+s", "inter 500ms")
+    edit("/etc/haproxy/steer-reads.lua", r"msleep\(1000\)", f"msleep({1000 // SPEED})")
+
+
 def setUpModule():
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    start(*CERTIFICATE.split()).wait()
+    shell("ip link set lo up")
+    for address in [PRIMARY, REPLICA, BALANCER, WORKER, "169.254.20.10"]:
+        shell(f"ip address add {address}/32 dev lo")
+    run(*CERTIFICATE.split())
     start("etcd", "--data-dir=/tmp/etcd", "--unsafe-no-fsync", "--log-level=error")
     for address, name in NAMES.items():
         postgresql = dict(
@@ -132,9 +122,8 @@ def setUpModule():
         patronis[address] = start("patroni", f"/tmp/{name}.yml")
         wait_until(f"{name} runs", lambda: sql(address, "SELECT 1"))
 
-    pathlib.Path("/tmp/steer-reads.lua").write_text(open("/srv/steer-reads.lua").read().replace("msleep(1000)", f"msleep({1000 // SPEED})"))
-    pathlib.Path("/tmp/haproxy.cfg").write_text(balancer())
-    start("haproxy", "-db", "-f", "/tmp/haproxy.cfg")
+    prepare_proxies()
+    start("haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg", "-f", "/etc/haproxy/users.cfg", user="root")
     wait_until("the replica has passed a check", has_passed)
 
 
@@ -154,22 +143,21 @@ class Connecting(unittest.TestCase):
 
     def test_a_load_balancer_ends_the_connection(self):
         for port in [5000, 5002]:
-            self.assertEqual(self.first_byte(port, "/tmp/admin.sock", "write/one"), b"")
+            self.assertEqual(self.first_byte(port, ADMIN, "write/one"), b"")
 
     def start_route(self, *options):
-        pathlib.Path("/tmp/route.cfg").write_text(route())
-        process = start("haproxy", "-db", "-f", "/tmp/route.cfg", *options)
+        process = start("haproxy", "-db", "-f", "/etc/ennead-pooler/route.cfg", *options, user="root")
         self.addCleanup(lambda: process.kill() or process.wait())
         return process
 
     def keep_down(self):
         """Makes the checks of the route's present process fail."""
-        tell("/tmp/route.sock", "set server primary/node-one check-port 1")
-        wait_until("it is down", lambda: re.search("^primary,node-one,.*,DOWN,.*L4CON", tell("/tmp/route.sock", "show stat"), re.M))
+        tell(ROUTE, "set server primary/node-one check-port 1")
+        wait_until("it is down", lambda: re.search("^primary,node-one,.*,DOWN,.*L4CON", tell(ROUTE, "show stat"), re.M))
 
     def test_a_poolers_login_waits_for_the_next_primary(self):
         self.start_route()
-        self.assertEqual(self.first_byte(5004, "/tmp/route.sock", "primary/node-one"), b"N")
+        self.assertEqual(self.first_byte(5004, ROUTE, "primary/node-one"), b"N")
 
     def test_a_poolers_login_finds_the_next_primary_across_a_reload(self):
         old = self.start_route()
@@ -178,11 +166,11 @@ class Connecting(unittest.TestCase):
             self.keep_down()
             self.start_route("-sf", str(old.pid))
 
-        self.assertEqual(self.first_byte(5004, "/tmp/route.sock", "primary/node-one", reload), b"N")
+        self.assertEqual(self.first_byte(5004, ROUTE, "primary/node-one", reload), b"N")
 
     def test_a_poolers_connection_to_a_former_primary_is_cut(self):
         self.start_route()
-        wait_until("the route runs", lambda: tell("/tmp/route.sock", "show info"))
+        wait_until("the route runs", lambda: tell(ROUTE, "show info"))
         session = connect("127.0.0.1", 5004)
         self.keep_down()
         wait_until("the session is cut", lambda: not ask(session))
@@ -233,9 +221,4 @@ class Tests(unittest.TestCase):
         wait_until("the session is cut", lambda: not ask(self.session))
 
 
-# This is the first process, so it has to reap the instances that have ended. Patroni waits for that.
-if tests := os.fork():
-    while (ended := os.wait())[0] != tests:
-        pass
-    raise SystemExit(ended[1] != 0)
-unittest.main(failfast=True, verbosity=2, warnings="ignore")
+main_with_patroni()

@@ -1,11 +1,12 @@
 """Takes one of three instances under Patroni away, and brings it back. Each test builds on the one before."""
 import json
 import os
-import subprocess
-import time
 import unittest
+from functools import partial
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+import support
+from support import main_with_patroni, output, run, start, wait_until
+
 # The one that goes away has the paths and the port of a real node.
 AWAY = "db-3"
 MEMBERS = {"db-1": 5441, "db-2": 5442, AWAY: 5432}
@@ -13,32 +14,11 @@ DATA = {"db-1": "/tmp/db-1", "db-2": "/tmp/db-2", AWAY: "/var/lib/postgresql/17/
 CONFIG = {"db-1": "/tmp/db-1.yml", "db-2": "/tmp/db-2.yml", AWAY: "/etc/patroni/config.yml"}
 SOCKETS = "/var/run/postgresql"
 patronis = {}
-
-
-def run(*argv, stdin="", check=True, user="postgres"):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0 or not check, f"{argv[:6]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
-def start(*argv, stdin=""):
-    with open("/tmp/log", "a") as log:
-        process = subprocess.Popen(argv, user="postgres", stdin=subprocess.PIPE, stdout=log, stderr=log, cwd="/tmp")
-    process.stdin.write(stdin.encode())
-    process.stdin.close()
-    return process
+wait_until = partial(wait_until, seconds=180, pause=0.5)
 
 
 def sql(member, text, check=True):
-    return run("psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-p", str(MEMBERS[member]), stdin=text, check=check)
-
-
-def wait_until(what, holds, limit=180):
-    end = time.monotonic() + limit
-    while not (found := holds()):
-        assert time.monotonic() < end, f"not within {limit} s: {what}\n{run('tail', '-n', '60', '/tmp/log')}"
-        time.sleep(0.5)
-    return found
+    return support.sql(text, "-p", str(MEMBERS[member]), check=check)
 
 
 def primary():
@@ -191,14 +171,14 @@ class Tests(unittest.TestCase):
 
         come(AWAY)
         await_rows(AWAY)
-        self.assertIn("pg_rewind", run("cat", f"{DATA[AWAY]}/backup_label.old"))
+        self.assertIn("pg_rewind", output("cat", f"{DATA[AWAY]}/backup_label.old"))
 
     def test_5_a_former_primary_that_is_rewound_in_vain_copies_again(self):
         crash_as_primary()
         write(12)
 
         come(AWAY)
-        wait_until("it cannot open", lambda: run("sh", "/srv/replay.sh", check=False))
+        wait_until("it cannot open", lambda: output("sh", "/srv/replay.sh", check=False))
         self.await_new_copy()
 
     def test_6_it_leaves_an_abandoned_timeline_that_has_the_number_of_the_primarys(self):
@@ -228,10 +208,4 @@ class Tests(unittest.TestCase):
         wait_until("its slots are gone", lambda: not slot("db-1", "1") and not slot("db-2", "1"))
 
 
-if __name__ == "__main__":
-    # This is the first process, so it has to reap the instances that have ended. Patroni waits for that.
-    if tests := os.fork():
-        while (ended := os.wait())[0] != tests:
-            pass
-        raise SystemExit(ended[1] != 0)
-    unittest.main(failfast=True, verbosity=2, warnings="ignore")
+main_with_patroni()

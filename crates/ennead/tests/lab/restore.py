@@ -7,10 +7,13 @@ import socket
 import ssl
 import struct
 import subprocess
-import time
 import unittest
+from functools import partial
 
-os.environ.update(PATH="/tmp/bin:/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+import support
+from support import output, run, send, wait_until
+
+os.environ["PATH"] = "/tmp/bin:" + os.environ["PATH"]
 COPY, DATA, READER = "/var/lib/ennead-scratch/copy", "/var/lib/postgresql/17/ennead", "ennead-scratch"
 TICKET = dict(command="restore", began="2026-01-01T00:00:00Z", run="0", attempt=0, copy="store", primary="data")
 STAND_INS = {
@@ -31,24 +34,12 @@ SHOP = """
     CREATE FUNCTION pause() RETURNS bool LANGUAGE sql AS $$ SELECT pg_advisory_xact_lock_shared(7) IS NOT NULL $$;
     CREATE TABLE slow (id int CHECK (public.pause())); INSERT INTO slow VALUES (1);
 """
-
-
-def run(*argv, stdin="", user="root"):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
+run = partial(run, user="root")
+wait_until = partial(wait_until, seconds=300)
 
 
 def sql(text, database="shop"):
-    return run("psql", "-XqAt", "-d", database, "-v", "ON_ERROR_STOP=1", stdin="SET search_path = pg_catalog, public;" + text, user="postgres")
-
-
-def until(condition):
-    deadline = time.monotonic() + 300
-    while not (value := condition()):
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-    return value
+    return support.sql("SET search_path = pg_catalog, public;" + text, database=database)
 
 
 def make_key(name):
@@ -72,8 +63,7 @@ def setUpModule():
     run(*start, "-D", DATA, user="postgres")
     for name in ["shop", "other"]:
         sql(f"CREATE ROLE {name}; CREATE DATABASE {name} OWNER {name}; REVOKE ALL ON DATABASE {name} FROM PUBLIC", "postgres")
-    stand_in = json.dumps({"stand-in": dict(database="shop", preferred=None)})
-    run("ennead", "node", "database", "/run/postgresql", stdin=stand_in, user="postgres")
+    send({"stand-in": dict(database="shop", preferred=None)}, "/run/postgresql")
     run("useradd", "--system", "--user-group", "as-shop")
     run("psql", "-Xq", "-d", "shop", "-v", "ON_ERROR_STOP=1", stdin=SHOP + pathlib.Path("/srv/traps.sql").read_text(), user="as-shop")
 
@@ -134,9 +124,9 @@ class Tests(unittest.TestCase):
         sql("UPDATE slow SET id = 2")
         self.spawn("psql", "-d", "shop", stdin="SELECT pg_catalog.pg_advisory_lock(7);\n", user="postgres")
         locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 7"
-        until(lambda: sql(locks) == "1")
+        wait_until("the lock is taken", lambda: sql(locks) == "1")
         load = self.begin(table("slow"), **changes)
-        until(lambda: sql(locks) == "2" or load.poll() is not None)
+        wait_until("the restore waits for it", lambda: sql(locks) == "2" or load.poll() is not None)
         return load
 
     def test_a_database_comes_back_with_its_privileges(self):
@@ -198,19 +188,19 @@ class Tests(unittest.TestCase):
     def test_a_restore_is_seen_by_deploys_and_can_be_stopped(self):
         load = self.begin_to_hang()
         mark = "SELECT count(*) FROM pg_catalog.pg_stat_activity WHERE usename = 'postgres' AND application_name = 'ennead restores shop'"
-        until(lambda: run("psql", "-XAt", "-d", "shop", "-c", mark, user="as-shop") == "1")
+        wait_until("the owner sees the restore", lambda: output("psql", "-XAt", "-d", "shop", "-c", mark, user="as-shop") == "1")
 
         load.send_signal(signal.SIGTERM)
 
         self.assertEqual(self.end(load)["Err"]["cause"], "stopped")
         self.assertEqual(sql("TABLE slow"), "2")
-        until(lambda: sql(mark) == "0")
+        wait_until("its session ends", lambda: sql(mark) == "0")
 
     def test_only_the_sandbox_reaches_the_copy(self):
         self.begin_to_hang()
         who = ["psql", "-XAt", "-h", "/run/ennead-restore", "-U", "postgres", "-d", "other", "-c", "SELECT current_user, current_catalog"]
 
-        self.assertEqual(run(*who, user="as-shop"), "as-shop|shop")
+        self.assertEqual(output(*who, user="as-shop"), "as-shop|shop")
         self.assertRaisesRegex(AssertionError, "server closed", run, *who, user="postgres")
 
     def test_only_the_key_of_the_restore_opens_the_copy(self):
@@ -227,7 +217,7 @@ class Tests(unittest.TestCase):
                 return b""
 
         self.serve(table("orders"))
-        until(lambda: answer("right", b"?").startswith(b'{"ready"'))
+        wait_until("the copy is ready", lambda: answer("right", b"?").startswith(b'{"ready"'))
 
         logged_in = b"R" + struct.pack("!II", 8, 0)
         self.assertEqual([answer(key, b"s") for key in ["right", "wrong", None]], [logged_in, b"", b""])

@@ -1,42 +1,18 @@
 """Runs the checks of the pooler's route against the real Patroni, which has the lock but has not promoted its instance yet."""
 import json
-import os
 import re
 import ssl
 import subprocess
-import time
 import urllib.request
+from functools import partial
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+from support import files_of, output, run, start, wait_until, write
 
-
-def start(*argv):
-    return subprocess.Popen(argv, user="postgres", cwd="/tmp", stdout=subprocess.DEVNULL)
-
-
-def run(*argv):
-    return subprocess.run(argv, user="postgres", cwd="/tmp", capture_output=True, text=True).stdout.strip()
-
-
-def wait_until(what, holds):
-    end = time.monotonic() + 120
-    while True:
-        try:
-            if found := holds():
-                return found
-        except OSError:
-            pass
-        assert time.monotonic() < end, f"not in time: {what}"
-        time.sleep(0.2)
-
-
-def write(path, text):
-    with open(path, "w") as file:
-        file.write(text)
+wait_until = partial(wait_until, pause=0.2, ignore=[OSError])
 
 
 def is_in_recovery():
-    return run("psql", "-XAt", "-h", "/tmp", "-c", "SELECT pg_is_in_recovery()")
+    return output("psql", "-XAt", "-h", "/tmp", "-c", "SELECT pg_is_in_recovery()", check=False)
 
 
 def check():
@@ -64,8 +40,7 @@ write("/tmp/patroni.yml", json.dumps(dict(
 start("patroni", "/tmp/patroni.yml")
 wait_until("Patroni has the lock", lambda: urllib.request.urlopen("https://127.0.0.1:8008/primary", context=ssl._create_unverified_context()))
 
-with open("/srv/route.cfg") as file:
-    section = re.search(r"^listen primary\n(.*?)\n\n", file.read(), re.M | re.S)[1]
+section = re.search(r"^listen primary\n(.*?)\n\n", files_of("worker")["/etc/ennead-pooler/route.cfg"], re.M | re.S)[1]
 rules = "\n".join(re.findall(r"^ +(?:option httpchk|http-check) .*", section, re.M))
 write("/tmp/route.cfg", f"""defaults
   timeout connect 1m

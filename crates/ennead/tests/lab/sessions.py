@@ -3,10 +3,11 @@ import json
 import os
 import pathlib
 import subprocess
-import time
 import unittest
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp", HOME="/tmp")
+from support import output, run, send, wait_until
+
+os.environ.update(PGHOST="/tmp", HOME="/tmp")
 MIGRATOR = "postgresql://shop_migrate:p@localhost/shop"
 DIRECT = "postgresql://shop_0000001:p@localhost/shop"
 POOLED = "postgresql://shop_0000001@localhost:6432/shop"
@@ -30,14 +31,8 @@ logfile = /tmp/pgbouncer.log
 """
 
 
-def run(*argv, stdin="", user="postgres"):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
 def sql(text, url=DIRECT):
-    return run("psql", "-XqAt", url, "-v", "ON_ERROR_STOP=1", stdin=text)
+    return output("psql", "-XqAt", url, "-v", "ON_ERROR_STOP=1", stdin=text)
 
 
 def start(test, *argv):
@@ -53,14 +48,11 @@ def say(session, text):
 
 
 def wait_for(expected, look):
-    deadline = time.monotonic() + 60
-    while (seen := look()) != expected:
-        assert time.monotonic() < deadline, f"{seen!r} instead of {expected!r}"
-        time.sleep(0.05)
+    wait_until(f"it is {expected!r}", lambda: look() == expected, seconds=60, pause=0.05, explain=look)
 
 
 def ask(task):
-    return json.loads(run("ennead", "node", "migration", stdin=json.dumps(dict(url=MIGRATOR, task=task))))
+    return json.loads(output("ennead", "node", "migration", stdin=json.dumps(dict(url=MIGRATOR, task=task))))
 
 
 def setUpModule():
@@ -75,7 +67,7 @@ def setUpModule():
     run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", f"-k /tmp -c fsync=off {tls}", "start")
 
     application = dict(database="shop", order="platform", login="shop_0000001", migrator="shop_migrate", password="p", old_password="Keep")
-    run("ennead", "node", "database", "/tmp", stdin=json.dumps({"ensure-application": [application, dict(named={}, others=60)]}))
+    send({"ensure-application": [application, dict(named={}, others=60)]})
     sql("CREATE ROLE watcher LOGIN; CREATE ROLE other LOGIN; CREATE DATABASE other", "postgres")
 
 
@@ -107,7 +99,7 @@ class Migrations(unittest.TestCase):
             ask({"Stamp": dict(app=app, digest=digest)})
         self.assertEqual(stamps(), ["migration api-2 2", "migration api 3"])
 
-        run("ennead", "node", "database", "/tmp", stdin=json.dumps({"forget-migrations": None}))
+        send({"forget-migrations": None})
         self.assertEqual((stamps(), comment()), ([], "it's ours"))
 
         sql("COMMENT ON DATABASE shop IS 'ennead has migrated api 3 in 1'")

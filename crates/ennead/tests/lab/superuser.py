@@ -1,36 +1,16 @@
 """Sends the superuser's requests to a real PostgreSQL, with the names and settings that a stranger would choose."""
-import json
 import os
-import subprocess
 import unittest
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp")
+from support import ask, run, send, sql
+
+os.environ["PGHOST"] = "/tmp"
 SHARES = {"named": {"shop": 7}, "others": 20}
 HOSTILE = "a\"'; CREATE ROLE struck; --\\`id`$$"
 
 
-def run(*argv, stdin="", check=True, user="postgres", **variables):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp", env=os.environ | variables)
-    assert done.returncode == 0 or not check, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done
-
-
-def sql(text, database="postgres", role="postgres"):
-    return run("psql", "-XqAt", "-U", role, "-d", database, "-v", "ON_ERROR_STOP=1", stdin=text).stdout.strip()
-
-
-def send(request):
-    return run("ennead", "node", "database", "/tmp", stdin=json.dumps(request), check=False)
-
-
-def ask(request):
-    done = send(request)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
-
-
 def logs_in(role, password, database="shop"):
-    return run("psql", "-h", "127.0.0.1", "-U", role, "-d", database, "-c", "SELECT", check=False, PGPASSWORD=password).returncode == 0
+    return run("psql", "-h", "127.0.0.1", "-U", role, "-d", database, "-c", "SELECT", check=False, env={"PGPASSWORD": password}).returncode == 0
 
 
 def deploy(login, password, old_password):
@@ -60,16 +40,16 @@ class Tests(unittest.TestCase):
             self.assertFalse(logs_in(role, HOSTILE))
 
         schema = "SELECT nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace WHERE extname = 'citext'"
-        self.assertEqual(sql(schema, "shop"), HOSTILE)
+        self.assertEqual(sql(schema, database="shop"), HOSTILE)
         self.assertIsNone(ask({"table-owner": dict(database="shop", schema=HOSTILE, table=HOSTILE)}))
         self.assertEqual(ask({"stand-in": dict(database="shop", preferred=HOSTILE)}), "as-shop")
         for schema in ["public\0'`id`", "a\nb", "x" * 64]:
-            self.assertEqual(send({"create-extension": ["shop", {"name": "hstore", "schema": schema}]}).returncode, 2)
+            self.assertEqual(send({"create-extension": ["shop", {"name": "hstore", "schema": schema}]}, check=False).returncode, 2)
 
     def test_no_subscription_keeps_its_database_or_words_a_hint(self):
         deploy("shop_0000001", "p", "Revoke")
         for name in ["honest", "x'); \\! id #", "a\nb"]:
-            sql(f"""CREATE SUBSCRIPTION "{name}" CONNECTION '' PUBLICATION p WITH (connect = false)""", "shop")
+            sql(f"""CREATE SUBSCRIPTION "{name}" CONNECTION '' PUBLICATION p WITH (connect = false)""", database="shop")
 
         self.assertEqual(ask({"drop": ["shop", SHARES]}), ["honest"])
 
@@ -116,7 +96,7 @@ class Tests(unittest.TestCase):
         sql("""ALTER DATABASE supabase SET password_encryption = md5; ALTER DATABASE supabase SET scram_iterations = 1;
             CREATE SCHEMA api; CREATE SCHEMA private; GRANT USAGE ON SCHEMA api, private TO anon;
             CREATE TABLE api.open (); CREATE TABLE private.closed (); CREATE TABLE public.twin ();
-            GRANT ALL ON api.open, private.closed TO anon""", "supabase", owner)
+            GRANT ALL ON api.open, private.closed TO anon""", database="supabase", role=owner)
 
         ask(ensure)
 

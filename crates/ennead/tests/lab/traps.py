@@ -9,12 +9,13 @@ import signal
 import socket
 import subprocess
 import threading
-import time
 import unittest
 import urllib.request
+from functools import partial
 from pathlib import Path
 
 from supabase_database import run, sql, start
+from support import wait_until
 
 SHARES = {"named": {}, "others": 20}
 TRAPS = Path("/srv/traps.sql").read_text()
@@ -33,6 +34,7 @@ CRON = """CREATE SCHEMA cron; CREATE SEQUENCE cron.jobid_seq; CREATE FUNCTION cr
         database text DEFAULT current_database(), username text, active bool)"""
 SECRET = b"a secret of more than thirty-two letters"
 sent = set()
+wait_until = partial(wait_until, seconds=900, pause=0.05)
 
 
 def send(request):
@@ -60,11 +62,6 @@ def application(database):
     wanted = dict(database=database, order="platform", login=login, migrator=f"{database}_migrate", password="p", old_password="Revoke")
     ask({"ensure-application": [wanted, SHARES]})
     return login
-
-
-def wait_for(condition):
-    while not condition():
-        time.sleep(0.05)
 
 
 def log():
@@ -155,7 +152,7 @@ class Requests(Trapped):
         keeper = subprocess.Popen(["ennead", "node", "database", "/tmp"], stdin=subprocess.PIPE, user="nobody")
         keeper.stdin.write(b'"keep-slots"')
         keeper.stdin.close()
-        wait_for(lambda: as_superuser("SELECT 1 FROM pg_replication_slots WHERE failover"))
+        wait_until("the slot can fail over", lambda: as_superuser("SELECT 1 FROM pg_replication_slots WHERE failover"))
         keeper.kill()
         keeper.wait()
 
@@ -207,7 +204,7 @@ class Requests(Trapped):
         # The end of an import waits for this lock too.
         with subprocess.Popen(["psql", "-Xq", "-U", "postgres"], stdin=subprocess.PIPE, text=True) as turn:
             print("DO 'BEGIN PERFORM pg_advisory_lock(1, 1); END';", file=turn.stdin, flush=True)
-            wait_for(lambda: as_superuser("SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"))
+            wait_until("the lock is taken", lambda: as_superuser("SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"))
             readers = [threading.Thread(target=send, args=[{request: "shop"}]) for request in ["import-state", "subscription"]]
             for reader in readers:
                 reader.start()
@@ -236,7 +233,7 @@ class Requests(Trapped):
         sql(f"GRANT CONNECT ON DATABASE shop_old TO {self.login}", role=self.login, database="shop_old")
         with subprocess.Popen(["psql", "-U", "shop_migrate", "shop_old", "-c", "SELECT pg_sleep(600)"], stderr=subprocess.DEVNULL) as session:
             sessions = "SELECT 1 FROM pg_stat_activity WHERE datname = 'shop_old' AND backend_type = 'client backend'"
-            wait_for(lambda: as_superuser(sessions))
+            wait_until("the session has begun", lambda: as_superuser(sessions))
             ask({"drop": ["shop", SHARES]})
             is_left = as_superuser(sessions)
             session.kill()
@@ -337,11 +334,11 @@ class Extensions(Trapped):
         with subprocess.Popen(["psql", "-Xq", "-U", self.login, "shop"], stdin=subprocess.PIPE, text=True) as owner:
             swap = "DROP SCHEMA own CASCADE; CREATE EXTENSION cube; ALTER EXTENSION cube ADD FUNCTION format(text, text)"
             print(f"SET client_min_messages = error; BEGIN; {swap}; DO 'BEGIN PERFORM pg_advisory_lock(7); END';", file=owner.stdin, flush=True)
-            wait_for(lambda: as_superuser("SELECT 1 FROM pg_locks WHERE objid = 7"))
+            wait_until("the owner has swapped it", lambda: as_superuser("SELECT 1 FROM pg_locks WHERE objid = 7"))
             request = subprocess.Popen(["ennead", "node", "database", "/tmp"], stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True, user="nobody")
             request.stdin.write(json.dumps({"create-extension": ["shop", dict(name="earthdistance", schema="public")]}))
             request.stdin.close()
-            wait_for(lambda: as_superuser("SELECT 1 FROM pg_locks WHERE NOT granted"))
+            wait_until("the superuser waits", lambda: as_superuser("SELECT 1 FROM pg_locks WHERE NOT granted"))
             print("COMMIT;", file=owner.stdin, flush=True)
         with request:
             self.assertIn("has created itself", request.stderr.read())
@@ -397,7 +394,7 @@ class Supabase(Trapped):
             DROP FUNCTION pg_ennead.realtime_read""", "supabase")
         with subprocess.Popen(["psql", "-Xq", "-U", "as-supabase", "supabase"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as owner:
             print("BEGIN; CREATE PUBLICATION late FOR TABLE bell WHERE (id > 0); LOCK keyed;", file=owner.stdin, flush=True)
-            wait_for(lambda: as_superuser("SELECT 1 FROM pg_locks WHERE relation = 'public.keyed'::regclass", "supabase"))
+            wait_until("the table is locked", lambda: as_superuser("SELECT 1 FROM pg_locks WHERE relation = 'public.keyed'::regclass", "supabase"))
             ask({"ensure-supabase": {"logins": []}})
             print("COMMIT;", file=owner.stdin, flush=True)
         self.assertEqual(sql("SELECT count(prqual) FROM pg_publication_rel"), "0")
@@ -406,7 +403,7 @@ class Supabase(Trapped):
         as_superuser("DROP FUNCTION pg_ennead.realtime_read", "supabase")
         with subprocess.Popen(["psql", "-Xq", "-U", "as-supabase", "supabase"], stdin=subprocess.PIPE, stderr=subprocess.DEVNULL):
             find = "SELECT pid FROM pg_stat_activity WHERE usename = 'as-supabase'"
-            wait_for(lambda: as_superuser(find))
+            wait_until("the session has begun", lambda: as_superuser(find))
             pid = int(as_superuser(find))
             os.kill(pid, signal.SIGSTOP)
             refused = send({"ensure-supabase": {"logins": []}}).stderr
@@ -433,7 +430,7 @@ class Subscriber:
         keys = json.dumps({"keys": [{"kty": "oct", "alg": "HS256", "k": encode(SECRET)}]})
         variables = dict(PORT="4001", READER_URL=url("reader"), CHECKER_URL=url("checker"), SCHEMAS="public", JWKS=keys)
         self.server = subprocess.Popen(["/usr/local/bin/ennead", "node", "realtime"], user="nobody", env=variables)
-        wait_for(self.is_healthy)
+        wait_until("Realtime is healthy", self.is_healthy)
 
         token = encode(b'{"alg":"HS256"}') + "." + encode(b'{"role":"anon"}')
         token += "." + encode(hmac.digest(SECRET, token.encode(), hashlib.sha256))

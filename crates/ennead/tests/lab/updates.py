@@ -1,15 +1,17 @@
 """Only Debian's own repositories can stop the search for updates."""
-import subprocess
 from pathlib import Path
 
+from support import files_of, install, run
+
 SOURCES = Path("/etc/apt/sources.list.d")
-SCRIPT = Path("/srv/updates").read_text().replace("{{ count }}", "/tmp/count")
 
 
 def refresh():
-    return subprocess.run(["sh", "-c", SCRIPT, "sh", "--refresh"], capture_output=True, text=True)
+    return run("sh", "/etc/ennead/updates", "--refresh", user="root", check=False)
 
 
+install("entry", "/etc/ennead/updates")
+Path("/var/lib/ennead").mkdir(exist_ok=True)
 for path in [Path("/etc/apt/sources.list"), *SOURCES.iterdir()]:
     path.unlink(missing_ok=True)
 Path("/srv/Packages").touch()
@@ -17,7 +19,8 @@ Path("/srv/Packages").touch()
 done = refresh()
 assert (done.returncode, done.stdout) == (0, ""), done
 
-vendor = Path("/srv/grafana.sources").read_text().replace("{{ key }}", "/expired.asc").replace("https://", "file:/")
+# Its key is missing, like its packages.
+vendor = files_of("entry")[f"{SOURCES}/grafana.sources"].replace("https://", "file:/")
 (SOURCES / "grafana.sources").write_text(vendor)
 done = refresh()
 assert done.returncode == 0 and "no updates from /etc/apt/sources.list.d/grafana.sources" in done.stdout, done

@@ -14,8 +14,11 @@ import subprocess
 import threading
 import time
 import unittest
+from functools import partial
 
-os.environ.update(PATH="/tmp/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8")
+from support import run, wait_until, write
+
+os.environ["PATH"] = "/tmp/bin:" + os.environ["PATH"]
 ROOT, RUNTIME = "/mnt/ennead-volumes/notes", "/run/ennead-volumes"
 DATA = f"{ROOT}/encrypted/data"
 FIRST, SECOND = "/var/lib/ennead-volume-backups", "/var/lib/second"
@@ -23,23 +26,13 @@ KEY = hashlib.sha256(b"volume notes\nphrase").hexdigest()
 USER = "nobody"
 # Runs /tmp/before-freeze between the passes of a backup, where an application would write.
 FSFREEZE = '#!/bin/sh\n[ $1 != --freeze ] || { echo >> /tmp/freezes; sh -e /tmp/before-freeze; }\nexec /usr/sbin/fsfreeze "$@"\n'
-
-
-def write(path, text):
-    os.makedirs(os.path.dirname(path), exist_ok=True)
-    with open(path, "w") as file:
-        file.write(text)
+run = partial(run, user="root", cwd="/", errors="replace", timeout=300)
+wait_until = partial(wait_until, pause=0.01)
 
 
 def read(path):
     with open(path) as file:
         return file.read()
-
-
-def run(*argv, check=True, **options):
-    done = subprocess.run(argv, capture_output=True, text=True, errors="replace", timeout=300, **options)
-    assert done.returncode == 0 or not check, f"{argv}: {done.stdout}{done.stderr}"
-    return done
 
 
 def ennead(*args, **options):
@@ -54,13 +47,6 @@ def restic(*args, node=FIRST):
     return ["env", f"RESTIC_PASSWORD={KEY}", "restic", "--no-cache", "--repo", f"{node}/notes", *args]
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
-
-
 def locks(node=FIRST):
     return [name for name in os.listdir(f"{node}/notes/locks") if len(name) == 64]
 
@@ -69,7 +55,7 @@ def hold_lock(*args, node=FIRST, user=USER):
     """Returns a restic that is stopped while it has its lock."""
     known = locks(node)
     process = subprocess.Popen(restic(*args, node=node), user=user, stdout=subprocess.DEVNULL)
-    wait_until(lambda: set(locks(node)) - set(known))
+    wait_until("restic has its lock", lambda: set(locks(node)) - set(known))
     process.send_signal(signal.SIGSTOP)
     return process
 
@@ -89,7 +75,7 @@ def back_up(meanwhile="", **options):
 
 
 def restore(backup, path=(), **options):
-    return ennead("restore", input=json.dumps({"volume": "notes", "backup": backup["id"], "path": path}), **options)
+    return ennead("restore", stdin=json.dumps({"volume": "notes", "backup": backup["id"], "path": path}), **options)
 
 
 def state():
@@ -147,7 +133,7 @@ def cut_power():
 
 def wait_for_flush():
     now, path = time.time(), f"{RUNTIME}/notes.flushed"
-    wait_until(lambda: os.path.exists(path) and datetime.datetime.fromisoformat(read(path)).timestamp() > now)
+    wait_until("the volume is flushed", lambda: os.path.exists(path) and datetime.datetime.fromisoformat(read(path)).timestamp() > now)
 
 
 def mount_volume():
@@ -188,7 +174,7 @@ def setUpModule():
         server = ["restic-rest-server", "--append-only", "--private-repos", "--path", node, "--listen", f"{address}:8433"]
         server += ["--tls", "--tls-cert", login[0], "--tls-key", login[1]]
         subprocess.Popen(server, user=USER, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    wait_until(lambda: run("ss", "-ltn").stdout.count(":8433") == 2)
+    wait_until("both servers listen", lambda: run("ss", "-ltn").stdout.count(":8433") == 2)
 
 
 class Tests(unittest.TestCase):
@@ -213,9 +199,9 @@ class Tests(unittest.TestCase):
         cut_power()
         daemon.send_signal(signal.SIGCONT)
         try:
-            wait_until(lambda: os.path.exists(f"{RUNTIME}/notes.write-error"))
+            wait_until("the error is noted", lambda: os.path.exists(f"{RUNTIME}/notes.write-error"))
         finally:
-            wait_until(lambda: run("umount", ROOT, check=False).returncode == 0)
+            wait_until("it is unmounted", lambda: run("umount", ROOT, check=False).returncode == 0)
             attach()
 
         self.assertEqual(run("grep", "-r", "-H", "", ".", cwd=DATA).stdout.count(":new"), 3)
@@ -309,7 +295,7 @@ class Tests(unittest.TestCase):
         second = hold_lock("check", node=SECOND)
         waiting = threading.Thread(target=restore, args=[frozen])
         waiting.start()
-        wait_until(lambda: os.path.exists(f"{RUNTIME}/wait.json"))
+        wait_until("the restore waits", lambda: os.path.exists(f"{RUNTIME}/wait.json"))
         self.assertRegex(read(f"{RUNTIME}/wait.json"), r"the volume notes waits: first: the repository is locked by PID \d+ on")
         self.assertFalse(Kubernetes.has_stopped)
         task("unlock")
