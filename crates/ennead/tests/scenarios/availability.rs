@@ -131,7 +131,7 @@ pub(super) fn writes(address: &str) -> bool {
 
 /// Returns the report's sections on availability and outages.
 fn report(lab: &TestLab) -> String {
-    lab.place.ennead(&["audit", "report"]).expect_code(0);
+    lab.run("audit report").succeeds();
     let page = lab.place.get("report.html");
     page[page.find("<h2>Availability").unwrap()..page.find("<h2>Requests").unwrap()].to_owned()
 }

@@ -5,7 +5,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::quick_deploys;
 use super::recover::wait_for_a_backup;
-use crate::support::{Answer, Place, as_user, command_output, make_users_directory};
+use crate::support::{Answer, Exit, Place, as_user, command_output, make_users_directory};
 
 pub(super) const DOCKERFILE: &str =
     "FROM scratch\nCOPY visits /visits\nUSER 65532\nENTRYPOINT [\"/visits\"]\n";
@@ -86,10 +86,9 @@ pub(super) fn checks() -> Checks {
 
     checks.run("`down` deletes everything", |lab| {
         lab.forget_checks();
-        lab.place.ennead(&["down", "--confirm", "core"]).expect_code(0);
+        lab.run("down --confirm core").succeeds();
         assert_eq!(lab.place.servers(), []);
-        let again = lab.place.ennead(&["down"]).expect_code(0);
-        assert!(again.err.contains("nothing"), "{again:?}");
+        lab.run("down").succeeds().says("nothing");
     });
 
     checks
@@ -101,12 +100,14 @@ fn fail_an_observer(lab: &TestLab) {
     lab.on_ok("core-4", collect);
 
     let metrics = lab.on_ok("core-4", &format!("echo damaged > {report}; {collect}"));
-    let status = lab.place.ennead(&["status"]).out;
+    let status = lab.run("status");
     lab.on_ok("core-4", &format!("rm {report}"));
 
-    for text in ["unknown: backup on core-4", report, "NOT healthy"] {
-        assert!(status.contains(text), "no {text:?} in {status}");
-    }
+    status
+        .fails_with(Exit::Findings)
+        .prints("unknown: backup on core-4")
+        .prints(report)
+        .prints("NOT healthy");
     for series in [
         r#"ennead_component_unknown{component="backup"} 1"#,
         r#"ennead_app_replicas{app="visits"}"#,
@@ -122,7 +123,7 @@ fn fail_an_observer(lab: &TestLab) {
 
 pub(super) fn deploy(lab: &TestLab) {
     build(&lab.place);
-    lab.place.ennead(&["deploy", "visits"]).expect_code(0);
+    lab.run("deploy visits").succeeds();
 }
 
 /// Compiles the example outside its image, where Go has its cache and no base image is needed.
@@ -150,12 +151,12 @@ fn push_again(lab: &TestLab) {
         &format!("{spec}[apps.visits-twin]\nsource = \"visits\"\nreplicas = 0\n"),
     );
 
-    let pushed = lab.place.ennead(&["deploy", "visits-twin"]).expect_code(0).err;
-    lab.place.ennead(&["kubectl", "delete", "deployment", "visits-twin"]).expect_code(0);
+    let pushed = lab.run("deploy visits-twin").succeeds();
+    lab.run("kubectl delete deployment visits-twin").succeeds();
     lab.place.put("ennead.toml", &spec);
 
     // The layer has several MiB, so 1 MiB is only the image's new configuration, rounded up.
-    assert!(pushed.contains("visits-twin: pushed to core-4 (1 MiB sent)"), "{pushed}");
+    pushed.says("visits-twin: pushed to core-4 (1 MiB sent)");
 }
 
 /// Prints the accounts of the public HAProxy's processes, and the keys that even root among them
@@ -176,7 +177,7 @@ nice -n -5 yes > /dev/null & echo $! > system.slice/haproxy-public.service/cgrou
 fn kill_entry(lab: &TestLab) {
     for node in ["core-1", "core-2", "core-3"] {
         let answer = lab.place.ennead(&["ssh", node, "--", "bash", "-c", KILL_ENTRY]);
-        assert_eq!(answer.expect_code(0).out, "haproxy-public\nS");
+        assert_eq!(answer.succeeds().out, "haproxy-public\nS");
     }
     wait_until("users are served again", || visit(lab).ends_with(" visits\n"));
 }
@@ -207,7 +208,7 @@ pub(super) fn visit_at(address: &str, seconds_max: u32) -> String {
 
 #[track_caller]
 pub(super) fn sql(lab: &TestLab, text: &str) -> String {
-    lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).expect_code(0).out
+    lab.place.ennead(&["psql", "-d", "visits", "--", "-qAtc", text]).succeeds().out
 }
 
 /// Checks what the guard has done, because Patroni alone would pass the drill too, only more
@@ -234,12 +235,11 @@ fn restore(lab: &TestLab) {
     let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
     sql(lab, "DROP TABLE visits");
 
-    lab.place.ennead(&["restore", "--to", time.trim(), "--confirm", "core"]).expect_code(0);
+    lab.run(&format!("restore --to '{}' --confirm core", time.trim())).succeeds();
     assert_eq!(sql(lab, "SELECT count(*) FROM visits"), before);
 
     // A restore ends all connections, so the application has to open new ones.
     wait_until("the application writes again", || visit(lab).ends_with(" visits\n"));
 
-    let deployed = lab.place.ennead(&["deploy"]).expect_code(0).err;
-    assert!(deployed.contains("visits: migrating"), "{deployed}");
+    lab.run("deploy").succeeds().says("visits: migrating");
 }

@@ -94,10 +94,16 @@ impl TestLab {
         self.place.keep();
     }
 
+    /// Runs `ennead` with a command line: see [`Place::run`].
+    #[track_caller]
+    pub(super) fn run(&self, line: &str) -> Answer {
+        self.place.run(line)
+    }
+
     /// Runs `up` once, which must succeed, and returns its summary.
     #[track_caller]
     pub(super) fn up(&self) -> Value {
-        let summary = self.place.ennead(&["up", "--json", "--allow-older"]).expect_code(0).json();
+        let summary = self.run("up --json --allow-older").succeeds().json();
         self.note_entrance(&summary);
         summary
     }

@@ -2,37 +2,39 @@
 
 use super::core::{DOCKERFILE, sql, visit};
 use super::lab::{TestLab, wait_until};
+use crate::support::Answer;
 
-/// Deploys with `-v`. Returns its messages, and how many remote commands it has run in a row.
+/// Deploys with `-v`. Returns its answer, and how many remote commands it has run in a row.
 #[track_caller]
-fn deploy(lab: &TestLab) -> (String, u32) {
-    let log = lab.place.ennead(&["deploy", "-v"]).expect_code(0).err;
+fn deploy(lab: &TestLab) -> (Answer, u32) {
+    let deployed = lab.run("deploy -v").succeeds();
     let round = |line: &str| line.split_once("ssh: #")?.1.split(' ').next()?.parse().ok();
-    let in_a_row = log.lines().filter_map(round).max().expect("no command is shown");
-    println!("{log}");
-    (log, in_a_row)
+    let in_a_row = deployed.err.lines().filter_map(round).max().expect("no command is shown");
+    println!("{}", deployed.err);
+    (deployed, in_a_row)
 }
 
 fn pods(lab: &TestLab) -> String {
-    lab.place.ennead(&["kubectl", "get", "pods", "--output=name"]).expect_code(0).out
+    lab.run("kubectl get pods --output=name").succeeds().out
 }
 
 pub(super) fn again(lab: &TestLab) {
     let before = pods(lab);
 
-    let (log, in_a_row) = deploy(lab);
+    let (deployed, in_a_row) = deploy(lab);
 
-    assert!(log.contains("visits: unchanged") && !log.contains("pushed to"), "{log}");
+    assert!(!deployed.err.contains("pushed to"), "{deployed:?}");
+    deployed.says("visits: unchanged");
     assert!(in_a_row <= 4, "{in_a_row} commands in a row");
     let new: Vec<String> = pods(lab).lines().map(str::to_owned).collect();
     assert!(new.iter().all(|pod| before.contains(pod)), "{before} became {new:?}");
 }
 
 pub(super) fn repair(lab: &TestLab) {
-    let exists = |kind| lab.place.ennead(&["kubectl", "get", kind, "visits"]).code == 0;
-    lab.place.ennead(&["kubectl", "delete", "service", "visits"]).expect_code(0);
-    let (log, _) = deploy(lab);
-    assert!(exists("service") && log.contains("has had this migration"), "{log}");
+    lab.run("kubectl delete service visits").succeeds();
+    let (deployed, _) = deploy(lab);
+    deployed.says("has had this migration");
+    lab.run("kubectl get service visits").succeeds();
 
     let can_migrate = "SELECT rolcanlogin FROM pg_roles WHERE rolname = 'visits_migrate'";
     lab.sql_on(&lab.primary(), "ALTER ROLE visits_migrate NOLOGIN");
@@ -41,10 +43,7 @@ pub(super) fn repair(lab: &TestLab) {
 }
 
 pub(super) fn leave(lab: &TestLab) {
-    let edition = || {
-        let print = ["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $EDITION"];
-        lab.place.ennead(&print).out
-    };
+    let edition = || lab.run("app exec visits -- /ennead/busybox sh -c 'echo $EDITION'").out;
     lab.place.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=alone\n"));
     let mut running = lab.place.start(&["deploy"]);
     running.wait_for("visits: migrating");
@@ -53,8 +52,9 @@ pub(super) fn leave(lab: &TestLab) {
     wait_until("the rollout ends", || lab.on("core-4", "pgrep -f 'node [r]oll-out'").code == 1);
 
     lab.place.put("visits/Dockerfile", DOCKERFILE);
-    let (log, in_a_row) = deploy(lab);
-    assert!(log.contains("visits: migrating") && visit(lab).ends_with(" visits\n"), "{log}");
+    let (deployed, in_a_row) = deploy(lab);
+    deployed.says("visits: migrating");
+    assert!(visit(lab).ends_with(" visits\n"));
     // The image is known, so it is first compared without the lock.
     assert!(in_a_row <= 12, "{in_a_row} commands in a row");
 }

@@ -44,7 +44,7 @@ pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
 #[track_caller]
 pub(super) fn wait_for_a_backup(lab: &TestLab) {
     wait_until("there is a backup", || {
-        let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+        let listed = lab.run("backup list --json").succeeds().json();
         let mut repositories = listed.as_array().unwrap().iter();
         repositories.any(|it| !it["backups"].as_array().unwrap().is_empty())
     });

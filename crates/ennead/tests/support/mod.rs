@@ -26,6 +26,7 @@ use std::time::Instant;
 use ennead_lab::doctor::{self, DoctorCheck};
 use serde_json::Value;
 
+pub(crate) use ennead_terminal::exit_code::Exit;
 pub(crate) use running::Running;
 
 /// The file in which a kept place stores the name of its lab.
@@ -54,7 +55,33 @@ impl Answer {
         serde_json::from_str(&self.out).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// Fails the test unless the exit code is this one.
+    /// Fails the test unless the command has succeeded.
+    #[track_caller]
+    pub(crate) fn succeeds(self) -> Self {
+        self.expect_code(Exit::Done as i32)
+    }
+
+    /// Fails the test unless `ennead` has ended with this code.
+    #[track_caller]
+    pub(crate) fn fails_with(self, exit: Exit) -> Self {
+        self.expect_code(exit as i32)
+    }
+
+    /// Fails the test unless the result, on standard output, contains the text.
+    #[track_caller]
+    pub(crate) fn prints(self, text: &str) -> Self {
+        assert!(self.out.contains(text), "no {text:?} on standard output: {self:?}");
+        self
+    }
+
+    /// Fails the test unless the messages, on standard error, contain the text.
+    #[track_caller]
+    pub(crate) fn says(self, text: &str) -> Self {
+        assert!(self.err.contains(text), "no {text:?} on standard error: {self:?}");
+        self
+    }
+
+    /// Fails the test unless the exit code is this one. For the codes of other programs.
     #[track_caller]
     pub(crate) fn expect_code(self, code: i32) -> Self {
         assert_eq!(self.code, code, "{self:?}");
@@ -270,6 +297,13 @@ impl Place {
         }
 
         command
+    }
+
+    /// Runs `ennead` with a command line, whose words are split and unquoted as in a shell.
+    #[track_caller]
+    pub(crate) fn run(&self, line: &str) -> Answer {
+        let words = shlex::split(line).expect("a quote is not closed");
+        self.ennead(&words.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
     /// Runs `ennead` to completion. A test that fails, or runs with `--nocapture`, shows how long
