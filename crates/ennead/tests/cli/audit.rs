@@ -6,7 +6,7 @@
     reason = "a test does to files what an attacker would"
 )]
 
-use crate::support::{Place, preset};
+use crate::support::{Exit, Place, preset};
 
 /// Writes a log of two runs. The second one has no end.
 fn write_log(path: &std::path::Path, platform: &str) {
@@ -55,44 +55,44 @@ fn place_with_log() -> (Place, std::path::PathBuf) {
 #[test]
 fn show_lists_runs_with_their_ends() {
     let (place, _) = place_with_log();
-    let answer = place.ennead(&["audit", "show"]).expect_code(0);
+    let answer = place.run("audit show").succeeds();
     let lines: Vec<&str> = answer.out.lines().collect();
     assert_eq!(lines.len(), 3, "{answer:?}");
     assert!(lines[1].contains("anna@laptop") && lines[1].contains("7/5/0"), "{answer:?}");
     assert!(lines[2].contains("drill power-loss") && lines[2].contains("no end"), "{answer:?}");
 
-    let runs = place.ennead(&["audit", "show", "--json", "-n", "1"]).expect_code(0).json();
+    let runs = place.run("audit show --json -n 1").succeeds().json();
     assert_eq!(runs.as_array().unwrap().len(), 1);
     assert_eq!(runs[0]["ending"]["ending"], "unknown");
 
-    place.ennead(&["audit", "show", "-n", "0"]).expect_code(2);
+    place.run("audit show -n 0").fails_with(Exit::Usage);
 }
 
 #[test]
 fn verify_names_the_line_that_was_altered_and_the_end_that_was_cut() {
     let (place, path) = place_with_log();
-    place.ennead(&["audit", "verify"]).expect_code(0);
+    place.run("audit verify").succeeds();
 
     let intact = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, intact.replacen("anna", "bert", 1)).unwrap();
-    let answer = place.ennead(&["audit", "verify"]).expect_code(3);
+    let answer = place.run("audit verify").fails_with(Exit::Findings);
     assert!(answer.out.contains("jsonl:1: record 1 was altered"), "{answer:?}");
 
     let cut: Vec<&str> = intact.lines().take(2).collect();
     std::fs::write(&path, cut.join("\n") + "\n").unwrap();
-    let answer = place.ennead(&["audit", "verify"]).expect_code(3);
+    let answer = place.run("audit verify").fails_with(Exit::Findings);
     assert!(answer.out.contains("record 3 was written: its end was cut off"), "{answer:?}");
-    let findings = place.ennead(&["audit", "verify", "--json"]).expect_code(3).json();
+    let findings = place.run("audit verify --json").fails_with(Exit::Findings).json();
     assert_eq!(findings[0]["code"], "audit-altered");
 }
 
 #[test]
 fn a_platform_that_was_never_changed_has_nothing_to_show() {
     let place = Place::new("audit", preset("seed"));
-    let answer = place.ennead(&["audit", "show"]).expect_code(0);
+    let answer = place.run("audit show").succeeds();
     assert!(answer.out.is_empty() && answer.err.contains("no recorded changes"), "{answer:?}");
-    place.ennead(&["audit", "verify"]).expect_code(0);
+    place.run("audit verify").succeeds();
 
     let invalid = Place::new("audit", "nonsense");
-    invalid.ennead(&["audit", "show"]).expect_code(3);
+    invalid.ennead(&["audit", "show"]).fails_with(Exit::Findings);
 }

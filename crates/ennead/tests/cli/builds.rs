@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::symlink;
 
-use crate::support::{Answer, Place, preset};
+use crate::support::{Answer, Exit, Place, preset};
 
 /// Returns a place with a stranger's repository in `guest`.
 fn place() -> Place {
@@ -20,7 +20,7 @@ fn place() -> Place {
 
 fn build(place: &Place, keys: &str) -> Answer {
     place.put("ennead.toml", &format!("{}[apps.web]\n{keys}\n", preset("compact")));
-    place.ennead(&["deploy", "web", "--build-only"])
+    place.run("deploy web --build-only")
 }
 
 #[test]
@@ -32,13 +32,15 @@ fn no_link_is_followed_to_a_context_or_a_dockerfile() {
 
     for source in ["up", "up/", "up/.", "up/guest/real", "near", "near/.."] {
         build(&place, &format!("source = \"guest/{source}\""))
-            .expect_code(2)
+            .fails_with(Exit::Usage)
             .expect_error("web: the path of `source` has the symbolic link")
             .expect_hint("write that path in `source`");
     }
 
     for keys in ["source = \"guest/plain\"", "source = \"guest\"\ndockerfile = \"up/Dockerfile\""] {
-        build(&place, keys).expect_code(2).expect_error("`dockerfile` has the symbolic link");
+        build(&place, keys)
+            .fails_with(Exit::Usage)
+            .expect_error("`dockerfile` has the symbolic link");
     }
 }
 
@@ -50,7 +52,9 @@ fn a_context_must_not_contain_the_key_to_the_secrets() {
     for keys in
         ["source = \".\"", "source = \"guest\"\ndockerfile = \"../.config/ennead/identity.txt\""]
     {
-        build(&place, keys).expect_code(2).expect_error("web could read the key to the secrets");
+        build(&place, keys)
+            .fails_with(Exit::Usage)
+            .expect_error("web could read the key to the secrets");
     }
 }
 
@@ -61,7 +65,7 @@ fn no_link_is_followed_to_a_supabase_project() {
     let table = "[supabase]\nhost = \"api.example.com\"\nproject = \"guest/supabase\"\n";
     place.put("ennead.toml", &[preset("compact"), table].concat());
 
-    let answer = place.ennead(&["check"]);
+    let answer = place.run("check");
     let is_named = format!("{answer:?}").contains("guest/supabase is a link");
     assert!(answer.code != 0 && is_named, "{answer:?}");
 }

@@ -1,18 +1,18 @@
 //! Tests the reports of `ennead check`: survived failures and cost.
 
-use crate::support::{Answer, Place, preset};
+use crate::support::{Answer, Exit, Place, preset};
 
 #[test]
 fn check_shows_what_a_layout_survives() {
     let place = Place::new("cli", preset("default"));
-    let answer = place.ennead(&["check", "--survive"]).expect_code(0);
+    let answer = place.run("check --survive").succeeds();
     for words in
         ["SERVICE", "database writes", "cannot promise any-site", "The preset `europe` can"]
     {
         assert!(answer.out.contains(words), "{words}: {answer:?}");
     }
 
-    let survival = place.ennead(&["check", "--survive", "--json"]).expect_code(0).json();
+    let survival = place.run("check --survive --json").succeeds().json();
     let promise = &survival["promises"][1];
     assert_eq!((&promise["promise"], &promise["kept"]), (&"any-two-servers".into(), &false.into()));
     assert_eq!(survival["matrix"]["columns"][0], "any server");
@@ -23,43 +23,46 @@ fn check_shows_what_a_layout_survives() {
 fn a_promise_that_the_layout_breaks_is_an_error() {
     let text = preset("default").replace("\"site:hil\"", "\"site:ash\"");
     let place = Place::new("cli", &text);
-    let answer = place.ennead(&["check"]).expect_code(3);
+    let answer = place.run("check").fails_with(Exit::Findings);
     assert!(answer.out.contains("cannot promise site:ash: without site ash"), "{answer:?}");
     assert!(answer.out.contains("ennead init --preset europe"), "{answer:?}");
 
-    place.ennead(&["plan"]).expect_code(3);
-    place.ennead(&["check", "--survive"]).expect_code(3).expect_error("site:ash");
+    place.run("plan").fails_with(Exit::Findings);
+    place.run("check --survive").fails_with(Exit::Findings).expect_error("site:ash");
 }
 
 #[test]
 fn check_shows_what_a_platform_costs() {
     let place = Place::new("cli", preset("default"));
-    let answer = place.ennead(&["check", "--cost"]).expect_code(0);
+    let answer = place.run("check --cost").succeeds();
     for words in
         ["server ccx23 in ash", "total, at least", "932.31", "includes 2 TB", "AWS: 1250.46 USD"]
     {
         assert!(answer.out.contains(words), "{words}: {answer:?}");
     }
 
-    let report = place.ennead(&["check", "--cost", "--json"]).expect_code(0).json();
+    let report = place.run("check --cost --json").succeeds().json();
     assert_eq!(report["bill"]["monthly"], "932.31");
 
     let text = preset("default").replace("[platform]", "[platform]\nbudget_per_month = 270");
-    let answer = Place::new("cli", &text).ennead(&["check"]).expect_code(0);
+    let answer = Place::new("cli", &text).ennead(&["check"]).succeeds();
     assert!(answer.out.contains("the budget is 270.00"), "{answer:?}");
 }
 
 #[test]
 fn unavailable_prices_are_an_error_of_one_line() {
     let place = Place::new("cli", preset("default"));
-    place.ennead(&["check", "--cost", "--live"]).expect_code(2).expect_error("lab");
-    place.ennead(&["check", "--live"]).expect_code(2);
+    place.run("check --cost --live").fails_with(Exit::Usage).expect_error("lab");
+    place.run("check --live").fails_with(Exit::Usage);
 
     // Nothing listens on port 9 of the loopback interface.
     let arguments = ["--endpoint", "http://127.0.0.1:9/v1", "check", "--cost", "--live"];
     let mut command = place.command(&arguments);
     let answer: Answer = command.env("HCLOUD_TOKEN", "x".repeat(64)).output().unwrap().into();
-    answer.expect_code(2).expect_error("http://127.0.0.1:9/v1").expect_hint("without --live");
+    answer
+        .fails_with(Exit::Usage)
+        .expect_error("http://127.0.0.1:9/v1")
+        .expect_hint("without --live");
 }
 
 #[test]
@@ -68,9 +71,9 @@ fn requests_from_the_databases_own_server_get_a_warning() {
         let table = format!("[supabase]\nhost = \"api.example.com\"\nextensions = [{extension:?}]");
         Place::new("cli", &[preset("compact"), &table].concat()).ennead(&["check"])
     };
-    assert!(check("http").expect_code(0).out.contains("reach all nodes"));
-    assert!(!check("moddatetime").expect_code(0).out.contains("reach all nodes"));
-    assert!(check("pg_graphql").expect_code(3).out.contains("no extension"));
+    assert!(check("http").succeeds().out.contains("reach all nodes"));
+    assert!(!check("moddatetime").succeeds().out.contains("reach all nodes"));
+    assert!(check("pg_graphql").fails_with(Exit::Findings).out.contains("no extension"));
 }
 
 #[test]
@@ -98,7 +101,7 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
     ennead_host::files::make_directory(shared.to_str().unwrap().into()).unwrap();
     place.put("supabase/functions/_shared/embed.ts", "\nnew Supabase.ai.Session('gte-small')");
 
-    let listed = place.ennead(&["check"]).expect_code(3).out;
+    let listed = place.run("check").fails_with(Exit::Findings).out;
 
     for line in [
         "error: supabase.project: 1_a.sql creates the extension vector, which the spec does not",
@@ -130,7 +133,7 @@ fn all_that_a_supabase_project_will_not_get_is_listed_at_once() {
     // The files before a baseline stop nothing, but what only they make is missed.
     place.put("supabase/3_dump.sql", "create table deals ()");
     place.edit_spec("\n[supabase]\n", "\n[supabase]\nbaseline = \"supabase/3_dump.sql\"\n");
-    let listed = place.ennead(&["check"]).expect_code(0).out;
+    let listed = place.run("check").succeeds().out;
     assert!(listed.contains("3_c.sql makes a job of pg_cron, but the baseline"), "{listed}");
 }
 
@@ -140,7 +143,7 @@ fn applications_get_no_secret_and_no_role_of_others() {
         |apps: &str| Place::new("cli", &[preset("compact"), apps].concat()).ennead(&["check"]);
     let shop = "[apps.shop]\nimage = \"a\"\nsecrets = [\"API_KEY\"]\ndatabase = \"shop\"\n";
     let own_secrets = r#"environment = { A = "@{secret:shop-api-key}", B = "@{secret:broker}" }"#;
-    check(&format!("[supabase]\nhost = \"api.example.com\"\n{shop}{own_secrets}")).expect_code(0);
+    check(&format!("[supabase]\nhost = \"api.example.com\"\n{shop}{own_secrets}")).succeeds();
 
     for (name, key, words) in [
         ("a", r#"environment = { A = "@{secret:patroni-rest}" }"#, "the component postgres"),
@@ -152,7 +155,8 @@ fn applications_get_no_secret_and_no_role_of_others() {
         ("a", r#"database = "service_role""#, "reserved"),
         ("a", r#"database = "template1""#, "reserved"),
     ] {
-        let answer = check(&format!("{shop}[apps.{name}]\nimage = \"a\"\n{key}\n")).expect_code(3);
+        let answer = check(&format!("{shop}[apps.{name}]\nimage = \"a\"\n{key}\n"))
+            .fails_with(Exit::Findings);
         assert!(answer.out.contains(words), "{answer:?}");
     }
 }
@@ -177,13 +181,13 @@ async fn a_server_type_that_only_the_cloud_knows_is_accepted_and_remembered() {
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("cpx22", "cpx99");
 
-    assert!(place.ennead(&["check"]).expect_code(3).out.contains("check --live"));
+    assert!(place.run("check").fails_with(Exit::Findings).out.contains("check --live"));
 
     // `plan` goes on to make requests that this fake API does not serve.
-    let planned = place.ennead(&["plan"]);
+    let planned = place.run("plan");
     assert!(planned.code != 3 && planned.err.contains("ennead.server-types.json"), "{planned:?}");
-    place.ennead(&["check"]).expect_code(0);
+    place.run("check").succeeds();
 
     place.edit_spec("cpx99", "cpx98");
-    place.ennead(&["check", "--live"]).expect_code(3);
+    place.run("check --live").fails_with(Exit::Findings);
 }

@@ -1,20 +1,20 @@
 //! Tests options, exit codes and messages without a lab.
 
-use crate::support::{Answer, Place, preset};
+use crate::support::{Answer, Exit, Place, preset};
 
 #[test]
 fn a_wrong_command_line_is_a_usage_error() {
     let place = Place::new("cli", "");
-    place.ennead(&[]).expect_code(2);
-    place.ennead(&["fly"]).expect_code(2);
-    place.ennead(&["ssh", "No_Name"]).expect_code(2);
-    place.ennead(&["drill", "power-loss", "--runs", "0"]).expect_code(2);
+    place.ennead(&[]).fails_with(Exit::Usage);
+    place.run("fly").fails_with(Exit::Usage);
+    place.run("ssh No_Name").fails_with(Exit::Usage);
+    place.run("drill power-loss --runs 0").fails_with(Exit::Usage);
 }
 
 #[test]
 fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
     let place = Place::new("cli", preset("default"));
-    let listed = place.ennead(&["drill", "list"]).expect_code(0);
+    let listed = place.run("drill list").succeeds();
     for name in ["power-loss", "site-loss", "process-kill", "freeze", "switchover", "partition"] {
         assert!(listed.out.contains(name), "{name}: {listed:?}");
     }
@@ -23,13 +23,13 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
     for drill in [&["freeze"][..], &["partition"], &["power-loss", "--without-api"]] {
-        let refused = place.ennead(&[&["drill"], drill].concat()).expect_code(2);
+        let refused = place.ennead(&[&["drill"], drill].concat()).fails_with(Exit::Usage);
         refused.expect_error("in the lab only").expect_hint("endpoint = \"lab\"");
     }
 
-    let refused = place.ennead(&["drill", "site-loss", "--site", "nowhere"]).expect_code(2);
+    let refused = place.run("drill site-loss --site nowhere").fails_with(Exit::Usage);
     refused.expect_error("nowhere");
-    let refused = place.ennead(&["drill", "site-loss", "--site", "ash"]).expect_code(6);
+    let refused = place.run("drill site-loss --site ash").fails_with(Exit::DrillFailed);
     refused.expect_error("4 of 5 etcd voters");
 }
 
@@ -43,7 +43,7 @@ fn drills_refuse_an_application_that_their_requests_would_not_reach() {
     place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
 
     for (drill, app) in [("app-node-loss", "mailer"), ("update-under-load", "rest")] {
-        let refused = place.ennead(&["drill", drill, "--app", app]).expect_code(2);
+        let refused = place.ennead(&["drill", drill, "--app", app]).fails_with(Exit::Usage);
         refused.expect_error(&format!("cannot reach {app}")).expect_hint("`host`");
     }
 }
@@ -53,30 +53,33 @@ fn init_writes_a_spec_without_errors_and_never_replaces_one_unasked() {
     let place = Place::new("cli", "");
     for name in ennead_spec::PRESETS.map(|preset| preset.name) {
         let path = format!("{name}.toml");
-        place.ennead(&["--spec", &path, "init", "--preset", name]).expect_code(0);
-        place.ennead(&["--spec", &path, "check"]).expect_code(0);
-        place.ennead(&["--spec", &path, "init"]).expect_code(2).expect_error("exists already");
-        place.ennead(&["--spec", &path, "init", "--force"]).expect_code(0);
+        place.ennead(&["--spec", &path, "init", "--preset", name]).succeeds();
+        place.ennead(&["--spec", &path, "check"]).succeeds();
+        place
+            .ennead(&["--spec", &path, "init"])
+            .fails_with(Exit::Usage)
+            .expect_error("exists already");
+        place.ennead(&["--spec", &path, "init", "--force"]).succeeds();
     }
 }
 
 #[test]
 fn the_first_line_of_a_new_spec_names_its_schema() {
     let place = Place::new("cli", "");
-    place.ennead(&["init", "--force"]).expect_code(0);
+    place.run("init --force").succeeds();
     let spec = place.spec();
     let schema = spec.lines().next().unwrap().strip_prefix("#:schema ").unwrap();
     assert!(place.get(schema).contains("\"private_prefix\""));
 
     place.put(schema, "old");
     place.put("ennead.toml", "own");
-    place.ennead(&["init", "--schema"]).expect_code(0);
+    place.run("init --schema").succeeds();
     assert!(place.get(schema).contains("\"private_prefix\"") && place.spec() == "own");
 }
 
 #[test]
 fn init_compares_the_presets() {
-    let output = Place::new("cli", "").ennead(&["init", "--force"]).expect_code(0).out;
+    let output = Place::new("cli", "").ennead(&["init", "--force"]).succeeds().out;
     let rows: Vec<String> =
         output.lines().map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
 
@@ -94,14 +97,15 @@ fn init_compares_the_presets() {
 
 #[test]
 fn an_unknown_preset_is_answered_with_the_known_ones() {
-    let answer = Place::new("cli", "").ennead(&["init", "--preset", "any-site"]).expect_code(2);
+    let answer =
+        Place::new("cli", "").ennead(&["init", "--preset", "any-site"]).fails_with(Exit::Usage);
     assert!(answer.err.contains("europe"), "{answer:?}");
 }
 
 #[test]
 fn a_missing_spec_says_how_to_get_one() {
     let place = Place::new("cli", "");
-    let answer = place.ennead(&["--spec", "nowhere.toml", "check"]).expect_code(2);
+    let answer = place.run("--spec nowhere.toml check").fails_with(Exit::Usage);
     let answer = answer.expect_error("nowhere.toml");
     assert!(answer.err.contains("ennead --spec nowhere.toml init"), "{answer:?}");
 }
@@ -109,26 +113,26 @@ fn a_missing_spec_says_how_to_get_one() {
 #[test]
 fn error_findings_stop_everything_with_one_line_each() {
     let place = Place::new("cli", &preset("seed").replace("private_prefix", "privat_prefix"));
-    let answer = place.ennead(&["check"]).expect_code(3);
+    let answer = place.run("check").fails_with(Exit::Findings);
     assert!(answer.out.contains("did you mean"), "{answer:?}");
 
     for verb in ["plan", "up", "status"] {
-        let answer = place.ennead(&[verb]).expect_code(3);
+        let answer = place.ennead(&[verb]).fails_with(Exit::Findings);
         assert!(answer.err.contains("privat_prefix"), "{answer:?}");
     }
 
-    let findings = place.ennead(&["check", "--json"]).expect_code(3).json();
+    let findings = place.run("check --json").fails_with(Exit::Findings).json();
     assert!(findings.as_array().unwrap().iter().any(|it| it["severity"] == "error"));
 }
 
 #[test]
 fn an_unreachable_endpoint_is_named() {
     let place = Place::new("cli", preset("seed"));
-    let answer = place.ennead(&["plan"]).expect_code(2).expect_error("lab");
+    let answer = place.run("plan").fails_with(Exit::Usage).expect_error("lab");
     assert!(answer.err.contains("ennead lab up"), "{answer:?}");
 
     // Nothing listens on port 9 of the loopback interface.
     let mut command = place.command(&["--endpoint", "http://127.0.0.1:9/v1", "plan"]);
     let answer: Answer = command.env("HCLOUD_TOKEN", "x".repeat(64)).output().unwrap().into();
-    answer.expect_code(2).expect_error("http://127.0.0.1:9/v1");
+    answer.fails_with(Exit::Usage).expect_error("http://127.0.0.1:9/v1");
 }

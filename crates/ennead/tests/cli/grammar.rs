@@ -1,11 +1,11 @@
 //! Tests guessed names, the rule for confirmation, and options that must not be ignored.
 
-use crate::support::{Answer, Place};
+use crate::support::{Answer, Exit, Place};
 
 /// Runs a command line without a spec, so that only a mistake in the line itself is reported.
 fn refused(line: &str) -> Answer {
     let words: Vec<&str> = line.split(' ').collect();
-    let answer = Place::new("cli", "").ennead(&words).expect_code(2);
+    let answer = Place::new("cli", "").ennead(&words).fails_with(Exit::Usage);
     assert!(!answer.err.contains("ennead.toml"), "{line} was accepted: {answer:?}");
     answer
 }
@@ -92,9 +92,9 @@ fn a_noun_without_a_verb_prints_its_help() {
 #[test]
 fn the_agent_runs_but_is_not_advertised() {
     let place = Place::new("cli", "");
-    place.ennead(&["node", "serve-key", "--help"]).expect_code(0);
+    place.run("node serve-key --help").succeeds();
 
-    assert!(!place.ennead(&["completions", "bash"]).expect_code(0).out.contains("serve-key"));
+    assert!(!place.run("completions bash").succeeds().out.contains("serve-key"));
     assert!(!refused("node").err.contains("serve-key"));
     assert!(!refused("node serve-kei").err.contains("serve-key"));
 }

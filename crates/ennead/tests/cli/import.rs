@@ -1,6 +1,6 @@
 //! `ennead app import` and `ennead secret import`.
 
-use crate::support::{Place, preset};
+use crate::support::{Exit, Place, preset};
 
 /// Each file, what its tables must contain, and what its notes must say.
 const CASES: [(&str, &[&str], &[&str]); 6] = [
@@ -78,7 +78,7 @@ fn usual_files_pass_the_check_only_after_the_operator_has_decided() {
     let place = Place::new("import", preset("compact"));
     for (name, tables, notes) in CASES {
         set_tables(&place, "");
-        let answer = place.ennead(&["app", "import", &path(name), "--name", "shop"]).expect_code(0);
+        let answer = place.ennead(&["app", "import", &path(name), "--name", "shop"]).succeeds();
         for (text, parts) in [(&answer.out, tables), (&answer.err, notes)] {
             assert!(
                 parts.iter().all(|part| text.contains(part)),
@@ -91,13 +91,13 @@ fn usual_files_pass_the_check_only_after_the_operator_has_decided() {
         }
 
         set_tables(&place, &answer.out);
-        let refusal = format!("{:?}", place.ennead(&["check"]));
+        let refusal = format!("{:?}", place.run("check"));
         assert!(refusal.contains("remove it from `undecided`"), "{refusal}");
 
         let decided: Vec<&str> =
             answer.out.lines().filter(|line| !line.starts_with("  ")).collect();
         set_tables(&place, &decided.join("\n"));
-        place.ennead(&["check"]).expect_code(0);
+        place.run("check").succeeds();
     }
 }
 
@@ -137,10 +137,7 @@ fn files_are_merged_as_compose_does() {
         ),
     ]);
 
-    let tables = place
-        .ennead(&["app", "import", "guest", "--public", "web=a.example.com"])
-        .expect_code(0)
-        .out;
+    let tables = place.run("app import guest --public web=a.example.com").succeeds().out;
 
     for part in [
         "image = \"web:2.4\"\nport = 8000\nhost = \"a.example.com\"",
@@ -158,7 +155,7 @@ fn a_cache_that_evicts_keys_needs_a_setting() {
   web: { image: shop, environment: { REDIS_URL: 'redis://redis' } }";
     let place = guest(&[("compose.yaml", file)]);
 
-    let tables = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
+    let tables = place.run("app import guest").succeeds().out;
 
     assert!(tables.contains("eviction = { guest-redis = "), "{tables}");
     assert!(tables.contains("allkeys-lfu"), "{tables}");
@@ -168,8 +165,8 @@ fn a_cache_that_evicts_keys_needs_a_setting() {
 fn what_is_not_converted_is_asked_and_the_servers_password_is_never_printed() {
     let file = include_str!("../compose/other-servers.yaml");
     let place = guest(&[("compose.yaml", file)]);
-    let answer = place.ennead(&["app", "import", "guest", "--public", "web=a.example.com"]);
-    let answer = answer.expect_code(0);
+    let answer = place.run("app import guest --public web=a.example.com");
+    let answer = answer.succeeds();
 
     for part in [
         "collation = \"C\"",
@@ -192,7 +189,7 @@ fn what_is_not_converted_is_asked_and_the_servers_password_is_never_printed() {
     assert!(!format!("{answer:?}").contains("hunter2"), "{answer:?}");
 
     set_tables(&place, &answer.out);
-    let again = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
+    let again = place.run("app import guest").succeeds().out;
     assert!(again.contains("the spec has guest-old in `volumes` already"), "{again}");
 }
 
@@ -203,15 +200,15 @@ fn a_project_gets_nothing_that_is_not_its_own() {
     let place = guest(&[("compose.yaml", file), ("includes.yaml", "include: [../own.env]")]);
     std::os::unix::fs::symlink("../own.env", place.path().join("guest/link.env")).unwrap();
 
-    let tables = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
+    let tables = place.run("app import guest").succeeds().out;
     assert!(tables.contains("database = \"guest_crm\""), "{tables}");
     for unwanted in ["private", "secret:other", "B =", ".files]"] {
         assert!(!tables.contains(unwanted), "{unwanted} in {tables}");
     }
 
     place
-        .ennead(&["app", "import", "guest/includes.yaml"])
-        .expect_code(2)
+        .run("app import guest/includes.yaml")
+        .fails_with(Exit::Usage)
         .expect_error("project's directory");
 }
 
@@ -221,7 +218,7 @@ fn a_secret_that_applications_share_is_set_by_its_variable() {
     let file = format!("services: {{ web: {service}, jobs: {service} }}");
     let place = guest(&[("compose.yaml", &file), (".env", "MASTER_KEY=hunter2")]);
 
-    let tables = place.ennead(&["app", "import", "guest"]).expect_code(0).out;
+    let tables = place.run("app import guest").succeeds().out;
     assert_eq!(tables.matches("APP_KEY = \"@{secret:guest-master-key}\"").count(), 2, "{tables}");
 
     set_tables(&place, &tables);
@@ -233,7 +230,7 @@ fn a_secret_that_applications_share_is_set_by_its_variable() {
 fn secrets_are_imported_together_or_not_at_all() {
     let (place, file) = (Place::new("import", preset("compact")), path("env-file.yaml"));
     let import = ["app", "import", &file, "--name", "counter", "--public", "counter=/visits"];
-    let tables = place.ennead(&import).expect_code(0).out;
+    let tables = place.ennead(&import).succeeds().out;
     // The fixture has no directory to build from, so that is the only undecided item.
     assert_eq!(tables.lines().filter(|line| line.starts_with("  ")).count(), 1, "{tables}");
 
@@ -243,8 +240,8 @@ fn secrets_are_imported_together_or_not_at_all() {
     );
 
     let import = |text| place.ennead_with_input(&["secret", "import", "counter"], text);
-    import("API_TOKEN=first\nhunter2").expect_code(2).expect_error("line 2");
-    let answer = import("API_TOKEN=second\nOTHER=1").expect_code(0);
+    import("API_TOKEN=first\nhunter2").fails_with(Exit::Usage).expect_error("line 2");
+    let answer = import("API_TOKEN=second\nOTHER=1").succeeds();
     assert!(
         answer.err.contains("Set: API_TOKEN.") && answer.err.contains("[apps.counter]: OTHER"),
         "{answer:?}"
@@ -267,7 +264,7 @@ fn answers_that_cannot_work_are_refused() {
             &place,
             &format!("{first}\n[apps.second]\nimage = 'a'\ndatabase = 'shop'\n{line}"),
         );
-        let answer = format!("{:?}", place.ennead(&["check"]));
+        let answer = format!("{:?}", place.run("check"));
         assert!(answer.contains(code), "{line}: {answer}");
     }
 }

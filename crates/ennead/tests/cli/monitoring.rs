@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{Place, preset};
+use crate::support::{Exit, Place, preset};
 
 fn shop() -> Place {
     Place::new("cli", &[preset("staging"), "[apps.shop]\nsource = \".\"\n"].concat())
@@ -12,7 +12,7 @@ fn shop() -> Place {
 fn exported_dashboards_stay_in_their_directory_and_show_only_their_platform() {
     let place = shop();
     place.put("dashboard.json", r#"{"uid": "../shop", "templating": 1, "panels": [{}, 2]}"#);
-    place.ennead(&["console", "--export-dashboards", "out"]).expect_code(0);
+    place.run("console --export-dashboards out").succeeds();
     assert!(std::fs::read_dir(place.path().join("out")).unwrap().count() > 6);
 
     for name in ["out/---shop.json", "out/ennead-postgres.json"] {
@@ -29,10 +29,10 @@ fn wrong_rules_stop_changes_but_not_commands_that_only_look() {
     let place = shop();
     place.put("alerts.yml", "groups: [{ name: a, rules: [{ alert: NodeDown, expr: up }] }]");
 
-    let answer = place.ennead(&["check"]).expect_code(3);
+    let answer = place.run("check").fails_with(Exit::Findings);
     assert!(answer.out.contains(r#"alerts.yml: the rule "NodeDown""#), "{answer:?}");
-    place.ennead(&["up"]).expect_code(3);
-    place.ennead(&["alerts"]).expect_code(2).expect_error("there is no lab");
+    place.run("up").fails_with(Exit::Findings);
+    place.run("alerts").fails_with(Exit::Usage).expect_error("there is no lab");
 }
 
 #[test]
@@ -40,7 +40,8 @@ fn a_silence_needs_a_time_or_its_end() {
     let place = shop();
     for options in ["", "--for 2", "--for 31d", "--for 2h --end"] {
         let line = format!("alerts silence DiskFull {options}");
-        let answer = place.ennead(&line.split_whitespace().collect::<Vec<_>>()).expect_code(2);
+        let answer =
+            place.ennead(&line.split_whitespace().collect::<Vec<_>>()).fails_with(Exit::Usage);
         assert!(answer.err.contains("--for"), "{answer:?}");
     }
 }

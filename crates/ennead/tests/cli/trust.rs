@@ -9,7 +9,7 @@
 use std::path::Path;
 
 use crate::support::scan::Scan;
-use crate::support::{Answer, Place, preset};
+use crate::support::{Answer, Exit, Place, preset};
 
 const VALUE: &str = "Abcdefgh-ijklmnop_1234";
 
@@ -29,14 +29,14 @@ fn edit(place: &Place, memory: &Path, script: &str) -> Answer {
 fn secrets_are_listed_set_and_rotated_and_their_values_never_shown() {
     let place = place();
     let answers = [
-        place.ennead(&["secret", "list"]).expect_code(0),
-        place.ennead(&["secret", "list", "--json"]).expect_code(0),
+        place.run("secret list").succeeds(),
+        place.run("secret list --json").succeeds(),
         place
             .ennead_with_input(&["secret", "set", "postgres-app"], &format!("{VALUE}\n"))
-            .expect_code(0),
-        place.ennead_with_input(&["secret", "set", "postgres-app"], VALUE).expect_code(0),
-        place.ennead(&["-vv", "secret", "rotate", "patroni-rest"]).expect_code(0),
-        place.ennead(&["secret", "list", "--json"]).expect_code(0),
+            .succeeds(),
+        place.ennead_with_input(&["secret", "set", "postgres-app"], VALUE).succeeds(),
+        place.run("-vv secret rotate patroni-rest").succeeds(),
+        place.run("secret list --json").succeeds(),
     ];
 
     assert!(answers[0].out.contains("password of the application's role"), "{:?}", answers[0]);
@@ -63,17 +63,17 @@ fn secrets_are_listed_set_and_rotated_and_their_values_never_shown() {
 #[test]
 fn after_a_leak_the_plan_names_what_stays_and_nothing_changes_unasked() {
     let place = Place::new("trust", include_str!("../scenarios/people.toml"));
-    place.ennead(&["secret", "list"]).expect_code(0);
+    place.run("secret list").succeeds();
     let vault = || std::fs::read(place.path().join("ennead.secrets.age")).unwrap();
     let before = vault();
 
-    let plan = place.ennead(&["secret", "rotate", "--all", "--dry-run"]).expect_code(0).out;
+    let plan = place.run("secret rotate --all --dry-run").succeeds().out;
     for part in ["Hetzner Console", "volumes-key", "own secrets open: "] {
         assert!(plan.contains(part), "no {part:?} in:\n{plan}");
     }
     assert_eq!(Scan::of(&place).found_in(&plan), Vec::<String>::new());
 
-    place.ennead(&["secret", "rotate", "--all"]).expect_code(2).expect_error("not confirmed");
+    place.run("secret rotate --all").fails_with(Exit::Usage).expect_error("not confirmed");
     assert!(vault() == before, "the vault has changed");
 }
 
@@ -82,9 +82,9 @@ fn a_database_password_changes_although_an_application_refers_to_it() {
     let app = "[apps.shop]\nimage = \"docker.io/library/nginx:1\"\ndatabase = \"shop\"\n\
         environment = { PASSWORD = \"@{secret:database-shop}\" }\n";
     let place = Place::new("trust", &format!("{}\n{app}", preset("compact")));
-    place.ennead(&["secret", "list"]).expect_code(0);
+    place.run("secret list").succeeds();
 
-    let plan = place.ennead(&["secret", "rotate", "--all", "--dry-run"]).expect_code(0).out;
+    let plan = place.run("secret rotate --all --dry-run").succeeds().out;
 
     assert!(!plan.contains("database-shop"), "it is among the secrets that stay:\n{plan}");
 }
@@ -97,7 +97,7 @@ fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
     let edit = |script: &str| edit(&place, memory.path(), script);
 
     let stat_and_edit = format!("stat -c '%a %A %n' \"$1\" \"$(dirname \"$1\")\" > seen; {app}");
-    edit(&stat_and_edit).expect_code(0);
+    edit(&stat_and_edit).succeeds();
     assert!(Scan::of(&place).knows(VALUE));
     let modes = place.get("seen");
     assert!(
@@ -105,7 +105,7 @@ fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
         "{modes}"
     );
 
-    assert!(edit("true").expect_code(0).err.contains("Nothing was changed"));
+    assert!(edit("true").succeeds().err.contains("Nothing was changed"));
 
     let other = app.replace(VALUE, "another-value-of-it");
     for (script, error) in [
@@ -115,7 +115,7 @@ fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
         ("rm \"$1\"".to_owned(), "the editor left no file"),
         (app.replace("postgres-app", "valkey-admin"), "valkey-admin cannot be changed"),
     ] {
-        edit(&script).expect_code(2).expect_error(error);
+        edit(&script).fails_with(Exit::Usage).expect_error(error);
     }
     assert!(Scan::of(&place).knows(VALUE));
     assert_eq!(memory.path().read_dir().unwrap().count(), 0, "nothing is left in memory");
@@ -124,13 +124,13 @@ fn an_editor_changes_secrets_in_a_file_that_is_removed_afterwards() {
 #[test]
 fn a_check_without_the_identity_reports_that_certificates_were_not_checked() {
     let place = place();
-    let clean = place.ennead(&["check"]).expect_code(0);
+    let clean = place.run("check").succeeds();
     assert!(!clean.out.contains("certificates"), "there is no vault: {clean:?}");
 
-    place.ennead(&["secret", "list"]).expect_code(0);
-    assert!(!place.ennead(&["check"]).expect_code(0).out.contains("certificates"));
+    place.run("secret list").succeeds();
+    assert!(!place.run("check").succeeds().out.contains("certificates"));
 
     std::fs::remove_dir_all(place.path().join(".config")).unwrap();
-    let blind = place.ennead(&["check"]).expect_code(0);
+    let blind = place.run("check").succeeds();
     assert!(blind.out.contains("certificates-unknown"), "{blind:?}");
 }

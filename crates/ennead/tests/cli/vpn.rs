@@ -1,6 +1,6 @@
 //! Tests `ennead vpn` without a lab: which input it refuses, and its list of people.
 
-use crate::support::{Place, preset};
+use crate::support::{Exit, Place, preset};
 
 /// Returns the name in the preset's first table of this kind, for example the first node or site.
 fn first(table: &str) -> String {
@@ -22,7 +22,7 @@ fn wrong_input_is_one_line_and_changes_nothing() {
     let place = place();
     let refuse = |arguments: &[&str], text: &str| {
         let answer = place.ennead(&[&["vpn"], arguments].concat());
-        answer.expect_code(2).expect_error(text)
+        answer.fails_with(Exit::Usage).expect_error(text)
     };
 
     refuse(&["add", "Anna Maria"], "is not a name");
@@ -44,7 +44,7 @@ fn wrong_input_is_one_line_and_changes_nothing() {
 #[test]
 fn a_platform_without_gateway_says_how_to_get_one() {
     let place = Place::new("vpn", preset("seed"));
-    let answer = place.ennead(&["vpn", "add", "anna"]).expect_code(2);
+    let answer = place.run("vpn add anna").fails_with(Exit::Usage);
     let answer = answer.expect_error("no node is a gateway");
     answer.expect_hint(&format!("gateways = [\"{}\"", first("nodes")));
 }
@@ -52,7 +52,7 @@ fn a_platform_without_gateway_says_how_to_get_one() {
 #[test]
 fn people_are_listed_with_their_state_and_a_full_prefix_or_taken_name_is_refused() {
     let place = place();
-    let answer = place.ennead(&["vpn", "list"]).expect_code(0);
+    let answer = place.run("vpn list").succeeds();
     assert!(answer.out.is_empty() && answer.err.contains("Nobody"), "{answer:?}");
 
     let key = "k".repeat(43) + "=";
@@ -67,21 +67,21 @@ fn people_are_listed_with_their_state_and_a_full_prefix_or_taken_name_is_refused
     };
 
     put(&[person("anna", 2, "null"), person("bert", 3, "\"2020-01-01T00:00:00Z\"")]);
-    let answer = place.ennead(&["vpn", "list"]).expect_code(0);
+    let answer = place.run("vpn list").succeeds();
     let states = ["NAME", "valid", "expired"];
     assert!(answer.out.lines().zip(states).all(|(line, state)| line.contains(state)), "{answer:?}");
-    let listed = place.ennead(&["vpn", "list", "--json"]).expect_code(0).json();
+    let listed = place.run("vpn list --json").succeeds().json();
     assert_eq!(listed[1]["state"], "expired");
 
-    place.ennead(&["vpn", "add", "anna"]).expect_code(2).expect_error("anna is taken");
+    place.run("vpn add anna").fails_with(Exit::Usage).expect_error("anna is taken");
 
     let all_people: Vec<String> =
         (2..255).map(|last| person(&format!("p{last}"), last, "null")).collect();
     put(&all_people);
-    place.ennead(&["vpn", "add", "anna"]).expect_code(2).expect_error("10.255.255.0/24 is full");
+    place.run("vpn add anna").fails_with(Exit::Usage).expect_error("10.255.255.0/24 is full");
 
     place.put("ennead.vpn.json", "{}");
-    place.ennead(&["vpn", "list"]).expect_code(2).expect_error("ennead.vpn.json cannot be used");
+    place.run("vpn list").fails_with(Exit::Usage).expect_error("ennead.vpn.json cannot be used");
 }
 
 #[test]
@@ -91,14 +91,14 @@ fn a_prefix_that_overlaps_a_site_is_an_error() {
     let prefix = spec.lines().find_map(|line| line.trim().strip_prefix("private_prefix = "));
     let options = format!("[components.vpn]\nprefix = {}\n", prefix.unwrap_or_default());
     place.edit_spec("[components.vpn]\n", &options);
-    let answer = place.ennead(&["check"]).expect_code(3);
+    let answer = place.run("check").fails_with(Exit::Findings);
     assert!(answer.out.contains("[vpn-prefix]"), "{answer:?}");
 }
 
 #[test]
 fn a_gateway_on_a_worker_is_not_proposed_and_gets_a_warning_with_an_internal_application() {
     let place = Place::new("vpn", preset("compact"));
-    let answer = place.ennead(&["vpn", "add", "anna"]).expect_code(2);
+    let answer = place.run("vpn add anna").fails_with(Exit::Usage);
     answer.expect_hint(r#"["crm-ctrl-ash-1", "crm-ctrl-hil-1"]"#);
 
     let warns = |gateway: &str, internal: bool| {
@@ -107,7 +107,7 @@ fn a_gateway_on_a_worker_is_not_proposed_and_gets_a_warning_with_an_internal_app
         );
         let vpn = format!("[components.vpn]\ngateways = [\"{gateway}\"]");
         place.put("ennead.toml", &format!("{}\n{app}\n{vpn}\n", preset("compact")));
-        place.ennead(&["check"]).expect_code(0).out.contains("[vpn-gateway-on-worker]")
+        place.run("check").succeeds().out.contains("[vpn-gateway-on-worker]")
     };
     assert!(warns("crm-app-ash-1", true));
     assert!(!warns("crm-app-ash-1", false) && !warns("crm-ctrl-ash-1", true));

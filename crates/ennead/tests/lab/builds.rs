@@ -30,13 +30,13 @@ fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
     let app = "[apps.secretive]\nsource = \"app\"\nbuild_secrets = [\"NPM_TOKEN\"]\n";
     let place =
         Place::new("builds", &[include_str!("../../../../examples/compact.toml"), app].concat());
-    shell(&place, r#"mkdir app && printf %s "$SECRET" | sha256sum > app/sum"#).expect_code(0);
+    shell(&place, r#"mkdir app && printf %s "$SECRET" | sha256sum > app/sum"#).succeeds();
     std::fs::copy(static_busybox(), place.path().join("app/busybox")).unwrap();
-    place.ennead_with_input(&["secret", "set", "secretive-npm-token"], SECRET).expect_code(0);
+    place.ennead_with_input(&["secret", "set", "secretive-npm-token"], SECRET).succeeds();
 
     let build = |steps: &str| {
         place.put("app/Dockerfile", &[BASE, steps].concat());
-        let answer = place.ennead(&["deploy", "--build-only", "secretive"]);
+        let answer = place.run("deploy --build-only secretive");
         assert!(!format!("{answer:?}").contains(SECRET), "{answer:?}");
         answer
     };
@@ -45,9 +45,9 @@ fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
         assert_eq!(shell(&place, r#"grep -rlF -D skip -e "$SECRET" ."#).expect_code(1).out, "");
     };
 
-    build(USES).expect_code(0);
+    build(USES).succeeds();
     let export = "buildah push --disable-compression localhost/crm/secretive dir:image && buildah rmi localhost/crm/secretive";
-    shell(&place, &format!("{export} && grep -rqFf app/sum image")).expect_code(0);
+    shell(&place, &format!("{export} && grep -rqFf app/sum image")).succeeds();
     expect_nowhere();
 
     let printed =
@@ -56,16 +56,15 @@ fn a_secret_reaches_build_steps_but_no_image_log_or_cache() {
 
     build("RUN --mount=type=secret,id=NPM_TOKEN cp /run/secrets/NPM_TOKEN /kept\nRUN rm /kept\n")
         .expect_error("wrote the secret NPM_TOKEN into the image");
-    shell(&place, "! buildah inspect --type image localhost/crm/secretive").expect_code(0);
+    shell(&place, "! buildah inspect --type image localhost/crm/secretive").succeeds();
     expect_nowhere();
 
     // Like CI, which cannot open the vault.
-    shell(&place, "rm -r .config").expect_code(0);
+    shell(&place, "rm -r .config").succeeds();
     place.put("app/Dockerfile", &[BASE, USES].concat());
     let mut command = place.command(&["deploy", "--build-only", "secretive"]);
-    Answer::from(command.env("ENNEAD_BUILD_SECRET_NPM_TOKEN", SECRET).output().unwrap())
-        .expect_code(0);
-    shell(&place, "buildah rmi localhost/crm/secretive").expect_code(0);
+    Answer::from(command.env("ENNEAD_BUILD_SECRET_NPM_TOKEN", SECRET).output().unwrap()).succeeds();
+    shell(&place, "buildah rmi localhost/crm/secretive").succeeds();
 }
 
 #[test]
@@ -75,12 +74,12 @@ fn a_build_finds_no_image_of_another_application_with_its_context() {
                 [apps.thief]\nsource = \"app\"\ndockerfile = \"Thief\"\n";
     let place =
         Place::new("stores", &[include_str!("../../../../examples/compact.toml"), apps].concat());
-    shell(&place, "mkdir app").expect_code(0);
+    shell(&place, "mkdir app").succeeds();
     place.put("app/Dockerfile", "FROM scratch\nARG KEY\nENV KEY=$KEY\nCOPY Thief /\n");
     place.put("app/Thief", "FROM localhost/built\nENV STOLEN=$KEY\n");
 
-    place.ennead(&["deploy", "--build-only", "keeper"]).expect_code(0);
-    let stolen = place.ennead(&["deploy", "--build-only", "thief"]);
+    place.run("deploy --build-only keeper").succeeds();
+    let stolen = place.run("deploy --build-only thief");
     shell(&place, "buildah rmi localhost/crm/thief; buildah rmi localhost/crm/keeper");
 
     stolen.expect_error("localhost/built").expect_hint("localhost/built cannot be pulled");
@@ -100,15 +99,15 @@ PATH=${PATH#*:} exec buildah "$@"
         Place::new("layers", &[include_str!("../../../../examples/compact.toml"), app].concat());
     place.put("buildah", SPY);
     let prepare = "mkdir app spy && install buildah spy && head -c 2M /dev/urandom > app/large";
-    shell(&place, prepare).expect_code(0);
+    shell(&place, prepare).succeeds();
     place.put("app/Dockerfile", "FROM scratch\nCOPY large /\nCOPY small /\n");
 
     let path = format!("{}/spy:{}", place.path().display(), std::env::var("PATH").unwrap());
     let build = || {
         let mut command = place.command(&["deploy", "--build-only", "layered"]);
-        Answer::from(command.env("PATH", &path).output().unwrap()).expect_code(0).err
+        Answer::from(command.env("PATH", &path).output().unwrap()).succeeds().err
     };
-    let id = || shell(&place, "buildah images --quiet localhost/crm/layered").expect_code(0).out;
+    let id = || shell(&place, "buildah images --quiet localhost/crm/layered").succeeds().out;
     let remove = |ids: &str| shell(&place, &format!("buildah rmi {}", ids.replace('\n', " ")));
 
     place.put("app/small", "first");
@@ -119,9 +118,9 @@ PATH=${PATH#*:} exec buildah "$@"
     assert!(build().contains("layered: its source has not changed"));
 
     // Without the old layers, the short import fails, and a whole one follows.
-    remove(&[first, id()].concat()).expect_code(0);
+    remove(&[first, id()].concat()).succeeds();
     build();
-    remove(&id()).expect_code(0);
+    remove(&id()).succeeds();
 
     let imports = place.get("imports");
     let are_whole: Vec<bool> =

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::support::{Place, command_output, preset};
+use crate::support::{Exit, Place, command_output, preset};
 
 const KINDS: [&str; 7] =
     ["servers", "floating_ips", "networks", "firewalls", "placement_groups", "ssh_keys", "zones"];
@@ -48,7 +48,7 @@ fn it_shows_the_price_and_buys_nothing_without_consent() {
     let place = project("trial-asks");
     let before = contents(&place);
 
-    let refused = place.ennead(&["drill", "new-project", "--domain", "example.com"]).expect_code(2);
+    let refused = place.run("drill new-project --domain example.com").fails_with(Exit::Usage);
 
     assert!(refused.err.contains("A whole month would cost"), "{refused:?}");
     assert_eq!((contents(&place), trials(&place)), (before, Vec::new()));
@@ -74,7 +74,7 @@ fn ctrl_c_deletes_what_it_made_and_nothing_else() {
 
         running.interrupt();
 
-        running.end().expect_code(6);
+        running.end().fails_with(Exit::DrillFailed);
         assert_eq!(contents(&place), before);
     }
 

@@ -1,6 +1,6 @@
 //! Tests the commands for a lab's limits and pace.
 
-use crate::support::{Place, preset};
+use crate::support::{Exit, Place, preset};
 
 #[test]
 fn limits_and_pace_are_kept() {
@@ -11,22 +11,22 @@ fn limits_and_pace_are_kept() {
     assert!(config().contains("\"dedicated_servers\": 8"), "{}", config());
 
     // The same options change nothing. A new option restarts the daemon.
-    place.ennead(&["lab", "up", "--remember-only"]).expect_code(0);
+    place.run("lab up --remember-only").succeeds();
     let daemon = place.daemon();
-    place.ennead(&["lab", "up", "--remember-only", "--pace", "real"]).expect_code(0);
+    place.run("lab up --remember-only --pace real").succeeds();
     assert_ne!(place.daemon(), daemon);
     assert!(config().contains("\"pace\": \"real\""), "{}", config());
     assert!(config().contains("\"servers\": 5"), "{}", config());
 
-    place.ennead(&["lab", "up", "--limits", "many"]).expect_code(2);
+    place.run("lab up --limits many").fails_with(Exit::Usage);
 }
 
 #[test]
 fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     let options = ["--remember-only", "--limits", "new-account"];
     let place = Place::with_lab("live", preset("default"), &options);
-    let codes = |code: i32| {
-        let findings = place.ennead(&["check", "--live", "--json"]).expect_code(code).json();
+    let codes = |exit: Exit| {
+        let findings = place.run("check --live --json").expect_code(exit as i32).json();
         let findings = findings.as_array().unwrap().iter();
         findings
             .map(|it| format!("{} {}\n", it["code"], it["message"]))
@@ -34,7 +34,7 @@ fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
             .concat()
     };
 
-    let findings = codes(0);
+    let findings = codes(Exit::Done);
     assert!(
         findings.contains("must allow 9 servers") && findings.contains("zone-not-delegated"),
         "{findings}"
@@ -43,29 +43,29 @@ fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     let fault = |words: &str| {
         let words: Vec<&str> =
             ["lab", "fault", "api"].into_iter().chain(words.split(' ')).collect();
-        place.ennead(&words).expect_code(0);
+        place.ennead(&words).succeeds();
     };
 
     fault("sold-out --server-type ccx23 --location hil");
     fault("refuse --method POST --path /ssh_keys --code token_readonly");
     let spec = place.spec();
     place.edit_spec("make_zone =", "# make_zone =");
-    let findings = codes(3);
+    let findings = codes(Exit::Findings);
     for wanted in ["ccx23 is sold out in hil", "token-read-only", "no DNS zone for it"] {
         assert!(findings.contains(wanted), "{findings}");
     }
 
-    place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    place.run("lab fault clear").succeeds();
     fault("refuse --method POST --path /ssh_keys --code forbidden");
-    assert!(codes(3).contains("token-read-only"));
+    assert!(codes(Exit::Findings).contains("token-read-only"));
     assert!(place.servers().is_empty() && !place.path().join("ennead.secrets.age").exists());
 
-    place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    place.run("lab fault clear").succeeds();
     place.put("ennead.toml", &spec);
     let mut up = place.start(&["up"]);
     up.wait_for("resource_limit_exceeded");
     up.interrupt();
-    up.end().expect_code(5).expect_hint("a month until `ennead down`");
+    up.end().fails_with(Exit::ApplyFailed).expect_hint("a month until `ennead down`");
 }
 
 #[test]
@@ -76,19 +76,19 @@ fn outside_the_lab_up_checks_and_asks_before_it_buys() {
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", &format!("endpoint = {:?}", place.endpoint()));
 
-    let unconfirmed = place.ennead(&["up"]).expect_code(2).expect_hint("--yes");
+    let unconfirmed = place.run("up").fails_with(Exit::Usage).expect_hint("--yes");
     for words in ["+3 server cpx22 in fsn1", "from 0.00 to ", "ssh-from-everywhere"] {
         assert!(unconfirmed.err.contains(words), "{words}: {unconfirmed:?}");
     }
 
     let sold_out =
         ["lab", "fault", "api", "sold-out", "--server-type", "cpx22", "--location", "fsn1"];
-    place.ennead(&sold_out).expect_code(0);
-    let refused = place.ennead(&["up", "--yes"]).expect_code(3);
+    place.ennead(&sold_out).succeeds();
+    let refused = place.run("up --yes").fails_with(Exit::Findings);
     assert!(refused.err.contains("cpx22 is sold out"), "{refused:?}");
     assert!(place.servers().is_empty());
 
-    place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    place.run("lab fault clear").succeeds();
     let mut up = place.start(&["up", "--yes"]);
     up.wait_for("power on seed-3");
     assert!(!place.servers().is_empty());

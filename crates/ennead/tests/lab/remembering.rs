@@ -7,8 +7,8 @@ const REMEMBER: &[&str] = &["--remember-only"];
 #[test]
 fn a_plan_for_an_empty_cloud_shows_everything_and_changes_nothing() {
     let place = Place::with_lab("plan", preset("default"), REMEMBER);
-    let first = place.ennead(&["plan", "--json"]).expect_code(0);
-    let second = place.ennead(&["plan", "--json"]).expect_code(0);
+    let first = place.run("plan --json").succeeds();
+    let second = place.run("plan --json").succeeds();
     assert_eq!(first.out, second.out, "a plan is the same bytes while nothing changes");
 
     let plan = first.json();
@@ -25,11 +25,11 @@ fn a_plan_for_an_empty_cloud_shows_everything_and_changes_nothing() {
         assert!(ids.contains(&wanted), "no {wanted} in {ids:?}");
     }
 
-    let text = place.ennead(&["plan"]).expect_code(0);
+    let text = place.run("plan").succeeds();
     assert!(text.out.contains("crm-ctrl-hil-1"), "{text:?}");
     assert!(place.servers().is_empty(), "a plan makes no server");
 
-    place.ennead(&["up", "--dry-run"]).expect_code(0);
+    place.run("up --dry-run").succeeds();
     assert!(place.servers().is_empty(), "nor does a rehearsed up");
 }
 
@@ -48,7 +48,7 @@ fn a_wrong_token_is_a_usage_error_that_says_what_to_do() {
 
     let (down, drill) = (["down", "--confirm", "seed"], ["drill", "power-loss"]);
     for verb in [&["plan"][..], &["up"], &["status"], &down, &drill] {
-        let answer = place.ennead(verb).expect_code(2);
+        let answer = place.ennead(verb).fails_with(Exit::Usage);
         let answer = answer.expect_error("token").expect_hint("token");
         assert!(!answer.err.contains(&"x".repeat(64)), "a token is never shown: {answer:?}");
     }
@@ -58,23 +58,23 @@ fn a_wrong_token_is_a_usage_error_that_says_what_to_do() {
 fn a_lab_without_a_daemon_is_named_with_a_hint_to_start_it() {
     let place = Place::with_lab("gone", preset("seed"), REMEMBER);
     place.kill_daemon();
-    let answer = place.ennead(&["plan"]).expect_code(2);
+    let answer = place.run("plan").fails_with(Exit::Usage);
     answer.expect_error(&place.endpoint()).expect_hint("ennead lab up");
 
-    place.ennead(&["lab", "up", "--remember-only"]).expect_code(0);
-    place.ennead(&["plan"]).expect_code(0);
+    place.run("lab up --remember-only").succeeds();
+    place.run("plan").succeeds();
 
-    place.ennead(&["lab", "down"]).expect_code(0);
-    place.ennead(&["plan"]).expect_code(2).expect_error("no lab").expect_hint("ennead lab up");
-    place.ennead(&["lab", "status"]).expect_code(2).expect_error("no lab");
+    place.run("lab down").succeeds();
+    place.run("plan").fails_with(Exit::Usage).expect_error("no lab").expect_hint("ennead lab up");
+    place.run("lab status").fails_with(Exit::Usage).expect_error("no lab");
     // Removing it again is not an error.
-    place.ennead(&["lab", "down"]).expect_code(0);
+    place.run("lab down").succeeds();
 }
 
 #[test]
 fn deleting_a_platform_requires_its_name_or_yes() {
     let place = Place::with_lab("down", preset("seed"), REMEMBER);
-    let nothing = place.ennead(&["down"]).expect_code(0);
+    let nothing = place.run("down").succeeds();
     assert!(nothing.err.contains("nothing"), "{nothing:?}");
 
     let mut up = place.start(&["up"]);
@@ -83,16 +83,19 @@ fn deleting_a_platform_requires_its_name_or_yes() {
     let servers = place.servers();
     assert!(!servers.is_empty());
 
-    let refused = place.ennead(&["down"]).expect_code(2).expect_error("not confirmed");
+    let refused = place.run("down").fails_with(Exit::Usage).expect_error("not confirmed");
     refused.expect_hint("--confirm seed");
 
     // A script that names a different platform from the spec in this directory deletes nothing.
-    place.ennead(&["down", "--confirm", "shop"]).expect_code(2).expect_error("not confirmed");
+    place.run("down --confirm shop").fails_with(Exit::Usage).expect_error("not confirmed");
     // Without a terminal, there is no question: a script must use `--confirm`.
-    place.ennead_with_input(&["down"], "seed\n").expect_code(2).expect_error("not confirmed");
+    place
+        .ennead_with_input(&["down"], "seed\n")
+        .fails_with(Exit::Usage)
+        .expect_error("not confirmed");
     assert_eq!(place.servers(), servers);
 
-    place.ennead(&["down", "--confirm", "seed"]).expect_code(0);
+    place.run("down --confirm seed").succeeds();
     assert!(place.servers().is_empty());
 }
 
@@ -111,13 +114,13 @@ fn labs_beside_each_other_do_not_see_each_other() {
     assert!(!one.servers().is_empty());
     assert!(two.servers().is_empty());
 
-    two.ennead(&["lab", "down"]).expect_code(0);
+    two.ennead(&["lab", "down"]).succeeds();
     assert!(!one.servers().is_empty());
 
     // One lab's token is not valid in another.
-    two.ennead(&["lab", "up", "--remember-only"]).expect_code(0);
+    two.ennead(&["lab", "up", "--remember-only"]).succeeds();
     let endpoint = two.endpoint();
-    one.ennead(&["--endpoint", &endpoint, "plan"]).expect_code(2).expect_error("token");
+    one.ennead(&["--endpoint", &endpoint, "plan"]).fails_with(Exit::Usage).expect_error("token");
 }
 
 #[test]
@@ -131,7 +134,7 @@ fn an_interrupted_up_stops_and_status_shows_what_is_missing() {
     up.interrupt();
     assert_eq!(up.end().code, 130, "a second interrupt ends it at once");
 
-    let status = place.ennead(&["status"]).expect_code(3);
+    let status = place.run("status").fails_with(Exit::Findings);
     assert!(status.out.contains("unknown: seed-1: "), "{status:?}");
     assert!(status.out.contains("NOT healthy"), "{status:?}");
 }

@@ -5,7 +5,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::restores;
-use crate::support::larger_seed;
+use crate::support::{Exit, larger_seed};
 
 const REPOSITORIES: [&str; 2] = ["seed-4", "seed-5"];
 const NODES: &str = r#"
@@ -30,7 +30,7 @@ pub(super) fn checks() -> Checks {
         lab.expect_up();
         wait_for_a_backup(lab);
         // Some checks need a backup in each repository.
-        lab.place.ennead(&["backup", "create"]).expect_code(0);
+        lab.run("backup create").succeeds();
     });
 
     checks.run("a table comes back from a copy", expect_a_table_back_from_a_copy);
@@ -89,20 +89,20 @@ fn expect_a_table_back_from_a_copy(lab: &TestLab) {
     lab.place.ennead(&as_owner).expect_hint("--superuser");
 
     let from_copy = ["restore", "--table", "public.orders", "--superuser"];
-    lab.place.ennead(&from_copy).expect_code(0);
+    lab.place.ennead(&from_copy).succeeds();
     assert_eq!(sql(primary, "SELECT count(*) FROM orders"), "50\n");
     assert_eq!(sql(primary, "SELECT to_regclass('mistakes') IS NULL"), "f\n", "the rest stays");
 
-    lab.place.ennead(&from_copy).expect_code(2).expect_error("not confirmed");
-    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
-    lab.place.ennead(&from_copy).expect_code(2).expect_hint("--to");
+    lab.place.ennead(&from_copy).fails_with(Exit::Usage).expect_error("not confirmed");
+    lab.run("backup remove-copy").succeeds();
+    lab.place.ennead(&from_copy).fails_with(Exit::Usage).expect_hint("--to");
 }
 
 /// An operator can restore all repositories after a database node destroyed them, including the WAL
 /// since the last backup.
 #[track_caller]
 fn expect_destroyed_backups_back(lab: &TestLab) {
-    lab.place.ennead(&["backup", "create"]).expect_code(0);
+    lab.run("backup create").succeeds();
     let primary = &lab.primary();
     let sql = |node: &str, text: &str| lab.sql_on(node, text);
     for node in REPOSITORIES {
@@ -136,11 +136,11 @@ fn expect_destroyed_backups_back(lab: &TestLab) {
     }
 
     let restore = ["restore", "--to", time.trim(), "--confirm", "seed"];
-    lab.place.ennead(&restore).expect_code(5).expect_hint("ennead backup repair");
+    lab.place.ennead(&restore).fails_with(Exit::ApplyFailed).expect_hint("ennead backup repair");
 
-    lab.place.ennead(&["backup", "repair"]).expect_code(0);
+    lab.run("backup repair").succeeds();
     sql(primary, "DROP TABLE late");
-    lab.place.ennead(&restore).expect_code(0);
+    lab.place.ennead(&restore).succeeds();
     assert_eq!(sql(primary, "SELECT count(*) FROM late"), "50\n");
     lab.expect_settled();
 }
@@ -149,7 +149,7 @@ fn expect_destroyed_backups_back(lab: &TestLab) {
 #[track_caller]
 fn restore_despite_a_claim(lab: &TestLab) {
     let [liar, honest] = REPOSITORIES;
-    lab.place.ennead(&["database", "create", "claimed"]).expect_code(0);
+    lab.run("database create claimed").succeeds();
     let now = "SELECT clock_timestamp() AT TIME ZONE 'UTC'";
     let time = lab.sql_on(&lab.primary(), now);
 
@@ -165,10 +165,10 @@ fn restore_despite_a_claim(lab: &TestLab) {
     let answer = lab.place.ennead(&restore);
     lab.on_ok(liar, &format!("systemctl stop {unit}; rm {path}"));
 
-    let said = answer.expect_code(0).err;
+    let said = answer.succeeds().err;
     assert!(said.contains(&format!("{liar} is left out")), "{said}");
     assert!(said.contains(&format!("a copy on {honest}")), "{said}");
-    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
+    lab.run("backup remove-copy").succeeds();
 }
 
 /// All times that `backup list` offers can be restored, even just before a switchover, and just
@@ -176,7 +176,7 @@ fn restore_despite_a_claim(lab: &TestLab) {
 /// when it is back.
 #[track_caller]
 fn expect_times_around_a_switchover_back(lab: &TestLab) {
-    let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
+    let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).succeeds().out;
     let now = || sql("SELECT clock_timestamp() AT TIME ZONE 'UTC'").trim().to_owned();
     let primary = &lab.primary();
     let [repository, other] = REPOSITORIES;
@@ -210,11 +210,11 @@ fn expect_times_around_a_switchover_back(lab: &TestLab) {
     wait_until_archived(lab, repository, segment);
 
     for (time, rows) in [(before, "1\n"), (after, "2\n")] {
-        lab.place.ennead(&["restore", "--into-copy", "--to", &time]).expect_code(0);
+        lab.place.ennead(&["restore", "--into-copy", "--to", &time]).succeeds();
         let count = ["psql", "--copy", "--", "-qAtc", "SELECT count(*) FROM moments"];
-        assert_eq!(lab.place.ennead(&count).expect_code(0).out, rows, "{time}");
+        assert_eq!(lab.place.ennead(&count).succeeds().out, rows, "{time}");
     }
-    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
+    lab.run("backup remove-copy").succeeds();
 }
 
 #[track_caller]
@@ -226,7 +226,7 @@ fn wait_until_archived(lab: &TestLab, repository: &str, segment: &str) {
 /// Removes a segment that no later backup needs. [`expect_a_gap`] waits for the consequences.
 #[track_caller]
 fn lose_a_segment(lab: &TestLab) {
-    let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out;
+    let sql = |text: &str| lab.place.ennead(&["psql", "--", "-qAtc", text]).succeeds().out;
     let repository = REPOSITORIES[0];
     let dir = format!("/var/lib/pgbackrest/{repository}/archive/seed");
     let newest = "find . -name '0*-*.*z*' | sort | tail -n 1";
@@ -247,7 +247,7 @@ fn expect_a_gap(lab: &TestLab) {
     // Do not wait for the timer, which would start it within five minutes.
     lab.on_ok(repository, "systemctl start ennead-backup-keep");
     wait_until("the gap is seen, and a backup ended it", || {
-        let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+        let listed = lab.run("backup list --json").succeeds().json();
         let entry = listed.as_array().unwrap().iter().find(|it| it["repository"] == *repository);
         entry.unwrap()["gaps"].as_array().unwrap().iter().any(|gap| !gap["until"].is_null())
     });
@@ -260,7 +260,7 @@ fn expect_a_backup_without_a_silent_database(lab: &TestLab) {
     let (replica, _) = roles.iter().find(|it| it.1 != "primary").unwrap();
 
     lab.on_ok(replica, "systemctl stop pgbackrest");
-    let stderr = lab.place.ennead(&["backup", "create"]).expect_code(0).err;
+    let stderr = lab.run("backup create").succeeds().err;
     lab.on_ok(replica, "systemctl start pgbackrest");
 
     assert!(stderr.contains(&format!("continuing without {replica}: no answer")), "{stderr}");

@@ -29,19 +29,19 @@ pub(super) fn checks() -> Checks {
         wait_for_a_backup(lab);
         sql(lab, "CREATE TABLE notes AS SELECT 'keep me' AS note");
         // Afterwards, no backup runs whose lease would outlast a power cut.
-        lab.place.ennead(&["backup", "create"]).expect_code(0);
+        lab.run("backup create").succeeds();
     });
 
     checks.run("a backup is made while the first node is off", back_up_without_the_first_node);
     checks.run("a database node tests the newest backup", |lab| {
-        let tested = lab.place.ennead(&["backup", "test"]).expect_code(0);
+        let tested = lab.run("backup test").succeeds();
         assert!(tested.out.contains("is whole"), "{tested:?}");
     });
     checks.run("a table comes back from the bucket", |lab| {
         let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
         sql(lab, "DROP TABLE notes");
         let restore = ["restore", "--table", "public.notes", "--superuser", "--to", time.trim()];
-        lab.place.ennead(&restore).expect_code(0);
+        lab.place.ennead(&restore).succeeds();
         assert_eq!(sql(lab, "TABLE notes"), "keep me\n");
     });
 
@@ -57,14 +57,14 @@ fn refuse_an_open_key(_: &TestLab) {
     // servers.
     let up = |arguments: &[&str]| {
         let fault = "lab fault api refuse --path /networks --code unauthorized --times 99";
-        place.ennead(&fault.split(' ').collect::<Vec<_>>()).expect_code(0);
+        place.ennead(&fault.split(' ').collect::<Vec<_>>()).succeeds();
         place.ennead(&[&["up"], arguments].concat())
     };
 
     up(&[]).expect_error("shop could delete the backups").expect_hint("another project");
     up(&["--allow-open-backups"]).expect_error("unauthorized");
 
-    place.ennead(&["lab", "up", "--one-project=false"]).expect_code(0);
+    place.run("lab up --one-project=false").succeeds();
     let passed = up(&[]).expect_error("unauthorized");
     assert!(passed.err.contains("testing that the key of shop is refused"), "{passed:?}");
 }
@@ -76,7 +76,7 @@ fn sql(lab: &TestLab, text: &str) -> String {
 
 #[track_caller]
 fn count_backups(lab: &TestLab) -> usize {
-    let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+    let listed = lab.run("backup list --json").succeeds().json();
     listed[0]["backups"].as_array().unwrap().len()
 }
 
@@ -85,11 +85,11 @@ fn back_up_without_the_first_node(lab: &TestLab) {
     lab.power(&[FIRST], "poweroff", "off");
     wait_until("another node is the primary", || lab.primary() != FIRST);
 
-    let made = lab.place.ennead(&["backup", "create"]);
+    let made = lab.run("backup create");
 
     // Before any verdict, so that later checks have all nodes.
     lab.power(&[FIRST], "poweron", "running");
-    made.expect_code(0);
+    made.succeeds();
     wait_until("the platform is healthy", || lab.status()["healthy"] == true);
     assert!(count_backups(lab) > before);
 }

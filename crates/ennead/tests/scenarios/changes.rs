@@ -7,7 +7,7 @@ use super::deploy::REDIS;
 use super::intruder::{begin, in_pod, sql};
 use super::lab::{TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::command_output;
+use crate::support::{Exit, command_output};
 
 const VAULT: &str = "ennead.secrets.age";
 /// A job that is nearly always running, and always fails.
@@ -25,7 +25,7 @@ pub(super) fn checks() -> Checks {
     // This comes first, so that the other checks run while the job's alert is pending.
     let job = checks.run("a job is deployed", |lab| {
         lab.place.put("ennead.toml", &(lab.place.spec() + JOB));
-        lab.place.ennead(&["deploy", "job"]).expect_code(0);
+        lab.run("deploy job").succeeds();
     });
 
     checks.run("looking changes no file", |lab| {
@@ -43,9 +43,9 @@ pub(super) fn checks() -> Checks {
         }
 
         lab.place.put("ennead.toml", &spec.replace("\"siege\"", "\"staging\""));
-        let copied = lab.place.ennead(&["up"]);
+        let copied = lab.run("up");
         lab.place.put("ennead.toml", &spec);
-        copied.expect_code(2).expect_error("belong to the platform siege");
+        copied.fails_with(Exit::Usage).expect_error("belong to the platform siege");
     });
 
     checks.run("an application's orphans are reaped", |lab| {
@@ -68,12 +68,12 @@ pub(super) fn checks() -> Checks {
         let password = || lab.on_ok("rest", "cat /etc/valkey/admin.password");
         let old = password();
         for _ in 0..3 {
-            lab.place.ennead(&["cert", "rotate", "--ca"]).expect_code(0);
+            lab.run("cert rotate --ca").succeeds();
             lab.expect_up();
         }
 
         assert!(!lab.on_ok("rest", "cat /etc/valkey/users-good.acl").contains(old.trim()));
-        lab.place.ennead(&["redis-cli", "--", "PING"]).expect_code(0);
+        lab.run("redis-cli -- PING").succeeds();
     });
 
     checks.after(&job, "a job that always fails raises an alert", |lab| {
@@ -83,15 +83,15 @@ pub(super) fn checks() -> Checks {
             format!("cd /etc/prometheus/tls; curl -sf {tls} https://10.1.0.21:9090/api/v1/alerts");
         wait_until("the alert is pending", || lab.on("rest", &query).out.contains("AppRunFailed"));
         wait_until("the alert fires", || {
-            lab.place.ennead(&["alerts"]).out.contains("scheduled run of job failed")
+            lab.run("alerts").out.contains("scheduled run of job failed")
         });
 
         let runs =
             ["kubectl", "get", "jobs", "--selector=app=job", "-o=custom-columns=:.status.failed"];
-        let failures = lab.place.ennead(&runs).expect_code(0).out;
+        let failures = lab.place.ennead(&runs).succeeds().out;
         assert!(!failures.contains('2'), "a run was repeated: {failures}");
 
-        let list = lab.place.ennead(&["app", "list"]).expect_code(0).out;
+        let list = lab.run("app list").succeeds().out;
         assert!(list.contains("running since") || list.contains("UTC failed"), "{list}");
     });
 
@@ -107,12 +107,12 @@ fn repair_beside_a_broken_node(lab: &TestLab) {
     lab.on_ok("rest", &format!("rm {file} && mkdir -p {file}/in-the-way"));
     lab.on_ok("data", "systemctl stop pgbouncer");
 
-    let up = lab.place.ennead(&["up"]);
+    let up = lab.run("up");
     let pgbouncer = lab.on("data", "systemctl is-active pgbouncer").out;
     lab.on_ok("rest", &format!("rm -r {file}"));
     lab.expect_up();
 
-    up.expect_code(5).expect_error("rest").expect_hint("left undone: base on rest");
+    up.fails_with(Exit::ApplyFailed).expect_error("rest").expect_hint("left undone: base on rest");
     assert_eq!(pgbouncer.trim(), "active");
 }
 
@@ -122,25 +122,24 @@ fn retire_a_password(lab: &TestLab) {
     let opens =
         |url: &str| lab.place.ennead(&["ssh", "rest", "--", "psql", url, "-c", "SELECT"]).code == 0;
     let put = |bytes: &[u8]| std::fs::write(lab.place.path().join(VAULT), bytes).unwrap();
-    let rotate =
-        |secret: &str| drop(lab.place.ennead(&["secret", "rotate", secret]).expect_code(0));
+    let rotate = |secret: &str| drop(lab.place.ennead(&["secret", "rotate", secret]).succeeds());
 
     wait_for_a_backup(lab);
     let (leaked, old) = (url(), vault(lab));
     let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
 
     rotate("database-evil");
-    lab.place.ennead(&["deploy", "evil"]).expect_code(0);
+    lab.run("deploy evil").succeeds();
     let current = vault(lab);
 
     // Simulate a colleague's copy of the vault, with more changes of its own than it has missed.
     put(&old);
     (0..3).for_each(|_| rotate("database-moved"));
-    let refused = lab.place.ennead(&["deploy", "evil"]);
+    let refused = lab.run("deploy evil");
     put(&current);
-    refused.expect_code(4).expect_error("older than the secrets");
+    refused.fails_with(Exit::Blocked).expect_error("older than the secrets");
 
-    lab.place.ennead(&["restore", "--to", time.trim(), "--confirm", "siege"]).expect_code(0);
+    lab.place.ennead(&["restore", "--to", time.trim(), "--confirm", "siege"]).succeeds();
     wait_until("the current password works", || opens(&url()));
     assert!(!opens(&leaked), "the restore has brought a retired password back");
 }
@@ -154,7 +153,7 @@ fn kill_a_deploy(lab: &TestLab) {
     let migrator = format!("postgresql://evil_migrate:{}", url.splitn(3, ':').nth(2).unwrap());
     let start = |unit: &str, url: &str, text: &str| {
         let run = ["systemd-run", "--collect", "--unit", unit, "psql", url, "-c", text];
-        lab.place.ennead(&[&["ssh", "rest", "--"], &run[..]].concat()).expect_code(0);
+        lab.place.ennead(&[&["ssh", "rest", "--"], &run[..]].concat()).succeeds();
     };
     let locks = |condition: &str| {
         let count = format!("SELECT count(*) FROM pg_locks WHERE {condition}");
@@ -179,11 +178,11 @@ fn kill_a_deploy(lab: &TestLab) {
         "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 7",
     );
 
-    let next = lab.place.ennead(&["deploy", "evil"]);
+    let next = lab.run("deploy evil");
     // Add a newline, because a deploy refuses a spec that is identical to one that a later spec has
     // replaced.
     lab.place.put("ennead.toml", &format!("{spec}\n"));
-    next.expect_code(5).expect_error("of an interrupted deploy was cancelled");
+    next.fails_with(Exit::ApplyFailed).expect_error("of an interrupted deploy was cancelled");
 }
 
 fn open_the_backups(lab: &TestLab) {
@@ -191,12 +190,12 @@ fn open_the_backups(lab: &TestLab) {
     let buckets = "[components.backup]\nbucket = \"backup\"\n[buckets.backup]\n[buckets.files]\n";
     let with_key = spec.replace("[apps.moved]\n", "[apps.moved]\nbucket = \"files\"\n");
     lab.place.put("ennead.toml", &(with_key + buckets));
-    lab.place.ennead(&["lab", "up", "--one-project"]).expect_code(0);
+    lab.run("lab up --one-project").succeeds();
 
-    let refused = lab.place.ennead(&["deploy", "moved"]);
+    let refused = lab.run("deploy moved");
 
     lab.place.put("ennead.toml", &spec);
-    lab.place.ennead(&["lab", "up", "--one-project=false"]).expect_code(0);
+    lab.run("lab up --one-project=false").succeeds();
     refused.expect_error("moved could delete the backups").expect_hint("another project");
 }
 
@@ -220,7 +219,7 @@ fn change_name_servers(lab: &TestLab) {
 
     empty();
     lab.on_ok("rest", &format!("systemctl stop kube-dns-follow.path; {put_back}"));
-    let status = lab.place.ennead(&["status"]);
+    let status = lab.run("status");
     lab.expect_up();
     assert!([status.out, status.err].concat().contains("pods use other name servers"));
     assert!(resolves());
@@ -228,12 +227,10 @@ fn change_name_servers(lab: &TestLab) {
 
 fn fill_the_cache(lab: &TestLab) {
     in_pod(lab, REDIS, "SETRANGE big 62000000 x");
-    let status = lab.place.ennead(&["status"]);
+    let status = lab.run("status");
     assert!([status.out, status.err].concat().contains("the cache of evil is full"));
 
-    wait_until("the alert fires", || {
-        lab.place.ennead(&["alerts"]).out.contains("the cache of evil is")
-    });
+    wait_until("the alert fires", || lab.run("alerts").out.contains("the cache of evil is"));
 
     in_pod(lab, REDIS, "DEL big");
 }
@@ -241,25 +238,25 @@ fn fill_the_cache(lab: &TestLab) {
 fn add_a_cache(lab: &TestLab) {
     let redis = |commands: &str| {
         let run = ["app", "exec", "moved", "--", "/ennead/busybox", "sh", "-c", REDIS, commands];
-        lab.place.ennead(&run).expect_code(0).out
+        lab.place.ennead(&run).succeeds().out
     };
     let admin = |cache: &str, command: &[&str]| {
         let run = [&["redis-cli", "--cache", cache, "--"], command].concat();
-        lab.place.ennead(&run).expect_code(0).out
+        lab.place.ennead(&run).succeeds().out
     };
 
     let spec = lab.place.spec();
     in_pod(lab, REDIS, "SET kept yes EX 3600");
 
     lab.place.edit_spec("[apps.moved]\n", "[apps.moved]\ncache = true\n");
-    lab.place.ennead(&["deploy", "moved"]).expect_code(0);
+    lab.run("deploy moved").succeeds();
     assert_eq!(redis(r"SELECT 15\r\nSET last 1").matches("+OK").count(), 4);
     assert!(redis("GET kept").contains("$-1"), "it reads another cache");
 
     // Some programs append a database number to the URL. Test that on a node, whose client can
     // parse URLs.
     let print = ["app", "exec", "moved", "--", "/ennead/busybox", "sh", "-c", "echo $REDIS_URL/0"];
-    let url = lab.place.ennead(&print).expect_code(0).out;
+    let url = lab.place.ennead(&print).succeeds().out;
     let url = url.trim().replace("cache.siege.internal", PODS_ADDRESS);
     let url = url.replace("//:", "//default:");
     assert_eq!(lab.on_ok("rest", &format!("valkey-cli -u {url} SET first 1")).trim(), "OK");
@@ -270,7 +267,7 @@ fn add_a_cache(lab: &TestLab) {
     assert!(in_pod(lab, REDIS, "GET kept").contains("yes"));
 
     lab.place.put("ennead.toml", &spec);
-    lab.place.ennead(&["deploy", "moved"]).expect_code(0);
+    lab.run("deploy moved").succeeds();
     assert_ne!(lab.on("rest", "systemctl is-active valkey-server@moved").code, 0);
     assert_eq!(admin("evil", &["GET", "kept"]).trim(), "yes");
 }
@@ -280,16 +277,16 @@ fn preview_the_rename(lab: &TestLab) {
         // A generation counts the changes of an object's spec, but not those of its status.
         let columns = "--output=custom-columns=NAME:.metadata.name,CHANGES:.metadata.generation";
         let objects = ["kubectl", "get", "deployments,cronjobs,services,secrets", columns];
-        let objects = lab.place.ennead(&objects).expect_code(0).out;
+        let objects = lab.place.ennead(&objects).succeeds().out;
         let routes = lab.on_ok("data", "sha256sum /etc/haproxy/public.cfg");
         (objects, routes)
     };
 
-    let audit_log = || lab.place.ennead(&["audit", "show", "--json", "-n", "10000"]).expect_code(0);
+    let audit_log = || lab.run("audit show --json -n 10000").succeeds();
     // The order matters, because the audit log also records the commands of `state`.
     let (old_state, old_vault, old_log) = (state(), vault(lab), audit_log().out);
 
-    let plan = lab.place.ennead(&["deploy", "good", "--prune", "--dry-run"]).expect_code(0).out;
+    let plan = lab.run("deploy good --prune --dry-run").succeeds().out;
 
     for part in ["roll out (1)\n  + good  new", "  + good  /evil\n", "prune (1)\n  - evil"] {
         assert!(plan.contains(part), "{plan}");

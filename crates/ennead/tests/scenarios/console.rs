@@ -64,9 +64,9 @@ impl TestLab {
     fn expect_console(&self) {
         // Deploy a second version, so that there is one to roll back to.
         self.place.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=console\n"));
-        let deployed = self.place.ennead(&["deploy", "visits"]);
+        let deployed = self.place.run("deploy visits");
         self.place.put("visits/Dockerfile", DOCKERFILE);
-        deployed.expect_code(0);
+        deployed.succeeds();
         self.in_a_browser("suite.mjs", "visits");
 
         // Whether the drill kept its time limits depends on the machine. Whether writes were lost
@@ -83,7 +83,7 @@ impl TestLab {
             assert!(size > 100, "{file} has {size} bytes");
         }
 
-        let changes = self.place.ennead(&["audit", "show", "-n", "10000"]).expect_code(0).out;
+        let changes = self.place.run("audit show -n 10000").succeeds().out;
         for change in ["drill power-loss", "rollback visits"] {
             assert!(changes.contains(change), "{change} is not in the audit log: {changes}");
         }

@@ -12,13 +12,13 @@ const SLOTS: &str = r#"slots = { feed = { database = "app" } }"#;
 
 pub(super) fn add(checks: &mut Checks) {
     let created = checks.run("`status` names unlogged tables", |lab| {
-        lab.place.ennead(&["database", "create", "rot"]).expect_code(0);
+        lab.run("database create rot").succeeds();
         as_owner(lab, "CREATE UNLOGGED TABLE carts AS SELECT 1");
         let warning = "rot has unlogged tables, which every switchover empties";
-        assert!(lab.place.ennead(&["status"]).out.contains(warning));
+        assert!(lab.run("status").out.contains(warning));
 
         as_owner(lab, "ALTER TABLE carts SET LOGGED");
-        assert!(!lab.place.ennead(&["status"]).out.contains(warning));
+        assert!(!lab.run("status").out.contains(warning));
     });
 
     checks.after(&created, "a full sequence and a changed collation are measured", survey);
@@ -30,13 +30,13 @@ pub(super) fn add(checks: &mut Checks) {
 
 #[track_caller]
 fn as_owner(lab: &TestLab, text: &str) -> String {
-    lab.place.ennead(&["psql", "-d", "rot", "--", "-qAtc", text]).expect_code(0).out
+    lab.place.ennead(&["psql", "-d", "rot", "--", "-qAtc", text]).succeeds().out
 }
 
 #[track_caller]
 fn as_superuser(lab: &TestLab, text: &str) -> String {
     let psql = ["psql", "-d", "rot", "--superuser", "--", "-qAtc", text];
-    lab.place.ennead(&psql).expect_code(0).out
+    lab.place.ennead(&psql).succeeds().out
 }
 
 /// Returns fresh metrics of a node. Starts the units twice, because the first start may only join a
@@ -80,13 +80,13 @@ fn index(lab: &TestLab) {
     set_ready(true);
 
     wait_for_a_backup(lab);
-    lab.place.ennead(&["backup", "create"]).expect_code(0);
-    let proof = lab.place.ennead(&["backup", "test"]);
+    lab.run("backup create").succeeds();
+    let proof = lab.run("backup test");
     assert!(proof.code != 0 && proof.out.contains("users_mail_key"), "{proof:?}");
 
     as_owner(lab, "REINDEX INDEX users_mail_key");
-    lab.place.ennead(&["backup", "create", "--full"]).expect_code(0);
-    lab.place.ennead(&["backup", "test"]).expect_code(0);
+    lab.run("backup create --full").succeeds();
+    lab.run("backup test").succeeds();
 }
 
 fn page(lab: &TestLab) {
@@ -115,7 +115,7 @@ fn page(lab: &TestLab) {
     assert!(read.err.contains("invalid page"), "{read:?}");
     wait_until("the failure is counted", || metrics(lab, &node).contains(failed));
 
-    lab.place.ennead(&["database", "switchover"]).expect_code(0);
+    lab.run("database switchover").succeeds();
     let reinit = format!("patronictl -c /etc/patroni/config.yml reinit --force --wait core {node}");
     lab.on_ok(&node, &reinit);
 

@@ -2,7 +2,7 @@
 //! broken.
 
 use super::lab::{TestLab, wait_until};
-use crate::support::{command_output, static_busybox};
+use crate::support::{Exit, command_output, static_busybox};
 
 /// A web server in a single file, which needs no base image. There is no `/bin/sh` and no page at
 /// `/`, and the server listens on port 80 without root.
@@ -55,7 +55,7 @@ impl TestLab {
         let deploy = |text: &str, command: &str| {
             self.place.put("page/index.html", text);
             self.place.put("page/Dockerfile", &format!("{DOCKERFILE}{command}\n"));
-            self.place.ennead(&["deploy"])
+            self.place.run("deploy")
         };
         let get = |path: &str| {
             let url = format!("https://{address}/page/{path}");
@@ -63,7 +63,7 @@ impl TestLab {
         };
         let page = || get("");
 
-        deploy("the first version", SERVE).expect_code(0);
+        deploy("the first version", SERVE).succeeds();
         assert_eq!(page(), "the first version");
         for path in ["metrics", "/%6Detrics", "x/../metrics"] {
             assert_eq!(get(path), "No application answers here.", "{path}");
@@ -71,7 +71,7 @@ impl TestLab {
 
         let broken = deploy("a broken version", r#"CMD ["/bin/busybox", "false"]"#);
         broken
-            .expect_code(5)
+            .fails_with(Exit::ApplyFailed)
             .expect_error("status 1")
             .expect_hint("the previous version still runs");
         assert_eq!(page(), "the first version");
@@ -85,24 +85,23 @@ impl TestLab {
         wait_until("a replica says how it logs in", || url().starts_with("postgresql://"));
         let url = url();
 
-        self.place.ennead(&["secret", "rotate", "database-page"]).expect_code(0);
-        deploy("the second version", SERVE_ELSEWHERE).expect_code(0);
+        self.place.run("secret rotate database-page").succeeds();
+        deploy("the second version", SERVE_ELSEWHERE).succeeds();
         assert_eq!(page(), "the second version");
 
         // The previous password still works, because old replicas use it.
         let log_in = format!("psql '{}?sslmode=require' -Atc 'select current_user'", url.trim());
         assert_eq!(self.on_ok("crm-ctrl-ash-1", &log_in), "page\n");
 
-        self.place.ennead(&["app", "rollback", "page"]).expect_code(0);
+        self.place.run("app rollback page").succeeds();
         assert_eq!(page(), "the first version");
         wait_until("the first version has the new password", || {
             let now = self.place.ennead(&print).out;
             now.starts_with("postgresql://") && now != url
         });
-        let stored =
-            self.place.ennead(&["kubectl", "get", "secrets", "-l", "app=page", "-o", "json"]);
+        let stored = self.place.run("kubectl get secrets -l app=page -o json");
         let password = url.split([':', '@']).nth(2).unwrap();
-        assert!(!stored.expect_code(0).out.contains(password), "Kubernetes keeps the old password");
+        assert!(!stored.succeeds().out.contains(password), "Kubernetes keeps the old password");
 
         // Make later deploys build the version that is running now.
         self.place.edit_spec("port = 81\n", "port = 80\n");
@@ -125,7 +124,7 @@ impl TestLab {
     #[track_caller]
     pub(super) fn lose_images(&self) -> String {
         let image = ["kubectl", "get", "deployment", "page", "-o", "jsonpath={..image}"];
-        let image = self.place.ennead(&image).expect_code(0).out;
+        let image = self.place.ennead(&image).succeeds().out;
         let (_, digest) = image.trim().split_once("@sha256:").unwrap();
         let dir = "/var/lib/docker-registry/docker/registry/v2/repositories/page/_manifests";
         let path = format!("{dir}/revisions/sha256/{digest}/link");
@@ -179,14 +178,14 @@ impl TestLab {
             }
         });
 
-        let status = run(&["grep", "Seccomp:", "/proc/self/status"]).expect_code(0).out;
+        let status = run(&["grep", "Seccomp:", "/proc/self/status"]).succeeds().out;
         assert_eq!(status, "Seccomp:\t2\n", "calls of the kernel are filtered");
 
         assert!(reaches(other[2], "80"), "replicas reach each other");
         self.place.put("policy.yaml", POLICY);
-        kubectl(&["apply", "-f", "policy.yaml"]).expect_code(0);
+        kubectl(&["apply", "-f", "policy.yaml"]).succeeds();
         wait_until("the policy parts replicas", || !reaches(other[2], "80"));
-        kubectl(&["delete", "-f", "policy.yaml"]).expect_code(0);
+        kubectl(&["delete", "-f", "policy.yaml"]).succeeds();
         wait_until("replicas reach each other again", || reaches(other[2], "80"));
     }
 }

@@ -69,7 +69,7 @@ pub(super) fn checks() -> Checks {
         "a rebuilt server takes over the volume, and helps others to unlock",
         |lab| {
             // The operator's key is no longer the one that the server was created with.
-            lab.place.ennead(&["node", "replace", "core-2", "--confirm", "core-2"]).expect_code(0);
+            lab.run("node replace core-2 --confirm core-2").succeeds();
             assert_eq!(lab.status()["healthy"], true);
 
             // Only the rebuilt server can help core-4 to unlock now.
@@ -85,7 +85,7 @@ pub(super) fn checks() -> Checks {
     checks.run("encryption cannot be switched off", |lab| {
         let spec = lab.place.spec();
         lab.place.edit_spec("encrypted = true", "encrypted = false");
-        let refused = lab.place.ennead(&["up"]);
+        let refused = lab.run("up");
         lab.put_spec_back(&spec);
         assert!(
             refused.code != 0 && format!("{refused:?}").contains("cannot be removed"),
@@ -107,8 +107,8 @@ fn stolen(lab: &TestLab, word: &str) -> Vec<String> {
             mark("table")
         ),
     );
-    lab.place.ennead(&["redis-cli", "--", "set", &mark("cache"), "1"]).expect_code(0);
-    lab.place.ennead(&["redis-cli", "--", "save"]).expect_code(0);
+    lab.place.ennead(&["redis-cli", "--", "set", &mark("cache"), "1"]).succeeds();
+    lab.run("redis-cli -- save").succeeds();
 
     for node in NODES {
         let key =
@@ -129,7 +129,7 @@ fn grow_and_rotate(lab: &TestLab) {
     let (before, old) = (started(), seals());
 
     lab.place.edit_spec("disk_gb = 10", "disk_gb = 20");
-    lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
+    lab.run("secret rotate --all --yes").succeeds();
     lab.expect_up();
 
     let size = lab.on_ok("core-2", "blockdev --getsize64 /dev/disk/by-id/scsi-0HC_Volume_*");
@@ -144,8 +144,8 @@ fn stay_locked(lab: &TestLab) {
     others().for_each(|it| drop(lab.on_ok(it, "systemctl stop ennead-tang.socket")));
     lab.cut_power(&[node]);
 
-    wait_until("`status` says so", || lab.place.ennead(&["status"]).out.contains("is locked"));
-    wait_until("an alert says so", || lab.place.ennead(&["alerts"]).out.contains("cannot unlock"));
+    wait_until("`status` says so", || lab.run("status").out.contains("is locked"));
+    wait_until("an alert says so", || lab.run("alerts").out.contains("cannot unlock"));
     assert_eq!(lab.on_ok(node, "ls -A /var/lib/postgresql; pgrep -x postgres || true"), "");
 
     // Without its seals, only the recovery key can unlock the node.

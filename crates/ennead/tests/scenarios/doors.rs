@@ -30,7 +30,7 @@ pub(super) fn offer_every_certificate(lab: &TestLab) {
     let mut wrong = Vec::new();
     for node in spec.fleet.nodes.values() {
         let name = node.name.as_str();
-        lab.place.ennead_with_input(&["ssh", name, "--", "sh"], &steal.join("\n")).expect_code(0);
+        lab.place.ennead_with_input(&["ssh", name, "--", "sh"], &steal.join("\n")).succeeds();
 
         let ports = openings(&context, node).into_iter().map(|it| it.port);
         let is_private = |peers: &Peers| matches!(peers, Peers::Fleet | Peers::Components(_));
@@ -47,7 +47,7 @@ pub(super) fn offer_every_certificate(lab: &TestLab) {
         let output = lab
             .place
             .ennead_with_input(&["ssh", name, "--", "sh", "-c", &probe], include_str!("doors.py"));
-        let output = output.expect_code(0).out;
+        let output = output.succeeds().out;
 
         for port in ports {
             let prefix = format!("{} ", port.number);
@@ -144,7 +144,7 @@ pub(super) fn build_a_hostile_dockerfile(lab: &TestLab) {
             "FROM scratch\nCOPY busybox /bin/busybox\nSHELL [\"/bin/busybox\", \"sh\", \"-c\"]\nRUN {step}\n"
         );
         lab.place.put("pages/Dockerfile", &text);
-        lab.place.ennead(&["deploy", "evil", "--build-only"]).code == 0
+        lab.run("deploy evil --build-only").code == 0
     };
 
     command_output(

@@ -31,7 +31,7 @@ pub(super) fn checks() -> Checks {
         "a partition cuts the primary off",
         "partition --from hil --to ash --rto-limit 300 --json",
         |lab, drill| {
-            lab.place.ennead(&["database", "switchover", "--to", AWAY]).expect_code(0);
+            lab.place.ennead(&["database", "switchover", "--to", AWAY]).succeeds();
             let report = drill().json();
             let path = format!("{}/report.json", report["evidence"].as_str().unwrap());
             let report: Value = serde_json::from_str(&lab.place.get(&path)).unwrap();
@@ -57,13 +57,13 @@ fn evidence(lab: &TestLab, since: jiff::Timestamp) -> String {
 fn refuse_a_new_route(lab: &TestLab) {
     let spec = lab.place.spec();
     lab.place.edit_spec("path = \"/visits\"", "path = \"/elsewhere\"");
-    let refused = lab.place.ennead(&["drill", "app-node-loss", "--app", "visits"]);
-    let load = lab.place.ennead(&["drill", "load", "--app", "visits", "--rate", "60"]);
+    let refused = lab.run("drill app-node-loss --app visits");
+    let load = lab.run("drill load --app visits --rate 60");
     lab.place.put("ennead.toml", &spec);
 
     refused.expect_error("load balancers differ").expect_hint("`ennead deploy`");
     load.expect_error("load balancers differ");
-    let astray = lab.place.ennead(&["drill", "load", "--app", "visits", "--rate", "60", "/none"]);
+    let astray = lab.run("drill load --app visits --rate 60 /none");
     astray.expect_error("has no application for");
 }
 
@@ -72,9 +72,7 @@ fn survive_a_migration(lab: &TestLab) {
     let started = || lab.on_ok(&primary, "cut -d' ' -f22 /proc/1/stat");
     let (before, since) = (started(), jiff::Timestamp::now());
 
-    lab.place
-        .ennead(&["lab", "fault", "migrate", "--servers", &primary, "--for", "6s"])
-        .expect_code(0);
+    lab.place.ennead(&["lab", "fault", "migrate", "--servers", &primary, "--for", "6s"]).succeeds();
     // The second ending comes if the server is back just while the guard prepares another attempt.
     wait_until("the guard gives up", || {
         let log = evidence(lab, since);

@@ -43,7 +43,7 @@ pub(super) fn checks() -> Checks {
 /// Deploys an image with a `VOLUME` and a configuration file, like many third-party images.
 fn configure(lab: &TestLab) {
     lab.place.put("pages/Dockerfile", &(lab.place.get("pages/Dockerfile") + "VOLUME /data\n"));
-    let refusal = lab.place.ennead(&["deploy", "plain"]).err;
+    let refusal = lab.run("deploy plain").err;
     let line = r#"ephemeral = ["/data"]"#;
     assert!(refusal.contains(line), "{refusal}");
 
@@ -51,12 +51,12 @@ fn configure(lab: &TestLab) {
     let settings = r#"environment = { DSN = "${PGDATABASE}:${PGPASSWORD}" }
         files = { "/etc/app.conf" = "app.conf" }"#;
     lab.place.edit_spec("[apps.plain]", &format!("[apps.plain]\n{line}\n{settings}"));
-    lab.place.ennead(&["deploy", "plain"]).expect_code(0);
+    lab.run("deploy plain").succeeds();
 
     let compare = r#"[ "$DSN" = "plain:$PGPASSWORD" ] && [ "$(/ennead/busybox cat /etc/app.conf)" = "url = $DSN \$kept" ]"#;
     lab.place
         .ennead(&["app", "exec", "plain", "--", "/ennead/busybox", "sh", "-c", compare])
-        .expect_code(0);
+        .succeeds();
 }
 
 /// Runs the drivers as an application, and compares their rows with the guide's rows for this
@@ -64,7 +64,7 @@ fn configure(lab: &TestLab) {
 fn expect_the_guides_rows(lab: &TestLab, app: &str, mode: &str) {
     let in_pod = |command: &[&str]| {
         let exec = [&["app", "exec", app, "--", "/ennead/busybox"], command].concat();
-        lab.place.ennead(&exec).expect_code(0).out
+        lab.place.ennead(&exec).succeeds().out
     };
 
     for path in ["/etc/resolv.conf", "/etc/hosts", CA_PATH] {
@@ -109,5 +109,5 @@ fn script(name: &str) -> PathBuf {
 
 #[track_caller]
 fn output(command: &mut Command) -> Answer {
-    Answer::from(command.output().unwrap()).expect_code(0)
+    Answer::from(command.output().unwrap()).succeeds()
 }

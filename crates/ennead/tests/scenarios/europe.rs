@@ -23,14 +23,14 @@ pub(super) fn checks() -> Checks {
     checks.require("an application is deployed", deploy);
 
     checks.require("staging grows into three sites under writes", |lab| {
-        lab.place.ennead(&["redis-cli", "--", "SET", "kept", "yes"]).expect_code(0);
+        lab.run("redis-cli -- SET kept yes").succeeds();
         while_writing(lab, || {
             lab.place.put("ennead.toml", &spec("europe"));
             lab.expect_up();
-            lab.place.ennead(&["deploy", "visits"]).expect_code(0);
+            lab.run("deploy visits").succeeds();
         });
         lab.expect_settled();
-        assert!(lab.place.ennead(&["redis-cli", "--", "GET", "kept"]).out.contains("yes"));
+        assert!(lab.run("redis-cli -- GET kept").out.contains("yes"));
     });
 
     checks.run("the home site is lost, and its address moves", |lab| lose(lab, "nbg"));
@@ -65,7 +65,7 @@ fn lose(lab: &TestLab, site: &str) {
     });
 
     // By themselves, the replicas would spread over both workers only after ten minutes.
-    lab.place.ennead(&["app", "restart", "visits"]).expect_code(0);
+    lab.run("app restart visits").succeeds();
 }
 
 /// Cuts Nuremberg off from other locations, and returns how often an address moves meanwhile.
@@ -79,13 +79,13 @@ fn moves_in_a_partition(lab: &TestLab, others: &str) -> usize {
     let mut during = 0;
     while_writing(lab, || {
         let fault = ["lab", "fault", "partition", "--from", "nbg1", "--to", others];
-        lab.place.ennead(&fault).expect_code(0);
+        lab.place.ennead(&fault).succeeds();
         // A fight would show within this time: each node checks its addresses every ten seconds.
         let end = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(60);
         wait_until("a minute has passed", || jiff::Timestamp::now() > end);
         expect_writes(lab);
         during = moves() - before;
-        lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+        lab.run("lab fault clear").succeeds();
     });
 
     wait_until_all_is_back(lab);
@@ -98,9 +98,9 @@ fn prefer_home(lab: &TestLab) {
     let [home, away] = ["nbg", "fsn"].map(|site| addresses(lab)[site].0.clone());
     wait_until("only the home site is named", || named(lab) == [home.as_str()]);
 
-    lab.place.ennead(&["node", "maintenance", "crm-ctrl-nbg-1"]).expect_code(0);
+    lab.run("node maintenance crm-ctrl-nbg-1").succeeds();
     assert_eq!(named(lab), [away.as_str()]);
-    lab.place.ennead(&["node", "maintenance", "crm-ctrl-nbg-1", "--end"]).expect_code(0);
+    lab.run("node maintenance crm-ctrl-nbg-1 --end").succeeds();
     wait_until("only the home site is named again", || named(lab) == [home.as_str()]);
 }
 

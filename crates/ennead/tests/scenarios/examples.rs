@@ -38,7 +38,7 @@ pub(super) fn checks() -> Checks {
 
     let pruned = checks.after(&deployed, "`--prune` removes the applications", |lab| {
         lab.place.put("ennead.toml", spec.split_once("[apps.").unwrap().0);
-        lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
+        lab.run("deploy --prune").succeeds();
     });
     checks.after(&pruned, "Supabase's own client works with PostgREST 12.0.2", |lab| {
         expect_supabase(&lab.place);
@@ -64,7 +64,7 @@ fn deploy_all(lab: &TestLab) {
         }
     }
 
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("deploy").succeeds();
 }
 
 fn expect_services(user: &User) {
@@ -96,7 +96,7 @@ fn expect_forms(lab: &TestLab) {
 
     let create = "DJANGO_SUPERUSER_PASSWORD=secret python manage.py createsuperuser --noinput \
                   --username ann --email ann@example.com";
-    place.ennead(&["app", "exec", "books", "--", "sh", "-c", create]).expect_code(0);
+    place.ennead(&["app", "exec", "books", "--", "sh", "-c", create]).succeeds();
     let login = "books.example.com/admin/login/?next=/admin/books/book/";
     let html = user.submit(login, &[("username", "ann"), ("password", "secret")]);
     assert!(html.contains("Select book to change") && html.contains("Emma"), "{html}");
@@ -118,7 +118,7 @@ fn expect_names(lab: &TestLab) {
     let redirect =
         "[routes.old]\nhost = \"old.notes.example.com\"\nredirect = \"ann.notes.example.com\"\n";
     place.put("ennead.toml", &format!("{}\n{redirect}", place.spec()));
-    place.ennead(&["deploy", "notes"]).expect_code(0);
+    place.run("deploy notes").succeeds();
 
     let script = "fetch('https://old.notes.example.com/notes?a=b').then(it => console.log(it.status, it.url))";
     wait_until("a pod follows the redirect", || {
@@ -135,27 +135,27 @@ fn expect_supabase(place: &Place) {
     let spec = place.spec();
     place.put("ennead.toml", &format!("{spec}[supabase]\nhost = \"api.example.com\"\n{POSTGREST}"));
     // The images of the other Supabase services cannot be built here.
-    place.ennead(&["deploy", "supabase-rest"]).expect_code(0);
+    place.run("deploy supabase-rest").succeeds();
 
-    let output = place.ennead(&["supabase", "test"]).expect_code(0).out;
+    let output = place.run("supabase test").succeeds().out;
     assert!(!output.contains("pass 0"), "{output}");
 
     import_a_project(place);
 
     place.put("ennead.toml", &spec);
-    place.ennead(&["deploy", "--prune"]).expect_code(0);
+    place.run("deploy --prune").succeeds();
 }
 
 /// Imports a project's rows. Another database of the platform stands in for the source.
 fn import_a_project(place: &Place) {
     let psql = |database: &str, text: &str| {
-        place.ennead(&["psql", "-d", database, "--", "-qAtc", text]).expect_code(0).out
+        place.ennead(&["psql", "-d", database, "--", "-qAtc", text]).succeeds().out
     };
     let tables = "CREATE SCHEMA IF NOT EXISTS auth; CREATE TABLE auth.users (id int PRIMARY KEY);
         CREATE TABLE deals (id serial PRIMARY KEY, owner int REFERENCES auth.users, cents int,
             euros int GENERATED ALWAYS AS (cents / 100) STORED);
         INSERT INTO auth.users VALUES (1); INSERT INTO deals (owner, cents) VALUES (1, 100)";
-    place.ennead(&["database", "create", "elsewhere"]).expect_code(0);
+    place.run("database create elsewhere").succeeds();
     psql("elsewhere", &format!("{tables}, (1, 4200); ALTER TABLE deals ADD note text DEFAULT 'a'"));
     psql(
         "supabase",
@@ -216,9 +216,9 @@ fn expect_functions(lab: &TestLab) {
     let tables = "[supabase]\nhost = \"api.example.com\"\nproject = \"supabase\"\n\
                   [apps.supabase-functions]\nreplicas = 1\n";
     place.put("ennead.toml", &format!("{spec}{tables}{POSTGREST}"));
-    place.ennead(&["deploy", "supabase-rest", "supabase-functions"]).expect_code(0);
+    place.run("deploy supabase-rest supabase-functions").succeeds();
 
-    let keys = place.ennead(&["supabase", "keys"]).expect_code(0).out;
+    let keys = place.run("supabase keys").succeeds().out;
     let key = keys.lines().find_map(|line| line.strip_prefix("SUPABASE_ANON_KEY=")).unwrap();
     let (page, header) =
         ("api.example.com/functions/v1/api/a", format!("Authorization: Bearer {key}"));
@@ -232,10 +232,10 @@ fn expect_functions(lab: &TestLab) {
     assert_eq!(call(), before);
 
     let list = ["app", "exec", "supabase-functions", "--", "ls", "-A", "/supabase/functions"];
-    assert!(!place.ennead(&list).expect_code(0).out.contains(".env"));
+    assert!(!place.ennead(&list).succeeds().out.contains(".env"));
 
     place.put("ennead.toml", &spec);
-    place.ennead(&["deploy", "--prune"]).expect_code(0);
+    place.run("deploy --prune").succeeds();
 }
 
 impl User {

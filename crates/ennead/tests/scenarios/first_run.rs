@@ -26,7 +26,7 @@ pub(super) fn checks() -> Checks {
         let answer = while_servers_trust(lab, &ca.certificate, || lab.place.ennead(&args));
         print!("{}{}", answer.err, answer.out);
 
-        let answer = answer.expect_code(0);
+        let answer = answer.succeeds();
         assert_eq!(answer.out.matches("passed").count(), 7);
         assert!(answer.out.contains("from CN=Pebble"));
         assert_eq!(lab.place.servers(), []);
@@ -46,7 +46,7 @@ struct AcmeCa {
 impl AcmeCa {
     fn start(lab: &TestLab) -> Self {
         require_packages(&["pebble"]);
-        let status = lab.place.ennead(&["lab", "status", "--json"]).expect_code(0).json();
+        let status = lab.run("lab status --json").succeeds().json();
         let name_server = status["name_server"].as_str().unwrap();
         // This machine's address is the one before the name server's.
         let address = format!("{}.1", name_server.rsplit_once('.').unwrap().0);

@@ -28,7 +28,7 @@ pub(super) fn checks() -> Checks {
     });
     visit.run("without sudo, it shows a plan, and says how to get the rest", |machine| {
         // With this flag, sudo cannot become root.
-        let answer = machine.answer("setpriv --no-new-privs ./quickstart").expect_code(0);
+        let answer = machine.answer("setpriv --no-new-privs ./quickstart").succeeds();
         for text in ["cannot use sudo", "privileged container", "create server", "No server ran"] {
             assert!(answer.out.contains(text), "no {text:?} in {answer:?}");
         }
@@ -40,7 +40,7 @@ pub(super) fn checks() -> Checks {
     });
     visit.run("a test runs as root, and leaves no file of root's", |machine| {
         let test = "scripts/as-root sh -ec 'touch by-root; scripts/as-user id -un; id -un'";
-        assert_eq!(machine.answer(test).expect_code(0).out, "user\nroot\n");
+        assert_eq!(machine.answer(test).succeeds().out, "user\nroot\n");
         assert_eq!(machine.answer("stat -c %U by-root").out, "user\n");
     });
     visit.run("the removal leaves nothing, and nothing was harmed", |machine| {

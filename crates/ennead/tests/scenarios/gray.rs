@@ -57,8 +57,8 @@ pub(super) fn checks() -> Checks {
     });
     checks.run("a site that hears no other one closes", |lab| {
         let fault = |words: &[&str]| lab.place.ennead(&[&["lab", "fault"], words].concat());
-        let cut = || fault(&["partition", "--from", "hil", "--to", "ash"]).expect_code(0);
-        expect_to_close(lab, cut, || fault(&["clear"]).expect_code(0));
+        let cut = || fault(&["partition", "--from", "hil", "--to", "ash"]).succeeds();
+        expect_to_close(lab, cut, || fault(&["clear"]).succeeds());
     });
 
     checks
@@ -94,7 +94,7 @@ fn holder_and_spare(lab: &TestLab) -> [&'static str; 2] {
 fn primary_on_holder(lab: &TestLab) -> [&'static str; 2] {
     let nodes = holder_and_spare(lab);
     if lab.primary() != nodes[0] {
-        lab.place.ennead(&["database", "switchover", "--to", nodes[0]]).expect_code(0);
+        lab.place.ennead(&["database", "switchover", "--to", nodes[0]]).succeeds();
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
     }
     nodes
@@ -115,9 +115,9 @@ fn saturate(lab: &TestLab) {
     let (before, first) = (boots(), timeline());
 
     let fault = ["lab", "fault", "saturate", "--servers", primary, "--percent", "60"];
-    lab.place.ennead(&fault).expect_code(0);
+    lab.place.ennead(&fault).succeeds();
     std::thread::sleep(Duration::from_mins(1));
-    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    lab.run("lab fault clear").succeeds();
 
     wait_until("the platform is healthy", || lab.status()["healthy"] == true);
     assert_eq!(boots(), before, "a server has lost power");

@@ -5,7 +5,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::secrets::expect_no_secret_outside;
 use super::system::{a_missing_package_is_installed, an_old_c_library_is_named};
-use crate::support::larger_seed;
+use crate::support::{Exit, larger_seed};
 
 /// A fourth server with a replica but without a vote in etcd.
 const REPLICA: &str = r#"
@@ -54,9 +54,9 @@ pub(super) fn checks() -> Checks {
     checks.run("no secret is where others could read it", expect_no_secret_outside);
     checks.after(&elsewhere, "after `lab down`, another directory starts afresh", |lab| {
         for command in ["down", "up"] {
-            lab.place.ennead(&["lab", command]).expect_code(0);
+            lab.place.ennead(&["lab", command]).succeeds();
         }
-        lab.place.ennead(&["--spec", "elsewhere/ennead.toml", "up"]).expect_code(0);
+        lab.run("--spec elsewhere/ennead.toml up").succeeds();
     });
 
     checks
@@ -75,7 +75,7 @@ fn piped_input_arrives_whole(lab: &TestLab) {
     for bytes in [10, 50_000_000] {
         let input = "x".repeat(bytes);
         let answer = lab.place.ennead_with_input(&["ssh", "seed-1", "--", "wc", "-c"], &input);
-        assert_eq!(answer.expect_code(0).out.trim(), bytes.to_string());
+        assert_eq!(answer.succeeds().out.trim(), bytes.to_string());
     }
 }
 
@@ -86,14 +86,15 @@ fn another_directory_without_the_secrets_changes_nothing(lab: &TestLab) {
     let other_spec = ["--spec", "elsewhere/ennead.toml"];
 
     for command in ["plan", "up"] {
-        let answer = lab.place.ennead(&[&other_spec[..], &[command]].concat()).expect_code(2);
+        let answer =
+            lab.place.ennead(&[&other_spec[..], &[command]].concat()).fails_with(Exit::Usage);
         answer.expect_error("secrets are not here").expect_hint("ennead.secrets.age");
         assert_eq!(std::fs::read_dir(&elsewhere).unwrap().count(), 1, "no new secrets are made");
     }
 
     // The error is the same if another command has already created new secrets there.
-    lab.place.ennead(&[&other_spec[..], &["secret", "list"]].concat()).expect_code(0);
-    let answer = lab.place.ennead(&[&other_spec[..], &["up"]].concat()).expect_code(2);
+    lab.place.ennead(&[&other_spec[..], &["secret", "list"]].concat()).succeeds();
+    let answer = lab.place.ennead(&[&other_spec[..], &["up"]].concat()).fails_with(Exit::Usage);
     answer.expect_error("secrets are not here");
 }
 
@@ -102,19 +103,19 @@ fn one_change_at_a_time(lab: &TestLab) {
     let mut first = lab.place.start(&["up"]);
     first.wait_for("steps, generation");
 
-    let second = lab.place.ennead(&["up"]).expect_code(4);
+    let second = lab.run("up").fails_with(Exit::Blocked);
     second.expect_error("`up` by").expect_hint("--wait");
-    let waited = lab.place.ennead(&["up", "--wait", "--json"]).expect_code(0).json();
+    let waited = lab.run("up --wait --json").succeeds().json();
     assert_eq!(waited["changed"], 0, "{waited}");
 
-    first.end().expect_code(0);
+    first.end().succeeds();
 }
 
 fn applications_get_a_database_and_survive_a_dead_pooler(lab: &TestLab) {
-    let url = lab.place.ennead(&["database", "create", "reports"]).expect_code(0).out;
-    lab.place.ennead(&["database", "create", "reports"]).expect_code(2).expect_error("already");
+    let url = lab.run("database create reports").succeeds().out;
+    lab.run("database create reports").fails_with(Exit::Usage).expect_error("already");
     // This name would take over the role with which replicas log in.
-    lab.place.ennead(&["database", "create", "replicator"]).expect_code(2).expect_error("role");
+    lab.run("database create replicator").fails_with(Exit::Usage).expect_error("role");
 
     let write = format!("psql '{}' -qAtc 'create table if not exists t(); select 7'", url.trim());
     assert_eq!(lab.on_ok("seed-3", &write), "7\n");
@@ -132,7 +133,7 @@ fn applications_get_a_database_and_survive_a_dead_pooler(lab: &TestLab) {
     lab.on_ok(primary, "systemctl unmask pgbouncer; systemctl start pgbouncer");
 
     let answer = lab.place.ennead(&["psql", "--", "-Atc", "drop database reports with (force)"]);
-    answer.expect_code(0);
+    answer.succeeds();
     lab.expect_settled();
 }
 
@@ -151,7 +152,7 @@ fn nobody_logs_in_without_the_password(lab: &TestLab, url: &str) {
     let script = "import sys; code, _, tries = sys.stdin.read().partition('\\n---\\n'); exec(code); main(tries)";
     let answer =
         lab.place.ennead_with_input(&["ssh", "seed-3", "--", "python3", "-c", script], &input);
-    let logged_in = answer.expect_code(0).out;
+    let logged_in = answer.succeeds().out;
 
     // Only the role with the right password can log in, at each of the three ports.
     let role = login.split(':').next().unwrap();
@@ -174,17 +175,17 @@ fn older_secrets_are_refused(lab: &TestLab) {
     };
 
     let leaked = keys();
-    lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
+    lab.run("secret rotate --all --yes").succeeds();
     assert!(keys().iter().all(|key| !leaked.contains(key)), "nodes still accept a leaked key");
 
     let vault = lab.place.path().join("ennead.secrets.age");
     let older = std::fs::read(&vault).unwrap();
-    lab.place.ennead(&["secret", "rotate", "postgres-app"]).expect_code(0);
+    lab.run("secret rotate postgres-app").succeeds();
     lab.up();
 
     let newer = std::fs::read(&vault).unwrap();
     std::fs::write(&vault, older).unwrap();
-    let answer = lab.place.ennead(&["up"]).expect_code(4);
+    let answer = lab.run("up").fails_with(Exit::Blocked);
     answer.expect_error("older than the secrets").expect_hint("--allow-older");
 
     std::fs::write(&vault, newer).unwrap();
@@ -230,7 +231,7 @@ fn drift_is_put_back(lab: &TestLab) {
     let before = lab.on_ok("seed-1", started);
     lab.on_ok("seed-1", "echo '# drifted' >> /etc/haproxy/haproxy.cfg; systemctl stop pgbouncer");
 
-    let plan = lab.place.ennead(&["plan"]).expect_code(0);
+    let plan = lab.run("plan").succeeds();
     assert!(plan.out.contains("/etc/haproxy/haproxy.cfg has other content"), "{plan:?}");
 
     let summary = lab.up();
@@ -265,7 +266,7 @@ fn a_full_disk_is_named_and_recovered_from(lab: &TestLab) {
          head -c 1M /dev/zero > /etc/haproxy/fills 2>/dev/null || true",
     );
 
-    let answer = lab.place.ennead(&["up"]).expect_code(5);
+    let answer = lab.run("up").fails_with(Exit::ApplyFailed);
     let answer = answer.expect_error("seed-1").expect_error("/etc/haproxy/haproxy.cfg");
     answer.expect_error("No space left").expect_hint("df -h");
 
@@ -285,9 +286,9 @@ fn another_host_key_is_refused(lab: &TestLab) {
     );
     wait_until("seed-2 shows another host key", || is_unknown(lab, "seed-2", "host key"));
 
-    let answer = lab.place.ennead(&["up"]).expect_code(5);
+    let answer = lab.run("up").fails_with(Exit::ApplyFailed);
     answer.expect_error("seed-2").expect_error("host key").expect_hint("rebuilt");
-    let shell = lab.place.ennead(&["ssh", "seed-2", "--", "true"]);
+    let shell = lab.run("ssh seed-2 -- true");
     assert_ne!(shell.code, 0);
     shell.expect_error("seed-2").expect_error("host key");
 
@@ -322,7 +323,7 @@ fn a_silent_node_is_waited_for(lab: &TestLab) {
     // First, because later checks need the node.
     std::fs::write(trigger, "").unwrap();
 
-    let answer = answer.expect_code(5);
+    let answer = answer.fails_with(Exit::ApplyFailed);
     answer.expect_error("seed-2").expect_error("refused").expect_hint("same command again");
     lab.up();
 }
@@ -347,17 +348,17 @@ fn a_dropped_node_keeps_its_data_until_its_loss_is_permitted(lab: &TestLab) {
     expect_blocked(lab);
     assert_eq!(lab.place.servers(), servers, "nothing was changed");
 
-    lab.place.ennead(&["up", "--allow-older", "--confirm", "seed-4"]).expect_code(0);
+    lab.run("up --allow-older --confirm seed-4").succeeds();
     assert!(lab.place.servers().iter().all(|server| server.1 != "seed-4"));
     assert_eq!(lab.place.servers().len(), 3);
     lab.expect_settled();
 }
 
 fn expect_blocked(lab: &TestLab) {
-    let plan = lab.place.ennead(&["plan"]).expect_code(4);
+    let plan = lab.run("plan").fails_with(Exit::Blocked);
     assert!(plan.out.contains("postgres (replica)"), "{plan:?}");
     for arguments in [&["plan"][..], &["up"], &["up", "--json"]] {
-        let answer = lab.place.ennead(arguments).expect_code(4);
+        let answer = lab.place.ennead(arguments).fails_with(Exit::Blocked);
         answer
             .expect_error("server/seed-4")
             .expect_error("postgres (replica)")

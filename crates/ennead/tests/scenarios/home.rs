@@ -53,7 +53,7 @@ pub(super) fn checks() -> Checks {
         std::fs::create_dir_all(lab.place.path().join("pages")).unwrap();
         std::fs::copy(static_busybox(), lab.place.path().join("pages/busybox")).unwrap();
         lab.place.put("pages/Dockerfile", DOCKERFILE);
-        lab.place.ennead(&["deploy", "api", "frontend"]).expect_code(0);
+        lab.run("deploy api frontend").succeeds();
     });
 
     checks.run("requests for data go home, and one replica stands by", |lab| {
@@ -72,7 +72,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("switchovers stay at home", |lab| {
         for _ in 0..3 {
-            lab.place.ennead(&["database", "switchover"]).expect_code(0);
+            lab.run("database switchover").succeeds();
             assert_ne!(lab.primary(), AWAY);
         }
     });
@@ -80,18 +80,18 @@ pub(super) fn checks() -> Checks {
     checks.run("the standby serves when the home site has no worker", |lab| {
         let [home, away] = WORKERS;
         let standby = pods(lab, "api", away);
-        lab.place.ennead(&["lab", "fault", "freeze", "--servers", home]).expect_code(0);
+        lab.place.ennead(&["lab", "fault", "freeze", "--servers", home]).succeeds();
         for address in lab.addresses() {
             wait_until("the standby answers", || answers(&address, "api").is_superset(&standby));
         }
-        lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+        lab.run("lab fault clear").succeeds();
     });
 
     checks
 }
 
 fn come_home(lab: &TestLab) {
-    lab.place.ennead(&["redis-cli", "--", "SET", "kept", "yes"]).expect_code(0);
+    lab.run("redis-cli -- SET kept yes").succeeds();
 
     // This setting keeps the instances at home from winning, until their next start.
     let priority = |node: &str, value: u32| {
@@ -114,15 +114,15 @@ fn come_home(lab: &TestLab) {
     });
     priority(AWAY, 100);
 
-    lab.place.ennead(&["database", "switchover", "--to", AWAY]).expect_code(0);
-    let status = lab.place.ennead(&["status"]).out;
+    lab.place.ennead(&["database", "switchover", "--to", AWAY]).succeeds();
+    let status = lab.run("status").out;
     assert!(
         status.contains(&format!("postgres is on {AWAY}, outside the home site ash")),
         "{status}"
     );
 
     wait_until("both are at home", || are_at_home(lab));
-    assert!(lab.place.ennead(&["redis-cli", "--", "GET", "kept"]).out.contains("yes"));
+    assert!(lab.run("redis-cli -- GET kept").out.contains("yes"));
 }
 
 pub(super) fn are_at_home(lab: &TestLab) -> bool {
@@ -146,7 +146,7 @@ fn pods(lab: &TestLab, app: &str, worker: &str) -> BTreeSet<String> {
         &filters[0],
         &filters[1],
     ];
-    lab.place.ennead(&get).expect_code(0).out.split_whitespace().map(str::to_owned).collect()
+    lab.place.ennead(&get).succeeds().out.split_whitespace().map(str::to_owned).collect()
 }
 
 /// Returns the different answers to many requests through an entry's address.

@@ -2,7 +2,7 @@
 
 use super::intruder::sql;
 use super::lab::TestLab;
-use crate::support::Answer;
+use crate::support::{Answer, Exit};
 
 /// Imports a dump with a table and these lines.
 fn import(lab: &TestLab, lines: &str) -> Answer {
@@ -11,12 +11,12 @@ fn import(lab: &TestLab, lines: &str) -> Answer {
          -- PostgreSQL database dump complete\n"
     );
     lab.place.put("hostile.sql", &dump);
-    lab.place.ennead(&["database", "import", "hostile", "hostile.sql"])
+    lab.run("database import hostile hostile.sql")
 }
 
 fn query_and_drop(lab: &TestLab, query: &str) -> String {
-    let answer = lab.place.ennead(&["psql", "-d", "hostile", "--", "-Atc", query]).expect_code(0);
-    lab.place.ennead(&["database", "drop", "hostile", "--confirm", "hostile"]).expect_code(0);
+    let answer = lab.place.ennead(&["psql", "-d", "hostile", "--", "-Atc", query]).succeeds();
+    lab.run("database drop hostile --confirm hostile").succeeds();
     answer.out
 }
 
@@ -27,7 +27,7 @@ pub(super) fn name_a_schema(lab: &TestLab) {
     let extension =
         format!("CREATE SCHEMA \"{quoted}\"; CREATE EXTENSION citext SCHEMA \"{quoted}\";");
 
-    import(lab, &extension).expect_code(0);
+    import(lab, &extension).succeeds();
 
     let schema = "SELECT nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace
         WHERE extname = 'citext'";
@@ -40,7 +40,7 @@ pub(super) fn name_a_schema(lab: &TestLab) {
         "\\! echo {} | base64 -d > answer.py; python3 answer.py",
         String::from_utf8(encoded).unwrap()
     );
-    import(lab, &replace).expect_code(2).expect_error("without control characters");
+    import(lab, &replace).fails_with(Exit::Usage).expect_error("without control characters");
 
     assert_ne!(lab.on("data", "test -e /var/tmp/struck").code, 0);
     assert_eq!(sql(lab, "SELECT rolname FROM pg_roles WHERE rolname ~ 'struck|hostile'"), "");
@@ -61,7 +61,7 @@ pub(super) fn leave_the_sandbox(lab: &TestLab) {
         )
     });
 
-    import(lab, &lines.collect::<Vec<_>>().concat()).expect_code(0);
+    import(lab, &lines.collect::<Vec<_>>().concat()).succeeds();
 
     assert_eq!(query_and_drop(lab, "SELECT id - 10 FROM notes WHERE id >= 10"), "0\n");
 }

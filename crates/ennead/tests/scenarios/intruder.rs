@@ -121,18 +121,18 @@ pub(super) fn deploy_pages(lab: &TestLab) {
     lab.place.put("pages/metrics", "patroni_primary 1\n");
     std::fs::copy(static_busybox(), lab.place.path().join("pages/busybox")).unwrap();
     lab.place.put("pages/page", "page");
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("deploy").succeeds();
 }
 
 #[track_caller]
 pub(super) fn sql(lab: &TestLab, text: &str) -> String {
-    lab.place.ennead(&["psql", "--", "-qAtc", text]).expect_code(0).out
+    lab.place.ennead(&["psql", "--", "-qAtc", text]).succeeds().out
 }
 
 #[track_caller]
 pub(super) fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
     let run = ["app", "exec", "evil", "--", "/ennead/busybox", "sh", "-c", script, argument];
-    lab.place.ennead(&run).expect_code(0).out
+    lab.place.ennead(&run).succeeds().out
 }
 
 /// Returns the URL in an application's variable, for use on its node, which does not know the
@@ -140,12 +140,7 @@ pub(super) fn in_pod(lab: &TestLab, script: &str, argument: &str) -> String {
 fn url_for_a_node(lab: &TestLab, app: &str, variable: &str) -> String {
     let print =
         ["app", "exec", app, "--", "/ennead/busybox", "sh", "-c", &format!("echo ${variable}")];
-    lab.place
-        .ennead(&print)
-        .expect_code(0)
-        .out
-        .trim()
-        .replace("pooler.siege.internal", PODS_ADDRESS)
+    lab.place.ennead(&print).succeeds().out.trim().replace("pooler.siege.internal", PODS_ADDRESS)
 }
 
 /// Runs SQL with the address and the password in one of the application's variables.
@@ -157,13 +152,13 @@ pub(super) fn as_application(lab: &TestLab, variable: &str, database: &str, text
 
 fn offer_foreign_roles(lab: &TestLab) {
     sql(lab, "CREATE ROLE auditor IN ROLE pg_read_all_data");
-    let answer = lab.place.ennead(&["database", "create", "auditor"]);
+    let answer = lab.run("database create auditor");
     assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
 
-    lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+    lab.run("database create reports").succeeds();
     lab.place.edit_spec("database = \"moved\"", "database = \"reports\"");
     lab.expect_up();
-    let answer = lab.place.ennead(&["deploy", "moved"]);
+    let answer = lab.run("deploy moved");
     lab.place.edit_spec("database = \"reports\"", "database = \"moved\"");
     lab.expect_up();
     assert!(answer.code != 0 && answer.err.contains("for another purpose"), "{answer:?}");
@@ -178,12 +173,12 @@ fn expect_confined_copy(lab: &TestLab) {
     assert_eq!(programs.map(succeeds), [true, false, false]);
 
     let workers = ["psql", "--copy", "--", "-Atc", "SHOW max_worker_processes"];
-    assert_eq!(lab.place.ennead(&workers).expect_code(0).out, "0\n");
+    assert_eq!(lab.place.ennead(&workers).succeeds().out, "0\n");
 
     let scopes = lab.on_ok("rest", "cat /run/systemd/transient/run-*.scope");
     assert!(scopes.contains("A copy of the database") && scopes.contains("MemoryMax="), "{scopes}");
 
-    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
+    lab.run("backup remove-copy").succeeds();
     assert_ne!(lab.on("rest", "pgrep -x postgres").code, 0);
 }
 
@@ -230,13 +225,13 @@ fn expect_closed_databases(lab: &TestLab) {
     }
 
     let unlimited = as_application(lab, "DIRECT_DATABASE_URL", "evil", "SHOW temp_file_limit");
-    assert_ne!(unlimited.expect_code(0).out, "-1\n");
+    assert_ne!(unlimited.succeeds().out, "-1\n");
 }
 
 fn flood(lab: &TestLab) {
     let url = |app, variable| url_for_a_node(lab, app, variable);
     as_application(lab, "DIRECT_DATABASE_URL", "evil", "ALTER DATABASE evil CONNECTION LIMIT -1")
-        .expect_code(0);
+        .succeeds();
 
     let urls = [
         url("evil", "DIRECT_DATABASE_URL"),
@@ -244,7 +239,7 @@ fn flood(lab: &TestLab) {
         url("moved", "DATABASE_URL"),
     ];
     let run = ["ssh", "rest", "--", "python3", "-", &urls[0], &urls[1], &urls[2]];
-    let flooded = lab.place.ennead_with_input(&run, include_str!("flood.py")).expect_code(0);
+    let flooded = lab.place.ennead_with_input(&run, include_str!("flood.py")).succeeds();
     assert!(flooded.out.contains("too many connections for role"), "{flooded:?}");
 }
 
@@ -268,7 +263,7 @@ fn expect_a_closed_cache(lab: &TestLab) {
     assert!(in_pod(lab, REDIS, "SET session kept EX 3600").matches("+OK").count() >= 2);
 
     let run = ["app", "exec", "moved", "--", "/ennead/busybox", "sh", "-c", attack, port.trim()];
-    let answer = lab.place.ennead(&run).expect_code(0).out;
+    let answer = lab.place.ennead(&run).succeeds().out;
 
     assert!(answer.contains("-WRONGPASS"), "{answer}");
     assert!(in_pod(lab, REDIS, "GET session").contains("kept"));

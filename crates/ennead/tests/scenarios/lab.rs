@@ -9,7 +9,7 @@ use ennead_lab::lifecycle::{Census, census};
 use ennead_lab::world::names::LabNames;
 use serde_json::Value;
 
-use crate::support::{Answer, Place, command_output, require_a_machine_for_servers};
+use crate::support::{Answer, Exit, Place, command_output, require_a_machine_for_servers};
 
 /// Timeout for a condition.
 const TIMEOUT: Duration = Duration::from_mins(5);
@@ -121,7 +121,7 @@ impl TestLab {
         let arguments: Vec<&str> = ["drill"].into_iter().chain(arguments.split(' ')).collect();
         let answer = self.place.ennead(&arguments);
         print!("{}{}", answer.err, answer.out);
-        answer.expect_code(0)
+        answer.succeeds()
     }
 
     /// Runs `up` once, which must end with a healthy platform.
@@ -172,7 +172,7 @@ impl TestLab {
     /// Runs a shell command on a node, which must succeed, and returns its output.
     #[track_caller]
     pub(super) fn on_ok(&self, node: &str, script: &str) -> String {
-        self.on(node, script).expect_code(0).out
+        self.on(node, script).succeeds().out
     }
 
     /// Runs SQL in the database `app` of a node, and returns the rows.
@@ -254,9 +254,10 @@ impl TestLab {
 
     #[track_caller]
     pub(super) fn status(&self) -> Value {
-        let answer = self.place.ennead(&["status", "--json"]);
+        let answer = self.place.run("status --json");
         let (code, status) = (answer.code, answer.json());
-        assert_eq!(code, if status["healthy"] == true { 0 } else { 3 }, "{status}");
+        let exit = if status["healthy"] == true { Exit::Done } else { Exit::Findings };
+        assert_eq!(code, exit as i32, "{status}");
         status
     }
 
@@ -264,9 +265,9 @@ impl TestLab {
     #[track_caller]
     pub(super) fn remove(&self) {
         assert!(!self.traces().is_empty(), "a lab that runs is seen");
-        self.place.ennead(&["lab", "down"]).expect_code(0);
+        self.place.run("lab down").succeeds();
         // The test's own mount. This fails if the lab has left one in it.
-        Answer::from(self.place.program("umount", &["labs"]).output().unwrap()).expect_code(0);
+        Answer::from(self.place.program("umount", &["labs"]).output().unwrap()).succeeds();
 
         let leftovers = self.census();
         assert!(leftovers.is_empty(), "left behind: {leftovers:?}");

@@ -53,7 +53,7 @@ pub(super) fn checks() -> Checks {
 
 fn expect_the_right_binary(laptop: &Laptop, lab: &TestLab) {
     let release = laptop.path("release/lib/ennead/artifacts");
-    lab.place.ennead(&["artifacts", release.to_str().unwrap()]).expect_code(0);
+    lab.place.ennead(&["artifacts", release.to_str().unwrap()]).succeeds();
     let mut artifacts = std::fs::read_dir(release).unwrap().map(|it| it.unwrap().path());
     let binary = artifacts.find(|it| it.join("ennead").exists()).unwrap().join("ennead");
 
@@ -64,8 +64,8 @@ fn expect_the_right_binary(laptop: &Laptop, lab: &TestLab) {
 
     // The extra byte makes it differ from the operator's own binary.
     std::fs::write(&binary, [built, vec![0]].concat()).unwrap();
-    laptop.ennead(&["check"]).expect_code(0);
-    laptop.ennead(&["up"]).expect_code(0);
+    laptop.ennead(&["check"]).succeeds();
+    laptop.ennead(&["up"]).succeeds();
     let on_node = laptop.ennead(&["ssh", "data", "--", "sha256sum", "/usr/local/bin/ennead"]);
     assert_eq!(on_node.out[..64], command_output("sha256sum", &[binary.to_str().unwrap()])[..64]);
 }
@@ -73,22 +73,21 @@ fn expect_the_right_binary(laptop: &Laptop, lab: &TestLab) {
 fn expect_deploys(laptop: &Laptop, lab: &TestLab) {
     let page = || {
         let fetch = ["ssh", "data", "--", "curl", "-sk", "https://127.0.0.1/"];
-        laptop.ennead(&fetch).expect_code(0).out
+        laptop.ennead(&fetch).succeeds().out
     };
 
     laptop.put("page/Dockerfile", DOCKERFILE);
     laptop.put("page/index.html", "first");
-    laptop.ennead(&["deploy"]).expect_code(0);
+    laptop.ennead(&["deploy"]).succeeds();
     assert_eq!(page(), "first");
-    assert_eq!(laptop.ennead(&["psql", "--", "-qAtc", "SELECT 1"]).expect_code(0).out, "1\n");
-    laptop.ennead(&["logs", "page"]).expect_code(0);
+    assert_eq!(laptop.ennead(&["psql", "--", "-qAtc", "SELECT 1"]).succeeds().out, "1\n");
+    laptop.ennead(&["logs", "page"]).succeeds();
 
-    let key =
-        laptop.ennead(&["app", "deploy-key", "add", "ci", "--app", "page"]).expect_code(0).out;
+    let key = laptop.ennead(&["app", "deploy-key", "add", "ci", "--app", "page"]).succeeds().out;
     laptop.put("page/index.html", "second");
     let mut deploy = laptop.command(&["deploy"]);
     deploy.env("ENNEAD_DEPLOY_KEY", key.trim()).env("ENNEAD_BUILD_SECRET_TOKEN", lab.place.lab());
-    Answer::from(deploy.output().unwrap()).expect_code(0);
+    Answer::from(deploy.output().unwrap()).succeeds();
     wait_until("the second version answers", || page() == "second");
 }
 
@@ -110,7 +109,7 @@ fn expect_no_keys(laptop: &Laptop) {
     // The directory exists only if files had to be on the disk.
     let private = laptop.path("run/ennead/private");
     assert_eq!(std::fs::read_dir(private).unwrap().count(), 0);
-    laptop.ennead(&["down", "--confirm", "laptop"]).expect_code(0);
+    laptop.ennead(&["down", "--confirm", "laptop"]).succeeds();
 }
 
 impl Laptop {

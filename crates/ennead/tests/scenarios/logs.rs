@@ -37,12 +37,12 @@ impl TestLab {
         self.on_ok("crm-ctrl-hil-1", r#"logger '{"level": "ERROR", "order": 7}'"#);
         let psql = |statement: &str| self.place.ennead(&["psql", "--", "-c", statement]);
         psql("CREATE ROLE postgres PASSWORD 'kept-out'").expect_code(1);
-        psql("SELECT pg_sleep(1.1),\n'on two lines'").expect_code(0);
+        psql("SELECT pg_sleep(1.1),\n'on two lines'").succeeds();
         self.ship();
 
         let fail = r"printf 'order failed\n    at pay (/shop.js:1:2)\n' > /proc/1/fd/2";
         let exec = ["kubectl", "exec", "deploy/page", "--", "/bin/busybox", "sh", "-c", fail];
-        self.place.ennead(&exec).expect_code(0);
+        self.place.ennead(&exec).succeeds();
         wait_until("an error is found with its traceback", || {
             self.search(&["page", "--level=error", "order failed"]).contains("shop.js")
         });
@@ -63,7 +63,7 @@ impl TestLab {
 
     #[track_caller]
     fn search(&self, words: &[&str]) -> String {
-        self.place.ennead(&[&["logs", "--since=1h"], words].concat()).expect_code(0).out
+        self.place.ennead(&[&["logs", "--since=1h"], words].concat()).succeeds().out
     }
 
     /// A container can send logs with the Elasticsearch protocol. It can neither read logs nor
@@ -79,7 +79,7 @@ impl TestLab {
         let lines = "--post-data={\"create\":{}}\n\
                      {\"message\":\"shipped\",\"order\":8,\"_HOSTNAME\":\"crm-ctrl-hil-1\"}\n";
         let json = "--header=Content-Type: application/json";
-        get("/_bulk?extra_fields=_HOSTNAME=crm-ctrl-hil-1", &[json, lines]).expect_code(0);
+        get("/_bulk?extra_fields=_HOSTNAME=crm-ctrl-hil-1", &[json, lines]).succeeds();
 
         for path in ["/select/logsql/query?query=*", "/../../select/logsql/query?query=*"] {
             assert_ne!(get(path, &[]).code, 0, "a container reads logs at {path}");
@@ -126,9 +126,8 @@ impl TestLab {
     /// error.
     #[track_caller]
     fn numbered(&self) -> (Vec<usize>, String) {
-        let answer =
-            self.place.ennead(&["logs", "--since=1h", "numbered", "SYSLOG_IDENTIFIER:count"]);
-        let answer = answer.expect_code(0);
+        let answer = self.place.run("logs --since=1h numbered SYSLOG_IDENTIFIER:count");
+        let answer = answer.succeeds();
         let number = |line: &str| line.rsplit(' ').next().unwrap().parse().unwrap();
         let mut numbers: Vec<usize> = answer.out.lines().map(number).collect();
         numbers.sort_unstable();

@@ -78,9 +78,9 @@ pub(super) fn maintain(lab: &TestLab, nodes: &[&str]) -> Vec<Vec<Visit>> {
         is_over.store(true, Ordering::Relaxed);
 
         for (begun, meanwhile, ended) in results {
-            begun.expect_code(0);
+            begun.succeeds();
             assert!(meanwhile.is_served(), "the address has no new holder: {meanwhile:?}");
-            ended.expect_code(0);
+            ended.succeeds();
         }
         visitors.map(|visitor| visitor.join().unwrap()).into()
     })

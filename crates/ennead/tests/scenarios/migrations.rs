@@ -4,6 +4,7 @@ use ennead_components::PODS_ADDRESS;
 
 use super::core::sql;
 use super::lab::{TestLab, wait_until};
+use crate::support::Exit;
 
 /// The worker, which has `psql` for its pooler.
 const WORKER: &str = "core-4";
@@ -20,7 +21,7 @@ fn client(lab: &TestLab, variable: &str) -> String {
         "-c",
         &format!("echo ${variable}"),
     ];
-    let url = lab.place.ennead(&print).expect_code(0).out;
+    let url = lab.place.ennead(&print).succeeds().out;
     format!(
         "psql -qAt '{}?sslmode=require'",
         url.trim().replace("pooler.core.internal", PODS_ADDRESS)
@@ -83,30 +84,30 @@ pub(super) fn meet_an_open_transaction(lab: &TestLab) {
     let open = format!("(echo 'BEGIN; INSERT INTO visits DEFAULT VALUES;'; sleep 600) | {psql}");
     lab.place
         .ennead(&["ssh", WORKER, "--", "systemd-run", "--unit=open", "sh", "-c", &open])
-        .expect_code(0);
+        .succeeds();
 
     // This migration exits with 0 even if it is cancelled.
     let (plain, careless) = ("\"/visits migrate\"", "\"/visits migrate || true\"");
     lab.place.edit_spec(plain, careless);
     let deployed = std::thread::scope(|scope| {
-        let deploy = scope.spawn(|| lab.place.ennead(&["deploy"]));
+        let deploy = scope.spawn(|| lab.run("deploy"));
         waits(5);
         let wrote =
             lab.on(WORKER, &format!("timeout 60 {psql} -c 'INSERT INTO visits DEFAULT VALUES'"));
         lab.on_ok(WORKER, "systemctl stop open");
-        wrote.expect_code(0);
+        wrote.succeeds();
         deploy.join().unwrap()
     });
     lab.place.edit_spec(careless, plain);
 
-    deployed.expect_code(5).expect_error("the migration was cancelled");
+    deployed.fails_with(Exit::ApplyFailed).expect_error("the migration was cancelled");
     assert!(!has_index(), "the migration has run again");
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("deploy").succeeds();
     assert!(has_index());
 
     let duplicates = "CREATE UNIQUE INDEX CONCURRENTLY one_note ON people (note)";
     assert!(lab.on(WORKER, &format!("{psql} -c '{duplicates}'")).err.contains("is duplicated"));
-    let forced = lab.place.ennead(&["deploy", "--migrate"]);
+    let forced = lab.run("deploy --migrate");
     forced.expect_error("these indexes are invalid: public.one_note");
     sql(lab, "DROP INDEX one_note");
 }

@@ -30,17 +30,17 @@ pub(super) fn checks() -> Checks {
 }
 
 fn begin(lab: &TestLab) {
-    let run = |command: &mut Command| Answer::from(command.output().unwrap()).expect_code(0);
+    let run = |command: &mut Command| Answer::from(command.output().unwrap()).succeeds();
 
     // First, because a running platform leaves builds little CPU time.
     run(Command::new(in_repository("scripts/base-images")).arg("python"));
     // Copy, because a deploy follows no link out of the project.
     let copy = r#"tar -C "$0" --exclude=node_modules --exclude=dist -c apps/crm | tar -x"#;
     run(lab.place.program("sh", &["-c", copy]).arg(in_repository(".")));
-    lab.place.ennead(&["deploy", "--build-only", "crm-api"]).expect_code(0);
+    lab.run("deploy --build-only crm-api").succeeds();
 
     lab.expect_up();
-    lab.place.ennead(&["deploy", "crm-api"]).expect_code(0);
+    lab.run("deploy crm-api").succeeds();
     let sample = "SAMPLE_PASSWORD=only-for-tests python -m crm.sample";
-    lab.place.ennead(&["app", "exec", "crm-api", "--", "sh", "-c", sample]).expect_code(0);
+    lab.place.ennead(&["app", "exec", "crm-api", "--", "sh", "-c", sample]).succeeds();
 }

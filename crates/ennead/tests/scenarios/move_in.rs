@@ -10,7 +10,7 @@ use super::core::{deploy, sql, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::{damage, migrations, privileges};
-use crate::support::{Answer, command_output};
+use crate::support::{Answer, Exit, command_output};
 
 /// The source runs next to the platform's services on this node, which has PostgreSQL installed for
 /// its backups.
@@ -40,7 +40,7 @@ pub(super) fn checks() -> Checks {
     checks.require("a source runs", |lab| {
         lab.place
             .ennead_with_input(&["ssh", OUTSIDE, "--", "sh"], include_str!("move_in.sh"))
-            .expect_code(0);
+            .succeeds();
         lab.place.put("source.pem", &lab.on_ok(OUTSIDE, "cat /srv/source/server.crt"));
     });
 
@@ -50,7 +50,7 @@ pub(super) fn checks() -> Checks {
         let answer = import(lab, &["other", "--follow", "--dry-run"]);
         lab.place.edit_spec("# locales =", "locales =");
         answer
-            .expect_code(4)
+            .fails_with(Exit::Blocked)
             .expect_hint("en_US.UTF-8")
             .expect_hint("public.visits has no primary key");
     });
@@ -86,19 +86,19 @@ pub(super) fn checks() -> Checks {
 
     checks.after(&followed, "settings apply, slots survive, and options are never dropped", |lab| {
         let query = "SELECT current_setting('random_page_cost'), count(*) FROM pg_replication_slots WHERE slot_name = 'feed'";
-        assert_eq!(lab.place.ennead(&["psql", "--", "-Atc", query]).expect_code(0).out, "1.1|1\n");
+        assert_eq!(lab.place.ennead(&["psql", "--", "-Atc", query]).succeeds().out, "1.1|1\n");
 
-        let url = lab.place.ennead(&["database", "create", "fresh"]).expect_code(0).out;
+        let url = lab.run("database create fresh").succeeds().out;
         let names = "SELECT string_agg(n, ',' ORDER BY n) FROM unnest('{Zoe,adam,Émile}'::text[]) n";
         let psql = |options: &str| lab.place.ennead(&["ssh", OUTSIDE, "--", options, "psql", url.trim(), "-Atc", names]);
-        assert_eq!(psql("PGCLIENTENCODING=UTF8").expect_code(0).out, "adam,Émile,Zoe\n");
+        assert_eq!(psql("PGCLIENTENCODING=UTF8").succeeds().out, "adam,Émile,Zoe\n");
         assert!(psql("PGOPTIONS=-c statement_timeout=1s").err.contains("statement_timeout"));
     });
 
     checks.after(&deployed, "backups with extensions pass their test", |lab| {
         wait_for_a_backup(lab);
-        lab.place.ennead(&["backup", "create"]).expect_code(0);
-        lab.place.ennead(&["backup", "test"]).expect_code(0);
+        lab.run("backup create").succeeds();
+        lab.run("backup test").succeeds();
     });
 
     damage::add(&mut checks);
@@ -118,8 +118,8 @@ fn foreign_extension(lab: &TestLab) {
     let [owner, other] = ["visits", "other"].map(|name| import(lab, &[name, "--dry-run"]));
     lab.place.put("ennead.toml", &spec);
 
-    owner.expect_code(0);
-    other.expect_code(4).expect_hint("add \"vector\"");
+    owner.succeeds();
+    other.fails_with(Exit::Blocked).expect_hint("add \"vector\"");
 }
 
 fn verification(lab: &TestLab) {
@@ -128,10 +128,12 @@ fn verification(lab: &TestLab) {
         lab.place.ennead_with_input(&command, &format!("{URL}{options}"))
     };
 
-    dry_run("").expect_code(2).expect_error("certificate cannot be verified");
-    dry_run("?sslcert=/etc/patroni/tls/patroni.pem").expect_code(2).expect_error("does not know");
-    assert!(dry_run("?sslmode=require").expect_code(0).err.contains("is not verified"));
-    assert!(!dry_run(CA).expect_code(0).err.contains("is not verified"));
+    dry_run("").fails_with(Exit::Usage).expect_error("certificate cannot be verified");
+    dry_run("?sslcert=/etc/patroni/tls/patroni.pem")
+        .fails_with(Exit::Usage)
+        .expect_error("does not know");
+    assert!(dry_run("?sslmode=require").succeeds().err.contains("is not verified"));
+    assert!(!dry_run(CA).succeeds().err.contains("is not verified"));
 }
 
 /// A company moves four databases on one weekend.
@@ -143,16 +145,14 @@ fn follow_four(lab: &TestLab) {
         let fill = format!(
             "CREATE TABLE words (word text PRIMARY KEY); INSERT INTO words VALUES ('{name}')"
         );
-        lab.place.ennead(&["ssh", OUTSIDE, "--", "psql", &url(name), "-c", &fill]).expect_code(0);
+        lab.place.ennead(&["ssh", OUTSIDE, "--", "psql", &url(name), "-c", &fill]).succeeds();
     }
 
     std::thread::scope(|scope| {
         for name in names {
             let (place, url) = (&lab.place, url(name) + CA);
             scope.spawn(move || {
-                place
-                    .ennead_with_input(&["database", "import", name, "--follow"], &url)
-                    .expect_code(0);
+                place.ennead_with_input(&["database", "import", name, "--follow"], &url).succeeds();
             });
         }
     });
@@ -162,9 +162,9 @@ fn follow_four(lab: &TestLab) {
         wait_until("its row is here", || words().trim() == name);
     }
 
-    lab.place.ennead(&["database", "import", "four", "--finish", "--yes"]).expect_code(0);
+    lab.run("database import four --finish --yes").succeeds();
     for name in names {
-        lab.place.ennead(&["database", "drop", name, "--confirm", name]).expect_code(0);
+        lab.place.ennead(&["database", "drop", name, "--confirm", name]).succeeds();
     }
 
     let forget =
@@ -175,7 +175,7 @@ fn follow_four(lab: &TestLab) {
 
 #[track_caller]
 fn in_source(lab: &TestLab, text: &str) -> String {
-    lab.place.ennead(&["ssh", OUTSIDE, "--", "psql", URL, "-qAtc", text]).expect_code(0).out
+    lab.place.ennead(&["ssh", OUTSIDE, "--", "psql", URL, "-qAtc", text]).succeeds().out
 }
 
 fn import_at_once(lab: &TestLab) {
@@ -183,32 +183,32 @@ fn import_at_once(lab: &TestLab) {
         let dump =
             lab.place.command(&["ssh", OUTSIDE, "--", "pg_dump", format, URL]).output().unwrap();
         std::fs::write(lab.place.path().join(name), dump.stdout).unwrap();
-        lab.place.ennead(&["database", "import", name, name]).expect_code(0);
+        lab.place.ennead(&["database", "import", name, name]).succeeds();
     }
 
     let begun = Instant::now();
-    import(lab, &["direct"]).expect_code(0);
+    import(lab, &["direct"]).succeeds();
     println!("imported in {:.1?}", begun.elapsed());
 
     for name in ["plain", "custom", "direct"] {
         let query = format!("SELECT ({ORDER}), lo_get(4711), nextval('people_id_seq')");
-        let row = lab.place.ennead(&["psql", "-d", name, "--", "-qAtc", &query]).expect_code(0).out;
+        let row = lab.place.ennead(&["psql", "-d", name, "--", "-qAtc", &query]).succeeds().out;
         assert_eq!(row, format!("{}|\\x6869|6\n", in_source(lab, ORDER).trim()));
 
-        import(lab, &[name]).expect_code(4).expect_error("has tables");
-        lab.place.ennead(&["database", "drop", name]).expect_code(2);
-        lab.place.ennead(&["database", "drop", name, "--confirm", name]).expect_code(0);
+        import(lab, &[name]).fails_with(Exit::Blocked).expect_error("has tables");
+        lab.place.ennead(&["database", "drop", name]).fails_with(Exit::Usage);
+        lab.place.ennead(&["database", "drop", name, "--confirm", name]).succeeds();
     }
 
-    assert_eq!(lab.place.ennead(&["database", "list"]).expect_code(0).out.lines().count(), 2);
+    assert_eq!(lab.run("database list").succeeds().out.lines().count(), 2);
 }
 
 fn refusals(lab: &TestLab) {
     let dump = std::fs::read_to_string(lab.place.path().join("plain")).unwrap();
     std::fs::write(lab.place.path().join("cut"), dump.split_once("\tZoe").unwrap().0).unwrap();
-    lab.place.ennead(&["database", "import", "cut", "cut"]).expect_code(2).expect_error("cut off");
+    lab.run("database import cut cut").fails_with(Exit::Usage).expect_error("cut off");
     lab.place.put("crlf", &dump.replace('\n', "\r\n"));
-    lab.place.ennead(&["database", "import", "crlf", "crlf"]).expect_code(2).expect_error("CRLF");
+    lab.run("database import crlf crlf").fails_with(Exit::Usage).expect_error("CRLF");
 
     in_source(
         lab,
@@ -217,7 +217,7 @@ fn refusals(lab: &TestLab) {
     let clerk = URL.replace("admin", "clerk") + CA;
     lab.place
         .ennead_with_input(&["database", "import", "hidden"], &clerk)
-        .expect_code(4)
+        .fails_with(Exit::Blocked)
         .expect_hint("hides rows of public.people")
         .expect_hint("--app-role");
 
@@ -233,7 +233,7 @@ fn refusals(lab: &TestLab) {
     );
 
     let count = ["psql", "-d", "secured", "--", "-Atc", "SELECT count(*) FROM people"];
-    assert_eq!(lab.place.ennead(&count).expect_code(0).out, "0\n");
+    assert_eq!(lab.place.ennead(&count).succeeds().out, "0\n");
 
     in_source(lab, "DROP EVENT TRIGGER watch");
     in_source(lab, "ALTER TABLE people DISABLE ROW LEVEL SECURITY");
@@ -241,7 +241,7 @@ fn refusals(lab: &TestLab) {
     for node in ["core-1", "core-2", "core-3"] {
         lab.on_ok(node, "systemd-run --quiet flock /run/ennead-import-twice.lock sleep 120");
     }
-    import(lab, &["twice"]).expect_code(4).expect_error("another command is importing");
+    import(lab, &["twice"]).fails_with(Exit::Blocked).expect_error("another command is importing");
 }
 
 fn follow(lab: &TestLab) {
@@ -261,20 +261,20 @@ fn follow(lab: &TestLab) {
             "-c",
             &write,
         ])
-        .expect_code(0);
+        .succeeds();
 
-    import(lab, &["visits", "--follow"]).expect_code(0);
+    import(lab, &["visits", "--follow"]).succeeds();
     wait_until("`status` shows the source", || {
-        lab.place.ennead(&["status"]).out.contains("visits follows its source")
+        lab.run("status").out.contains("visits follows its source")
     });
 
-    lab.place.ennead(&["drill", "power-loss", "--rto-limit", "300"]).expect_code(0);
+    lab.run("drill power-loss --rto-limit 300").succeeds();
 
     let finish = || import(lab, &["visits", "--finish", "--yes"]);
     sql(lab, "INSERT INTO people (id, name) VALUES (99, 'here')");
     in_source(lab, "INSERT INTO people (id, name) VALUES (99, 'there')");
     finish().expect_error("changes do not arrive").expect_hint("duplicate key value");
-    assert!(lab.place.ennead(&["status"]).out.contains("it fails: duplicate key value"));
+    assert!(lab.run("status").out.contains("it fails: duplicate key value"));
 
     let metrics = "systemctl start ennead-metrics; cat /var/lib/ennead-metrics/ennead.prom";
     assert!(
@@ -284,7 +284,7 @@ fn follow(lab: &TestLab) {
 
     sql(lab, "DELETE FROM people WHERE id = 99");
     in_source(lab, "DELETE FROM people WHERE id = 99");
-    let finished = finish().expect_code(0).err;
+    let finished = finish().succeeds().err;
     println!("{finished}");
     assert!(finished.contains("the same as in the source") && finished.contains("backing up"));
 
@@ -308,7 +308,7 @@ fn use_the_tables(lab: &TestLab) {
     assert_eq!(visit_at(&lab.address(), 60), "4 visits\n");
     let shell = ["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c", "echo $JDBC"];
     assert_eq!(
-        lab.place.ennead(&shell).expect_code(0).out,
+        lab.place.ennead(&shell).succeeds().out,
         "jdbc:postgresql://pooler.core.internal:5003/visits\n"
     );
 
@@ -371,7 +371,7 @@ fn tunnel(lab: &TestLab) {
     let dump = [root.to_str().unwrap(), "/usr/lib/postgresql/17/bin/pg_dump", &url];
     let dump = command_output("chroot", &dump);
 
-    lab.place.ennead(&["database", "switchover"]).expect_code(0);
+    lab.run("database switchover").succeeds();
     assert!(!tunnel.wait().unwrap().success());
     assert!(dump.contains("PostgreSQL database dump complete"));
     assert_eq!(answers, ["5\n", ""]);

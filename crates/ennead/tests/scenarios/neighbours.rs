@@ -29,7 +29,7 @@ pub(super) fn add_an_application(lab: &TestLab) {
     lab.place.put("neighbour.py", include_str!("neighbour.py"));
     lab.place
         .put("ennead.toml", &(lab.place.spec() + &app("neighbour", "ephemeral = [\"/data\"]")));
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("deploy").succeeds();
     let address = lab.address();
     wait_until("the neighbour serves", || visit(&address, "neighbour") == "ok");
     let before = pods(lab);
@@ -37,23 +37,23 @@ pub(super) fn add_an_application(lab: &TestLab) {
     let newcomer = app("newcomer", "volumes = { uploads = \"/data\" }");
     lab.place.put("ennead.toml", &(lab.place.spec() + &newcomer));
     let fall = "the share of neighbour falls from";
-    let checked = lab.place.ennead(&["check"]).expect_code(0);
+    let checked = lab.run("check").succeeds();
     assert!(checked.out.contains(fall), "{}", checked.out);
-    let previewed = lab.place.ennead(&["deploy", "--dry-run"]).expect_code(0);
+    let previewed = lab.run("deploy --dry-run").succeeds();
     assert!(previewed.err.contains(fall), "{}", previewed.err);
-    let plan = lab.place.ennead(&["plan"]).expect_code(0);
+    let plan = lab.run("plan").succeeds();
     assert!(plan.err.contains(fall), "{}", plan.err);
 
     let failures = failures_during(&address, || {
         lab.expect_up();
-        lab.place.ennead(&["deploy"]).expect_code(0);
+        lab.run("deploy").succeeds();
     });
     let after = pods(lab);
     wait_until("the newcomer serves", || visit(&address, "newcomer") == "ok");
 
     lab.put_spec_back(&spec);
-    lab.place.ennead(&["deploy", "--prune"]).expect_code(0);
-    lab.place.ennead(&["up", "--confirm", "starter-uploads"]).expect_code(0);
+    lab.run("deploy --prune").succeeds();
+    lab.run("up --confirm starter-uploads").succeeds();
     assert!(failures.is_empty(), "{failures:#?}");
     assert_eq!(before, after);
     for text in ["adds the database newcomer", "adds the cache newcomer", "users notice none"] {
@@ -106,7 +106,7 @@ fn pods(lab: &TestLab) -> String {
         "--output=custom-columns=:.metadata.name,:.status.containerStatuses[*].restartCount,\
          :.metadata.deletionTimestamp",
     ];
-    let text = lab.place.ennead(&pods).expect_code(0).out;
+    let text = lab.place.ennead(&pods).succeeds().out;
     assert!(text.contains("neighbour-"), "{text}");
 
     let staying = text.lines().filter(|line| line.trim_end().ends_with("<none>"));

@@ -68,9 +68,9 @@ pub(super) fn collect(lab: &TestLab) {
     place.put("anna/tunnels", &lab.on_ok("rest", "grep ^PrivateKey /etc/wireguard/wg?.conf -H"));
 
     // This fails if an earlier run has created the account.
-    place.ennead(&["kubectl", "create", "serviceaccount", "anna"]);
-    let token = place.ennead(&["kubectl", "create", "token", "anna", "--duration=240h"]);
-    place.put("anna/token", token.expect_code(0).out.trim());
+    place.run("kubectl create serviceaccount anna");
+    let token = place.run("kubectl create token anna --duration=240h");
+    place.put("anna/token", token.succeeds().out.trim());
 
     let psql = psql(&logins(lab)[1]);
     lab.on_ok("data", &format!("systemd-run -E PGAPPNAME=anna sh -c 'sleep 99999 | {psql}'"));
@@ -106,7 +106,7 @@ fn deploy_key(lab: &TestLab) -> Vec<bool> {
     let output = list.env("ENNEAD_DEPLOY_KEY", lab.place.get("ci.key")).output().unwrap();
 
     // New host keys alone would stop this client, but not a plain `ssh`.
-    let granted = lab.place.ennead(&["kubectl", "get", "configmap", "deploy-key.ci"]);
+    let granted = lab.run("kubectl get configmap deploy-key.ci");
     vec![output.status.success(), granted.code == 0]
 }
 
@@ -120,7 +120,7 @@ fn tunnels(lab: &TestLab) -> Vec<bool> {
 
         let script = ["-c", include_str!("handshake.sh"), "sh", env!("CARGO_BIN_EXE_ennead")];
         let output = lab.place.program("sh", &script).arg("anna/tunnel.conf").output().unwrap();
-        opened.push(Answer::from(output).expect_code(0).out == "yes\n");
+        opened.push(Answer::from(output).succeeds().out == "yes\n");
     }
     opened
 }
@@ -201,9 +201,9 @@ fn cache(lab: &TestLab) -> Vec<bool> {
 }
 
 fn backup(lab: &TestLab) -> Vec<bool> {
-    lab.place.ennead(&["backup", "create"]).expect_code(0);
+    lab.run("backup create").succeeds();
     let passphrase = secret(lab, HERS, "backup-passphrase");
     let script = ["ssh", "rest", "--", "sh", "-s", &passphrase];
     let answer = lab.place.ennead_with_input(&script, include_str!("old_passphrase.sh"));
-    vec![answer.expect_code(0).out == "yes\n"]
+    vec![answer.succeeds().out == "yes\n"]
 }

@@ -30,10 +30,10 @@ pub(super) fn checks() -> Checks {
 
     checks.run("the search page shows a request", TestLab::expect_request_on_page);
     checks.run("the report has the deploy, and the nodes confirm the audit log", |lab| {
-        lab.place.ennead(&["audit", "report"]).expect_code(0);
+        lab.run("audit report").succeeds();
         let page = lab.place.get("report.html");
         assert!(page.contains("<td>deploy visits"), "{page}");
-        lab.place.ennead(&["audit", "verify", "--nodes"]).expect_code(0);
+        lab.run("audit verify --nodes").succeeds();
     });
     checks.run("an alert reaches a webhook", send_an_alert);
     checks.run("a person reaches the database by VPN, until they are removed", vpn::add_and_remove);
@@ -49,7 +49,7 @@ pub(super) fn checks() -> Checks {
         "a power cut leaves one primary, and the cache's data",
         "power-loss --rto-limit 300",
         |lab, drill| {
-            lab.place.ennead(&["redis-cli", "--", "SET", "job", "kept"]).expect_code(0);
+            lab.run("redis-cli -- SET job kept").succeeds();
             drill();
             wait_for_recovery(lab);
             expect_no_harm(lab);
@@ -62,14 +62,14 @@ pub(super) fn checks() -> Checks {
 /// Tests a receiver: a change raises the alert `PlatformChanged`.
 fn send_an_alert(lab: &TestLab) {
     let store = ["ssh", MONITOR, "--", "tee", "/root/receiver.py"];
-    lab.place.ennead_with_input(&store, RECEIVER).expect_code(0);
+    lab.place.ennead_with_input(&store, RECEIVER).succeeds();
     let options = "--unit receiver --collect -p StandardOutput=truncate:/root/received";
     lab.on_ok(MONITOR, &format!("systemd-run {options} python3 /root/receiver.py"));
 
     let spec = lab.place.spec();
     lab.place.put("ennead.toml", &format!("{spec}{WEBHOOK}"));
     lab.expect_up();
-    lab.place.ennead(&["deploy", "visits", "--migrate"]).expect_code(0);
+    lab.run("deploy visits --migrate").succeeds();
 
     wait_until("the webhook has the alert", || {
         let received = lab.on(MONITOR, "cat /root/received").out;
@@ -97,7 +97,7 @@ fn expect_no_harm(lab: &TestLab) {
         roles.len() == 3 && roles.iter().filter(|(_, role)| role == "primary").count() == 1
     });
 
-    let job = lab.place.ennead(&["redis-cli", "--", "GET", "job"]).expect_code(0);
+    let job = lab.run("redis-cli -- GET job").succeeds();
     assert_eq!(job.out.trim(), "kept");
     for node in DATABASES {
         let hung = "journalctl -u valkey-server@visits --grep 'timeout connecting'";

@@ -56,7 +56,7 @@ pub(super) fn checks() -> Checks {
         machine.expect_removal_to_leave_nothing();
     });
     visit.run("root gets memory limits in a container's control group", |machine| {
-        let table = machine.answer(IN_A_CONTAINER).expect_code(0).out;
+        let table = machine.answer(IN_A_CONTAINER).succeeds().out;
         let row = table.lines().find(|line| line.contains("memory limits"));
         assert!(row.is_some_and(|row| row.contains("works")), "{table}");
     });
@@ -68,8 +68,8 @@ fn start(lab: &TestLab) -> Machine {
     let root = build_root(lab, PACKAGES);
 
     // With these, `./quickstart` takes ennead as installed.
-    lab.place.ennead(&["artifacts", &format!("{root}{PACKAGE_DIR}")]).expect_code(0);
-    let image = lab.place.ennead(&["lab", "image"]).expect_code(0).out;
+    lab.place.ennead(&["artifacts", &format!("{root}{PACKAGE_DIR}")]).succeeds();
+    let image = lab.run("lab image").succeeds().out;
     let mut install = Command::new("sh");
     install.args(["-ec", INSTALL, &root, env!("CARGO_BIN_EXE_ennead"), image.trim()]);
     assert!(install.status().unwrap().success());

@@ -12,7 +12,7 @@ use super::lab::{Platform, TestLab, require_packages, wait_until};
 use super::old_keys::{self, ATTEMPTS, EARLIER, HERS, in_replica};
 use super::recover::wait_for_a_backup;
 use super::visitor::while_writing;
-use crate::support::{Answer, Place};
+use crate::support::{Answer, Exit, Place};
 
 const REMOVE: [&str; 4] = ["people", "remove", "anna", "--yes"];
 const SHARED: [&str; 4] =
@@ -44,7 +44,7 @@ pub(super) fn checks() -> Checks {
     checks.run("CI's version runs, with its own secret and its data", expect_the_same_version);
     checks.run("the plan is empty, and the audit log has the removal", |lab| {
         lab.expect_settled();
-        let runs = lab.place.ennead(&["audit", "show", "-n", "100"]).expect_code(0).out;
+        let runs = lab.run("audit show -n 100").succeeds().out;
         let is_removal = |run: &&str| run.contains("people remove anna");
         let removals: Vec<&str> = runs.lines().filter(is_removal).collect();
         assert!(removals.len() == 1 && removals[0].contains("done"), "{runs}");
@@ -54,7 +54,7 @@ pub(super) fn checks() -> Checks {
             let current = lab.place.get(file);
             // With an edit, the spec is not one that was rolled out before.
             lab.place.put(file, &(lab.place.get(&format!("{HERS}/{file}")) + "\n"));
-            let answer = lab.place.ennead(&["up"]);
+            let answer = lab.run("up");
             lab.place.put(file, &current);
             answer.expect_error("was revoked");
         }
@@ -71,7 +71,7 @@ pub(super) fn checks() -> Checks {
 fn as_anna(lab: &TestLab, arguments: &[&str]) -> String {
     let (home, mut command) = (lab.place.path().join(HERS), lab.place.command(arguments));
     let output = command.current_dir(&home).env("HOME", &home).output().unwrap();
-    Answer::from(output).expect_code(0).out.trim().to_owned()
+    Answer::from(output).succeeds().out.trim().to_owned()
 }
 
 fn copy_files(lab: &TestLab, to: &str) {
@@ -86,47 +86,47 @@ fn admit(lab: &TestLab) {
     require_packages(&["wireguard-tools"]);
     let place = &lab.place;
     let recipient = old_keys::recipient(lab);
-    place.ennead(&["secret", "recipients", "add", "anna", &recipient]).expect_code(0);
+    place.ennead(&["secret", "recipients", "add", "anna", &recipient]).succeeds();
 
     let keygen = ["-q", "-t", "ed25519", "-N", "", "-C", "anna@laptop", "-f", "anna/own.key"];
     assert!(place.program("ssh-keygen", &keygen).status().unwrap().success());
     let keys = format!("ssh_public_keys = [{:?}]", place.get("anna/own.key.pub").trim());
     place.edit_spec("ssh_public_keys = []", &keys);
 
-    place.ennead(&["vpn", "add", "anna", "--out", "anna.conf"]).expect_code(0);
+    place.run("vpn add anna --out anna.conf").succeeds();
     lab.expect_up();
 }
 
 fn fill(lab: &TestLab) {
     let place = &lab.place;
     build(place);
-    place.ennead(&["deploy"]).expect_code(0);
+    place.run("deploy").succeeds();
 
     // Now two passwords open the database, and two the cache.
     copy_files(lab, EARLIER);
     for secret in ["database-visits", "cache-visits"] {
-        place.ennead(&["secret", "rotate", secret]).expect_code(0);
+        place.ennead(&["secret", "rotate", secret]).succeeds();
     }
-    place.ennead(&["deploy"]).expect_code(0);
+    place.run("deploy").succeeds();
     lab.expect_up();
     copy_files(lab, HERS);
 
     let add = |name| ["app", "deploy-key", "add", name, "--app", "visits"];
-    place.ennead(&add("bert")).expect_code(0);
+    place.ennead(&add("bert")).succeeds();
     place.put("ci.key", &as_anna(lab, &add("ci")));
     let ci = Place::new("ci", &place.spec());
     build(&ci);
     ci.put("visits/Dockerfile", &format!("{DOCKERFILE}ENV EDITION=of-ci\n"));
     let deployed = ci.command(&["deploy"]).env("ENNEAD_DEPLOY_KEY", place.get("ci.key")).output();
-    Answer::from(deployed.unwrap()).expect_code(0);
+    Answer::from(deployed.unwrap()).succeeds();
     place.put("visits/Dockerfile", "The operator's copy is in the middle of an edit.\n");
 
-    place.put("token", &in_replica(lab, "echo $API_TOKEN").expect_code(0).out);
-    in_replica(lab, "echo old > /data/note").expect_code(0);
-    place.ennead(&["backup", "create", "--volume", "files"]).expect_code(0);
-    let backups = place.ennead(&["backup", "list", "--volume", "files", "--json"]).json();
+    place.put("token", &in_replica(lab, "echo $API_TOKEN").succeeds().out);
+    in_replica(lab, "echo old > /data/note").succeeds();
+    place.run("backup create --volume files").succeeds();
+    let backups = place.run("backup list --volume files --json").json();
     place.put("volume-time", backups.as_array().unwrap().last().unwrap()["time"].as_str().unwrap());
-    in_replica(lab, "echo new > /data/note").expect_code(0);
+    in_replica(lab, "echo new > /data/note").succeeds();
 
     wait_for_a_backup(lab);
     sql(lab, "CREATE TABLE notes AS SELECT 'old' AS note");
@@ -136,7 +136,7 @@ fn fill(lab: &TestLab) {
 
 /// Returns the output of `people list`, and each way in as `NAME WAY`.
 fn listed(lab: &TestLab) -> (Value, Vec<String>) {
-    let list = lab.place.ennead(&["people", "list", "--json"]).expect_code(0).json();
+    let list = lab.run("people list --json").succeeds().json();
     let text = |way: &Value| format!("{} {}", way["name"], way["way"]).replace('"', "");
     let mut ways: Vec<String> = list["ways"].as_array().unwrap().iter().map(text).collect();
     ways.sort();
@@ -158,12 +158,12 @@ fn show(lab: &TestLab) {
 
     let files = || SHARED.map(|name| std::fs::read(place.path().join(name)).unwrap());
     let before = files();
-    let plan = place.ennead(&["people", "remove", "anna", "--dry-run"]).expect_code(0).out;
+    let plan = place.run("people remove anna --dry-run").succeeds().out;
     for part in ["Hetzner Console", "removes ci (", "volumes-key", "stay: operator, spare"] {
         assert!(plan.contains(part), "no {part:?} in:\n{plan}");
     }
     for (name, error) in [("anna", "not confirmed"), ("operator", "is you"), ("ann", "nobody is")] {
-        place.ennead(&["people", "remove", name]).expect_code(2).expect_error(error);
+        place.ennead(&["people", "remove", name]).fails_with(Exit::Usage).expect_error(error);
     }
 
     assert!(files() == before, "a file has changed");
@@ -184,7 +184,7 @@ fn remove(lab: &TestLab) {
         first.kill();
 
         assert_eq!(listed(lab).0["unfinished"], "people remove anna");
-        assert!(place.ennead(&["status"]).out.contains("is unfinished"));
+        assert!(place.run("status").out.contains("is unfinished"));
 
         let mut second = place.start(&REMOVE);
         second.wait_for("visits: starting the same version");
@@ -192,7 +192,7 @@ fn remove(lab: &TestLab) {
         second.wait_for("done converge kubernetes");
         second.kill();
 
-        let last = place.ennead(&REMOVE[..3]).expect_code(0);
+        let last = place.ennead(&REMOVE[..3]).succeeds();
         print!("{}{}", last.err, last.out);
         assert!(last.out.contains("deploy-key add"), "{last:?}");
         assert!(last.out.lines().last().unwrap().contains("Hetzner Console"), "{last:?}");
@@ -205,21 +205,21 @@ fn remove(lab: &TestLab) {
 
 fn expect_the_same_version(lab: &TestLab) {
     let found = in_replica(lab, "echo $EDITION; /ennead/busybox cat /data/note; echo $API_TOKEN");
-    assert_eq!(found.expect_code(0).out, format!("of-ci\nnew\n{}", lab.place.get("token")));
+    assert_eq!(found.succeeds().out, format!("of-ci\nnew\n{}", lab.place.get("token")));
     assert!(old_keys::opens_the_cache(lab, "$REDIS_PASSWORD"));
 }
 
 fn remove_bert(lab: &TestLab) {
     let place = &lab.place;
-    place.ennead(&["app", "deploy-key", "add", "bert", "--app", "visits"]).expect_code(0);
-    place.ennead(&["vpn", "add", "bert"]).expect_code(0);
+    place.run("app deploy-key add bert --app visits").succeeds();
+    place.run("vpn add bert").succeeds();
     lab.expect_up();
     let peers = || lab.on_ok("data", "wg show wg-admin peers").lines().count();
     assert_eq!(peers(), 1);
 
-    let secrets = || place.ennead(&["secret", "list", "--json"]).expect_code(0).out;
+    let secrets = || place.run("secret list --json").succeeds().out;
     let before = secrets();
-    place.ennead(&["people", "remove", "bert", "--yes"]).expect_code(0);
+    place.run("people remove bert --yes").succeeds();
 
     assert_eq!((peers(), secrets()), (0, before));
     assert_eq!(listed(lab).1, ["operator vault"]);
@@ -228,12 +228,12 @@ fn remove_bert(lab: &TestLab) {
 fn restore(lab: &TestLab) {
     let (place, time) = (&lab.place, lab.place.get("volume-time"));
     let restore = ["restore", "--volume", "files", "--to", &time, "--confirm", "files"];
-    place.ennead(&restore).expect_code(0);
+    place.ennead(&restore).succeeds();
     let note = || in_replica(lab, "/ennead/busybox cat /data/note").out;
     wait_until("the old file is back", || note() == "old\n");
 
     let time = place.get("database-time");
-    place.ennead(&["restore", "--to", &time, "--confirm", "people"]).expect_code(0);
+    place.ennead(&["restore", "--to", &time, "--confirm", "people"]).succeeds();
     assert_eq!(sql(lab, "SELECT note FROM notes"), "old\n");
     wait_until("the application writes", || visit_at(&lab.address(), 60).ends_with(" visits\n"));
 

@@ -30,7 +30,7 @@ pub(super) fn compare(disk: &Path) {
 
     let script = in_repository("crates/ennead/tests/scenarios/vm/run-pod");
     let output = std::process::Command::new(script).arg(disk).arg(lab.place.path()).output();
-    let console = Answer::from(output.unwrap()).expect_code(0).out;
+    let console = Answer::from(output.unwrap()).succeeds().out;
     let on_kernel: Vec<&str> =
         console.lines().filter_map(|line| line.trim_end().strip_prefix("pod: ")).collect();
 
@@ -50,9 +50,9 @@ fn deploy(lab: &TestLab) -> String {
     lab.place.put("limits/Dockerfile", DOCKERFILE);
 
     lab.expect_up();
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("deploy").succeeds();
 
-    let output = || lab.place.ennead(&["kubectl", "logs", "deployment/limits"]).out;
+    let output = || lab.run("kubectl logs deployment/limits").out;
     wait_until("the application has outlived its child", || output().contains("outlived"));
     output()
 }
@@ -60,7 +60,7 @@ fn deploy(lab: &TestLab) -> String {
 /// Writes the files that `run-pod` needs.
 fn export(lab: &TestLab) {
     let get = ["kubectl", "get", "deployment", "limits", "-o", "json"];
-    let mut spec = lab.place.ennead(&get).expect_code(0).json()["spec"]["template"]["spec"].take();
+    let mut spec = lab.place.ennead(&get).succeeds().json()["spec"]["template"]["spec"].take();
 
     // Only a control plane has secrets, other volumes than the node's, and labels for the node.
     spec["containers"][0]["envFrom"] = Value::Null;

@@ -18,7 +18,7 @@ CMD ["/bin/busybox", "httpd", "-f"]
 
 #[track_caller]
 fn kubectl(lab: &TestLab, arguments: &[&str]) -> String {
-    lab.place.ennead(&[&["kubectl"], arguments].concat()).expect_code(0).out
+    lab.place.ennead(&[&["kubectl"], arguments].concat()).succeeds().out
 }
 
 pub(super) fn pull_a_hostile_image(lab: &TestLab) {
@@ -30,9 +30,9 @@ pub(super) fn pull_a_hostile_image(lab: &TestLab) {
 
     let table = "[apps.impostor]\nsource = \"impostor\"\nreplicas = 1\nmemory_mib = 16\n";
     lab.place.put("ennead.toml", &format!("{spec}{table}"));
-    let deployed = lab.place.ennead(&["deploy", "impostor"]);
+    let deployed = lab.run("deploy impostor");
     lab.place.put("ennead.toml", &spec);
-    deployed.expect_code(0);
+    deployed.succeeds();
     kubectl(lab, &["delete", "deployment,pdb,secret", "--selector=app=impostor"]);
 
     // The pods remove themselves, but their events stay.
@@ -59,7 +59,7 @@ pub(super) fn create_pods_without_limits(lab: &TestLab) {
     };
     let create = |pod: &Value| {
         lab.place.put("pod.json", &pod.to_string());
-        lab.place.ennead(&["kubectl", "create", "--dry-run=server", "-f", "pod.json"])
+        lab.run("kubectl create --dry-run=server -f pod.json")
     };
 
     let raw = json!({ "drop": ["NET_RAW"], "add": ["NET_RAW"] });
@@ -77,5 +77,5 @@ pub(super) fn create_pods_without_limits(lab: &TestLab) {
 
     let mut third_party = changed("/resources", json!({}));
     third_party["spec"]["containers"][0]["image"] = "docker.io/library/nginx".into();
-    create(&third_party).expect_code(0);
+    create(&third_party).succeeds();
 }

@@ -9,6 +9,7 @@ use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::update::PUBLISH;
 use super::visitor::while_writing;
+use crate::support::Exit;
 
 const ALL: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 /// Has Kubernetes, the applications, their images and the backups.
@@ -22,7 +23,7 @@ pub(super) fn checks() -> Checks {
     checks.require("the first `up` loses power four times", first_up);
     checks.require("an application comes back after a cut right after its deploy", |lab| {
         build(&lab.place);
-        lab.place.ennead(&["deploy"]).expect_code(0);
+        lab.run("deploy").succeeds();
         lab.cut_power(&ALL);
         expect_healing(lab);
     });
@@ -95,7 +96,7 @@ fn first_up(lab: &TestLab) {
 /// Leaves zeros at the end of the log, like a power cut after the file's new size was written but
 /// before its data.
 fn tear_the_log_of_the_cache(lab: &TestLab) {
-    lab.place.ennead(&["redis-cli", "--", "set", "kept", "yes"]).expect_code(0);
+    lab.run("redis-cli -- set kept yes").succeeds();
     let tear =
         "head -c 100 /dev/zero >> $(ls /var/lib/valkey/caches/visits/appendonlydir/*.incr.aof)";
     lab.on_ok(WORKER, &format!("pkill -STOP -x valkey-server; {tear}; sync -f /var/lib/valkey"));
@@ -103,7 +104,7 @@ fn tear_the_log_of_the_cache(lab: &TestLab) {
     lab.cut_power(&[WORKER]);
 
     expect_healing(lab);
-    let kept = lab.place.ennead(&["redis-cli", "--", "get", "kept"]).expect_code(0);
+    let kept = lab.run("redis-cli -- get kept").succeeds();
     assert_eq!(kept.out.trim(), "yes");
 }
 
@@ -128,12 +129,12 @@ fn cut_off_copies(lab: &TestLab) {
 }
 
 fn short_of_replicas(lab: &TestLab) {
-    lab.place.ennead(&["kubectl", "cordon", WORKER]).expect_code(0);
-    lab.place.ennead(&["kubectl", "delete", "pods", "--all", "--now"]).expect_code(0);
-    let status = lab.place.ennead(&["status"]);
-    lab.place.ennead(&["kubectl", "uncordon", WORKER]).expect_code(0);
+    lab.place.ennead(&["kubectl", "cordon", WORKER]).succeeds();
+    lab.run("kubectl delete pods --all --now").succeeds();
+    let status = lab.run("status");
+    lab.place.ennead(&["kubectl", "uncordon", WORKER]).succeeds();
 
-    assert!(status.code == 3 && status.out.contains("visits (0 of 2 ready)"), "{status:?}");
+    status.fails_with(Exit::Findings).prints("visits (0 of 2 ready)");
     expect_healing(lab);
 }
 
@@ -146,11 +147,11 @@ fn deploy(lab: &TestLab, line: &str, nodes: &[&str]) {
     while_writing(lab, || {
         interrupt(lab, &["deploy"], line, nodes);
         expect_healing(lab);
-        lab.place.ennead(&["deploy"]).expect_code(0);
+        lab.run("deploy").succeeds();
     });
 
     let read = ["kubectl", "exec", "deployment/visits", "--", "/ennead/busybox", "cat", "/edition"];
-    assert_eq!(lab.place.ennead(&read).expect_code(0).out, edition);
+    assert_eq!(lab.place.ennead(&read).succeeds().out, edition);
 
     let blobs = r#"cd /var/lib/docker-registry/docker/registry/v2/blobs/sha256
                    for blob in */*; do echo "${blob#*/}  $blob/data"; done | sha256sum --check"#;
@@ -160,7 +161,7 @@ fn deploy(lab: &TestLab, line: &str, nodes: &[&str]) {
 /// Interrupts a backup. The next one is acknowledged, and must survive a cut right after it.
 fn back_up(lab: &TestLab, nodes: &[&str]) {
     let last_finished = || {
-        let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+        let listed = lab.run("backup list --json").succeeds().json();
         listed[0]["backups"].as_array().unwrap().last().unwrap()["finished"].clone()
     };
 
@@ -169,7 +170,7 @@ fn back_up(lab: &TestLab, nodes: &[&str]) {
     while_writing(lab, || {
         interrupt(lab, &["backup", "create", "--full"], "backing up to", nodes);
         expect_healing(lab);
-        lab.place.ennead(&["backup", "create", "--full"]).expect_code(0);
+        lab.run("backup create --full").succeeds();
 
         let newest = last_finished();
         lab.cut_power(&[WORKER]);
@@ -177,8 +178,8 @@ fn back_up(lab: &TestLab, nodes: &[&str]) {
         assert_eq!(last_finished(), newest);
     });
 
-    lab.place.ennead(&["backup", "verify"]).expect_code(0);
-    lab.place.ennead(&["backup", "test"]).expect_code(0);
+    lab.run("backup verify").succeeds();
+    lab.run("backup test").succeeds();
 }
 
 /// Rotates all secrets, and cuts power as soon as the first node has the component's new ones.
@@ -186,7 +187,7 @@ fn rotate(lab: &TestLab, component: &str, nodes: &[&str]) {
     let rotate = ["secret", "rotate", "--all", "--yes"];
     while_writing(lab, || {
         interrupt(lab, &rotate, &format!("done converge {component}"), nodes);
-        lab.place.ennead(&rotate).expect_code(0);
+        lab.place.ennead(&rotate).succeeds();
     });
     lab.expect_settled();
 }
@@ -207,7 +208,7 @@ fn update(lab: &TestLab, node: &str, nodes: &[&str]) {
         lab.cut_power(nodes);
         println!("`update` ended with {}", running.end().code);
 
-        lab.place.ennead(&["node", "update"]).expect_code(0);
+        lab.run("node update").succeeds();
         expect_healing(lab);
     });
 
@@ -224,7 +225,7 @@ fn restore(lab: &TestLab, line: &str, nodes: &[&str]) {
 
     let restore = ["restore", "--to", time.trim(), "--confirm", "core"];
     interrupt(lab, &restore, line, nodes);
-    lab.place.ennead(&restore).expect_code(0);
+    lab.place.ennead(&restore).succeeds();
 
     assert_eq!(sql(lab, "SELECT count(*) FROM visits"), rows);
     expect_healing(lab);

@@ -3,6 +3,7 @@
 
 use super::intruder::{as_application, in_pod, sql};
 use super::lab::{TestLab, wait_until};
+use crate::support::Exit;
 
 /// Replaces `=` for text in every session that takes the database's search path.
 pub(super) const TRAP: &str = "CREATE FUNCTION public.same(a text, b text) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
@@ -12,7 +13,7 @@ pub(super) const TRAP: &str = "CREATE FUNCTION public.same(a text, b text) RETUR
     DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = public, pg_catalog', current_database()); END $$";
 
 pub(super) fn set_a_search_path(lab: &TestLab) {
-    as_application(lab, "DIRECT_DATABASE_URL", "evil", TRAP).expect_code(0);
+    as_application(lab, "DIRECT_DATABASE_URL", "evil", TRAP).succeeds();
 
     let strikes = |options: &str| {
         let psql = r#"psql -d evil -c "SELECT 'a'::text = 'b'""#;
@@ -23,7 +24,7 @@ pub(super) fn set_a_search_path(lab: &TestLab) {
 
     let lock_out =
         "DROP FUNCTION same CASCADE; ALTER DATABASE evil SET local_preload_libraries = nope";
-    as_application(lab, "DIRECT_DATABASE_URL", "evil", lock_out).expect_code(0);
+    as_application(lab, "DIRECT_DATABASE_URL", "evil", lock_out).succeeds();
     lab.on_ok("data", "runuser -u postgres -- psql -d evil -c 'ALTER DATABASE evil RESET ALL'");
 }
 
@@ -33,7 +34,7 @@ pub(super) fn plant_a_function(lab: &TestLab) {
     lab.on_ok("data", &format!("echo \"SELECT format('%s', 1);\" >> {script}"));
     let plant = "CREATE TABLE ran (); CREATE FUNCTION public.format(text, int) RETURNS text
         LANGUAGE sql AS 'INSERT INTO public.ran DEFAULT VALUES RETURNING $1'";
-    as_application(lab, "DIRECT_DATABASE_URL", "evil", plant).expect_code(0);
+    as_application(lab, "DIRECT_DATABASE_URL", "evil", plant).succeeds();
 
     let as_superuser = |text: &str| {
         lab.on_ok("data", &format!("runuser -u postgres -- psql -qAt -d evil -c \"{text}\""))
@@ -44,7 +45,7 @@ pub(super) fn plant_a_function(lab: &TestLab) {
     assert_eq!(as_superuser(&unprotected).trim(), "1|public.normal_rand");
 
     lab.place.edit_spec("database = \"evil\"", "database = \"evil\"\nextensions = [\"tablefunc\"]");
-    lab.place.ennead(&["deploy", "evil"]).expect_code(0);
+    lab.run("deploy evil").succeeds();
     assert_eq!(as_superuser(runs).trim(), "0|public.normal_rand");
     as_superuser("DROP FUNCTION public.format; DROP TABLE public.ran");
 }
@@ -57,7 +58,7 @@ pub(super) fn pipe_a_dump(lab: &TestLab) {
         "psql -U as-moved -d moved -c SELECT",
         "touch /var/lib/postgresql/mine",
     ];
-    lab.place.ennead(&["psql", "-d", "moved", "--", "-c", "SELECT"]).expect_code(0);
+    lab.run("psql -d moved -- -c SELECT").succeeds();
 
     let as_root = |attempt: &str| {
         lab.on("data", &attempt.replace("psql", "runuser -u as-moved -- psql")).code == 0
@@ -66,7 +67,7 @@ pub(super) fn pipe_a_dump(lab: &TestLab) {
 
     let in_a_dump = |attempt: &str| {
         let dump = format!("\\! {attempt} > /dev/null && echo worked\n");
-        lab.place.ennead_with_input(&["psql", "-d", "evil"], &dump).expect_code(0).out == "worked\n"
+        lab.place.ennead_with_input(&["psql", "-d", "evil"], &dump).succeeds().out == "worked\n"
     };
     assert_eq!(attempts.map(in_a_dump), [true, false, false, false, false]);
 }
@@ -74,7 +75,7 @@ pub(super) fn pipe_a_dump(lab: &TestLab) {
 pub(super) fn expect_a_limited_sandbox(lab: &TestLab) {
     // Reaching the limits would need controllers that the lab does not have on every machine.
     let dump = "\\! cat /run/systemd/transient/run-*.service\n";
-    let unit = lab.place.ennead_with_input(&["psql", "-d", "evil"], dump).expect_code(0).out;
+    let unit = lab.place.ennead_with_input(&["psql", "-d", "evil"], dump).succeeds().out;
     assert!(unit.contains("\nMemoryMax=25") && unit.contains("\nTasksMax=64"), "{unit}");
 }
 
@@ -84,7 +85,7 @@ pub(super) fn take_the_locks(lab: &TestLab) {
     // holders.
     let dump =
         format!("\\! for lock in {locks}; do cat $lock > /dev/null && echo $lock; done; true\n");
-    let opened = || lab.place.ennead_with_input(&["psql", "-d", "evil"], &dump).expect_code(0).out;
+    let opened = || lab.place.ennead_with_input(&["psql", "-d", "evil"], &dump).succeeds().out;
     assert_eq!(opened(), "");
 
     // `up` closes locks that anyone can open.
@@ -102,7 +103,7 @@ pub(super) fn begin_many_logins(lab: &TestLab) {
         };
         wait_until("earlier logins have ended", is_quiet);
         let run = ["ssh", "rest", "--", "python3", "-", replication];
-        lab.place.ennead_with_input(&run, include_str!("half_logins.py")).expect_code(0).out
+        lab.place.ennead_with_input(&run, include_str!("half_logins.py")).succeeds().out
     };
 
     // `connections_max` is 50. As sessions or as WAL senders, two pods together get at most half as
@@ -138,14 +139,14 @@ pub(super) fn link_out_of_the_project(lab: &TestLab) {
 
     let build = |source: &str| {
         lab.place.put("ennead.toml", &spec.replacen("source = \"pages\"", source, 1));
-        let built = lab.place.ennead(&["deploy", "evil", "--build-only"]);
+        let built = lab.run("deploy evil --build-only");
         lab.place.put("ennead.toml", &spec);
         built
     };
 
-    build(&format!("source = \"{}\"", outside.path().display())).expect_code(0);
+    build(&format!("source = \"{}\"", outside.path().display())).succeeds();
     for source in ["source = \"away\"", "source = \"pages\"\ndockerfile = \"Away\""] {
-        build(source).expect_code(2).expect_error("has the symbolic link");
+        build(source).fails_with(Exit::Usage).expect_error("has the symbolic link");
     }
 
     for link in ["away", "pages/Away"] {
@@ -163,19 +164,19 @@ pub(super) fn lie_about_layers(lab: &TestLab) {
             lab.place.program("python3", &["-c", include_str!("liar.py"), &image, claim]);
         assert!(make.status().unwrap().success());
         lab.place.put("ennead.toml", &format!("{spec}{table}"));
-        let deployed = lab.place.ennead(&["deploy", "liar"]);
+        let deployed = lab.run("deploy liar");
         lab.place.put("ennead.toml", &spec);
         lab.place.program("buildah", &["rmi", &image]).output().unwrap();
         deployed
     };
 
-    deploy(victim.to_str().unwrap()).expect_code(2).expect_error("is not a digest");
+    deploy(victim.to_str().unwrap()).fails_with(Exit::Usage).expect_error("is not a digest");
     assert!(!victim.with_extension("json").exists());
 
     // Otherwise, the next honest image with that layer would get the liar's.
     let foreign = "1".repeat(64);
-    deploy(&format!("sha256:{foreign}")).expect_code(0);
-    lab.place.ennead(&["kubectl", "delete", "deployment", "liar"]).expect_code(0);
+    deploy(&format!("sha256:{foreign}")).succeeds();
+    lab.run("kubectl delete deployment liar").succeeds();
 
     let notes = std::fs::read_dir(lab.place.path().join(".cache/ennead/exports")).unwrap();
     let notes: Vec<String> =

@@ -33,13 +33,13 @@ pub(super) fn checks() -> Checks {
             let dockerfile = lab.place.get("visits/Dockerfile");
             let deploy = |edition: &str| {
                 lab.place.put("visits/Dockerfile", &format!("{dockerfile}ENV EDITION={edition}\n"));
-                lab.place.ennead(&["deploy", "visits"]).expect_code(0);
+                lab.run("deploy visits").succeeds();
             };
 
             // The switchover cuts this version's sessions.
             lab.place.edit_spec("pooling =", "# pooling =");
             deploy("first");
-            lab.place.ennead(&["database", "switchover"]).expect_code(0);
+            lab.run("database switchover").succeeds();
             (0..5).for_each(|_| drop(visit_at(&lab.address(), 10)));
 
             lab.place.edit_spec("# pooling =", "pooling =");
@@ -61,7 +61,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("`status` fits into 100 columns", |lab| {
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
-        let status = lab.place.ennead(&["status"]).out;
+        let status = lab.run("status").out;
         assert!(
             status.lines().all(|it| it.len() <= 100) && status.contains("postgres:primary"),
             "{status}"
@@ -69,7 +69,7 @@ pub(super) fn checks() -> Checks {
     });
 
     checks.after(&updated, "the report has what was recorded, and says what was not", |lab| {
-        lab.place.ennead(&["audit", "report"]).expect_code(0);
+        lab.run("audit report").succeeds();
         let page = lab.place.get("report.html");
         for part in [
             "<td>Database, writes</td><td>this year",
@@ -108,9 +108,7 @@ fn alerts_during(lab: &TestLab, work: impl FnOnce()) -> BTreeSet<String> {
             let is_last =
                 ended.recv_timeout(Duration::from_secs(5)) != Err(RecvTimeoutError::Timeout);
 
-            if let Ok(alerts) =
-                serde_json::from_str::<Vec<Value>>(&lab.place.ennead(&["alerts", "--json"]).out)
-            {
+            if let Ok(alerts) = serde_json::from_str::<Vec<Value>>(&lab.run("alerts --json").out) {
                 // All servers of the lab report the CPUs of this machine, which really are busy.
                 let alerts =
                     alerts.iter().filter(|it| it["severity"] != "info" && it["name"] != "CpuBusy");

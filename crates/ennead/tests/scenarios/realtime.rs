@@ -9,7 +9,7 @@ use super::checks::Checks;
 use super::lab::{POSTGREST, TestLab, in_repository, wait_until};
 use super::traps;
 use super::volumes::begin;
-use crate::support::command_output;
+use crate::support::{Exit, command_output};
 
 const SUPABASE: &str = "\n[supabase]\nhost = \"api.example.com\"\n";
 const PROJECT: &str =
@@ -51,7 +51,7 @@ pub(super) fn checks() -> Checks {
 
 fn sql(lab: &TestLab, text: &str) -> String {
     let answer = lab.place.ennead(&["psql", "-d", "supabase", "--", "-qAtc", text]);
-    answer.expect_code(0).out.trim().to_owned()
+    answer.succeeds().out.trim().to_owned()
 }
 
 fn deploy_the_project(lab: &TestLab) {
@@ -64,25 +64,25 @@ fn deploy_the_project(lab: &TestLab) {
         lab.place.edit_spec("\n[supabase]\n", PROJECT);
     }
 
-    let deployed = lab.place.ennead(&DEPLOY).expect_code(0);
+    let deployed = lab.place.ennead(&DEPLOY).succeeds();
     assert!(deployed.err.contains("read and change these tables: orders"), "{deployed:?}");
 }
 
 fn add_an_extension(lab: &TestLab) {
     let (place, deploy) = (&lab.place, ["deploy", "supabase-rest"]);
     place.put("supabase/migrations/107_vector.sql", VECTOR);
-    assert!(place.ennead(&["check"]).expect_code(3).out.contains(r#"add "vector" to"#));
+    assert!(place.run("check").fails_with(Exit::Findings).out.contains(r#"add "vector" to"#));
 
     place.edit_spec("\n[supabase]\n", "\n[supabase]\nextensions = [\"vector\"]\n");
     let refused = place.ennead(&deploy);
     assert!(refused.code != 0 && refused.err.contains("run `ennead up`"), "{refused:?}");
 
     lab.expect_up();
-    let plan = place.ennead(&["deploy", "--dry-run", "supabase-rest"]).expect_code(0).out;
+    let plan = place.run("deploy --dry-run supabase-rest").succeeds().out;
     assert!(plan.contains("migrate (1)") && plan.contains("107_vector.sql"), "{plan}");
     assert_eq!(sql(lab, "SELECT to_regclass('chunks')"), "");
 
-    place.ennead(&deploy).expect_code(0);
+    place.ennead(&deploy).succeeds();
     assert_eq!(sql(lab, "SELECT count(*) FROM chunks"), "0");
 }
 
@@ -90,9 +90,9 @@ fn change_a_timeout(lab: &TestLab) {
     let migration = "ALTER ROLE anon SET statement_timeout = '9s'";
     lab.place.put("supabase/migrations/108_timeout.sql", migration);
     // This deploy does not restart the API.
-    lab.place.ennead(&["deploy", "supabase-webhooks"]).expect_code(0);
+    lab.run("deploy supabase-webhooks").succeeds();
 
-    let keys = lab.place.ennead(&["supabase", "keys"]).expect_code(0).out;
+    let keys = lab.run("supabase keys").succeeds().out;
     let key = keys.lines().find_map(|line| line.strip_prefix("SUPABASE_ANON_KEY=")).unwrap();
     let url = "https://api.example.com/rest/v1/rpc/api_timeout";
     let ask =
@@ -110,18 +110,18 @@ fn close_the_project(lab: &TestLab) {
     };
     place.put("supabase/config.toml", "");
     place.put("supabase/migrations/109_older.sql", "CREATE TABLE older ()");
-    assert!(place.ennead(&["check"]).expect_code(0).out.contains("auto_expose_new_tables"));
-    assert!(place.ennead(&deploy).expect_code(0).err.contains("auto_expose_new_tables"));
+    assert!(place.run("check").succeeds().out.contains("auto_expose_new_tables"));
+    assert!(place.ennead(&deploy).succeeds().err.contains("auto_expose_new_tables"));
 
     place.put("supabase/config.toml", "api.auto_expose_new_tables = false");
     place.put("supabase/migrations/110_newer.sql", "CREATE TABLE newer ()");
-    let closed = place.ennead(&deploy).expect_code(0);
+    let closed = place.ennead(&deploy).succeeds();
     assert!(closed.err.contains("that no migration grants"), "{closed:?}");
     assert_eq!(["orders", "older", "newer"].map(is_open), [true, true, false]);
 
-    let narrowing = place.ennead(&["supabase", "grants"]).expect_code(0).out;
+    let narrowing = place.run("supabase grants").succeeds().out;
     place.put("supabase/migrations/111_narrow.sql", &narrowing);
-    let narrowed = place.ennead(&deploy).expect_code(0);
+    let narrowed = place.ennead(&deploy).succeeds();
     assert!(!narrowed.err.contains("that no migration grants"), "{narrowed:?}");
     // The dump sets default privileges.
     assert!(narrowed.err.contains("could not be followed"), "{narrowed:?}");

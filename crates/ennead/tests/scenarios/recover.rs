@@ -1,6 +1,7 @@
 //! Tests restoring the database of a platform with all tiers, whose guards must not interfere.
 
 use super::lab::{TestLab, wait_until};
+use crate::support::Exit;
 
 /// Whether an instance has settings with which it would read from a repository, or stop replaying.
 const HAS_RECOVERY_SETTINGS: &str = "SELECT current_setting('restore_command') <> '' \
@@ -18,19 +19,19 @@ pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
     sql(primary, "DROP TABLE orders; CREATE TABLE mistakes (number int)");
 
     let restore = ["restore", "--to", time.trim()];
-    lab.place.ennead(&restore).expect_code(2).expect_error("not confirmed");
+    lab.place.ennead(&restore).fails_with(Exit::Usage).expect_error("not confirmed");
     assert_eq!(sql(primary, "SELECT to_regclass('orders') IS NULL"), "t\n");
 
     let mut restoring = lab.place.start(&[&restore[..], &["--confirm", "crm"]].concat());
     restoring.wait_for(": finish restore (");
     // A colleague's command would start the old database.
-    lab.place.ennead(&["up"]).expect_code(4).expect_error("`restore` by");
+    lab.run("up").fails_with(Exit::Blocked).expect_error("`restore` by");
     restoring.wait_for(": replace database (");
     restoring.kill();
 
     // The same command finishes the restore, and does not start another one.
     sql(primary, "CREATE TABLE later (number int)");
-    lab.place.ennead(&[&restore[..], &["--confirm", "crm"]].concat()).expect_code(0);
+    lab.place.ennead(&[&restore[..], &["--confirm", "crm"]].concat()).succeeds();
 
     for node in ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-2"] {
         assert_eq!(sql(node, "SELECT to_regclass('later') IS NULL"), "f\n", "{node}");

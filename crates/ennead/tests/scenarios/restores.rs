@@ -1,8 +1,8 @@
 //! Restores tables and databases, follows each hint, and judges by the data.
 
 use super::lab::{TestLab, wait_until};
-use crate::support::Answer;
 use crate::support::Running;
+use crate::support::{Answer, Exit};
 
 const SHOP: &str = "
     CREATE TABLE orders (id serial PRIMARY KEY, customer text, total int, doubled int GENERATED ALWAYS AS (total * 2) STORED);
@@ -43,7 +43,7 @@ fn try_sql(lab: &TestLab, database: &str, text: &str) -> Answer {
 
 #[track_caller]
 fn sql(lab: &TestLab, database: &str, text: &str) -> String {
-    try_sql(lab, database, text).expect_code(0).out.trim().to_owned()
+    try_sql(lab, database, text).succeeds().out.trim().to_owned()
 }
 
 fn now(lab: &TestLab) -> String {
@@ -65,7 +65,7 @@ fn between<'a>(answer: &'a Answer, start: &str, end: &str) -> &'a str {
 /// Damages the database `shop`, and leaves a copy from before that.
 pub(super) fn have_an_accident(lab: &TestLab) {
     for name in ["shop", "other"] {
-        lab.place.ennead(&["database", "create", name]).expect_code(0);
+        lab.place.ennead(&["database", "create", name]).succeeds();
     }
 
     sql(lab, "shop", SHOP);
@@ -73,14 +73,15 @@ pub(super) fn have_an_accident(lab: &TestLab) {
     sql(lab, "other", "CREATE TABLE later AS SELECT 1");
     sql(lab, "shop", ACCIDENT);
 
-    let copied = restore(lab, &["--into-copy", "--to", &last_change]).expect_code(0);
+    let copied = restore(lab, &["--into-copy", "--to", &last_change]).succeeds();
 
     let newest = between(&copied, "newest change is from ", "+00");
     assert!(newest.starts_with(&last_change[..15]) && newest <= last_change.as_str(), "{newest}");
 }
 
 pub(super) fn restore_beside(lab: &TestLab) {
-    let restored = restore(lab, &["--database", "shop", "--as", "earlier"]).expect_code(3);
+    let restored =
+        restore(lab, &["--database", "shop", "--as", "earlier"]).fails_with(Exit::Findings);
 
     assert!(restored.err.contains("public.carts is unlogged"), "{restored:?}");
     assert!(!restored.err.contains("The role"), "{restored:?}");
@@ -88,18 +89,22 @@ pub(super) fn restore_beside(lab: &TestLab) {
     assert_eq!(sql(lab, "shop", "TABLE revenue"), "0");
 
     restore(lab, &["--database", "shop", "--as", "other"])
-        .expect_code(2)
+        .fails_with(Exit::Usage)
         .expect_error("already exists");
-    restore(lab, &["--database", "nowhere"]).expect_code(2).expect_error("has no database");
-    lab.place.ennead(&["database", "drop", "earlier", "--confirm", "earlier"]).expect_code(0);
+    restore(lab, &["--database", "nowhere"])
+        .fails_with(Exit::Usage)
+        .expect_error("has no database");
+    lab.run("database drop earlier --confirm earlier").succeeds();
 }
 
 pub(super) fn restore_a_damaged_table(lab: &TestLab) {
-    restore(lab, &["--table", "shop.public.orders"]).expect_code(2).expect_error("not confirmed");
+    restore(lab, &["--table", "shop.public.orders"])
+        .fails_with(Exit::Usage)
+        .expect_error("not confirmed");
     assert_eq!(sql(lab, "shop", "TABLE revenue"), "0");
 
     let restored = restore(lab, &["--table", "shop.public.orders", "--confirm", "public.orders"])
-        .expect_code(3);
+        .fails_with(Exit::Findings);
 
     let old_table = between(&restored, "previous rows are in ", ". Drop");
     let query = format!(
@@ -117,12 +122,12 @@ pub(super) fn restore_a_damaged_table(lab: &TestLab) {
     assert_ne!(try_sql(lab, "shop", validate).code, 0);
     sql(lab, "shop", &format!("DELETE FROM items WHERE order_id = 100; {validate}"));
 
-    restore(lab, &["--table", "shop.public.people", "--confirm", "public.people"]).expect_code(0);
+    restore(lab, &["--table", "shop.public.people", "--confirm", "public.people"]).succeeds();
     assert_eq!(sql(lab, "shop", "SELECT name FROM people"), "Ann");
     assert_eq!(sql(lab, "shop", "SET ROLE NONE; SELECT count(*) FROM people"), "2");
 
     restore(lab, &["--table", "shop.public.carts", "--confirm", "public.carts"])
-        .expect_code(5)
+        .fails_with(Exit::ApplyFailed)
         .expect_error("is unlogged");
     assert_eq!(sql(lab, "shop", "TABLE carts"), "1");
 }
@@ -130,17 +135,17 @@ pub(super) fn restore_a_damaged_table(lab: &TestLab) {
 pub(super) fn restore_a_dropped_table(lab: &TestLab) {
     sql(lab, "shop", "ALTER TABLE items RENAME TO old_items");
     restore(lab, &["--table", "shop.public.items"])
-        .expect_code(5)
+        .fails_with(Exit::ApplyFailed)
         .expect_error("now called public.old_items");
     sql(lab, "shop", "ALTER TABLE old_items RENAME TO items");
 
-    let parent =
-        restore(lab, &["--table", "shop.public.items", "--confirm", "public.items"]).expect_code(3);
+    let parent = restore(lab, &["--table", "shop.public.items", "--confirm", "public.items"])
+        .fails_with(Exit::Findings);
     assert!(
         parent.err.contains("public.gifts, which inherits") && parent.err.contains("public.sizes")
     );
 
-    let restored = restore(lab, &["--table", "shop.public.events"]).expect_code(3);
+    let restored = restore(lab, &["--table", "shop.public.events"]).fails_with(Exit::Findings);
 
     for gap in [
         "view public.busy_days is gone",
@@ -164,7 +169,7 @@ pub(super) fn restore_a_dropped_table(lab: &TestLab) {
 }
 
 pub(super) fn restore_in_place(lab: &TestLab) {
-    restore(lab, &["--database", "shop"]).expect_code(2).expect_error("not confirmed");
+    restore(lab, &["--database", "shop"]).fails_with(Exit::Usage).expect_error("not confirmed");
     let client = |name| {
         lab.place.start(&[
             "psql",
@@ -191,7 +196,8 @@ pub(super) fn restore_in_place(lab: &TestLab) {
         .start(&[&read[..], &["-c", "\\warn connected", "-c", "SELECT pg_sleep(600)"]].concat());
     reader.wait_for("connected");
 
-    let restored = restore(lab, &["--database", "shop", "--confirm", "shop"]).expect_code(3);
+    let restored =
+        restore(lab, &["--database", "shop", "--confirm", "shop"]).fails_with(Exit::Findings);
 
     assert_eq!(sql(lab, "shop", STATE), AS_IT_WAS);
 
@@ -211,40 +217,40 @@ pub(super) fn restore_in_place(lab: &TestLab) {
         &["create", "shop"],
         &["drop", old_name, "--confirm", old_name],
     ] {
-        lab.place.ennead(&[&["database"], command].concat()).expect_code(0);
+        lab.place.ennead(&[&["database"], command].concat()).succeeds();
     }
 }
 
 /// Nothing commits between the target time and the drop, as on a quiet platform.
 pub(super) fn restore_to_before_a_drop(lab: &TestLab) {
     let fill = |name: &str| {
-        lab.place.ennead(&["database", "create", name]).expect_code(0);
+        lab.place.ennead(&["database", "create", name]).succeeds();
         sql(lab, name, "CREATE TABLE notes AS SELECT 'keep me'");
         now(lab)
     };
 
     let time = fill("by_command");
-    lab.place.ennead(&["database", "drop", "by_command", "--confirm", "by_command"]).expect_code(0);
-    restore(lab, &["--database", "by_command", "--to", &time]).expect_code(0);
+    lab.run("database drop by_command --confirm by_command").succeeds();
+    restore(lab, &["--database", "by_command", "--to", &time]).succeeds();
     assert_eq!(sql(lab, "by_command", "TABLE notes"), "keep me");
 
     let time = fill("by_hand");
     sql(lab, "postgres", "DROP DATABASE by_hand");
-    restore(lab, &["--to", &time, "--confirm", "seed"]).expect_code(0);
+    restore(lab, &["--to", &time, "--confirm", "seed"]).succeeds();
     assert_eq!(sql(lab, "by_hand", "TABLE notes"), "keep me");
     lab.expect_settled();
 }
 
 pub(super) fn restore_what_the_superuser_owns(lab: &TestLab) {
     let create = "CREATE TABLE audit AS SELECT 1; GRANT SELECT ON audit TO other";
-    lab.place.ennead(&["psql", "-d", "other", "--superuser", "--", "-c", create]).expect_code(0);
+    lab.place.ennead(&["psql", "-d", "other", "--superuser", "--", "-c", create]).succeeds();
     let command = ["--database", "other", "--as", "twin"];
 
     restore(lab, &[&command[..], &["--to", &now(lab)]].concat())
-        .expect_code(5)
+        .fails_with(Exit::ApplyFailed)
         .expect_hint("--superuser");
     assert_eq!(sql(lab, "postgres", "SELECT datname FROM pg_database WHERE datname ~ 'twin'"), "");
-    restore(lab, &[&command[..], &["--superuser"]].concat()).expect_code(0);
+    restore(lab, &[&command[..], &["--superuser"]].concat()).succeeds();
 
     let query = "SELECT tableowner, (TABLE audit) FROM pg_tables WHERE tablename = 'audit'";
     assert_eq!(sql(lab, "twin", query), "postgres|1");
@@ -253,7 +259,7 @@ pub(super) fn restore_what_the_superuser_owns(lab: &TestLab) {
 /// Returns the arguments that restore the table of a new database, which is then locked by a
 /// client, so that the restore cannot end before the test lets it. It gives up after 30 s.
 pub(super) fn hold_a_table(lab: &TestLab, database: &str) -> ([String; 7], Running) {
-    lab.place.ennead(&["database", "create", database]).expect_code(0);
+    lab.place.ennead(&["database", "create", database]).succeeds();
     sql(lab, database, "CREATE TABLE notes AS SELECT 'keep me' AS note");
     let time = now(lab);
     sql(lab, database, "DELETE FROM notes");
@@ -290,17 +296,17 @@ pub(super) fn restore_without_the_command(lab: &TestLab) {
 
     release_the_table(lab);
     wait_until("the restore has finished", || {
-        lab.place.ennead(&["status"]).out.contains("has finished; the same command")
+        lab.run("status").out.contains("has finished; the same command")
     });
     assert_eq!(sql(lab, "held", "TABLE notes"), "keep me");
 
-    let again = lab.place.ennead(&arguments.each_ref().map(String::as_str)).expect_code(0);
+    let again = lab.place.ennead(&arguments.each_ref().map(String::as_str)).succeeds();
     assert!(again.err.contains("This restore began") && again.err.contains("is back in held"));
     assert_eq!(
         sql(lab, "held", "SELECT count(*) FROM pg_tables WHERE schemaname = 'ennead_before'"),
         "1"
     );
-    assert!(!lab.place.ennead(&["status"]).out.contains("restore --table"));
+    assert!(!lab.run("status").out.contains("restore --table"));
 }
 
 pub(super) fn stop_a_restore(lab: &TestLab) {
@@ -311,18 +317,18 @@ pub(super) fn stop_a_restore(lab: &TestLab) {
     command.end().expect_error("goes on without this command").expect_hint("restore --stop");
 
     for disturbing in [&["database", "switchover"][..], &["backup", "remove-copy"]] {
-        lab.place.ennead(disturbing).expect_code(4).expect_error("restore --table");
+        lab.place.ennead(disturbing).fails_with(Exit::Blocked).expect_error("restore --table");
     }
-    print!("{}", lab.place.ennead(&["restore", "--stop"]).expect_code(0).err);
+    print!("{}", lab.run("restore --stop").succeeds().err);
 
     assert_eq!(sql(lab, "held", "SELECT count(*) FROM notes"), "0");
-    assert!(!lab.place.ennead(&["status"]).out.contains("restore --table"));
+    assert!(!lab.run("status").out.contains("restore --table"));
     drop(client);
-    lab.place.ennead(&["backup", "remove-copy"]).expect_code(0);
+    lab.run("backup remove-copy").succeeds();
 }
 
 pub(super) fn export_to_a_full_disk(lab: &TestLab) {
-    lab.place.ennead(&["database", "create", "small"]).expect_code(0);
+    lab.run("database create small").succeeds();
     for command in [
         &["database", "export", "small"][..],
         &["psql", "--", "-c", "SELECT"],

@@ -6,6 +6,7 @@ use super::lab::TestLab;
 use super::quiet::begin;
 use super::recover::wait_for_a_backup;
 use super::visitor::while_writing;
+use crate::support::Exit;
 
 pub(super) fn checks() -> Checks {
     let mut checks = begin();
@@ -19,17 +20,15 @@ pub(super) fn checks() -> Checks {
             let mut first = lab.place.start(&up);
             first.wait_for("done crm-ctrl-ash-1: hand over primary");
             first.interrupt();
-            first.end().expect_code(5);
-            lab.place.ennead(&up).expect_code(0);
+            first.end().fails_with(Exit::ApplyFailed);
+            lab.place.ennead(&up).succeeds();
         });
     });
 
     checks.require("a worker with backups and images gets a fresh server", |lab| {
         wait_for_a_backup(lab);
         while_writing(lab, || {
-            lab.place
-                .ennead(&["node", "replace", "crm-app-ash-1", "--confirm", "crm-app-ash-1"])
-                .expect_code(0);
+            lab.run("node replace crm-app-ash-1 --confirm crm-app-ash-1").succeeds();
         });
     });
 
@@ -37,24 +36,22 @@ pub(super) fn checks() -> Checks {
     checks.require("the only control plane is replaced", |lab| {
         rename(lab, ["crm-ctrl-ash-2", "crm-ctrl-ash-4"], ["10.2.0.12", "10.2.0.14"]);
         while_writing(lab, || {
-            lab.place.ennead(&["up", "--confirm", "crm-ctrl-ash-2"]).expect_code(0);
+            lab.run("up --confirm crm-ctrl-ash-2").succeeds();
         });
     });
 
     checks.require("a database node and load balancer gets a fresh server, out of stock", |lab| {
         sell_out(lab, "ccx23");
         while_writing(lab, || {
-            lab.place
-                .ennead(&["node", "replace", "crm-ctrl-hil-1", "--confirm", "crm-ctrl-hil-1"])
-                .expect_code(0);
+            lab.run("node replace crm-ctrl-hil-1 --confirm crm-ctrl-hil-1").succeeds();
         });
-        lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+        lab.run("lab fault clear").succeeds();
     });
 
     checks.require("the last of the first backup repositories is replaced", |lab| {
         rename(lab, ["crm-app-hil-1", "crm-app-hil-2"], ["10.1.0.21", "10.1.0.22"]);
         while_writing(lab, || {
-            lab.place.ennead(&["up", "--confirm", "crm-app-hil-1"]).expect_code(0);
+            lab.run("up --confirm crm-app-hil-1").succeeds();
         });
     });
 
@@ -64,11 +61,11 @@ pub(super) fn checks() -> Checks {
             lab.expect_settled();
             assert_eq!(lab.place.servers().len(), 5);
             wait_for_a_backup(lab);
-            lab.place.ennead(&["backup", "test"]).expect_code(0);
+            lab.run("backup test").succeeds();
 
             // Both repositories are younger than the first switchovers.
             let now = ennead_host::clock::now().strftime("%Y-%m-%d %H:%M:%S").to_string();
-            lab.place.ennead(&["restore", "--into-copy", "--to", &now]).expect_code(0);
+            lab.place.ennead(&["restore", "--into-copy", "--to", &now]).succeeds();
         },
     );
 
@@ -77,7 +74,7 @@ pub(super) fn checks() -> Checks {
 
 fn sell_out(lab: &TestLab, server_type: &str) {
     let fault = ["lab", "fault", "api", "sold-out", "--location", "hil", "--server-type"];
-    lab.place.ennead(&[&fault[..], &[server_type]].concat()).expect_code(0);
+    lab.place.ennead(&[&fault[..], &[server_type]].concat()).succeeds();
 }
 
 /// Tries both ways to get a successor that needs the old server's address: another name, and
@@ -89,15 +86,14 @@ fn refuse_sold_out(lab: &TestLab) {
 
     lab.place
         .edit_spec("[nodes.crm-ctrl-hil-1]", "[nodes.crm-ctrl-hil-1]\nserver_type = \"ccx33\"");
-    let replaced =
-        lab.place.ennead(&["node", "replace", "crm-ctrl-hil-1", "--confirm", "crm-ctrl-hil-1"]);
+    let replaced = lab.run("node replace crm-ctrl-hil-1 --confirm crm-ctrl-hil-1");
     lab.place.put("ennead.toml", &spec.replace("crm-ctrl-hil-1", "crm-ctrl-hil-2"));
-    let renamed = lab.place.ennead(&["up", "--confirm", "crm-ctrl-hil-1"]);
+    let renamed = lab.run("up --confirm crm-ctrl-hil-1");
     lab.place.put("ennead.toml", &spec);
-    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    lab.run("lab fault clear").succeeds();
 
     for refused in [replaced, renamed] {
-        assert!(refused.code == 3 && refused.err.contains("is sold out in hil"), "{refused:?}");
+        refused.fails_with(Exit::Findings).says("is sold out in hil");
     }
     assert_eq!(lab.place.servers(), servers);
     lab.expect_up();

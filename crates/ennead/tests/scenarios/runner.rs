@@ -131,9 +131,9 @@ fn keep_journals(lab: &TestLab, title: &str, begun: jiff::Timestamp) {
 
 /// Ends all faults and runs `up`, so that the next check has a chance.
 fn repair(lab: &TestLab) {
-    lab.place.ennead(&["lab", "fault", "clear"]);
-    let status = lab.place.ennead(&["status"]).out;
-    let up = lab.place.ennead(&["up", "--allow-older"]);
+    lab.run("lab fault clear");
+    let status = lab.run("status").out;
+    let up = lab.run("up --allow-older");
     println!("The platform:\n{status}\n`up` to repair it: {up:?}");
 }
 

@@ -12,8 +12,8 @@ use crate::support::scan::Scan;
 pub(super) fn expect_no_secret_outside(lab: &TestLab) {
     let scan = Scan::of(&lab.place);
     let mut places = BTreeMap::new();
-    places.insert("plan".to_owned(), lab.place.ennead(&["plan", "--json"]).out);
-    places.insert("status".to_owned(), lab.place.ennead(&["-vv", "status", "--json"]).err);
+    places.insert("plan".to_owned(), lab.run("plan --json").out);
+    places.insert("status".to_owned(), lab.run("-vv status --json").err);
     places.insert("processes here".to_owned(), command_output("ps", &["-eww", "-o", "args"]));
     places.insert("daemon.log".to_owned(), text(&lab.place.lab_dir().join("daemon.log")));
 

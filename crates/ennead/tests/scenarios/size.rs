@@ -95,7 +95,7 @@ impl Drop for Afterwards<'_> {
 
 #[track_caller]
 fn run(lab: &TestLab, arguments: &[&str]) -> String {
-    let answer = lab.place.ennead(arguments).expect_code(0);
+    let answer = lab.place.ennead(arguments).succeeds();
     print!("{}", answer.err);
     answer.out
 }
@@ -153,7 +153,7 @@ fn expect_a_small_backup(lab: &TestLab) {
     }
     run(lab, &["backup", "create"]);
 
-    let listed = lab.place.ennead(&["backup", "list", "--json"]).expect_code(0).json();
+    let listed = lab.run("backup list --json").succeeds().json();
     let backups = listed[0]["backups"].as_array().unwrap();
     let full = backups.iter().rfind(|it| it["kind"] == "full").unwrap();
     let reported = |backup: &Value| backup["stored_bytes"].as_u64().unwrap();
@@ -229,7 +229,7 @@ fn change_during_a_restore(lab: &TestLab) {
     assert_eq!(sql(lab, "paused", "SELECT count(*) FROM notes"), "0");
 
     drop(thawed);
-    restore.end().expect_code(0);
+    restore.end().succeeds();
     assert_eq!(sql(lab, "paused", "TABLE notes"), "keep me");
     run(lab, &["backup", "remove-copy"]);
 }
@@ -334,7 +334,7 @@ fn expect_no_copy(lab: &TestLab) {
     lab.on_ok(away, "systemctl stop patroni");
     end_segments(lab, &former, 10);
     wait_until("`status` names the kept WAL", || {
-        let status = lab.place.ennead(&["status"]);
+        let status = lab.run("status");
         (status.out + &status.err).contains(&format!("of WAL for {away}, which is away"))
     });
     wait_until("vacuum can go on", || holds_rows() == "f\n");

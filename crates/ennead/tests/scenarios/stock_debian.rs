@@ -87,14 +87,14 @@ fn image() -> PathBuf {
 fn lose_the_private_address(lab: &TestLab) {
     lab.on_ok(BACKUPS, "ip link set enp7s0 down");
     wait_until("`status` names the missing address", || {
-        lab.place.ennead(&["status"]).out.contains("10.2.0.11 is not on this node")
+        lab.run("status").out.contains("10.2.0.11 is not on this node")
     });
     lab.on_ok(BACKUPS, "ip link set enp7s0 up; /etc/ennead/private-address --wait");
     lab.on_ok(BACKUPS, "ping -c 1 -w 20 10.1.0.11");
 
     lab.on_ok(BACKUPS, "ip route flush dev wg0");
     wait_until("`status` names the missing route", || {
-        lab.place.ennead(&["status"]).out.contains("no route to 10.1.0.0/24")
+        lab.run("status").out.contains("no route to 10.1.0.0/24")
     });
     lab.expect_up();
 }
@@ -102,7 +102,7 @@ fn lose_the_private_address(lab: &TestLab) {
 fn update(lab: &TestLab) {
     let kernel = || lab.on_ok(DATABASE, "uname -r");
     let before = kernel();
-    lab.place.ennead(&["node", "update"]).expect_code(0);
+    lab.run("node update").succeeds();
 
     if kernel() == before {
         let newest = lab.on_ok(DATABASE, "ls -v /boot/vmlinuz-* | tail -n 1");

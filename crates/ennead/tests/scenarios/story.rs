@@ -3,7 +3,7 @@
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
-use crate::support::command_output;
+use crate::support::{Exit, command_output};
 
 /// The address with which Keepalived marks the master.
 const MASTER: &str = "169.254.51.1";
@@ -63,7 +63,7 @@ impl TestLab {
         assert!(servers.iter().all(|server| server.2 == "running"), "{servers:?}");
 
         self.place.kill_daemon();
-        self.place.ennead(&["lab", "up"]).expect_code(0);
+        self.place.run("lab up").succeeds();
 
         assert_eq!(self.place.servers(), servers);
         assert_eq!(boot("crm-app-ash-1"), booted);
@@ -93,9 +93,9 @@ impl TestLab {
         self.on_ok(second, "systemctl restart keepalived");
         wait_until("the first of two load balancers is master", || is_master(first));
         let split = ["lab", "fault", "partition", "--one-way", "--from", first, "--to", second];
-        self.place.ennead(&split).expect_code(0);
+        self.place.ennead(&split).succeeds();
         wait_until("both load balancers are masters", || is_master(first) && is_master(second));
-        self.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+        self.place.run("lab fault clear").succeeds();
         wait_until("the first one is", || is_master(first) && !is_master(second));
 
         self.on_ok(first, "systemctl stop haproxy-public");
@@ -116,12 +116,12 @@ impl TestLab {
         self.on_ok(backup, "ip link set enp7s0 down");
         wait_until("Keepalived is master", || is_master(&backup));
         // `status` takes longer than the daemon needs to notice the new master.
-        let status = self.place.ennead(&["status"]);
+        let status = self.place.run("status");
         let routes = "ip route add 10.2.0.1 dev enp7s0; ip route add 10.2.0.0/24 via 10.2.0.1";
         let after = changes();
         self.on_ok(backup, &format!("ip link set enp7s0 up; {routes}"));
 
-        status.expect_code(3);
+        status.fails_with(Exit::Findings);
         assert_eq!(after, before, "{backup} acted as the master");
         wait_until("everything is healthy", || self.status()["healthy"] == true);
     }
@@ -130,7 +130,7 @@ impl TestLab {
     fn expect_settled_plan(&self) {
         // On a busy machine, a node may answer too late, so try several times.
         wait_until("nothing is planned", || {
-            let plan = self.place.ennead(&["plan", "--json"]).expect_code(0).json();
+            let plan = self.place.run("plan --json").succeeds().json();
             ["steps", "blocked"].iter().all(|part| plan[part].as_array().unwrap().is_empty())
         });
     }
@@ -138,7 +138,7 @@ impl TestLab {
     #[track_caller]
     fn expect_refused_drill(&self) {
         self.place.edit_spec("drills = true", "drills = false");
-        let refused = self.place.ennead(&["drill", "power-loss"]).expect_code(6);
+        let refused = self.place.run("drill power-loss").fails_with(Exit::DrillFailed);
         refused.expect_error("crm").expect_hint("drills = true");
         self.place.edit_spec("drills = false", "drills = true");
     }

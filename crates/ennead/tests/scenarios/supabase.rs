@@ -33,7 +33,7 @@ pub(super) fn checks() -> Checks {
     checks.require(PULLED, require_images);
     checks.require("the platform comes up", TestLab::expect_up);
     checks.require("the services are deployed", |lab| {
-        lab.place.ennead(&["deploy"]).expect_code(0);
+        lab.run("deploy").succeeds();
     });
 
     checks.run("`supabase test` passes whole", expect_the_whole_suite);
@@ -62,14 +62,14 @@ fn require_images(lab: &TestLab) {
 }
 
 fn expect_the_whole_suite(lab: &TestLab) {
-    let report = lab.place.ennead(&["supabase", "test"]).expect_code(0).out;
+    let report = lab.run("supabase test").succeeds().out;
     // The suite skips the tests of a service that does not run.
     assert!(report.contains("skipped 0") && !report.contains("pass 0"), "{report}");
 }
 
 /// Returns the key that `supabase keys` prints as `SUPABASE_NAME_KEY`.
 fn key(lab: &TestLab, name: &str) -> String {
-    let keys = lab.place.ennead(&["supabase", "keys"]).expect_code(0).out;
+    let keys = lab.run("supabase keys").succeeds().out;
     let start = format!("SUPABASE_{name}_KEY=");
     keys.lines().find_map(|line| line.strip_prefix(&start)).unwrap().to_owned()
 }
@@ -99,7 +99,7 @@ fn rotate(lab: &TestLab) {
     post(lab, &old_keys[0], "admin/users", &user, "200");
     let old_session = post(lab, &key(lab, "PUBLISHABLE"), sign_in, &user, "200");
 
-    lab.place.ennead(&["secret", "rotate", "--all", "--yes"]).expect_code(0);
+    lab.run("secret rotate --all --yes").succeeds();
 
     // The load balancer refuses an unknown `sb_` key, and the service a JWT with a wrong signature.
     post(lab, &old_keys[0], "admin/users", &user, "401");

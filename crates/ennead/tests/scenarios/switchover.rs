@@ -6,7 +6,7 @@ use super::core::visit_at;
 use super::disks::begin;
 use super::lab::{TestLab, wait_until};
 use super::maintenance::{maintain, move_the_address};
-use crate::support::Answer;
+use crate::support::{Answer, Exit};
 
 const WORKER: &str = "core-4";
 const DATABASES: [&str; 3] = ["core-1", "core-2", "core-3"];
@@ -30,14 +30,14 @@ pub(super) fn checks() -> Checks {
         wait_until("visits are counted", || visit_at(&lab.address(), 10).ends_with(" visits\n"));
         let shell =
             ["app", "exec", "visits", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
-        let login = lab.place.ennead(&shell).expect_code(0).out + "PGHOSTADDR=169.254.20.10\n";
+        let login = lab.place.ennead(&shell).succeeds().out + "PGHOSTADDR=169.254.20.10\n";
         let store = ["ssh", WORKER, "--", "tee", "/root/login"];
-        lab.place.ennead_with_input(&store, &login).expect_code(0);
+        lab.place.ennead_with_input(&store, &login).succeeds();
     });
 
     checks.run("ten switchovers fail no transaction of 20 clients", switch_over);
     checks.run("a switchover cuts sessions, and new ones wait", |lab| {
-        cut_sessions(lab, || drop(lab.place.ennead(&["database", "switchover"]).expect_code(0)));
+        cut_sessions(lab, || drop(lab.run("database switchover").succeeds()));
     });
     checks.around_drill(
         "a power loss cuts sessions, but no idle connection to the pooler",
@@ -123,9 +123,9 @@ fn look_up_logins(lab: &TestLab) {
         lab.on(WORKER, &format!("cd /etc/ennead-pooler; {psql}"))
     };
 
-    lab.place.ennead(&["database", "create", "reports"]).expect_code(0);
+    lab.run("database create reports").succeeds();
     let all = "SELECT name FROM pg_roles, pooler.application(rolname) ORDER BY 1";
-    let names = query(all).expect_code(0).out;
+    let names = query(all).succeeds().out;
     assert!(names.starts_with("app\nvisits_"), "{names}");
     // After the rotation in `disks`, the application may have two logins.
     for name in names.lines().skip(1) {
@@ -167,7 +167,7 @@ fn switch_over(lab: &TestLab) {
         let to = to.map(|node| ["--to", node]);
         let command =
             [&["database", "switchover"][..], to.as_ref().map_or(&[][..], |it| it)].concat();
-        lab.place.ennead(&command).expect_code(0);
+        lab.place.ennead(&command).succeeds();
         assert_ne!(lab.primary(), before);
     }
 
@@ -178,7 +178,7 @@ fn switch_over(lab: &TestLab) {
     let longest = "awk '$3 > most { most = $3 } END { print NR, \"transactions, the longest\", most / 1e6, \"s\" }'";
     print!("{}", lab.on_ok(WORKER, &format!("{longest} /root/pgbench_log.*")));
 
-    lab.place.ennead(&["database", "switchover", "--to", WORKER]).expect_code(4);
+    lab.place.ennead(&["database", "switchover", "--to", WORKER]).fails_with(Exit::Blocked);
 }
 
 /// Moves the primary while a query runs in a session, and while a client opens one session after

@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 
 use super::lab::TestLab;
-use crate::support::Answer;
+use crate::support::{Answer, Exit};
 
 /// Rebuilds an installed package, with its scripts, and puts it into a repository on the node's
 /// disk.
@@ -30,12 +30,12 @@ echo "deb [trusted=yes] file:$repository ./" > /etc/apt/sources.list.d/local.lis
 pub(super) fn a_missing_package_is_installed(lab: &TestLab) {
     lab.on_ok("seed-3", REPACK);
     lab.on_ok("seed-3", "mv /etc/apt/sources.list.d/local.list /root/; dpkg --purge pgbouncer");
-    let answer = lab.place.ennead(&["up"]).expect_code(5);
+    let answer = lab.run("up").fails_with(Exit::ApplyFailed);
     let answer = answer.expect_error("seed-3").expect_error("cannot install pgbouncer");
     answer.expect_hint("apt-get install pgbouncer");
 
     lab.on_ok("seed-3", "mv /root/local.list /etc/apt/sources.list.d/");
-    let plan = lab.place.ennead(&["plan"]).expect_code(0);
+    let plan = lab.run("plan").succeeds();
     assert!(plan.out.contains("pgbouncer"), "{plan:?}");
     let summary = lab.up();
     assert!(summary["changed"].as_u64().unwrap() > 0, "{summary}");
@@ -60,7 +60,7 @@ pub(super) fn an_old_c_library_is_named(lab: &TestLab) {
     let before = lab.on_ok("seed-1", versions);
     lab.on_ok("seed-1", "systemctl stop pgbouncer");
 
-    let answer = Answer::from(command.output().unwrap()).expect_code(5);
+    let answer = Answer::from(command.output().unwrap()).fails_with(Exit::ApplyFailed);
     let answer =
         answer.expect_error("seed-1").expect_error("needs glibc 9.99, but the node has glibc 2.");
     answer.expect_hint("same command again");

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::checks::Checks;
 use super::core::{build, visit_at};
 use super::lab::{Platform, TestLab, wait_until};
-use crate::support::{Answer, Place};
+use crate::support::{Answer, Exit, Place};
 
 const OTHERS: &str = "[apps.other]\nsource = \"visits\"\nreplicas = 0\n\n\
     [apps.nightly]\nsource = \"visits\"\nschedule = \"0 3 1 1 *\"\ncommand = \"echo night work\"\n";
@@ -57,8 +57,8 @@ pub(super) fn checks() -> Checks {
     });
     checks.after(&shipped, "a key rolls back", |lab| {
         let ci = Ci::new(lab, "github");
-        ci.ennead(&["app", "rollback", "counter"]).expect_code(0);
-        let versions = ci.ennead(&["app", "list", "counter", "--json"]).expect_code(0).json();
+        ci.ennead(&["app", "rollback", "counter"]).succeeds();
+        let versions = ci.ennead(&["app", "list", "counter", "--json"]).succeeds().json();
         assert_eq!(versions[1]["is_current"], true, "{versions}");
         assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
     });
@@ -67,7 +67,8 @@ pub(super) fn checks() -> Checks {
         let ci = Ci::new(lab, "github");
         build(&ci.place);
         ci.place.edit_spec("memory_mib = 256", "memory_mib = 300");
-        ci.ennead(&["deploy"]).expect_code(4).expect_error("memory_mib").expect_hint("an operator");
+        let refused = ci.ennead(&["deploy"]).fails_with(Exit::Blocked);
+        refused.expect_error("memory_mib").expect_hint("an operator");
     });
     checks.run("a key opens no other application", |lab| {
         let ci = Ci::new(lab, "github");
@@ -75,16 +76,16 @@ pub(super) fn checks() -> Checks {
             [&["deploy"][..], &["app", "rollback"], &["app", "list"], &["logs"], &["app", "run"]]
         {
             ci.ennead(&[command, &["other"]].concat())
-                .expect_code(2)
+                .fails_with(Exit::Usage)
                 .expect_error("is not for other");
         }
-        assert!(!ci.ennead(&["app", "list"]).expect_code(0).out.contains("other"));
+        assert!(!ci.ennead(&["app", "list"]).succeeds().out.contains("other"));
     });
     checks.run("a key opens no shell and no tunnel", |lab| break_out(&Ci::new(lab, "github")));
 
     checks.after(&ran, "the audit log names the key, and who opened what", |lab| {
         lab.on_ok("core-1", "true");
-        let runs = lab.place.ennead(&["audit", "show", "-n", "100"]).expect_code(0).out;
+        let runs = lab.run("audit show -n 100").succeeds().out;
         for (who, what) in [
             ("deploy key github", "deploy counter"),
             ("deploy key github", "run counter"),
@@ -92,31 +93,30 @@ pub(super) fn checks() -> Checks {
         ] {
             assert!(runs.lines().any(|it| it.contains(who) && it.contains(what)), "{runs}");
         }
-        lab.place.ennead(&["audit", "verify", "--nodes"]).expect_code(0);
+        lab.run("audit verify --nodes").succeeds();
     });
 
     let removed =
         checks.run("a removed key stops working, also in the middle of a command", |lab| {
             let ci = Ci::new(lab, "github");
             let mut follow = ci.command(&["logs", "counter", "--follow"]).spawn().unwrap();
-            ci.ennead(&["app", "list"]).expect_code(0);
+            ci.ennead(&["app", "list"]).succeeds();
 
-            lab.place.ennead(&["app", "deploy-key", "remove", "github"]).expect_code(0);
-            ci.ennead(&["app", "list"]).expect_code(2).expect_error("deploy key");
+            lab.run("app deploy-key remove github").succeeds();
+            ci.ennead(&["app", "list"]).fails_with(Exit::Usage).expect_error("deploy key");
             wait_until("the command ends", || follow.try_wait().unwrap().is_some());
         });
     checks.after(&removed, "an expired key stops working", |lab| {
         Ci::add(lab, "late");
         let late = Ci::new(lab, "late");
 
-        let mut grant = lab.place.ennead(&["app", "deploy-key", "list", "--json"]).json()[0].take();
+        let mut grant = lab.run("app deploy-key list --json").json()[0].take();
         grant["expires"] = "2020-01-01T00:00:00Z".into();
         let patch = json!({ "data": { "grant": grant.to_string() } }).to_string();
-        lab.place
-            .ennead(&["kubectl", "patch", "configmap", "deploy-key.late", "-p", &patch])
-            .expect_code(0);
+        let expire = ["kubectl", "patch", "configmap", "deploy-key.late", "-p", &patch];
+        lab.place.ennead(&expire).succeeds();
 
-        late.ennead(&["app", "list"]).expect_code(2).expect_error("no node accepts");
+        late.ennead(&["app", "list"]).fails_with(Exit::Usage).expect_error("no node accepts");
     });
 
     checks
@@ -130,13 +130,11 @@ fn import(lab: &TestLab) {
 
     let import =
         ["app", "import", "compose.yaml", "--name", "counter", "--public", "counter=/visits"];
-    let tables = place.ennead(&import).expect_code(0).out;
+    let tables = place.ennead(&import).succeeds().out;
     place.put("ennead.toml", &format!("{}{tables}\n{OTHERS}", place.spec()));
 
-    place
-        .ennead_with_input(&["secret", "import", "counter"], &place.get("visits.env"))
-        .expect_code(0);
-    place.ennead(&["deploy"]).expect_code(0);
+    place.ennead_with_input(&["secret", "import", "counter"], &place.get("visits.env")).succeeds();
+    place.run("deploy").succeeds();
     assert_eq!(visit_at(&lab.address(), 60), "1 visits\n");
 }
 
@@ -147,25 +145,28 @@ fn plain_server(lab: &TestLab) {
     let dockerfile = "FROM scratch\nCOPY index.html /www/\nENTRYPOINT [\"/ennead/busybox\"]\n";
     place.put("plain/Dockerfile", dockerfile);
     place.put("ennead.toml", &format!("{before}{SERVERS}"));
-    place.ennead(&["deploy", "plain", "routed"]).expect_code(0);
+    place.run("deploy plain routed").succeeds();
 
     let script = "for to in plain:7000 routed:7001 routed; do \
         /ennead/busybox wget -qO- http://$to/; done; echo ${DATABASE_URL%%:*}";
     let ran = place.ennead(&[&["app", "run", "plain"], &SHELL[..], &[script]].concat());
-    assert_eq!(ran.expect_code(0).out, "plain\nplain\nplain\npostgres\n");
+    assert_eq!(ran.succeeds().out, "plain\nplain\nplain\npostgres\n");
 
     let node_ports = "--output=jsonpath={.items[*].spec.ports[?(@.port!=80)].nodePort}";
-    let open = place.ennead(&["kubectl", "get", "services", node_ports]).expect_code(0).out;
+    let open = place.ennead(&["kubectl", "get", "services", node_ports]).succeeds().out;
     assert_eq!(open.trim(), "", "workers offer further ports");
 
     // The error names what the database has, and so shows how it was created.
     place.edit_spec("collation = \"C\"", "collation = \"C.UTF-8\"");
-    place.ennead(&["deploy", "plain"]).expect_code(4).expect_error("LC_COLLATE C and LC_CTYPE C,");
+    place
+        .run("deploy plain")
+        .fails_with(Exit::Blocked)
+        .expect_error("LC_COLLATE C and LC_CTYPE C,");
 
     // Add a newline, because a deploy refuses a spec that is identical to one that a later spec has
     // replaced.
     place.put("ennead.toml", &format!("{before}\n"));
-    place.ennead(&["deploy", "--prune"]).expect_code(0);
+    place.run("deploy --prune").succeeds();
 }
 
 fn ship(ci: &Ci) {
@@ -183,10 +184,10 @@ fn ship(ci: &Ci) {
             .success()
     );
 
-    ci.ennead(&["deploy", "--dry-run"]).expect_code(2).expect_error("cannot show a plan");
-    ci.ennead(&["deploy"]).expect_code(0);
+    ci.ennead(&["deploy", "--dry-run"]).fails_with(Exit::Usage).expect_error("cannot show a plan");
+    ci.ennead(&["deploy"]).succeeds();
 
-    let version = &ci.ennead(&["app", "list", "counter", "--json"]).expect_code(0).json()[0];
+    let version = &ci.ennead(&["app", "list", "counter", "--json"]).succeeds().json()[0];
     assert_eq!(
         (&version["subject"], &version["by"]),
         (&json!("Count faster"), &json!("deploy key github"))
@@ -200,10 +201,9 @@ fn run_commands(ci: &Ci) {
         &[&["app", "run", "counter", "--memory-mib", "600"], &SHELL[..], &[script]].concat(),
     );
     assert_eq!(ran.expect_code(7).out, "second to$ken from the file\n");
-    ci.ennead(&[&["app", "run", "counter", "--detach"], &SHELL[..], &["true"]].concat())
-        .expect_code(0);
-    assert_eq!(ci.ennead(&["app", "run", "nightly"]).expect_code(0).out, "night work\n");
-    assert!(ci.ennead(&["logs", "nightly"]).expect_code(0).out.contains("night work"));
+    ci.ennead(&[&["app", "run", "counter", "--detach"], &SHELL[..], &["true"]].concat()).succeeds();
+    assert_eq!(ci.ennead(&["app", "run", "nightly"]).succeeds().out, "night work\n");
+    assert!(ci.ennead(&["logs", "nightly"]).succeeds().out.contains("night work"));
 }
 
 /// Uses the key with plain `ssh`, as a thief would.
@@ -223,9 +223,9 @@ fn break_out(ci: &Ci) {
     };
 
     for attempt in ["id", "'true; id'"] {
-        ssh(attempt).expect_code(2).expect_error("opens no shell");
+        ssh(attempt).fails_with(Exit::Usage).expect_error("opens no shell");
     }
-    ssh("-s sftp").expect_code(2);
+    ssh("-s sftp").fails_with(Exit::Usage);
     assert!(ssh("-W 127.0.0.1:22").err.contains("administratively prohibited"));
 
     let put = json!({ "Put": { "app": "counter", "registry": 0, "blob": "../../other/blobs" } });
@@ -246,7 +246,7 @@ impl Ci {
             "--app",
             "nightly",
         ]);
-        lab.place.put(&format!("{name}.key"), added.expect_code(0).out.trim());
+        lab.place.put(&format!("{name}.key"), added.succeeds().out.trim());
     }
 
     /// Makes a fresh checkout, as each CI job does.

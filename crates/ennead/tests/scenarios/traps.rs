@@ -3,21 +3,22 @@
 
 use super::lab::TestLab;
 use super::recover::wait_for_a_backup;
+use crate::support::Exit;
 
 const TRAPS: &str = include_str!("../lab/traps.sql");
 
 /// Loads the traps with the owner's rights, and makes a backup of them.
 pub(super) fn lay(lab: &TestLab, database: &str) {
     let load = ["psql", "-d", database, "--", "--set=ON_ERROR_STOP=1", "--single-transaction"];
-    lab.place.ennead_with_input(&[&load[..], &["--file=-"]].concat(), TRAPS).expect_code(0);
+    lab.place.ennead_with_input(&[&load[..], &["--file=-"]].concat(), TRAPS).succeeds();
     wait_for_a_backup(lab);
-    lab.place.ennead(&["backup", "create"]).expect_code(0);
+    lab.run("backup create").succeeds();
 }
 
 /// Runs a command that must succeed, and returns its output.
 #[track_caller]
 pub(super) fn expect_no_strike(lab: &TestLab, command: &[&str]) -> String {
-    let answer = lab.place.ennead(command).expect_code(0);
+    let answer = lab.place.ennead(command).succeeds();
     assert!(!answer.err.contains("STRUCK"), "{answer:?}");
 
     // A command may swallow the error.
@@ -71,8 +72,9 @@ pub(super) fn export_and_import(lab: &TestLab, database: &str) {
     assert!(exported.unwrap().success());
 
     // An import leaves publications out, and names them.
-    let imported = lab.place.ennead(&["database", "import", "imported", "trapped.dump"]);
-    let imported = imported.expect_code(5).expect_error("differences listed above: 1");
+    let imported = lab.run("database import imported trapped.dump");
+    let imported =
+        imported.fails_with(Exit::ApplyFailed).expect_error("differences listed above: 1");
     assert!(imported.err.contains("missing here: publication trapped"), "{imported:?}");
 
     assert_eq!(as_owner(lab, "imported", "SELECT count(*) FROM bait"), "1\n");

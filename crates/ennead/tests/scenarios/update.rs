@@ -2,6 +2,7 @@
 
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
+use crate::support::Exit;
 
 /// Installs a small package, and offers a newer version that requires a reboot, from a repository
 /// on the node's own disk.
@@ -50,18 +51,18 @@ impl TestLab {
         let mut update = self.place.start(&["node", "update"]);
         update.wait_for(&format!("done {primary}: hand over primary"));
         update.kill();
-        let status = self.place.ennead(&["status"]).out;
+        let status = self.place.run("status").out;
         assert!(
             status.contains(&format!("{primary} is out of use for `ennead node update`")),
             "{status}"
         );
 
-        self.place.ennead(&["node", "update"]).expect_code(0);
+        self.place.run("node update").succeeds();
         self.expect_settled();
         assert_eq!(self.on_ok(&primary, "dpkg-query -W -f '${Version}' small"), "2");
         assert_ne!(boot(), booted, "{primary} was not rebooted");
 
-        let again = self.place.ennead(&["node", "update"]).expect_code(0);
+        let again = self.place.run("node update").succeeds();
         assert!(!again.err.contains("plan for"), "{}", again.err);
     }
 
@@ -69,23 +70,23 @@ impl TestLab {
         self.remove_mirrors();
         let node = "small-nbg-1";
         self.on_ok(node, "echo 192.0.2.1 other >> /etc/cloud/templates/hosts.debian.tmpl; touch /run/reboot-required");
-        self.place.ennead(&["status"]).expect_code(3);
-        self.place.ennead(&["node", "update"]).expect_code(4).expect_hint("ennead up");
+        self.place.run("status").fails_with(Exit::Findings);
+        self.place.run("node update").fails_with(Exit::Blocked).expect_hint("ennead up");
         self.expect_up();
 
         self.on_ok(node, "echo '@reboot root rm /etc/apt/apt.conf.d/99ennead /etc/cron.d/harm' > /etc/cron.d/harm");
-        let stopped = self.place.ennead(&["node", "update"]).expect_code(5);
+        let stopped = self.place.run("node update").fails_with(Exit::ApplyFailed);
         stopped.expect_error("/etc/apt/apt.conf.d/99ennead is gone").expect_hint("`ennead up`");
 
         self.expect_up();
-        self.place.ennead(&["node", "update"]).expect_code(0);
+        self.place.run("node update").succeeds();
     }
 
     /// A node that is out of use does not become the primary, and `up` does not change that.
     #[track_caller]
     fn expect_maintenance(&self) {
         let primary = self.primary();
-        self.place.ennead(&["node", "maintenance", &primary]).expect_code(0);
+        self.place.ennead(&["node", "maintenance", &primary]).succeeds();
         assert_ne!(self.primary(), primary);
         self.expect_settled();
 
@@ -93,7 +94,7 @@ impl TestLab {
         let may_lead = || !self.on_ok(&primary, tags).contains("nofailover");
         assert!(!may_lead());
 
-        self.place.ennead(&["node", "maintenance", &primary, "--end"]).expect_code(0);
+        self.place.ennead(&["node", "maintenance", &primary, "--end"]).succeeds();
         wait_until("it may become the primary again", may_lead);
         self.expect_settled();
     }
@@ -102,7 +103,7 @@ impl TestLab {
     #[track_caller]
     fn expect_other_servers(&self) {
         let memory = "SHOW shared_buffers";
-        let before = self.place.ennead(&["psql", "--", "-Atc", memory]).expect_code(0).out;
+        let before = self.place.ennead(&["psql", "--", "-Atc", memory]).succeeds().out;
 
         self.place.edit_spec("cx33", "cx43");
         self.place.edit_spec(", \"haproxy\"]", "]");
@@ -111,12 +112,12 @@ impl TestLab {
             self.place.edit_spec(&site, &format!("{site}\nadd = [\"haproxy\"]"));
         }
 
-        let plan = self.place.ennead(&["plan"]).expect_code(0).out;
+        let plan = self.place.run("plan").succeeds().out;
         assert!(plan.contains("change type"), "{plan}");
-        self.place.ennead(&["up", "--yes"]).expect_code(0);
+        self.place.run("up --yes").succeeds();
         self.expect_settled();
 
-        let after = self.place.ennead(&["psql", "--", "-Atc", memory]).expect_code(0).out;
+        let after = self.place.ennead(&["psql", "--", "-Atc", memory]).succeeds().out;
         assert_ne!(before, after, "the settings did not follow the memory");
         let gone = "! systemctl is-active haproxy && ! ls /etc/haproxy/haproxy.cfg";
         self.on_ok("small-nbg-1", gone);

@@ -13,7 +13,7 @@ use super::deploy::REDIS;
 use super::lab::{Platform, TestLab, wait_until};
 use super::previous;
 use super::visitor::while_writing;
-use crate::support::{Answer, Place};
+use crate::support::{Answer, Exit, Place};
 
 const SPEC: &str = include_str!("upgrade.toml");
 
@@ -54,8 +54,8 @@ pub(super) fn checks() -> Checks {
     checks.run("the cache, the volume and the slot have their data", expect_data);
     checks.run("the old key deploys, but not with the old ennead", use_the_old_key);
     checks.run("a new backup beside the old ones passes its test", |lab| {
-        lab.place.ennead(&["backup", "create"]).expect_code(0);
-        lab.place.ennead(&["backup", "test"]).expect_code(0);
+        lab.run("backup create").succeeds();
+        lab.run("backup test").succeeds();
     });
     checks.run("the old backup of the volume restores", restore_the_volume);
     checks.run("the old backup of the database restores", restore_the_database);
@@ -72,7 +72,7 @@ fn run(place: &Place, binary: &str, arguments: &[&str]) -> Answer {
 /// Runs the previous release, which must succeed, and returns its output.
 #[track_caller]
 fn old(lab: &TestLab, arguments: &[&str]) -> Answer {
-    run(&lab.place, &previous::binary(), arguments).expect_code(0)
+    run(&lab.place, &previous::binary(), arguments).succeeds()
 }
 
 /// Returns the arguments of `app exec` that run a script in the application's replica.
@@ -86,7 +86,7 @@ fn new_in_replica(lab: &TestLab, script: &[&str]) -> Answer {
 
 /// Returns the output of a script on all nodes. `ennead` runs a command of one of the versions.
 fn on_all(script: &str, ennead: impl Fn(&[&str]) -> Answer) -> String {
-    let on = |node| ennead(&["ssh", node, "--", "sh", "-c", script]).expect_code(0).out;
+    let on = |node| ennead(&["ssh", node, "--", "sh", "-c", script]).succeeds().out;
     NODES.map(on).concat()
 }
 
@@ -129,14 +129,14 @@ fn upgrade(lab: &TestLab) {
     let place = &lab.place;
 
     while_writing(lab, || {
-        print!("{}", place.ennead(&["plan"]).expect_code(0).out);
-        let up = place.ennead(&["up"]).expect_code(0);
+        print!("{}", place.run("plan").succeeds().out);
+        let up = place.run("up").succeeds();
         print!("{}", up.err);
         assert!(up.err.contains("upgrade is healthy"), "{up:?}");
 
         // The old replica must still reach its cache.
         expect_the_key(lab);
-        print!("{}", place.ennead(&["deploy"]).expect_code(0).err);
+        print!("{}", place.run("deploy").succeeds().err);
     });
     place.put("steady-after", &on_all(STEADY, |arguments| place.ennead(arguments)));
 }
@@ -190,21 +190,21 @@ fn use_the_old_key(lab: &TestLab) {
         Answer::from(command.env("ENNEAD_DEPLOY_KEY", lab.place.get("ci.key")).output().unwrap())
     };
 
-    deploy(&previous::binary()).expect_code(4).expect_hint("install ennead");
-    deploy(env!("CARGO_BIN_EXE_ennead")).expect_code(0);
+    deploy(&previous::binary()).fails_with(Exit::Blocked).expect_hint("install ennead");
+    deploy(env!("CARGO_BIN_EXE_ennead")).succeeds();
     assert_eq!(new_in_replica(lab, &["echo $EDITION"]).out, "second\n");
 }
 
 fn restore_the_volume(lab: &TestLab) {
     let time = lab.place.get("volume-time");
     let restore = ["restore", "--volume", "files", "--to", &time, "--confirm", "files"];
-    lab.place.ennead(&restore).expect_code(0);
+    lab.place.ennead(&restore).succeeds();
     wait_until("the old file is back", || note_on_the_volume(lab) == "in the old backup\n");
 }
 
 fn restore_the_database(lab: &TestLab) {
     let time = lab.place.get("database-time");
-    lab.place.ennead(&["restore", "--to", &time, "--confirm", "upgrade"]).expect_code(0);
+    lab.place.ennead(&["restore", "--to", &time, "--confirm", "upgrade"]).succeeds();
 
     assert_eq!(lab.sql_on(&lab.primary(), "SELECT note FROM kept"), "in the old backup\n");
     wait_until("the application writes", || visit_at(&lab.address(), 60).ends_with(" visits\n"));
@@ -221,7 +221,7 @@ fn rebuild(lab: &TestLab) {
     let steady = || on_all(STEADY, |arguments| lab.place.ennead(arguments));
     let (replaced, before) = (lab.on_ok(NODES[0], "readlink /usr/local/bin/ennead"), steady());
     while_writing(lab, || {
-        print!("{}", run(&lab.place, path.to_str().unwrap(), &["up"]).expect_code(0).err);
+        print!("{}", run(&lab.place, path.to_str().unwrap(), &["up"]).succeeds().err);
     });
 
     expect_all_to_run_other_than(lab, replaced.trim());
@@ -234,7 +234,7 @@ fn refuse_the_old_ennead(lab: &TestLab) {
 
     for command in ["up", "deploy"] {
         let refused = run(&lab.place, &previous::binary(), &[command]);
-        refused.expect_code(4).expect_hint("a platform cannot go back");
+        refused.fails_with(Exit::Blocked).expect_hint("a platform cannot go back");
     }
     assert_eq!(installed(), before);
 }

@@ -31,11 +31,11 @@ pub(super) fn add(checks: &mut Checks) {
 }
 
 fn back_up(lab: &TestLab) {
-    lab.place.ennead(&["backup", "create", "--volume", "notes"]).expect_code(0);
+    lab.run("backup create --volume notes").succeeds();
 }
 
 fn in_pod(lab: &TestLab, script: &str) -> String {
-    lab.place.ennead(&["app", "exec", "notebook", "--", "sh", "-ec", script]).expect_code(0).out
+    lab.place.ennead(&["app", "exec", "notebook", "--", "sh", "-ec", script]).succeeds().out
 }
 
 fn back_up_while_writing(lab: &TestLab) {
@@ -57,7 +57,7 @@ fn back_up_while_writing(lab: &TestLab) {
         "-c",
         INTEGRITY,
     ]);
-    let verdicts = verdicts.expect_code(0).out;
+    let verdicts = verdicts.succeeds().out;
     assert!(verdicts.lines().count() >= 5 && verdicts.lines().all(|it| it == "ok"), "{verdicts}");
     lab.on_ok(&worker, "rm -r /var/lib/ennead-volumes/spare/*/");
 }
@@ -77,21 +77,21 @@ fn restore(lab: &TestLab) {
     restore(&["--path", "/data/../etc", "--confirm", "notes"]).expect_error("is not in the volume");
     restore(&["--path", "files/later", "--confirm", "notes"])
         .expect_error("does not have /files/later");
-    restore(&["--path", "/data/files/a*", "--confirm", "notes"]).expect_code(0);
+    restore(&["--path", "/data/files/a*", "--confirm", "notes"]).succeeds();
     expect_file(lab, "a*", "kept");
     assert_eq!([get(lab, "also"), get(lab, "later")], ["new", "newer than the backup"]);
 
-    restore(&["--confirm", "notes"]).expect_code(0);
+    restore(&["--confirm", "notes"]).succeeds();
     expect_file(lab, "also", "old");
     assert_eq!(get(lab, "later"), "missing");
 
-    let backups = lab.place.ennead(&["backup", "list", "--volume", "notes", "--json"]).json();
+    let backups = lab.run("backup list --volume notes --json").json();
     let replaced = backups.as_array().unwrap().last().unwrap();
-    restore(&["--to", replaced["time"].as_str().unwrap(), "--confirm", "notes"]).expect_code(0);
+    restore(&["--to", replaced["time"].as_str().unwrap(), "--confirm", "notes"]).succeeds();
     expect_file(lab, "later", "newer than the backup");
 
     restore(&["--id", "0", "--confirm", "notes"]).expect_error("has no backup 0");
-    restore(&["--id", replaced["id"].as_str().unwrap(), "--confirm", "notes"]).expect_code(0);
+    restore(&["--id", replaced["id"].as_str().unwrap(), "--confirm", "notes"]).succeeds();
     expect_file(lab, "later", "newer than the backup");
 }
 
@@ -103,14 +103,8 @@ fn restore_through_a_link(lab: &TestLab) {
     in_pod(lab, "rm -r /data/trap; ln -s /srv /data/trap");
 
     // This restore may fail. What matters is that the worker's own directory stays untouched.
-    lab.place.ennead(&[
-        "restore",
-        "--volume",
-        "notes",
-        "--path=trap/deep/planted",
-        "--confirm=notes",
-    ]);
-    lab.place.ennead(&["restore", "--volume", "notes", "--confirm=notes"]).expect_code(0);
+    lab.run("restore --volume notes --path=trap/deep/planted --confirm=notes");
+    lab.run("restore --volume notes --confirm=notes").succeeds();
     assert_eq!(lab.on_ok(&worker, "ls /srv/deep"), "kept\n");
     assert_eq!(in_pod(lab, "cat /data/trap/deep/planted"), "planted\n");
 }
@@ -136,7 +130,7 @@ fn attack_the_repository(lab: &TestLab) {
 
 fn damage(lab: &TestLab) {
     back_up(lab);
-    lab.place.ennead(&["backup", "test"]).expect_code(0);
+    lab.run("backup test").succeeds();
 
     let pack =
         lab.on_ok(WORKERS[1], "find /var/lib/pgbackrest/.volumes/notes/data -type f | head -n 1");
@@ -146,16 +140,14 @@ fn damage(lab: &TestLab) {
         &format!("cp {pack} /root/pack; printf damage | dd of={pack} conv=notrunc"),
     );
 
-    let proof = lab.place.ennead(&["backup", "test"]).expect_error(WORKERS[1]);
+    let proof = lab.run("backup test").expect_error(WORKERS[1]);
     assert!(proof.out.contains("the volume notes"), "{}", proof.out);
 
     lab.on_ok(WORKERS[1], "systemctl start ennead-metrics");
-    wait_until("the alert fires", || {
-        lab.place.ennead(&["alerts"]).out.contains("VolumeBackupDamaged")
-    });
+    wait_until("the alert fires", || lab.run("alerts").out.contains("VolumeBackupDamaged"));
 
     lab.on_ok(WORKERS[1], &format!("cat /root/pack > {pack}"));
-    lab.place.ennead(&["backup", "test"]).expect_code(0);
+    lab.run("backup test").succeeds();
 }
 
 pub(super) fn lose_all(lab: &TestLab) {
@@ -163,11 +155,11 @@ pub(super) fn lose_all(lab: &TestLab) {
     lab.place.put("ennead.toml", &(lab.place.spec() + bucket));
     lab.expect_up();
     store(lab, "final", "in the bucket");
-    lab.place.ennead(&["backup", "create", "--all-volumes"]).expect_code(0);
+    lab.run("backup create --all-volumes").succeeds();
 
-    lab.place.ennead(&["down", "--confirm", "starter"]).expect_code(0);
+    lab.run("down --confirm starter").succeeds();
 
-    lab.place.ennead(&["up", "--restore"]).expect_code(0);
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("up --restore").succeeds();
+    lab.run("deploy").succeeds();
     expect_file(lab, "final", "in the bucket");
 }

@@ -7,7 +7,7 @@ use super::checks::Checks;
 use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::neighbours::add_an_application;
 use super::{volume_backups, volume_deploys};
-use crate::support::{command_output, preset};
+use crate::support::{Exit, command_output, preset};
 
 const DOCKERFILE: &str = r#"FROM python:3.13-slim
 COPY notebook.py /
@@ -90,14 +90,14 @@ fn deploy(lab: &TestLab) {
     std::fs::create_dir_all(lab.place.path().join("notebook")).unwrap();
     lab.place.put("notebook/Dockerfile", DOCKERFILE);
     lab.place.put("notebook/notebook.py", include_str!("notebook.py"));
-    lab.place.ennead(&["deploy"]).expect_code(0);
+    lab.run("deploy").succeeds();
     store(lab, "first", "a file");
 
     let read = "cat /notes/files/first /notes/from-the-image /notes/migrated; touch /spare/file";
     let output =
-        lab.place.ennead(&["app", "run", "reader", "--", "sh", "-ec", read]).expect_code(0).out;
+        lab.place.ennead(&["app", "run", "reader", "--", "sh", "-ec", read]).succeeds().out;
     assert_eq!(output, "a fileshipped\n");
-    lab.place.ennead(&["app", "run", "notebook", "--", "ls", "/data/files/first"]).expect_code(0);
+    lab.run("app run notebook -- ls /data/files/first").succeeds();
 
     let flags = lab.on_ok(&holder(lab), "lsattr -l /var/lib/ennead-volumes/notes/files");
     assert!(flags.contains("Encrypted"), "{flags}");
@@ -106,24 +106,24 @@ fn deploy(lab: &TestLab) {
 
 fn replace_replicas(lab: &TestLab) {
     lab.place.edit_spec("memory_mib = 128", "memory_mib = 129");
-    lab.place.ennead(&["deploy", "notebook"]).expect_code(0);
-    lab.place.ennead(&["kubectl", "delete", "pod", "--selector=app=notebook"]).expect_code(0);
+    lab.run("deploy notebook").succeeds();
+    lab.run("kubectl delete pod --selector=app=notebook").succeeds();
     expect_file(lab, "first", "a file");
 }
 
 fn move_on_purpose(lab: &TestLab) {
     let first = holder(lab);
-    lab.place.ennead(&["volume", "move", "nodes"]).expect_code(2).expect_hint("notes, spare");
-    lab.place.ennead(&["volume", "move", "notes"]).expect_code(0);
+    lab.run("volume move nodes").fails_with(Exit::Usage).expect_hint("notes, spare");
+    lab.run("volume move notes").succeeds();
     let second = holder(lab);
     assert_ne!(first, second);
     expect_file(lab, "first", "a file");
 
-    lab.place.ennead(&["node", "maintenance", &second]).expect_code(0);
+    lab.place.ennead(&["node", "maintenance", &second]).succeeds();
     assert_eq!(holder(lab), first);
     expect_file(lab, "first", "a file");
-    lab.place.ennead(&["volume", "move", "notes"]).expect_error("no other worker");
-    lab.place.ennead(&["node", "maintenance", &second, "--end"]).expect_code(0);
+    lab.run("volume move notes").expect_error("no other worker");
+    lab.place.ennead(&["node", "maintenance", &second, "--end"]).succeeds();
     lab.expect_settled();
 }
 
@@ -132,7 +132,7 @@ fn interrupt_a_move(lab: &TestLab) {
     lab.on_ok(&worker, "ennead node volumes release notes spare");
     // The link leads nowhere, so a container would fail instead of starting with no files.
     lab.on(&worker, "mkdir -p /var/lib/ennead-volumes/notes/").expect_code(1);
-    let status = lab.place.ennead(&["status"]);
+    let status = lab.run("status");
     assert!(status.out.contains("the volume notes is not mounted"), "{}", status.out);
 
     lab.expect_up();
@@ -150,7 +150,7 @@ fn survive(lab: &TestLab, harm: impl FnOnce(&str)) -> String {
     println!("back after {:.1?}", begun.elapsed());
 
     assert_ne!(holder(lab), worker);
-    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    lab.run("lab fault clear").succeeds();
     lab.expect_up();
     expect_file(lab, "last", &text);
     worker
@@ -160,7 +160,7 @@ fn lose_power(lab: &TestLab) {
     let in_reader =
         |script: &str| lab.place.ennead(&["app", "exec", "reader", "--", "sh", "-ec", script]);
     let write = |path: &str| {
-        in_reader(&format!("cd {path}; rm -rf unsynced; {WRITE_UNSYNCED}")).expect_code(0);
+        in_reader(&format!("cd {path}; rm -rf unsynced; {WRITE_UNSYNCED}")).succeeds();
     };
     let started = || in_reader("cut -d' ' -f22 /proc/1/stat").out;
     wait_until("the reader runs", || !started().is_empty());
@@ -193,7 +193,7 @@ fn lose_power(lab: &TestLab) {
 
 fn hang(lab: &TestLab) {
     survive(lab, |worker| {
-        lab.place.ennead(&["lab", "fault", "freeze", "--servers", worker]).expect_code(0);
+        lab.place.ennead(&["lab", "fault", "freeze", "--servers", worker]).succeeds();
         let log = |node| lab.on_ok(node, "journalctl -u ennead-guard --since -2min");
         let guards = ["starter-ctrl-1", "starter-ctrl-2", "starter-ctrl-3"];
         wait_until("a guard switches it on again", || {
@@ -205,7 +205,7 @@ fn hang(lab: &TestLab) {
 fn lose_the_host(lab: &TestLab) {
     let worker = holder(lab);
     lab.on_ok("starter-ctrl-1", "ennead node guard --forget-acts");
-    lab.place.ennead(&["lab", "fault", "dead-host", "--servers", &worker]).expect_code(0);
+    lab.place.ennead(&["lab", "fault", "dead-host", "--servers", &worker]).succeeds();
 
     let log = |node| lab.on_ok(node, "journalctl -u ennead-guard --since -2min");
     let guards = ["starter-ctrl-1", "starter-ctrl-2", "starter-ctrl-3"];
@@ -214,44 +214,44 @@ fn lose_the_host(lab: &TestLab) {
     });
     assert_eq!(holder(lab), worker);
 
-    lab.place.ennead(&["lab", "fault", "clear"]).expect_code(0);
+    lab.run("lab fault clear").succeeds();
     expect_file(lab, "first", "a file");
     lab.expect_up();
 }
 
 fn replace_the_worker(lab: &TestLab) {
     let worker = holder(lab);
-    lab.place.ennead(&["backup", "create", "--volume", "notes"]).expect_code(0);
+    lab.run("backup create --volume notes").succeeds();
     lab.place.ennead(&["node", "replace", &worker, "--yes"]).expect_hint("--confirm");
-    lab.place.ennead(&["node", "replace", &worker, "--confirm", &worker]).expect_code(0);
+    lab.place.ennead(&["node", "replace", &worker, "--confirm", &worker]).succeeds();
     assert_ne!(holder(lab), worker);
     expect_file(lab, "first", "a file");
 
     // The next backup gives the new server the earlier ones too.
-    lab.place.ennead(&["backup", "create", "--volume", "notes"]).expect_code(0);
-    let backups = lab.place.ennead(&["backup", "list", "--volume", "notes", "--json"]).json();
+    lab.run("backup create --volume notes").succeeds();
+    let backups = lab.run("backup list --volume notes --json").json();
     assert_eq!(backups[0]["repositories"].as_array().unwrap().len(), 2, "{backups}");
 }
 
 fn delete_and_add(lab: &TestLab) {
     let spec = lab.place.spec();
-    lab.place.ennead(&["backup", "create", "--volume", "spare"]).expect_code(0);
+    lab.run("backup create --volume spare").succeeds();
 
     lab.place.edit_spec(r#", spare = "/spare""#, "");
-    lab.place.ennead(&["deploy", "reader"]).expect_code(0);
-    lab.place.ennead(&["up"]).expect_hint("--confirm starter-spare");
-    lab.place.ennead(&["up", "--confirm", "starter-spare"]).expect_code(0);
+    lab.run("deploy reader").succeeds();
+    lab.run("up").expect_hint("--confirm starter-spare");
+    lab.run("up --confirm starter-spare").succeeds();
 
     lab.place.put("ennead.toml", &(spec + "# The volume is back.\n"));
-    let plan = lab.place.ennead(&["deploy", "--dry-run"]).expect_code(0).out;
+    let plan = lab.run("deploy --dry-run").succeeds().out;
     assert!(plan.contains("spare  buy and mount the volume"), "{plan}");
-    lab.place.ennead(&["deploy"]).expect_hint("run `ennead up`");
+    lab.run("deploy").expect_hint("run `ennead up`");
     // It has backups, so no application gets it empty.
-    lab.place.ennead(&["up"]).expect_hint("ennead restore --volume spare");
-    lab.place.ennead(&["deploy"]).expect_error("waits for a restore");
-    lab.place.ennead(&["restore", "--volume", "spare", "--confirm", "spare"]).expect_code(0);
-    lab.place.ennead(&["deploy", "reader"]).expect_code(0);
-    lab.place.ennead(&["app", "exec", "reader", "--", "ls", "/spare/file"]).expect_code(0);
+    lab.run("up").expect_hint("ennead restore --volume spare");
+    lab.run("deploy").expect_error("waits for a restore");
+    lab.run("restore --volume spare --confirm spare").succeeds();
+    lab.run("deploy reader").succeeds();
+    lab.run("app exec reader -- ls /spare/file").succeeds();
 }
 
 /// Returns the worker that the volumes are attached to, according to the cloud.

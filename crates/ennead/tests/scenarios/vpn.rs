@@ -40,11 +40,11 @@ pub(super) fn add_and_remove(lab: &TestLab) {
     let spec = lab.place.spec();
     lab.place.put("ennead.toml", &format!("{spec}{GATEWAY}"));
 
-    lab.place.ennead(&["vpn", "add", "anna", "--out", "anna.conf"]).expect_code(0);
+    lab.run("vpn add anna --out anna.conf").succeeds();
     lab.expect_up();
     wait_until("Anna reaches both sites", || reached(lab, &PRIVATE) == PRIVATE);
 
-    lab.place.ennead(&["vpn", "remove", "anna"]).expect_code(0);
+    lab.run("vpn remove anna").succeeds();
     lab.expect_up();
     assert_eq!(reached(lab, &PRIVATE), [""; 0]);
 
@@ -57,5 +57,5 @@ pub(super) fn add_and_remove(lab: &TestLab) {
 pub(super) fn reached(lab: &TestLab, addresses: &[&str]) -> Vec<String> {
     let ask = ["-ec", AS_ANNA, env!("CARGO_BIN_EXE_ennead"), "python3", "-c", ASK];
     let output = lab.place.program("sh", &ask).args(addresses).output().unwrap();
-    Answer::from(output).expect_code(0).out.lines().map(str::to_owned).collect()
+    Answer::from(output).succeeds().out.lines().map(str::to_owned).collect()
 }

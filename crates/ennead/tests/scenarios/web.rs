@@ -25,8 +25,8 @@ pub(super) fn checks() -> Checks {
     let job = checks.after(&crm, "a deploy returns while an agent works", crm::begin_a_job);
 
     let shop = checks.run("a FastAPI application is deployed", |lab| {
-        lab.place.ennead_with_input(&["secret", "set", "shop-key"], KEY).expect_code(0);
-        lab.place.ennead(&["deploy", "shop", "rooms"]).expect_code(0);
+        lab.place.ennead_with_input(&["secret", "set", "shop-key"], KEY).succeeds();
+        lab.run("deploy shop rooms").succeeds();
     });
     for (name, case) in [
         ("secrets, headers and cookies arrive unchanged", &["values", KEY][..]),
@@ -46,7 +46,7 @@ pub(super) fn checks() -> Checks {
     checks.after(&shop, "pods reach an application on its own port", |lab| {
         for url in ["http://shop/echo", "http://shop:8000/echo"] {
             let get = ["app", "exec", "rooms", "--", "/ennead/busybox", "wget", "-qO-", url];
-            lab.place.ennead(&get).expect_code(0);
+            lab.place.ennead(&get).succeeds();
         }
     });
     checks.after(&shop, "errors are found with their tracebacks", find_errors);
@@ -64,14 +64,14 @@ pub(super) fn checks() -> Checks {
 
 fn build(lab: &TestLab) {
     let mut bases = Command::new(in_repository("scripts/base-images"));
-    run(bases.args(["python", "node", "nginx"])).expect_code(0);
+    run(bases.args(["python", "node", "nginx"])).succeeds();
 
     // Copy, because a deploy follows no link out of the project.
     let copy = r#"tar -C "$0" --exclude=node_modules --exclude=dist -c apps/crm | tar -x"#;
-    run(lab.place.program("sh", &["-c", copy]).arg(in_repository("."))).expect_code(0);
+    run(lab.place.program("sh", &["-c", copy]).arg(in_repository("."))).succeeds();
     lab.place.put("shop.py", include_str!("web/shop.py"));
     lab.place.put("job.py", include_str!("web/job.py"));
-    lab.place.ennead(&["deploy", "--build-only"]).expect_code(0);
+    lab.run("deploy --build-only").succeeds();
 }
 
 fn run(command: &mut Command) -> Answer {
@@ -83,7 +83,7 @@ fn run(command: &mut Command) -> Answer {
 fn users(lab: &TestLab, case: &[&str]) {
     let mut python = lab.place.program("python3", &[]);
     python.arg(in_repository("crates/ennead/tests/scenarios/web/users.py"));
-    print!("{}", run(python.arg(lab.address()).args(case)).expect_code(0).out);
+    print!("{}", run(python.arg(lab.address()).args(case)).succeeds().out);
 }
 
 /// Gives an application a `VERSION` that it has never had.
@@ -103,7 +103,7 @@ fn unique() -> String {
 fn wait_for_log(lab: &TestLab, search: &[&str], text: &str) -> String {
     let mut found = String::new();
     wait_until(&format!("the log has {text:?}"), || {
-        found = lab.place.ennead(&[&["logs", "--since=1h"], search].concat()).expect_code(0).out;
+        found = lab.place.ennead(&[&["logs", "--since=1h"], search].concat()).succeeds().out;
         found.contains(text)
     });
     found
@@ -135,7 +135,7 @@ fn add_a_redirect(lab: &TestLab) {
     let host = format!("{name}.example.com");
     let route = format!("\n[routes.{name}]\nhost = \"{host}\"\nredirect = \"app.example.com\"\n");
     lab.place.put("ennead.toml", &(lab.place.spec() + &route));
-    lab.place.ennead(&["deploy", "shop"]).expect_code(0);
+    lab.run("deploy shop").succeeds();
 
     wait_until("the new name redirects", || {
         request(lab, &host, "/offers").contains("location: https://app.example.com/offers")
@@ -144,17 +144,17 @@ fn add_a_redirect(lab: &TestLab) {
 
 fn remove_a_secret(lab: &TestLab) {
     let (place, spec) = (&lab.place, lab.place.spec());
-    let remove = || place.ennead(&["secret", "remove", "rooms-spare", "--confirm=rooms-spare"]);
-    let is_listed = || place.ennead(&["secret", "list"]).expect_code(0).out.contains("rooms-spare");
+    let remove = || place.run("secret remove rooms-spare --confirm=rooms-spare");
+    let is_listed = || place.run("secret list").succeeds().out.contains("rooms-spare");
 
     place.edit_spec("[apps.rooms]", "[apps.rooms]\nsecrets = [\"SPARE\"]");
     let set = place.ennead_with_input(&["secret", "set", "rooms-spare"], KEY);
     let refused = remove();
     lab.put_spec_back(&spec);
-    set.expect_code(0);
+    set.succeeds();
     refused.expect_error("is still in use");
 
     assert!(is_listed());
-    remove().expect_code(0);
+    remove().succeeds();
     assert!(!is_listed());
 }

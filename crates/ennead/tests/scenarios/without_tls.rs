@@ -30,7 +30,7 @@ pub(super) fn log_in(lab: &TestLab) {
     let plain = "database = \"moved\"\ndatabase_tls = false";
     let change = |from, to| {
         lab.place.edit_spec(from, to);
-        lab.place.ennead(&["deploy", "moved"]).expect_code(0);
+        lab.run("deploy moved").succeeds();
     };
 
     change(pooled, plain);

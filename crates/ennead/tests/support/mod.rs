@@ -139,7 +139,7 @@ impl Place {
         let mut place = Self::new(lab, spec);
         place.start_remover();
         let up = [&["lab", "up"], arguments].concat();
-        place.ennead(&up).expect_code(0);
+        place.ennead(&up).succeeds();
         place
     }
 
@@ -149,8 +149,8 @@ impl Place {
         let mut place = Self::new(lab, spec);
         place.start_remover();
         let share = "mkdir labs; mount --bind --make-private labs labs; mount --make-shared labs";
-        Answer::from(place.program("sh", &["-ec", share]).output().unwrap()).expect_code(0);
-        place.ennead(&[&["lab", "up"], arguments].concat()).expect_code(0);
+        Answer::from(place.program("sh", &["-ec", share]).output().unwrap()).succeeds();
+        place.ennead(&[&["lab", "up"], arguments].concat()).succeeds();
         place
     }
 
@@ -187,7 +187,7 @@ impl Place {
         let lab = std::fs::read_to_string(dir.join(LAB_NAME)).ok()?;
         let mut place = Self { dir, temporary: None, lab, remover: None };
         place.start_remover();
-        (place.ennead(&["lab", "status"]).code == 0).then_some(place)
+        (place.run("lab status").code == 0).then_some(place)
     }
 
     /// Returns the directory.
@@ -234,7 +234,7 @@ impl Place {
     /// Returns the output of `lab status`.
     #[track_caller]
     pub(crate) fn lab_status(&self) -> Value {
-        self.ennead(&["lab", "status", "--json"]).expect_code(0).json()
+        self.ennead(&["lab", "status", "--json"]).succeeds().json()
     }
 
     /// Returns the ID, name and status of each server in the lab.

@@ -93,7 +93,7 @@ fn spec_without_the_table(lab: &TestLab) -> String {
 fn turn_on(lab: &TestLab, address: &str, ca: &str) {
     let keys = format!("url = \"https://{address}:19200\"\nuser = \"nodes\"\nca = '''\n{ca}'''\n");
     lab.place.put("ennead.toml", &format!("{}{TABLE}{keys}", spec_without_the_table(lab)));
-    lab.place.ennead_with_input(&["secret", "set", "elasticsearch"], "a%20%23word").expect_code(0);
+    lab.place.ennead_with_input(&["secret", "set", "elasticsearch"], "a%20%23word").succeeds();
     lab.expect_up();
 }
 
@@ -114,14 +114,14 @@ fn write_lines(lab: &TestLab) -> String {
 
 fn expect_the_alert(lab: &TestLab) {
     let warning = format!("{CONTROL} cannot send logs to Elasticsearch");
-    wait_until("`status` warns", || lab.place.ennead(&["status"]).out.contains(&warning));
+    wait_until("`status` warns", || lab.run("status").out.contains(&warning));
 
     let status = lab.on(CONTROL, "cat /run/ennead-elasticsearch/status.json").json();
     let due_s = status["current_s"].as_i64().unwrap() + 120;
     wait_until("the alert is due", || jiff::Timestamp::now().as_second() > due_s);
     // Its timer would take up to two more minutes.
     lab.on_ok(CONTROL, "systemctl start ennead-metrics");
-    wait_until("the alert fires", || lab.place.ennead(&["alerts"]).out.contains("LogExportBehind"));
+    wait_until("the alert fires", || lab.run("alerts").out.contains("LogExportBehind"));
 }
 
 /// Returns OpenSearch's answer; null if it is down.
@@ -188,7 +188,7 @@ fn refuse_a_line(lab: &TestLab) {
     lab.on_ok(WORKER, r"printf 'MESSAGE=immense\nPOD=%040000d\n' 7 | logger --journald");
     wait_until("its text arrives", || count("message:immense AND message:refused") == 1);
     let warning = format!("has refused lines of {WORKER}");
-    wait_until("`status` warns", || lab.place.ennead(&["status"]).out.contains(&warning));
+    wait_until("`status` warns", || lab.run("status").out.contains(&warning));
 }
 
 fn remove(lab: &TestLab) {

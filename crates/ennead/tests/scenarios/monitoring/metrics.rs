@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::WORKER;
 use crate::checks::Checks;
 use crate::lab::{TestLab, wait_until};
-use crate::support::Answer;
+use crate::support::{Answer, Exit};
 
 const RULES_FILE: &str = "apps/crm/api/alerts.yml";
 const CRM_RULES: &str = include_str!("../../../../../apps/crm/api/alerts.yml");
@@ -43,7 +43,7 @@ fn add_rule(lab: &TestLab) {
     assert!(ask(lab, "rules").contains("CrmPipelineHalved"));
 
     lab.place.put(RULES_FILE, &[CRM_RULES, RULE].concat());
-    lab.place.ennead(&["deploy", "crm-api"]).expect_code(0);
+    lab.run("deploy crm-api").succeeds();
     wait_until("the new alert fires", || alert(lab).is_some());
 
     let fired = alert(lab).unwrap();
@@ -58,23 +58,23 @@ fn silence(lab: &TestLab) {
         words.extend_from_slice(options);
         lab.place.ennead(&words)
     };
-    run("Heartbeat", &["--for", "2h"]).expect_code(2).expect_error("cannot be silenced");
-    run("CrmHasDeal", &["--for", "2h"]).expect_code(2).expect_hint("CrmHasDeals");
+    run("Heartbeat", &["--for", "2h"]).fails_with(Exit::Usage).expect_error("cannot be silenced");
+    run("CrmHasDeal", &["--for", "2h"]).fails_with(Exit::Usage).expect_hint("CrmHasDeals");
 
     // The second replaces the first.
-    run("CrmHasDeals", &["--for", "7d"]).expect_code(0);
-    run("CrmHasDeals", &["--for", "2h"]).expect_code(0);
+    run("CrmHasDeals", &["--for", "7d"]).succeeds();
+    run("CrmHasDeals", &["--for", "2h"]).succeeds();
     assert_eq!(alert(lab), None);
-    let listed = lab.place.ennead(&["alerts"]).out;
+    let listed = lab.run("alerts").out;
     let rows = listed.lines().filter(|line| line.starts_with("CrmHasDeals "));
     let hidden: Vec<&str> = rows.filter_map(|row| row.split_whitespace().nth(1)).collect();
     assert_eq!(hidden, ["1"], "{listed}");
 
-    run("CrmHasDeals", &["--end"]).expect_code(0);
+    run("CrmHasDeals", &["--end"]).succeeds();
     assert!(alert(lab).is_some());
-    run("CrmHasDeals", &["--end"]).expect_code(2).expect_error("is not silenced");
+    run("CrmHasDeals", &["--end"]).fails_with(Exit::Usage).expect_error("is not silenced");
 
-    let audited = lab.place.ennead(&["audit", "show", "--json"]).expect_code(0).out;
+    let audited = lab.run("audit show --json").succeeds().out;
     for command in ["silence CrmHasDeals until", "end the silence of CrmHasDeals"] {
         assert!(audited.contains(command), "{audited}");
     }
@@ -90,7 +90,7 @@ fn refuse_rules(lab: &TestLab) {
         ("      - { alert: CrmTypo, expr: 'sum(' }\n", "CrmTypo"),
     ] {
         lab.place.put(RULES_FILE, &[CRM_RULES, rule].concat());
-        let refused = lab.place.ennead(&["deploy", "crm-api"]);
+        let refused = lab.run("deploy crm-api");
         assert_ne!(refused.code, 0, "{refused:?}");
         assert!(refused.err.contains(RULES_FILE) && refused.err.contains(name), "{refused:?}");
         assert_eq!(installed(), before);
@@ -98,7 +98,7 @@ fn refuse_rules(lab: &TestLab) {
     }
 
     lab.place.put(RULES_FILE, CRM_RULES);
-    lab.place.ennead(&["deploy", "crm-api"]).expect_code(0);
+    lab.run("deploy crm-api").succeeds();
     wait_until("the removed rule is gone", || {
         let rules = ask(lab, "rules");
         rules.contains("CrmPipelineHalved") && !rules.contains(r#""name":"CrmHasDeals""#)
@@ -107,10 +107,10 @@ fn refuse_rules(lab: &TestLab) {
 
 fn deploy_from_ci(lab: &TestLab) {
     let add = ["app", "deploy-key", "add", "ci", "--app", "crm-api"];
-    let key = lab.place.ennead(&add).expect_code(0).out;
+    let key = lab.place.ennead(&add).succeeds().out;
     let deploy = || {
         let mut command = lab.place.command(&["deploy", "-v"]);
-        Answer::from(command.env("ENNEAD_DEPLOY_KEY", &key).output().unwrap()).expect_code(0).err
+        Answer::from(command.env("ENNEAD_DEPLOY_KEY", &key).output().unwrap()).succeeds().err
     };
     let path = "apps/crm/api/crm/__main__.py";
     lab.place.put(path, &(lab.place.get(path) + "# A change.\n"));
@@ -120,10 +120,10 @@ fn deploy_from_ci(lab: &TestLab) {
 
     assert!(again.contains("crm-api: unchanged") && !again.contains("pushing"), "{again}");
     wait_until("the deploy is announced", || {
-        let alerts = lab.place.ennead(&["alerts", "--json"]).out;
+        let alerts = lab.run("alerts --json").out;
         alerts.contains("deploy key ci changed the platform: deploy crm-api")
     });
-    lab.place.ennead(&["app", "deploy-key", "remove", "ci"]).expect_code(0);
+    lab.run("app deploy-key remove ci").succeeds();
 }
 
 fn send_metrics(lab: &TestLab) {
@@ -131,9 +131,7 @@ fn send_metrics(lab: &TestLab) {
     lab.on_ok(WORKER, STOP_STORE);
     lab.on_ok(WORKER, START_STORE);
     lab.place.put("ennead.toml", &[spec.as_str(), STORE].concat());
-    lab.place
-        .ennead_with_input(&["secret", "set", "metrics-remote-write"], PASSWORD)
-        .expect_code(0);
+    lab.place.ennead_with_input(&["secret", "set", "metrics-remote-write"], PASSWORD).succeeds();
     lab.expect_up();
 
     let query = format!(
@@ -157,8 +155,7 @@ fn send_metrics(lab: &TestLab) {
 
 /// Returns the alert of [`RULE`], if it fires and is not silenced.
 fn alert(lab: &TestLab) -> Option<Value> {
-    let alerts: Vec<Value> =
-        serde_json::from_str(&lab.place.ennead(&["alerts", "--json"]).out).ok()?;
+    let alerts: Vec<Value> = serde_json::from_str(&lab.run("alerts --json").out).ok()?;
     alerts.into_iter().find(|it| it["name"] == "CrmHasDeals")
 }
 

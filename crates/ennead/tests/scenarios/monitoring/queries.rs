@@ -31,19 +31,19 @@ pub(super) fn add(checks: &mut Checks) {
 
 #[track_caller]
 fn sql(lab: &TestLab, database: &str, text: &str) {
-    lab.place.ennead(&["psql", "-d", database, "--", "-qc", text]).expect_code(0);
+    lab.place.ennead(&["psql", "-d", database, "--", "-qc", text]).succeeds();
 }
 
 fn block(lab: &TestLab) {
     let _both = [(); 2].map(|()| lab.place.start(&["psql", "-d", "crm", "--", "-c", LOCK]));
     let mut sessions = Vec::new();
     wait_until("a session waits", || {
-        let report = lab.place.ennead(&["database", "queries", "--json"]).expect_code(0).json();
+        let report = lab.run("database queries --json").succeeds().json();
         sessions.clone_from(report["sessions"].as_array().unwrap());
         sessions.retain(|it| it["text"].as_str().unwrap().contains("LOCK jobs"));
         sessions.iter().any(|it| it["blocked_by"] != json!([]))
     });
-    let table = lab.place.ennead(&["database", "queries"]).expect_code(0).out;
+    let table = lab.run("database queries").succeeds().out;
     let end = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ '^BEGIN; LOCK'";
     sql(lab, "postgres", end);
 
@@ -59,7 +59,7 @@ fn drop_an_index(lab: &TestLab) {
     while_a_user_searches(lab, || {
         sql(lab, "crm", "DROP INDEX ix_deals_title");
         wait_until("SlowQuery fires", || {
-            let out = lab.place.ennead(&["alerts", "--json"]).out;
+            let out = lab.run("alerts --json").out;
             let alerts: Vec<Value> = serde_json::from_str(&out).unwrap_or_default();
             alert = alerts.into_iter().find(|it| it["name"] == "SlowQuery").unwrap_or_default();
             !alert.is_null()
@@ -71,10 +71,10 @@ fn drop_an_index(lab: &TestLab) {
 
     let hint = alert["runbook"].as_str().unwrap().split('`').nth(1).unwrap();
     let words: Vec<&str> = hint.strip_prefix("ennead ").unwrap().split(' ').collect();
-    let shown = lab.place.ennead(&words).expect_code(0).out;
+    let shown = lab.place.ennead(&words).succeeds().out;
     assert!(shown.contains("WHERE title ILIKE $") && !shown.contains(VALUE), "{shown}");
 
-    let all = lab.place.ennead(&["database", "queries", "--json"]).expect_code(0).json();
+    let all = lab.run("database queries --json").succeeds().json();
     assert_eq!(all["queries"][0]["id"].as_str(), words.last().copied(), "{all}");
 }
 

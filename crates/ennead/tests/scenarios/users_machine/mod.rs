@@ -129,13 +129,13 @@ impl Machine {
         let answer = Answer::from(
             command.stdin(std::fs::File::open(script("snapshot")).unwrap()).output().unwrap(),
         );
-        answer.expect_code(0).out.lines().map(str::to_owned).collect()
+        answer.succeeds().out.lines().map(str::to_owned).collect()
     }
 
     /// Removes everything with the documented command, and compares the machine with what it was.
     #[track_caller]
     pub(super) fn expect_removal_to_leave_nothing(&self) {
-        assert_eq!(self.answer("find . -user root").expect_code(0).out, "");
+        assert_eq!(self.answer("find . -user root").succeeds().out, "");
         self.show("./quickstart --remove");
 
         let after = self.snapshot();
@@ -148,7 +148,7 @@ impl Machine {
         let rest = "sudo find /var/cache /var/tmp /root ~/.cache ~/.cargo/build ~/.local/state/ennead/labs \
                     -maxdepth 2 '(' -name '*ennead*' -o -path '*/labs/*' ')' 2> /dev/null || true";
         assert_eq!(self.answer(rest).out, "");
-        assert_eq!(self.answer("buildah images --all --quiet").expect_code(0).out, "");
+        assert_eq!(self.answer("buildah images --all --quiet").succeeds().out, "");
     }
 }
 

@@ -17,15 +17,15 @@ pub(super) fn tables() -> String {
 
 pub(super) fn deploy(lab: &TestLab) {
     let deploy = ["deploy", "crm-api", "crm-agents", "crm-model", "crm-frontend"];
-    lab.place.ennead(&deploy).expect_code(0);
+    lab.place.ennead(&deploy).succeeds();
 
     let sample = format!("SAMPLE_PASSWORD={PASSWORD} python -m crm.sample");
-    lab.place.ennead(&["app", "exec", "crm-api", "--", "sh", "-c", &sample]).expect_code(0);
+    lab.place.ennead(&["app", "exec", "crm-api", "--", "sh", "-c", &sample]).succeeds();
 }
 
 #[track_caller]
 fn sql(lab: &TestLab, text: &str) -> String {
-    lab.place.ennead(&["psql", "-d", "crm", "--", "-qAtc", text]).expect_code(0).out
+    lab.place.ennead(&["psql", "-d", "crm", "--", "-qAtc", text]).succeeds().out
 }
 
 /// Returns the newest job's state, and how often an agent has taken it.
@@ -41,7 +41,7 @@ pub(super) fn begin_a_job(lab: &TestLab) {
     wait_until("an agent has the job", || job(lab) != "waiting|0\n");
 
     change_version(lab, "crm-agents");
-    let deployed = lab.place.ennead(&["deploy", "crm-agents"]).expect_code(0);
+    let deployed = lab.run("deploy crm-agents").succeeds();
     assert!(deployed.err.contains("still finishing"), "{deployed:?}");
     assert_eq!(job(lab), "waiting|1\n");
 }
@@ -65,10 +65,10 @@ pub(super) fn click_through(lab: &TestLab) {
         let path = format!("apps/crm/frontend/src/{page}.tsx");
         lab.place.put(&path, &format!("{}console.debug('{}');\n", lab.place.get(&path), unique()));
     }
-    lab.place.ennead(&["deploy", "--build-only", "crm-frontend"]).expect_code(0);
+    lab.run("deploy --build-only crm-frontend").succeeds();
 
-    during(&["deploy", "crm-frontend"]).expect_code(0);
-    during(&["app", "rollback", "crm-frontend"]).expect_code(0);
+    during(&["deploy", "crm-frontend"]).succeeds();
+    during(&["app", "rollback", "crm-frontend"]).succeeds();
 
     // Without the workers' copies, the same clicks must fail, or they would prove nothing.
     let copies = |verb: &str| {

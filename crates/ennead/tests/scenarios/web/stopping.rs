@@ -7,15 +7,15 @@ use crate::lab::{TestLab, wait_until};
 fn pods(lab: &TestLab, app: &str) -> Vec<String> {
     let selector = format!("--selector=app={app}");
     let get = ["kubectl", "get", "pods", &selector, "--output=jsonpath={.items[*].metadata.name}"];
-    lab.place.ennead(&get).expect_code(0).out.split_whitespace().map(str::to_owned).collect()
+    lab.place.ennead(&get).succeeds().out.split_whitespace().map(str::to_owned).collect()
 }
 
 pub(super) fn kill_a_replica(lab: &TestLab) {
-    lab.place.ennead(&["deploy", "stubborn"]).expect_code(0);
+    lab.run("deploy stubborn").succeeds();
     let pod = pods(lab, "stubborn").remove(0);
     wait_for_log(lab, &["stubborn"], &format!("{pod} prints plainly"));
 
-    lab.place.ennead(&["app", "scale", "stubborn", "0"]).expect_code(0);
+    lab.run("app scale stubborn 0").succeeds();
     wait_for_log(lab, &["stubborn", "--level=error"], &format!("{pod} was killed"));
 }
 
@@ -23,7 +23,7 @@ pub(super) fn kill_a_replica(lab: &TestLab) {
 pub(super) fn deploy_three_times(lab: &TestLab) {
     let deploy = || {
         change_version(lab, "large");
-        lab.place.ennead(&["deploy", "large"]).expect_code(0).err
+        lab.run("deploy large").succeeds().err
     };
     // An earlier run may have failed.
     end_jobs(lab);
@@ -33,7 +33,7 @@ pub(super) fn deploy_three_times(lab: &TestLab) {
     let old = pods(lab, "large");
     deploy();
 
-    let listed = lab.place.ennead(&["app", "list", "--json"]).expect_code(0).json();
+    let listed = lab.run("app list --json").succeeds().json();
     for app in listed.as_array().unwrap() {
         assert_eq!(app["ready"], app["replicas"], "{app}");
         assert!(app["app"] != "large" || app["finishing"] == 1, "{app}");
@@ -50,9 +50,7 @@ pub(super) fn deploy_three_times(lab: &TestLab) {
 /// Gives the workers their memory back.
 fn end_jobs(lab: &TestLab) {
     // `app scale` would wait for the jobs.
-    lab.place
-        .ennead(&["kubectl", "delete", "deployment/large", "--ignore-not-found"])
-        .expect_code(0);
+    lab.run("kubectl delete deployment/large --ignore-not-found").succeeds();
     wait_until("the jobs have ended", || {
         let left = pods(lab, "large");
         for pod in &left {
