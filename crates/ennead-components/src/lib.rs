@@ -81,6 +81,7 @@ pub use secret::{SecretKind, SecretRequest};
 pub use status::InstanceStatus;
 
 use ennead_model::Node;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Timeout for copying a whole database, in seconds: 10 TB at 20 MB/s. Copies that stop advancing
@@ -95,7 +96,7 @@ pub const PROGRESS_DIR: &str = "/run/ennead-progress";
 pub const PODS_ADDRESS: &str = "169.254.20.10";
 
 /// The empty options of a component without settings.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NoOptions {}
 
@@ -107,7 +108,7 @@ macro_rules! components {
         pub static ALL: &[&Component] = &[$(&$module::COMPONENT),+];
 
         /// The options of every component: the `[components.NAME]` tables of a spec.
-        #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(default, deny_unknown_fields)]
         pub struct Options {
             $(

@@ -1,5 +1,6 @@
 //! The guard's timing, with the trade-off behind each value.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The guard's times, all in milliseconds.
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// # Source
 /// `probe_every_ms` and `misses` are the platform's requirement. The others are estimates, to be
 /// replaced by measurements of a real cloud, except where a source is named.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Timing {
     /// Time between two probes of the same node, which is also how long a probe waits for its

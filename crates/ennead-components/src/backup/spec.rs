@@ -1,9 +1,10 @@
 //! Options of backups.
 
 use ennead_model::{Bucket, BucketName, Fleet};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// How many days back the database can be restored. Default 14. Full backups are weekly, so a

@@ -8,6 +8,7 @@ mod volume;
 
 use ennead_host::{Command, Host};
 use ennead_model::{ComponentName, Inventory, Notice, components};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use moves::{Moves, data_stays, moves};
@@ -26,7 +27,7 @@ const NAME: &ComponentName = components::DISKS;
 pub(crate) const HELPER_PORT: u16 = 7500;
 const UNIT: &str = "ennead-disks.service";
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// Whether data, logs and keys are encrypted on every node. Default false; all presets say

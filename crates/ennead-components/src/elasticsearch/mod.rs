@@ -8,6 +8,7 @@ pub use observe::{STATUS_PATH, Status};
 use ennead_model::{
     ComponentName, Condition, Node, NodeAction, OnChange, Ref, RefKind, components,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{directory, file, secret_file, unit};
@@ -27,7 +28,7 @@ const HEALTH_DEADLINE_S: u32 = 30;
 /// Memory of the sender with a full batch, and of `journalctl`, in MiB. An estimate.
 const MEMORY_MIB: u32 = 48;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// The address of your Elasticsearch or OpenSearch, such as `https://logs.example.com:9200`.

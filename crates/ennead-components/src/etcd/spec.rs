@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use ennead_model::NodeName;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// The nodes that run etcd and vote. This overrides the components of tiers and nodes. Default:

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use ennead_model::fleet::Prefix;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::access::EVERYWHERE;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// The operator's addresses: IPv4 prefixes such as `203.0.113.7/32` that can reach SSH and

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use ennead_model::{NodeName, Timing};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// Nodes that run a guard besides those that list it: usually one without a database.

@@ -1,9 +1,10 @@
 //! Options of the control plane.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Options of the control plane of Kubernetes.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// The distribution of Kubernetes. Default `kube`. Choose before the first `ennead up`: neither
@@ -12,7 +13,7 @@ pub struct Options {
 }
 
 /// Where the Kubernetes binaries come from.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Distribution {
     /// The project's own source, built on the operator's machine.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use ennead_model::AppName;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// Disk space for metrics on each node, in GiB. When it is full, the oldest metrics are
@@ -37,7 +38,7 @@ pub struct Options {
 }
 
 /// A store that accepts Prometheus' protocol for remote writes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RemoteWrite {
     /// Its URL, for example `https://metrics.example.com/api/v1/write`.
@@ -54,7 +55,7 @@ pub struct RemoteWrite {
 }
 
 /// Alerts by e-mail.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Email {
     /// The recipient.

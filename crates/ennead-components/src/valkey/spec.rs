@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The values of `maxmemory-policy` that evict keys.
@@ -15,7 +16,7 @@ pub const EVICTIONS: [&str; 7] = [
     "volatile-ttl",
 ];
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// Memory for the data of each cache, in MiB. Each node holds all caches. When one is full, its

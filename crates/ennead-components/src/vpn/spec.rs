@@ -6,10 +6,11 @@ use std::net::Ipv4Addr;
 use ennead_model::fleet::Prefix;
 use ennead_model::{NodeName, PersonName};
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Options of the VPN.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Options {
     /// The nodes that people connect to. Only these run the component, regardless of the components

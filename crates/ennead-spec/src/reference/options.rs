@@ -1,6 +1,7 @@
-//! Reads the options of components from the source of their structs.
+//! Describes the options of components, from the schema that `schemars` derives for their structs.
 
 use ennead_components::{ALL, Options};
+use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
 use super::{ANY, Key, Table};
@@ -10,106 +11,74 @@ const EFFECT: &str = " Effect of a change";
 
 /// Returns a table for each component, and for each struct in its options.
 pub(super) fn tables() -> Vec<Table> {
-    let defaults = serde_json::to_value(Options::default()).unwrap();
-    let mut tables = Vec::new();
-    for name in ALL.iter().map(|component| component.name) {
-        // Both clusters of etcd have the same options.
-        let dir = format!("ennead-components/src/{}", name.replace("kubernetes-etcd", "etcd"));
-        let files = [format!("{dir}/spec.rs"), format!("{dir}/mod.rs")];
-        let source = files.iter().map(|file| read(file)).collect::<String>()
-            + &read("ennead-model/src/timing.rs");
+    // In a schema for serializing, `required` lists all fields, in the order of their struct. The
+    // feature `preserve_order` would keep that order too, but change the audit log's hashes.
+    let settings = SchemaSettings::default().for_serialize().with(|it| it.inline_subschemas = true);
+    let schema = settings.into_generator().into_root_schema_for::<Options>().to_value();
 
+    let mut tables = Vec::new();
+    for name in ALL.iter().map(|component| component.name.as_str()) {
         let about = format!("Options of the component `{name}`.");
         let table = Table { path: format!("components.{name}"), about, keys: Vec::new() };
-        tables.extend(of_struct(&source, "Options", table, &defaults[name.as_str()], ""));
+        tables.extend(of_struct(&schema["properties"][name], table, ""));
     }
     tables
 }
 
-#[expect(clippy::disallowed_methods, reason = "a test that reads the source")]
-fn read(path: &str) -> String {
-    std::fs::read_to_string(format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap_or_default()
-}
-
 /// Fills a table with the fields of a struct, and returns it with the tables inside it. `effect`
 /// applies to fields whose comments name no effect.
-fn of_struct(
-    source: &str,
-    name: &str,
-    mut table: Table,
-    defaults: &Value,
-    effect: &str,
-) -> Vec<Table> {
+fn of_struct(schema: &Value, mut table: Table, effect: &str) -> Vec<Table> {
+    let mut fields: Vec<_> = schema["properties"].as_object().into_iter().flatten().collect();
+    let order = schema["required"].as_array();
+    fields.sort_by_key(|(name, _)| order?.iter().position(|it| it == *name));
+
     let mut inner = Vec::new();
-    for (name, rust_type, comment) in fields(source, name) {
+    for (name, field) in fields {
+        let comment = field["description"].as_str().unwrap_or_default();
+        let comment = comment.replace('\n', " ").replace("[`", "`").replace("`]", "`");
         let (about, effect) = match comment.split_once(EFFECT) {
             Some((about, rest)) => (about, rest.trim_start_matches([':', ' '])),
             None => (comment.as_str(), effect),
         };
 
-        let plain = type_argument(rust_type, "Option<").unwrap_or(rust_type);
-        let item = type_argument(plain, "BTreeMap<String, ");
-        let struct_name = item.unwrap_or(plain);
-        if !fields(source, struct_name).is_empty() {
-            let any = item.map(|_| format!(".{ANY}")).unwrap_or_default();
-            let path = format!("{}.{name}{any}", table.path);
-            let nested = Table { path, about: about.to_owned(), keys: Vec::new() };
-            inner.extend(of_struct(source, struct_name, nested, &defaults[name], effect));
+        let (nested, path) = match &field["additionalProperties"] {
+            item if item.is_object() => (item, format!("{}.{name}.{ANY}", table.path)),
+            _ => (field, format!("{}.{name}", table.path)),
+        };
+        if nested["properties"].is_object() {
+            let table = Table { path, about: about.to_owned(), keys: Vec::new() };
+            inner.extend(of_struct(nested, table, effect));
             continue;
         }
 
-        let default = match defaults.get(name) {
-            None if plain == rust_type => "required".to_owned(),
+        let is_option = field["type"][1] == "null";
+        let default = match field.get("default") {
+            None if !is_option => "required".to_owned(),
             None | Some(Value::Null) => "none".to_owned(),
             Some(value) => value.to_string(),
         };
-        let [name, kind, about, effect] = [name, kind(plain), about, effect].map(str::to_owned);
-        table.keys.push(Key { name, kind, default, about, effect });
+        let [name, about, effect] = [name.as_str(), about, effect].map(str::to_owned);
+        table.keys.push(Key { name, kind: kind(field), default, about, effect });
     }
 
     inner.insert(0, table);
     inner
 }
 
-/// Returns the name, type and doc comment of each field that a spec can set; none if there is no
-/// such struct.
-fn fields<'s>(source: &'s str, name: &str) -> Vec<(&'s str, &'s str, String)> {
-    let Some((_, rest)) = source.split_once(&format!("pub struct {name} {{\n")) else {
-        return Vec::new();
-    };
-
-    let (mut fields, mut comment, mut is_skipped) = (Vec::new(), Vec::new(), false);
-    for line in rest.lines().take_while(|line| *line != "}").map(str::trim) {
-        comment.extend(line.strip_prefix("/// "));
-        is_skipped |= line == "#[serde(skip)]";
-        if let Some((name, rust_type)) =
-            line.strip_prefix("pub ").and_then(|it| it.split_once(": "))
-        {
-            let text = std::mem::take(&mut comment).join(" ").replace("[`", "`").replace("`]", "`");
-            if !std::mem::take(&mut is_skipped) {
-                fields.push((name, rust_type.trim_end_matches(','), text));
-            }
-        }
+/// Returns the type of a schema in the words of `keys.txt`.
+fn kind(schema: &Value) -> String {
+    if let Some(choices) = schema["oneOf"].as_array() {
+        let names: Vec<String> = choices.iter().map(|choice| choice["const"].to_string()).collect();
+        return names.join(", ");
     }
-    fields
-}
 
-/// Returns the last argument of a generic type.
-fn type_argument<'t>(rust_type: &'t str, beginning: &str) -> Option<&'t str> {
-    rust_type.strip_prefix(beginning)?.strip_suffix('>')
-}
-
-/// Translates a Rust type to the words of `keys.txt`.
-fn kind(rust_type: &str) -> &'static str {
-    match rust_type {
-        "bool" => "boolean",
-        "u16" | "u32" | "u64" => "integer",
-        "String" | "Prefix" | "Ipv4Addr" | "BucketName" | "SiteName" | "NodeName" => "string",
-        "Distribution" => r#""kube", "k3s""#,
-        "BTreeMap<String, u32>" => "table of integers",
-        "BTreeMap<String, String>" => "table of strings",
-        "BTreeMap<String, Value>" => "table",
-        list if list.starts_with("Vec<") || list.starts_with("BTreeSet<") => "strings",
-        other => panic!("add the type {other} here"),
+    let item = &schema["additionalProperties"];
+    // An `Option` has a list of types, whose second is `null`.
+    match schema["type"].get(0).unwrap_or(&schema["type"]).as_str() {
+        Some("array") => kind(&schema["items"]) + "s",
+        Some("object") if item.is_object() => format!("table of {}s", kind(item)),
+        Some("object") => "table".to_owned(),
+        Some(plain) => plain.to_owned(),
+        None => panic!("the reference has no word for the type of {schema}"),
     }
 }

@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use ennead_components::Options;
 use ennead_model::Catalogue;
 
 use super::{ANY, all_tables, listed_tables, page, schema};
@@ -60,30 +59,27 @@ fn the_reference_has_exactly_the_keys_that_the_parser_accepts() {
     // The parser knows this key only to refuse it.
     accepted.remove("cloud.token");
 
-    let options = serde_json::to_value(Options::default()).unwrap();
-    for (component, keys) in options.as_object().unwrap() {
-        let keys = keys.as_object().unwrap().keys();
-        accepted.extend(keys.map(|key| format!("components.{component}.{key}")));
+    // The options of components cannot differ: one struct gives their parser and their reference.
+    let mut described = BTreeSet::from(["components".to_owned()]);
+    for table in listed_tables() {
+        described.extend(table.keys.iter().map(|key| join(&table.path, &key.name)));
+        // A table is also a key of the top level.
+        described.extend(table.path.split_terminator('.').next().map(str::to_owned));
     }
 
-    let mut described = BTreeSet::new();
+    let different: Vec<_> = accepted.symmetric_difference(&described).collect();
+    assert!(different.is_empty(), "the parser and reference/keys.txt differ in {different:?}");
+}
+
+#[test]
+fn each_key_has_a_meaning_and_an_effect() {
     for table in all_tables() {
         for key in &table.keys {
             let path = join(&table.path, &key.name);
             assert!(!key.about.is_empty(), "{path} has no doc comment");
             assert!(!key.effect.is_empty(), "{path} does not name the effect of a change");
-            described.insert(path);
         }
-
-        // A table is also a key of its parent. Deeper tables of the options come only from their
-        // structs, so there is nothing to compare them with.
-        let parts: Vec<&str> = table.path.split('.').filter(|part| !part.is_empty()).collect();
-        described.extend([1, 3].iter().filter_map(|depth| Some(parts.get(..*depth)?.join("."))));
     }
-    described.retain(|path| path.split('.').count() <= 3);
-
-    let different: Vec<_> = accepted.symmetric_difference(&described).collect();
-    assert!(different.is_empty(), "the parser and reference/keys.txt differ in {different:?}");
 }
 
 #[test]
