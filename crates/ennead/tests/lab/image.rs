@@ -60,7 +60,13 @@ fn applications_open_the_database_postgres_and_write_nothing() {
 
 #[test]
 fn no_function_of_an_owner_runs_with_more_rights() {
-    let files = ["tests/lab/traps.sql", "../ennead-database/src/superuser/mod.rs"];
+    // When serde refuses an unknown request, it lists all known ones.
+    let refusal = serde_json::from_str::<Request>(r#""?""#).unwrap_err();
+    let scratch = tempfile::tempdir().unwrap();
+    let requests = scratch.path().join("requests.txt");
+    std::fs::write(&requests, refusal.to_string()).unwrap();
+
+    let files = ["tests/lab/traps.sql", requests.to_str().unwrap()];
     run_in_image("traps.py", &[&files[..], &SUPABASE].concat());
 }
 

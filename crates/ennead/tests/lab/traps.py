@@ -470,8 +470,7 @@ class Subscriber:
 
 
 def tearDownModule():
-    variants = re.search(r"pub enum Request \{(.*?)\n\}", Path("/srv/mod.rs").read_text(), re.S)[1]
-    known = {re.sub("(?<=.)(?=[A-Z])", "-", name).lower() for name in re.findall(r"^    ([A-Z]\w+)", variants, re.M)}
+    known = set(re.findall("`([a-z-]+)`", Path("/srv/requests.txt").read_text()))
     assert known == sent, f"these requests have not met the traps: {known ^ sent}"
 
 
