@@ -1,8 +1,9 @@
 //! Runs a rollout on a node of the control plane, and shows its progress here.
 //!
 //! The operator sends one line with an [`Order`], and a second one after Ctrl-C. The node prints
-//! its progress to standard error, and an [`Answer`] to standard output. Nothing ends it when the
-//! connection breaks, so it still finishes or rolls back.
+//! its progress to standard error. To standard output, it prints an empty line once it has read the
+//! order, and an [`Answer`] at the end. Nothing ends it when the connection breaks, so it still
+//! finishes or rolls back.
 
 use ennead_components::home::LOCK_PATH;
 use ennead_host::clock::timeout;
@@ -51,8 +52,12 @@ pub async fn serve() -> Result<Value, CommandError> {
     // The parser's error could quote a secret.
     let order: Order = serde_json::from_str(&line)
         .map_err(|_| CommandError::usage("standard input is not an order for this version"))?;
+    ui::line("");
 
-    let (gateway, cluster) = open_here()?;
+    let (gateway, cluster) = match open_here() {
+        Ok(opened) => opened,
+        Err(error) => return Ok(json!(Answer { result: Err(error), failed_jobs: Vec::new() })),
+    };
     let cancel = cluster.cancel.clone();
     // Threads, because neither wait can be cancelled.
     std::thread::spawn(move || {
@@ -107,10 +112,12 @@ async fn send(
     };
     let mut text = Vec::new();
     let read = async {
-        let (_, own_error) = tokio::join!(stdout.read_to_end(&mut text), show(node, stderr));
-        own_error
+        // Another version of ennead prints only an error about its usage, which is no progress.
+        if stdout.read_u8().await.is_ok() {
+            let _ = tokio::join!(stdout.read_to_end(&mut text), show(node, stderr));
+        }
     };
-    let own_error = tokio::select! { own_error = read => own_error, () = write => String::new() };
+    tokio::select! { () = read => {}, () = write => {} }
 
     if let Ok(Answer { result, failed_jobs }) = serde_json::from_slice(&text) {
         cluster.delete_jobs(&failed_jobs).await;
@@ -119,26 +126,19 @@ async fn send(
     if child.wait().await == Exit::Usage as i32 {
         return Ok(None);
     }
-    if !own_error.is_empty() {
-        return Err(CommandError::failed(format!("the rollout on {node} has failed: {own_error}")));
-    }
     Err(CommandError::failed(format!("the connection to {node} broke during the rollout"))
         .hint(format!("unless {node} is down, the rollout goes on there: see `ennead app list`"))
         .hint("run the same command again to finish"))
 }
 
-/// Prints a node's progress. Returns the error with which its process has ended, if any.
-async fn show(node: &NodeName, stderr: impl tokio::io::AsyncRead + Unpin) -> String {
-    let (mut lines, mut own_error) = (BufReader::new(stderr).lines(), String::new());
+/// Prints a node's progress.
+async fn show(node: &NodeName, stderr: impl tokio::io::AsyncRead + Unpin) {
+    let mut lines = BufReader::new(stderr).lines();
     loop {
         // The node reports at the same interval, and should have the word.
         match timeout(TELL_EVERY + TELL_EVERY / 10, lines.next_line()).await {
-            Some(Ok(Some(line))) => match line.strip_prefix("error: ") {
-                Some(error) => error.clone_into(&mut own_error),
-                None if own_error.is_empty() => ui::say(line),
-                None => {}
-            },
-            Some(_) => return own_error,
+            Some(Ok(Some(line))) => ui::say(line),
+            Some(_) => return,
             None => say_with_time(&format!("waiting for the rollout on {node}")),
         }
     }

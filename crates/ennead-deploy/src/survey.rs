@@ -84,13 +84,15 @@ async fn ask_node(
 ) -> Result<Option<Survey>, CommandError> {
     let output = session.pool().run(&node.name, &agent("survey").stdin(input)).await;
     let output = output.or_exit(Exit::ApplyFailed)?;
-    if output.success() || output.status == Exit::Usage as i32 {
-        return Ok(serde_json::from_slice(&output.stdout).ok());
+    match serde_json::from_slice::<Result<Survey, CommandError>>(&output.stdout) {
+        Ok(answer) => answer.map(Some),
+        Err(_) if output.success() || output.status == Exit::Usage as i32 => Ok(None),
+        Err(_) => Err(CommandError::failed(output.stderr_tail())),
     }
-    Err(CommandError::failed(output.stderr_tail().trim_start_matches("error: ")))
 }
 
-/// Compares versions with the platform, on this node of the control plane.
+/// Compares versions with the platform, on this node of the control plane. The whole result is the
+/// answer for the operator.
 pub async fn serve(versions: &[Version]) -> Result<Survey, CommandError> {
     let (gateway, cluster) = open_here()?;
     Box::pin(Survey::of(&cluster, &gateway.registries, versions)).await

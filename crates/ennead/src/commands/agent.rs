@@ -54,7 +54,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Disks(command) => return Ok(run_disks(command).await?.into()),
         AgentCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
         AgentCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
-        AgentCommand::Survey => ui::json(&survey::serve(&read_input::<Vec<_>>()?).await?),
+        AgentCommand::Survey => ui::json(&survey::serve(&read_input::<Vec<_>>()?).await),
         AgentCommand::RollOut => ui::json(&Box::pin(on_node::serve()).await?),
         AgentCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
         AgentCommand::MigrateProject { login } => migrate_project(login).await?,
