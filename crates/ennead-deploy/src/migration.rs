@@ -13,10 +13,11 @@ use ennead_components::kubernetes::apps::{self, Release};
 use ennead_components::kubernetes::manifest::{Item, Manifest, annotate};
 use ennead_host::{clock, one_line};
 use ennead_model::{AppName, sha256_hex};
-use ennead_node::migration::{Request, Task};
+use ennead_node::migration::{Contents, Request, Task};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::cluster::{Awaited, Cluster, Failure, agent};
@@ -66,10 +67,10 @@ pub(super) async fn is_done(cluster: &Cluster, release: &Release<'_>) -> Option<
     url_of(release)?;
 
     let url = release.secrets.get(apps::DIRECT_URL)?;
-    let found = ask(cluster, &app.name, url, Task::Describe).await.ok()?;
-    let has_extension = |name: &String| found.contains(&format!("extension {name}"));
-    let has_login = found.contains(&format!("login {:.63}", apps::migration_role(database)));
-    let is_migrated = job.is_none_or(|job| found.contains(&stamp(&app.name, &job)));
+    let found: Contents = ask(cluster, &app.name, url, Task::Describe).await.ok()?;
+    let has_extension = |name: &String| found.extensions.contains(name);
+    let has_login = found.logins.contains(&format!("{:.63}", apps::migration_role(database)));
+    let is_migrated = job.is_none_or(|job| has_stamp(&found, &app.name, &job));
     (has_login && app.extensions.iter().all(has_extension)).then_some(is_migrated)
 }
 
@@ -85,9 +86,9 @@ fn digest(job: &Manifest) -> String {
     format!("{:.32}", sha256_hex(json!(job).to_string()))
 }
 
-/// Returns the line of [`Task::Describe`] after this migration.
-fn stamp(app: &AppName, job: &Manifest) -> String {
-    format!("migration {app} {}", digest(job))
+/// Returns whether this job is an application's last successful migration.
+fn has_stamp(found: &Contents, app: &AppName, job: &Manifest) -> bool {
+    found.stamps.get(app.as_str()) == Some(&digest(job))
 }
 
 /// Runs a release's migration, unless the database's last one was the same. If users' queries queue
@@ -109,8 +110,11 @@ pub(super) async fn migrate(
     };
 
     // If this fails, so do the next requests, which say why.
-    let found = migration.ask(Task::Describe).await.unwrap_or_default();
-    if !is_forced && found.contains(&stamp(&app.name, job)) {
+    if !is_forced
+        && let Some(url) = &migration.url
+        && let Ok(found) = ask::<Contents>(cluster, &app.name, url, Task::Describe).await
+        && has_stamp(&found, &app.name, job)
+    {
         say_with_time(&format!("{}: the database has had this migration", app.name));
         return Ok(());
     }
@@ -131,12 +135,12 @@ pub(super) async fn migrate(
 }
 
 /// Has the node carry out a task in a database.
-async fn ask(
+async fn ask<A: DeserializeOwned>(
     cluster: &Cluster,
     app: &AppName,
     url: &str,
     task: Task,
-) -> Result<Vec<String>, CommandError> {
+) -> Result<A, CommandError> {
     let request = json!(Request { url: url.to_owned(), task }).to_string();
     let command = agent("migration").stdin(request).deadline(REQUEST_MAX);
     let output = cluster.host.run(&command).await.or_exit(Exit::ApplyFailed)?;

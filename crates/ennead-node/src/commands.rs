@@ -135,7 +135,7 @@ pub async fn reach() -> Result<(), CommandError> {
     write(&crate::reach(&request).await).await
 }
 
-/// `ennead node migration`: reads a request, writes a list of texts.
+/// `ennead node migration`: reads a request, writes its answer.
 pub async fn migration() -> Result<(), CommandError> {
     let answer = crate::migration::execute(&read("request").await?).await;
     write(&answer.map_err(|why| CommandError::Database { why })?).await

@@ -4,6 +4,7 @@
 //! concurrent build leaves its index invalid, and tools such as golang-migrate refuse to continue
 //! after any failure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_components::backup::partial::MARK;
@@ -12,6 +13,7 @@ use ennead_database::superuser::MIGRATED;
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_host::{files, with_causes};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
 use tokio_postgres::types::ToSql;
@@ -57,18 +59,18 @@ const INVALID: &str = "SELECT indexrelid::regclass::text FROM pg_index JOIN pg_c
             AND relation = indrelid AND mode = 'ShareUpdateExclusiveLock' AND usesysid IS NOT NULL)
     ORDER BY 1";
 
-/// The extensions, the roles that log in as the owner, and the schema of an import.
-const CONTENTS: &str = "SELECT 'extension ' || extname FROM pg_extension
-    UNION ALL SELECT 'login ' || rolname FROM pg_roles, pg_database
-        WHERE datname = current_database() AND rolcanlogin AND pg_has_role(pg_roles.oid, datdba, 'MEMBER')
-    UNION ALL SELECT nspname FROM pg_namespace WHERE nspname = 'ennead_import'";
+/// The extensions, the roles that log in as the owner, and whether an import has its schema here.
+const CONTENTS: &str = "SELECT ARRAY(SELECT extname::text FROM pg_extension),
+    ARRAY(SELECT rolname::text FROM pg_roles, pg_database
+        WHERE datname = current_database() AND rolcanlogin AND pg_has_role(pg_roles.oid, datdba, 'MEMBER')),
+    EXISTS (SELECT FROM pg_namespace WHERE nspname = 'ennead_import')";
 
 /// The database's OID, and its comment.
 const COMMENT: &str =
     "SELECT unnest(ARRAY[oid::text, coalesce(shobj_description(oid, 'pg_database'), '')])
     FROM pg_database WHERE datname = current_database()";
 
-/// The input of `ennead node migration`. Its output is a list of texts.
+/// The input of `ennead node migration`. Its output is a list of texts, or [`Contents`].
 #[derive(Serialize, Deserialize)]
 pub struct Request {
     /// The migration's own URL, with its password.
@@ -89,8 +91,8 @@ pub enum Task {
     /// Ends the migration's sessions. Lists those that are left.
     EndSessions,
     ListInvalidIndexes,
-    /// Lists what the database has: `extension NAME`, `login NAME` and `migration APP DIGEST`. Any
-    /// of its roles may ask. Fails during a restore or an import.
+    /// Answers with [`Contents`]. Any of the database's roles may ask. Fails during a restore or an
+    /// import.
     Describe,
     /// Records the digest of an application's last successful migration; `None` removes it.
     Stamp {
@@ -99,15 +101,25 @@ pub enum Task {
     },
 }
 
+/// What a database has.
+#[derive(Serialize, Deserialize)]
+pub struct Contents {
+    pub extensions: Vec<String>,
+    /// The roles that log in as the owner.
+    pub logins: Vec<String>,
+    /// The digest of the last successful migration, by application.
+    pub stamps: BTreeMap<String, String>,
+}
+
 /// Carries out a request.
 ///
 /// # Errors
 /// Why the database cannot be queried.
-pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
+pub(crate) async fn execute(request: &Request) -> Result<Value, String> {
     let connected = timeout(CONNECT_MAX, connect(&request.url)).await;
     let client = &connected.map_err(|_| "it does not answer".to_owned())??;
 
-    match &request.task {
+    let texts = match &request.task {
         Task::WaitForTransactions => {
             refuse_restoring(client).await?;
             let open = query(client, OPEN, &[]).await?;
@@ -127,7 +139,7 @@ pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
             loop {
                 let blocking = query(client, BLOCKING, &[&f64::from(*lock_timeout_s)]).await?;
                 if !blocking.is_empty() || watch.elapsed() >= WATCH {
-                    return Ok(blocking);
+                    break Ok(blocking);
                 }
                 pause_for(PAUSE).await;
             }
@@ -139,9 +151,10 @@ pub(crate) async fn execute(request: &Request) -> Result<Vec<String>, String> {
             if ended.await.is_ok() { Ok(Vec::new()) } else { query(client, END, &[]).await }
         }
         Task::ListInvalidIndexes => query(client, INVALID, &[]).await,
-        Task::Describe => describe(client).await,
+        Task::Describe => return Ok(json!(describe(client).await?)),
         Task::Stamp { app, digest } => stamp(client, app, digest.as_deref()).await,
-    }
+    };
+    texts.map(Value::from)
 }
 
 async fn refuse_restoring(client: &Client) -> Result<(), String> {
@@ -157,17 +170,20 @@ async fn read_comment(client: &Client) -> Result<(String, String), String> {
     Ok((format!(" in {}", texts.next().unwrap_or_default()), texts.next().unwrap_or_default()))
 }
 
-async fn describe(client: &Client) -> Result<Vec<String>, String> {
+async fn describe(client: &Client) -> Result<Contents, String> {
     refuse_restoring(client).await?;
-    let mut lines = query(client, CONTENTS, &[]).await?;
-    if lines.iter().any(|line| line == "ennead_import") {
+    let row = client.query_one(CONTENTS, &[]).await.map_err(|error| with_causes(&error))?;
+    let is_imported: bool = row.get(2);
+    if is_imported {
         return Err("its database is being imported".to_owned());
     }
 
     let (end, comment) = read_comment(client).await?;
-    let stamps = comment.lines().filter_map(|it| it.strip_prefix(MIGRATED)?.strip_suffix(&end));
-    lines.extend(stamps.map(|stamp| format!("migration {stamp}")));
-    Ok(lines)
+    let stamps = comment.lines().filter_map(|line| {
+        let (app, digest) = line.strip_prefix(MIGRATED)?.strip_suffix(&end)?.split_once(' ')?;
+        Some((app.to_owned(), digest.to_owned()))
+    });
+    Ok(Contents { extensions: row.get(0), logins: row.get(1), stamps: stamps.collect() })
 }
 
 /// Replaces an application's line in the database's comment, and keeps all other lines.

@@ -100,18 +100,20 @@ class Migrations(unittest.TestCase):
         self.assertEqual(sql("SELECT amount, (SELECT count(*) FROM versions) FROM prices"), "500|0")
 
     def test_a_stamp_keeps_the_comment_and_ends_with_a_restore(self):
-        stamps = lambda: [line for line in ask("Describe") if line.startswith("migration")]
+        stamps = lambda: ask("Describe")["stamps"]
         comment = lambda: sql("SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'shop'")
         sql("COMMENT ON DATABASE shop IS 'it''s ours'")
         for app, digest in [("api", "1"), ("api-2", "2"), ("api", "3"), ("gone", "4"), ("gone", None)]:
             ask({"Stamp": dict(app=app, digest=digest)})
-        self.assertEqual(stamps(), ["migration api-2 2", "migration api 3"])
+        self.assertEqual(stamps(), {"api-2": "2", "api": "3"})
+        self.assertIn("plpgsql", ask("Describe")["extensions"])
+        self.assertIn("shop_migrate", ask("Describe")["logins"])
 
         run("ennead", "node", "database", "/tmp", stdin=json.dumps({"forget-migrations": None}))
-        self.assertEqual((stamps(), comment()), ([], "it's ours"))
+        self.assertEqual((stamps(), comment()), ({}, "it's ours"))
 
         sql("COMMENT ON DATABASE shop IS 'ennead has migrated api 3 in 1'")
-        self.assertEqual(stamps(), [], "that stamp is another database's")
+        self.assertEqual(stamps(), {}, "that stamp is another database's")
 
 
 class Pools(unittest.TestCase):
